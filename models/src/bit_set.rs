@@ -1,4 +1,4 @@
-//! Small sets of numbers as bits.
+//! Stores a small set of numbers in the bits of a `u32`. For example, `0b101` is the set {0, 2}.
 
 /// Returns the members of a bit set in ascending order.
 #[inline]

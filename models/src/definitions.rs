@@ -1,4 +1,8 @@
 //! The user's own ISR rules, formulas and invariants, as the input of a check.
+//!
+//! They come from `--rule` and `--invariants`, and `--set` gives *overrides* of their parameters and of settings.
+//! The scenario loader already validates and applies all that. So this file adds the rules to a scenario that never
+//! runs, applies the overrides, and reads the result back.
 
 use std::sync::Arc;
 
@@ -19,9 +23,11 @@ const SETTINGS: [&str; 2] = [LAG_TIME, "min.insync.replicas"];
 #[derive(Clone, Debug, Default)]
 pub struct Definitions {
     pub(crate) rules: Vec<(file::Rule, OwnRule)>,
+    /// The formulas for the lag of a mirror or a share group.
     pub(crate) formulas: Vec<Arc<OwnFormula>>,
     /// The invariants for all rules.
     pub(crate) invariants: Vec<(file::Invariant, Invariant)>,
+    /// The broker settings after `--set`.
     pub(crate) settings: Settings,
 }
 
@@ -50,16 +56,19 @@ impl Definitions {
                 "--set {key} needs your own --rule or --invariants, because no built-in profile reads it"
             )));
         }
+
         let mut scenario = Scenario::from_values(idle_cluster(), "the model")?;
         for rule in rules {
             scenario = scenario.with_rule(rule)?;
         }
         let scenario = scenario.with_overrides(overrides)?;
+
+        // A table with the key `lag` is a formula, and the others are ISR rules.
         let tables = scenario
             .file()
             .rules
             .iter()
-            .filter(|it| it.lag.is_none())
+            .filter(|table| table.lag.is_none())
             .cloned();
         Ok(Definitions {
             rules: tables.zip(scenario.rules().iter().cloned()).collect(),
@@ -79,13 +88,14 @@ impl Definitions {
     pub fn formulas_for(&self, kind: ReaderKind) -> Result<Vec<Arc<OwnFormula>>, CheckError> {
         let problem = if let Some((rule, _)) = self.rules.first() {
             format!("--rule: {} is an ISR rule", rule.name())
-        } else if let Some(formula) = self.formulas.iter().find(|it| !it.fits(kind)) {
+        } else if let Some(formula) = self.formulas.iter().find(|formula| !formula.fits(kind)) {
             format!("--rule: {} is not a formula for a {kind}", formula.text)
         } else if let Some(key) = SETTINGS.iter().find(|key| self.settings.has(key)) {
             format!("--set {key}: the model has no such setting")
         } else {
             return Ok(self.formulas.clone());
         };
+
         let inputs = kind.inputs().iter().join(", ");
         Err(CheckError::Invalid(format!(
             "{problem}; this model takes a formula over {inputs}"

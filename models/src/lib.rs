@@ -1,8 +1,8 @@
 //! Models of Kafka's replication protocol, checked over every run within a stated bound.
 //!
-//! [`CHECKS`] lists the checks. Each [`ModelCheck`](check::ModelCheck) takes [parameters](parameter), builds models from them,
-//! searches these with [`isrlab_checker`], and compares the results with the expected ones. Some models can convert a
-//! counterexample into a scenario for the simulator.
+//! [`CHECKS`] lists the checks. Each [`ModelCheck`](check::ModelCheck) takes [parameters](parameter), builds models
+//! from them, searches these with [`isrlab_checker`], and compares the results with the expected ones. Some models can
+//! convert a counterexample into a scenario for the simulator.
 //!
 //! Each other public module is one model. This crate parses no arguments and prints nothing.
 

@@ -15,8 +15,8 @@ macro_rules! action_kinds_from_variants {
     };
 }
 
-/// Implements `property_info`, `evaluate` and `conclusion` of [`isrlab_checker::Describe`], given a function that iterates over
-/// a model's [`PropertyDef`](crate::property::PropertyDef)s.
+/// Implements `property_info`, `evaluate` and `conclusion` of [`isrlab_checker::Describe`], given a function that
+/// iterates over a model's [`PropertyDef`](crate::property::PropertyDef)s.
 macro_rules! describe_properties {
     ($of:expr) => {
         fn property_info(&self) -> Vec<isrlab_checker::PropertyInfo> {
@@ -24,7 +24,11 @@ macro_rules! describe_properties {
         }
 
         fn evaluate(&self, state: &Self::State) -> isrlab_checker::PropertyResults {
-            let results = $of(self).map(|it| ((it.premise)(self, state), !(it.holds)(self, state)));
+            let results = $of(self).map(|property| {
+                let is_tested = (property.premise)(self, state);
+                let is_violated = !(property.holds)(self, state);
+                (is_tested, is_violated)
+            });
             isrlab_checker::PropertyResults::of(results)
         }
 
@@ -33,9 +37,11 @@ macro_rules! describe_properties {
             property: usize,
             path: &[isrlab_checker::trace::PathStep<Self::State, Self::Action>],
         ) -> Vec<String> {
-            let [before, last] = [2, 1].map(|back| &path[path.len().saturating_sub(back)].state);
+            // If the initial state violates the property, it serves as both states.
+            let before = &path[path.len().saturating_sub(2)].state;
+            let last = &path[path.len().saturating_sub(1)].state;
             let property = $of(self).nth(property);
-            Vec::from_iter(property.map(|it| (it.explain)(self, before, last)))
+            Vec::from_iter(property.map(|property| (property.explain)(self, before, last)))
         }
     };
 }

@@ -1,4 +1,11 @@
 //! The parameters of a check: their declarations, their values and their ranges.
+//!
+//! A check declares each of its options as a [`Parameter`]. A front end collects the user's [`Argument`]s in
+//! [`Values`], and calls [`Values::resolve`]. The check then reads them by name.
+//!
+//! The arguments also decide what a check expects. Without any, it is a *survey* of its default models, whose
+//! documented violations are expected. An argument such as `--profile` selects a *subject*: the code under test,
+//! which should violate nothing.
 
 use std::ops::RangeInclusive;
 
@@ -9,7 +16,7 @@ use itertools::Itertools;
 use crate::definitions::Definitions;
 use crate::error::CheckError;
 
-/// Returns the name of the model's profile that covers one of the simulator, if there is one.
+/// Maps a profile of the simulator to the name of the model's profile with the same rules, if there is one.
 type Covering = fn(Profile) -> Option<&'static str>;
 
 /// The declaration of a parameter.
@@ -17,12 +24,12 @@ type Covering = fn(Profile) -> Option<&'static str>;
 pub struct Parameter {
     /// The option without its dashes, such as `max-leader-epoch`.
     pub name: &'static str,
-    /// The values that it takes.
+    /// The values that the option takes.
     pub kind: ParameterKind,
     /// The help text.
     pub about: &'static str,
     selects: Selects,
-    /// If it accepts any text beside its names: the placeholder in the help, such as `FILE`.
+    /// The placeholder in the help, such as `FILE`, if the option accepts any text beside its names.
     /// [`Values::resolve`] reads such files.
     pub any_text: Option<&'static str>,
     covering: Covering,
@@ -31,7 +38,7 @@ pub struct Parameter {
 /// The part of a check that a parameter changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Selects {
-    /// It only adds documented results.
+    /// The parameter only adds documented results.
     Nothing,
     /// A size, a condition or a setting.
     Bound,
@@ -65,6 +72,7 @@ impl Parameter {
         }
     }
 
+    /// Declares a number with a default value.
     pub(crate) const fn number(name: &'static str, default: u32, about: &'static str) -> Self {
         Self::new(
             name,
@@ -80,6 +88,7 @@ impl Parameter {
         Self::new(name, ParameterKind::Number { default: None }, about)
     }
 
+    /// Declares a repeatable option that takes one of `names`.
     pub(crate) const fn names(
         name: &'static str,
         names: fn() -> Vec<&'static str>,
@@ -93,7 +102,7 @@ impl Parameter {
         Self { covering, ..self }
     }
 
-    /// Returns the names that it accepts; none for a number or a flag.
+    /// Returns the names that the option accepts; none for a number or a flag.
     pub fn accepted(&self) -> Vec<&'static str> {
         match self.kind {
             ParameterKind::Names(names) => names(),
@@ -101,10 +110,12 @@ impl Parameter {
         }
     }
 
+    /// Declares a switch that is off by default.
     pub(crate) const fn flag(name: &'static str, about: &'static str) -> Self {
         Self::new(name, ParameterKind::Flag, about)
     }
 
+    /// Lets the option take any text. The help shows `placeholder` for it.
     pub(crate) const fn any_text(self, placeholder: &'static str) -> Self {
         Self {
             any_text: Some(placeholder),
@@ -144,8 +155,9 @@ pub enum Argument {
 #[derive(Clone, Debug, Default)]
 pub struct Values {
     parameters: &'static [Parameter],
+    /// Each argument after the name of its parameter, in the given order.
     arguments: Vec<(&'static str, Argument)>,
-    /// The user's own rules and invariants. Only `check isr` takes them.
+    /// The user's own rules, formulas and invariants. Empty unless the check has `--rule`.
     pub definitions: Definitions,
 }
 
@@ -156,6 +168,13 @@ impl Values {
             parameters,
             ..Self::default()
         }
+    }
+
+    /// Returns the declaration of a parameter, if the check has it.
+    fn parameter(&self, name: &str) -> Option<&'static Parameter> {
+        self.parameters
+            .iter()
+            .find(|parameter| parameter.name == name)
     }
 
     /// Adds an argument, which must match the kind of the parameter.
@@ -171,12 +190,11 @@ impl Values {
         let invalid = |given: &str, accepted: &str| {
             CheckError::Invalid(format!("--{given} is invalid; accepted are {accepted}"))
         };
-        let Some(parameter) = self.parameters.iter().find(|it| it.name == name) else {
-            return Err(invalid(
-                name,
-                &self.parameters.iter().map(|it| it.name).join(", "),
-            ));
+        let Some(parameter) = self.parameter(name) else {
+            let mut names = self.parameters.iter().map(|parameter| parameter.name);
+            return Err(invalid(name, &names.join(", ")));
         };
+
         let refuse = |accepted: &str| invalid(&format!("{name} {text}"), accepted);
         // `resolve` checks the names of profiles.
         let takes_any = name == "profile" || parameter.any_text.is_some();
@@ -191,7 +209,7 @@ impl Values {
             ParameterKind::Names(names) => return Err(refuse(&names().join(", "))),
             ParameterKind::Flag => match text {
                 "true" => self.push(parameter, Argument::Flag),
-                "false" => self.arguments.retain(|it| it.0 != name),
+                "false" => self.arguments.retain(|(given, _)| *given != name),
                 _ => return Err(refuse("true, false")),
             },
         }
@@ -203,16 +221,19 @@ impl Values {
     /// # Errors
     /// If a file cannot be read, or a file or an override has a mistake.
     fn load_definitions(&mut self) -> Result<(), CheckError> {
-        if self.parameters.iter().all(|it| it.name != "rule") {
+        if self.parameter("rule").is_none() {
             return Ok(());
         }
+
         let given = |name| self.names(name).into_iter();
         let rules: Vec<_> = given("rule").map(RuleFile::load).try_collect()?;
         let load = |path| InvariantFile::load(path, &[]);
         let invariants = given("invariants").map(load).try_collect()?;
-        let split =
-            |text| key_value(text).map_err(|it| CheckError::Invalid(format!("--set {text}: {it}")));
+        let split = |text| {
+            key_value(text).map_err(|error| CheckError::Invalid(format!("--set {text}: {error}")))
+        };
         let overrides: Vec<_> = given("set").map(split).try_collect()?;
+
         self.definitions = Definitions::new(&rules, invariants, &overrides)?;
         Ok(())
     }
@@ -225,25 +246,29 @@ impl Values {
     /// If a file or an override has a mistake, or the model has no such profile or rule.
     pub fn resolve(&mut self, report: impl Fn(&str, &str)) -> Result<(), CheckError> {
         self.load_definitions()?;
-        let Some(parameter) = self.parameters.iter().find(|it| it.name == "profile") else {
+        let Some(parameter) = self.parameter("profile") else {
             return Ok(());
         };
-        let rules = self
+
+        let isr_rules = self.definitions.rules.iter().map(|(table, _)| table.name());
+        let formulas = self
             .definitions
-            .rules
+            .formulas
             .iter()
-            .map(|it| it.0.name())
-            .chain(self.definitions.formulas.iter().map(|it| it.name.as_str()))
-            .collect_vec();
+            .map(|formula| formula.name.as_str());
+        let rules = isr_rules.chain(formulas).collect_vec();
         let built_in = parameter.accepted();
         let find = |name: &str| {
-            let same = built_in.iter().copied().find(|it| *it == name);
+            let same = built_in.iter().copied().find(|known| *known == name);
             same.or_else(|| (parameter.covering)(name.parse().ok()?))
         };
+
         for argument in &mut self.arguments {
             let ("profile", Argument::Name(name)) = argument else {
                 continue;
             };
+
+            // A name is a profile with the user's rule (`kafka-3.9.1+hybrid`), only such a rule, or only a profile.
             let profile = match name.split_once('+') {
                 Some((base, rule)) if rules.contains(&rule) => {
                     find(base).map(|base| format!("{base}+{rule}"))
@@ -251,6 +276,7 @@ impl Values {
                 _ if rules.contains(&name.as_str()) => continue,
                 _ => find(name).map(str::to_owned),
             };
+
             let profile = profile.ok_or_else(|| {
                 let accepted = built_in.iter().chain(&rules).join(", ");
                 CheckError::Invalid(format!(
@@ -266,35 +292,36 @@ impl Values {
     /// Returns these values after built-in `options`, such as `--brokers 3 --every-order`. So the
     /// user's numbers win, and names add up.
     pub(crate) fn after(&self, options: &'static str) -> Self {
-        let parse = |option: &'static str| match option.trim().split_once(' ') {
-            Some((name, value)) => (
-                name,
-                value
-                    .parse()
-                    .map_or(Argument::Name(value.to_owned()), Argument::Number),
-            ),
-            None => (option.trim(), Argument::Flag),
+        let parse = |option: &'static str| {
+            let Some((name, value)) = option.trim().split_once(' ') else {
+                return (option.trim(), Argument::Flag);
+            };
+            match value.parse() {
+                Ok(number) => (name, Argument::Number(number)),
+                Err(_) => (name, Argument::Name(value.to_owned())),
+            }
         };
+        let built_in = options.split("--").skip(1).map(parse);
+
         let mut values = self.clone();
-        values
-            .arguments
-            .splice(..0, options.split("--").skip(1).map(parse));
+        values.arguments.splice(..0, built_in);
         values
     }
 
     /// Whether no argument selects a profile or a rule, so that documented violations are expected.
     pub(crate) fn expects_documented(&self) -> bool {
+        // The first parameter of each check selects the subject without being marked.
         let others = self
             .parameters
             .iter()
-            .filter(|it| it.selects == Selects::Subject);
+            .filter(|parameter| parameter.selects == Selects::Subject);
         let mut selecting = self.parameters.iter().take(1).chain(others);
-        !selecting.any(|it| self.is_given(it.name))
+        !selecting.any(|parameter| self.is_given(parameter.name))
     }
 
     /// Whether `name` has an argument after all those of `other`.
     pub(crate) fn is_given_after(&self, name: &str, other: &str) -> bool {
-        let last = |name| self.arguments.iter().rposition(|it| it.0 == name);
+        let last = |name| self.arguments.iter().rposition(|(given, _)| *given == name);
         last(name) > last(other)
     }
 
@@ -320,10 +347,7 @@ impl Values {
     /// Returns a `u8` or `u32`. A number that does not fit becomes 255, which is out of every range.
     /// [`Values::restore_argument`] puts the original into the error.
     pub(crate) fn optional<T: TryFrom<u32> + From<u8>>(&self, name: &str) -> Option<T> {
-        let parameter = self
-            .parameters
-            .iter()
-            .find(|parameter| parameter.name == name)?;
+        let parameter = self.parameter(name)?;
         let number = match (self.arguments(name).last(), &parameter.kind) {
             (Some(Argument::Number(number)), _) => *number,
             (_, ParameterKind::Number { default }) => (*default)?,
@@ -344,7 +368,9 @@ impl Values {
 
     /// Whether no argument selects a profile or a bound.
     pub(crate) fn is_survey(&self) -> bool {
-        let selects = |it: &Parameter| it.selects > Selects::Nothing && self.is_given(it.name);
+        let selects = |parameter: &Parameter| {
+            parameter.selects > Selects::Nothing && self.is_given(parameter.name)
+        };
         !self.parameters.iter().any(selects)
     }
 
@@ -388,12 +414,12 @@ impl Values {
         let names = self.names(parameter);
         all.iter()
             .copied()
-            .filter(|&item| names.is_empty() || names.contains(&name_of(item)))
+            .filter(|&candidate| names.is_empty() || names.contains(&name_of(candidate)))
             .collect()
     }
 }
 
-/// Checks the value of the parameter `name`.
+/// Fails with [`CheckError::OutOfRange`] unless the value of the parameter `name` is within `range`.
 pub(crate) fn in_range(
     name: &'static str,
     value: impl Into<u32>,

@@ -12,7 +12,8 @@ pub(crate) const fn shared(property: Property) -> PropertyInfo {
 /// A property of single states.
 pub(crate) struct PropertyDef<M: Model> {
     pub info: PropertyInfo,
-    /// Whether a state really tests the property. Properties with the same [`PropertyInfo::premise`] need the same one.
+    /// Whether a state really tests the property.
+    /// Properties with the same text in [`PropertyInfo::premise`] must use the same condition here.
     pub premise: fn(&M, &M::State) -> bool,
     /// False in a violating state. It is also evaluated where the premise is false.
     pub holds: fn(&M, &M::State) -> bool,

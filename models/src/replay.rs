@@ -1,4 +1,4 @@
-//! Converts counterexamples into scenarios for the simulator.
+//! The types and texts for all models that can convert a counterexample into a scenario for the simulator.
 
 use isrlab_checker::trace::Trace;
 use isrlab_sim::engine::SimDuration;

@@ -1,4 +1,7 @@
-//! Checks as JUnit XML and as GitHub annotations.
+//! Reports checks to a CI system, as JUnit XML and as GitHub annotations.
+//!
+//! A *check* is one result that can affect the exit code, such as a property or an expectation.
+//! An *annotation* is a line of output like `::error title=…::message`, which GitHub Actions shows beside the job.
 
 use std::path::Path;
 
@@ -22,6 +25,7 @@ const SHOWN_MAX: usize = 10;
 /// If the file cannot be written.
 pub fn write_junit(path: &Path, name: &str, checks: &[CheckTotal]) -> Result<(), RunError> {
     let mut report = Report::new(format!("isrlab {name}"));
+
     let checks = checks
         .iter()
         .filter(|total| total.check.kind != CheckKind::Harm && !total.check.is(Fact::RunsCutShort));
@@ -39,10 +43,12 @@ pub fn write_junit(path: &Path, name: &str, checks: &[CheckTotal]) -> Result<(),
         );
         report.add_test_suite(suite);
     }
+
     let text = report.to_string().expect("writing to a String cannot fail");
     AtomicFile::write(path, format!("{}\n", escape(text.trim_end())).as_bytes())
 }
 
+/// Names a check with its cause and its varied settings, such as `NAME:CAUSE [SETTINGS]`.
 fn title(
     CheckTotal {
         check, settings, ..
@@ -64,16 +70,17 @@ fn title(
 
 /// Returns the result of a check in one line.
 fn message(total: &CheckTotal) -> String {
-    let seed = total
-        .seed
-        .map_or(String::new(), |seed| format!(" (seed {seed})"));
-    [clause(&total.check).as_str()]
-        .into_iter()
-        .chain(evidence(&total.check).lines().next())
-        .join(": ")
-        + &seed
+    let mut message = clause(&total.check);
+    if let Some(first_line) = evidence(&total.check).lines().next() {
+        message += &format!(": {first_line}");
+    }
+    if let Some(seed) = total.seed {
+        message += &format!(" (seed {seed})");
+    }
+    message
 }
 
+/// Converts a check to a JUnit test case with the class name `class`.
 fn test_case(class: &str, total: &CheckTotal) -> TestCase {
     let mut status = match total.outcome {
         Outcome::Passed | Outcome::Tolerated => TestCaseStatus::success(),
@@ -83,14 +90,21 @@ fn test_case(class: &str, total: &CheckTotal) -> TestCase {
             TestCaseStatus::non_success(NonSuccessKind::Error)
         }
     };
+
     status.set_message(message(total));
     if total.outcome >= Outcome::Failed {
-        let repeat = (!total.command.is_empty()).then(|| format!("\nrepeat it: {}", total.command));
-        status.set_description(evidence(&total.check) + &repeat.unwrap_or_default());
+        let mut description = evidence(&total.check);
+        if !total.command.is_empty() {
+            description += &format!("\nrepeat it: {}", total.command);
+        }
+        status.set_description(description);
     }
+
     let mut test = TestCase::new(title(total), status);
     test.set_classname(class);
-    if total.check.status >= isrlab_runner::Status::Allowed && total.outcome < Outcome::Failed {
+    let is_harmless_violation =
+        total.check.status >= isrlab_runner::Status::Allowed && total.outcome < Outcome::Failed;
+    if is_harmless_violation {
         test.set_system_out(message(total));
     } else if total.check.kind == CheckKind::Premise && total.runs > 0 {
         test.set_system_out(counted(total.runs, "run"));
@@ -102,7 +116,8 @@ fn test_case(class: &str, total: &CheckTotal) -> TestCase {
     test
 }
 
-/// Formats workflow commands, one per line: an error for each check that fails the command, and a warning for each skipped one.
+/// Formats annotations, one per line: an error for each check that fails the command, and a warning for each
+/// skipped one. Each level lists its ten worst checks, and counts the others.
 pub fn annotations(name: &str, checks: &[CheckTotal]) -> String {
     let mut out = String::new();
     for (level, outcomes) in [
@@ -114,19 +129,7 @@ pub fn annotations(name: &str, checks: &[CheckTotal]) -> String {
             .filter(|total| outcomes.contains(&total.outcome));
         let mut checks = checks.sorted_by_key(|total| std::cmp::Reverse(total.outcome));
         for total in checks.by_ref().take(SHOWN_MAX) {
-            // Library scenarios are not files of the tested repository.
-            let place = total
-                .check
-                .place
-                .rsplit_once(':')
-                .filter(|(file, _)| !file.starts_with("library/"));
-            let place = place.map_or(String::new(), |(file, line)| {
-                format!(
-                    "file={},line={},",
-                    escape_property(file),
-                    escape_property(line)
-                )
-            });
+            let place = place_properties(&total.check.place);
             let run = joined(name, " under ", &total.profile);
             let title = escape_property(&format!("{run}: {}", title(total)));
             out += &format!(
@@ -134,7 +137,9 @@ pub fn annotations(name: &str, checks: &[CheckTotal]) -> String {
                 escape_data(&message(total))
             );
         }
-        if let more @ 1.. = checks.count() {
+
+        let more = checks.count();
+        if more > 0 {
             out += &format!(
                 "::{level} title={}::and {more} more like it\n",
                 escape_property(name)
@@ -144,12 +149,27 @@ pub fn annotations(name: &str, checks: &[CheckTotal]) -> String {
     out
 }
 
+/// Converts `FILE:LINE` to the properties of an annotation. Returns an empty string if GitHub cannot show the place.
+fn place_properties(place: &str) -> String {
+    match place.rsplit_once(':') {
+        // Library scenarios are not files of the tested repository.
+        Some((file, line)) if !file.starts_with("library/") => format!(
+            "file={},line={},",
+            escape_property(file),
+            escape_property(line)
+        ),
+        _ => String::new(),
+    }
+}
+
+/// Escapes the message of an annotation, which must stay on one line.
 fn escape_data(text: &str) -> String {
     text.replace('%', "%25")
         .replace('\r', "%0D")
         .replace('\n', "%0A")
 }
 
+/// Escapes the value of a property, which a colon or a comma would end.
 fn escape_property(text: &str) -> String {
     escape_data(text).replace(':', "%3A").replace(',', "%2C")
 }
@@ -172,7 +192,8 @@ mod tests {
             false,
         );
         let text = annotations("s", &vec![total; 25]);
-        let first = "::error file=my%3Adir/s.toml,line=12,title=s%3A a%2C%0A%3A%3Ab::the expectation \"a,%0A::b\" failed: 100 %25";
+        let first = "::error file=my%3Adir/s.toml,line=12,title=s%3A a%2C%0A%3A%3Ab::\
+                     the expectation \"a,%0A::b\" failed: 100 %25";
         assert_eq!(
             (text.lines().next(), text.lines().count()),
             (Some(first), 11)

@@ -1,4 +1,8 @@
 //! Turns any serialisable event into a kind and named fields, with names instead of indexes.
+//!
+//! The event is serialised to JSON, and then interpreted by the names of its fields. So a new event needs no code here.
+//! For example, `{"isr": {"partition": 0, "kind": "shrink"}}` gets the kind `isr-shrink` and the field
+//! `partition=orders-0`. A *slot* is the index of a replica in its partition's assignment.
 
 use std::fmt;
 
@@ -33,7 +37,7 @@ pub(crate) enum Field {
 pub(crate) struct Description {
     /// The name of the variant, followed by its field `kind` if it has one: `election`, `isr-shrink`.
     pub kind: String,
-    /// In the order of their declaration. Nested structs are flattened, except in lists.
+    /// The names and values, in the order of their declaration. Nested structs are flattened, except in lists.
     pub fields: Vec<(String, Field)>,
     /// The indexes of the partitions that it names.
     pub partitions: Vec<usize>,
@@ -56,6 +60,8 @@ pub(crate) fn describe(
         spec,
         found: Description::default(),
     };
+
+    // Serde writes a variant with content as `{"variant": content}`, and a unit variant as a string.
     let (mut kind, mut fields) = match json.expect("an event has only string keys") {
         Field::Object(mut variant) if variant.len() == 1 => {
             let (kind, content) = variant.remove(0);
@@ -63,6 +69,7 @@ pub(crate) fn describe(
         }
         unit => (unit.to_string(), Vec::new()),
     };
+
     for (_, suffix) in fields.extract_if(.., |(name, _)| name == "kind") {
         kind = format!("{kind}-{suffix}");
     }
@@ -70,6 +77,7 @@ pub(crate) fn describe(
     for (_, api) in fields.extract_if(.., |(name, _)| name == "api") {
         kind = kind.replace("Produce", &api.to_string());
     }
+
     Description {
         kind,
         fields,
@@ -77,13 +85,16 @@ pub(crate) fn describe(
     }
 }
 
+/// Walks through the fields of one event, and replaces indexes by names.
 struct Namer<'a> {
     layout: &'a Layout,
     spec: Option<&'a ClusterSpec>,
+    /// Collects the partitions and brokers that the walk has met.
     found: Description,
 }
 
 impl Namer<'_> {
+    /// Resolves each field, and replaces a nested object by its fields. A repeated name gets the prefix `other_`.
     fn flatten(&mut self, fields: Vec<(String, Field)>) -> Vec<(String, Field)> {
         let mut flat = Vec::new();
         for (name, field) in fields {
@@ -101,22 +112,27 @@ impl Namer<'_> {
                 (_, field) => flat.push((name, field)),
             }
         }
+
         // A replica and a batch both name their partition. Only such exact repetitions are dropped.
         let mut unique: Vec<(String, Field)> = Vec::new();
-        for mut field in flat {
-            if !unique.contains(&field) {
-                while unique.iter().any(|it| it.0 == field.0) {
-                    field.0.insert_str(0, "other_");
-                }
-                unique.push(field);
+        for field in flat {
+            if unique.contains(&field) {
+                continue;
             }
+            let (mut name, value) = field;
+            while unique.iter().any(|(taken, _)| *taken == name) {
+                name.insert_str(0, "other_");
+            }
+            unique.push((name, value));
         }
         unique
     }
 
+    /// Replaces the indexes in the field called `name`, at any depth.
     fn resolve(&mut self, name: &str, field: Field) -> Field {
         match field {
             Field::Object(fields) => match &fields[..] {
+                // An object such as `{"slot": 1}` only says what kind of index it holds.
                 [(tag, index)] if tag == "slot" || tag.ends_with("_index") => {
                     self.resolve(tag, index.clone())
                 }
@@ -137,21 +153,25 @@ impl Namer<'_> {
         }
     }
 
+    /// Returns the name or broker id for an index in `field`; `None` if the number should stay.
+    /// Also adds partitions and brokers to `found`.
     fn name(&mut self, field: &str, index: usize) -> Option<Value> {
         let partitions = &self.layout.partitions;
         if BROKER_FIELDS.contains(&field) {
             self.found.brokers.push(index as i32);
         }
+
         Some(match field {
             "partition" | "partitions" | "forgotten" => {
                 self.found.partitions.push(index);
                 partitions.get(index)?.to_string().into()
             }
-            "slot" => (*partitions
-                .get(*self.found.partitions.last()?)?
-                .brokers
-                .get(index)?)
-            .into(),
+            "slot" => {
+                // A slot belongs to the partition that was named last.
+                let partition = partitions.get(*self.found.partitions.last()?)?;
+                let broker = *partition.brokers.get(index)?;
+                broker.into()
+            }
             "broker_index" => self.spec?.brokers.get(index)?.id.into(),
             "producer" => self.spec?.producers.get(index)?.name.as_str().into(),
             "consumer" => self.spec?.consumers.get(index)?.name.as_str().into(),
@@ -170,11 +190,9 @@ impl fmt::Display for Field {
             Field::Scalar(value) => value.fmt(f),
             Field::List(items) => {
                 let is_flat = items.iter().all(|item| matches!(item, Field::Scalar(_)));
+                let separator = if is_flat { "," } else { "; " };
                 f.write_str("[")?;
-                items
-                    .iter()
-                    .format(if is_flat { "," } else { "; " })
-                    .fmt(f)?;
+                items.iter().format(separator).fmt(f)?;
                 f.write_str("]")
             }
             Field::Object(fields) => {

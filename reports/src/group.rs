@@ -7,7 +7,7 @@ pub(crate) fn grouped<K: PartialEq, V>(
     grouped_by(pairs, K::eq)
 }
 
-/// Like [`grouped`]. A value joins the first group whose key `matches` its own.
+/// Groups values like [`grouped`], but a value joins the first group whose key `matches` its own.
 pub(crate) fn grouped_by<K, V>(
     pairs: impl IntoIterator<Item = (K, V)>,
     matches: impl Fn(&K, &K) -> bool,

@@ -1,4 +1,6 @@
 //! Formats numbers and lists for people.
+//!
+//! Each function chooses a unit and a precision that keep the text short. No result depends on the locale.
 
 use std::fmt::Display;
 
@@ -9,6 +11,11 @@ use num_traits::AsPrimitive;
 /// One of the formatting functions of this module.
 pub(crate) type Format = fn(f64) -> String;
 
+const SECOND_MS: f64 = 1_000.0;
+const MINUTE_MS: f64 = 60_000.0;
+const HOUR_MS: f64 = 3_600_000.0;
+const DAY_MS: f64 = 86_400_000.0;
+
 /// Converts nanoseconds to milliseconds.
 pub fn ms(ns: u64) -> f64 {
     ns as f64 / 1e6
@@ -17,20 +24,19 @@ pub fn ms(ns: u64) -> f64 {
 /// Formats a duration given in milliseconds: `0`, `0.12 ms`, `150 ms`, `40.03 s`, `1 h 2 min`,
 /// `7 days`, `50.7 million years`.
 pub fn duration(ms: f64) -> String {
-    const DAY_MS: f64 = 86_400_000.0;
     let years = ms / (365.25 * DAY_MS);
+    // The unit follows the rounded value, so that 999.9 ms becomes `1 s`, not `1000 ms`.
     let rounded = ms.round();
+
     if ms == 0.0 {
         "0".to_owned()
     } else if ms < 100.0 {
         format!("{} ms", trimmed(ms, 2))
-    } else if rounded < 1_000.0 {
+    } else if rounded < SECOND_MS {
         format!("{rounded} ms")
-    } else if rounded < 600_000.0 {
-        format!(
-            "{} s",
-            trimmed(ms / 1_000.0, if rounded < 100_000.0 { 3 } else { 1 })
-        )
+    } else if rounded < 10.0 * MINUTE_MS {
+        let decimals = if rounded < 100.0 * SECOND_MS { 3 } else { 1 };
+        format!("{} s", trimmed(ms / SECOND_MS, decimals))
     } else if years >= 1e6 {
         format!("{} million years", trimmed(years / 1e6, 1))
     } else if years >= 100.0 {
@@ -40,7 +46,7 @@ pub fn duration(ms: f64) -> String {
     } else if ms >= 2.0 * DAY_MS {
         format!("{} days", trimmed(ms / DAY_MS, 1))
     } else {
-        let minutes = (ms / 60_000.0).round() as u64;
+        let minutes = (ms / MINUTE_MS).round() as u64;
         match (minutes / 60, minutes % 60) {
             (0, minutes) => format!("{minutes} min"),
             (hours, 0) => format!("{hours} h"),
@@ -56,22 +62,18 @@ pub(crate) fn length(time: SimDuration) -> String {
 
 /// Formats a point in time given in milliseconds: `20.000 s`.
 pub(crate) fn time(ms: f64) -> String {
-    format!("{:.3} s", ms / 1_000.0)
+    format!("{:.3} s", ms / SECOND_MS)
 }
 
 /// Formats a point in time for a sentence: like [`time`], but `3 h 17 min` from one hour on.
 pub(crate) fn moment(ms: f64) -> String {
-    if ms < 3_600_000.0 {
-        time(ms)
-    } else {
-        duration(ms)
-    }
+    if ms < HOUR_MS { time(ms) } else { duration(ms) }
 }
 
 /// Formats a count or a mean of counts: `6`, `6.25`, `12,000`.
 pub fn count(value: impl AsPrimitive<f64>) -> String {
     let mut text = trimmed(value.as_(), 2);
-    let first_digit = usize::from(text.starts_with('-'));
+    let first_digit = if text.starts_with('-') { 1 } else { 0 };
     let mut end = text.find('.').unwrap_or(text.len());
     while end > first_digit + 3 {
         end -= 3;
@@ -86,7 +88,11 @@ pub(crate) fn bytes(bytes: f64) -> String {
     let fitting = units.into_iter().find(|(size, _)| bytes >= *size);
     let (size, unit) = fitting.unwrap_or((1.0, "B"));
     let value = bytes / size;
-    let decimals = usize::from(value < 10.0) + usize::from(value < 100.0);
+    let decimals = match value {
+        ..10.0 => 2,
+        10.0..100.0 => 1,
+        _ => 0,
+    };
     format!("{} {unit}", trimmed(value, decimals))
 }
 
@@ -94,9 +100,9 @@ pub(crate) fn bytes(bytes: f64) -> String {
 pub(crate) fn share(share: f64) -> String {
     let percent = share * 100.0;
     let decimals = match percent {
-        p if p == 0.0 || p >= 10.0 => 0,
-        p if p >= 1.0 => 1,
-        p if p >= 0.1 => 2,
+        0.0 | 10.0.. => 0,
+        1.0.. => 1,
+        0.1.. => 2,
         _ => 3,
     };
     if percent > 0.0 && percent < 0.001 {
@@ -137,10 +143,10 @@ pub(crate) fn in_brackets(prefix: &str, mut parts: impl Iterator<Item = impl Dis
     }
 }
 
-/// Omits the separator if a part is empty.
+/// Joins two texts. Omits the separator if one of them is empty.
 pub(crate) fn joined(first: &str, separator: &str, second: &str) -> String {
     let parts = [first, second].into_iter();
-    parts.filter(|it| !it.is_empty()).join(separator)
+    parts.filter(|part| !part.is_empty()).join(separator)
 }
 
 /// Converts the first letter to upper case.

@@ -1,4 +1,8 @@
 //! Traces: a filter over the events of one run, and their lines as text or JSON.
+//!
+//! A [`Tracer`] observes the run, and passes a [`Line`] for each event that matches its [`Filter`].
+//! [`Line::json`] or a [`Diagram`] formats the line. A *change* is a rare event, such as an election or a fault,
+//! as opposed to messages and records.
 
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
@@ -8,7 +12,7 @@ use isrlab_scenarios::printable::one_line;
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{
     BrokerChangeKind, Change, Evaluation, Event, Evidence, Interest, IsrAuthor, Observer,
-    RecordEvent, Scope, StepKind,
+    RecordEvent, Scope, SentMessage, StepKind,
 };
 use isrlab_sim::spec::{ClusterSpec, Node};
 use isrlab_sim::summary::RunSummary;
@@ -19,6 +23,7 @@ use crate::fields::{Description, Field, describe};
 
 /// The most nodes that get a column each. With more, each line names its nodes.
 const COLUMNS_MAX: usize = 12;
+/// The width of a node's column, including one space.
 const COLUMN_CHARS: usize = 6;
 
 /// Selects events. An empty list matches every event.
@@ -30,7 +35,7 @@ pub struct Filter {
     pub only_changes: bool,
     /// Partition indexes. The changes of brokers and faults match every partition.
     pub partitions: Vec<usize>,
-    /// A change that names no broker matches every broker.
+    /// Broker ids. A change that names no broker matches every broker.
     pub brokers: Vec<i32>,
     /// Kinds as the lines show them, such as `isr-shrink` or `Fetch`.
     pub kinds: Vec<String>,
@@ -44,8 +49,11 @@ pub struct Line {
     description: Description,
 }
 
+/// Where an event is drawn in the diagram.
 enum Place {
+    /// A mark in the column of one node, or no mark.
     At(Option<Node>),
+    /// An arrow between two nodes.
     Message {
         from: Node,
         to: Node,
@@ -61,7 +69,7 @@ pub struct Tracer<'a> {
     on_line: &'a mut dyn FnMut(Line),
     /// The filter can match only changes and violations.
     only_changes: bool,
-    /// By fault: the broker that it named when it last started, and the client of its links.
+    /// For each fault, the broker that it named when it last started, and the client of its links.
     fault_brokers: Vec<Vec<i32>>,
     /// The kinds of the events that matched all other parts of the filter.
     pub kinds: BTreeSet<String>,
@@ -74,13 +82,14 @@ impl<'a> Tracer<'a> {
         filter: &'a Filter,
         on_line: &'a mut dyn FnMut(Line),
     ) -> Self {
+        let are_all_kinds_changes =
+            || !filter.kinds.is_empty() && filter.kinds.iter().all(|kind| is_change(kind));
         Tracer {
             spec,
             layout: Layout::of(spec),
             filter,
             on_line,
-            only_changes: filter.only_changes
-                || !filter.kinds.is_empty() && filter.kinds.iter().all(|kind| is_change(kind)),
+            only_changes: filter.only_changes || are_all_kinds_changes(),
             fault_brokers: vec![Vec::new(); spec.faults.len()],
             kinds: BTreeSet::new(),
         }
@@ -88,29 +97,31 @@ impl<'a> Tracer<'a> {
 
     /// Adds the violations that began in the window. They come last, because they depend on the whole history.
     pub fn add_violations(&mut self, run: &RunSummary) {
-        let properties = run.history.violations.iter().map(|it| {
+        let properties = run.history.violations.iter().map(|violation| {
             let fields = json!({
-                "partition": it.partition,
-                "name": it.property,
-                "cause": it.cause,
-                "records": it.records,
+                "partition": violation.partition,
+                "name": violation.property,
+                "cause": violation.cause,
+                "records": violation.records,
             });
-            (it.at, fields)
+            (violation.at, fields)
         });
         let invariants = run.invariants.iter().filter_map(|result| {
-            let it = result.violation.as_ref()?;
+            let violation = result.violation.as_ref()?;
             let fields = json!({
-                "partition": it.partition,
+                "partition": violation.partition,
                 "name": result.name,
-                "state": format!("{}; {}", it.event, it.state),
+                "state": format!("{}; {}", violation.event, violation.state),
             });
-            Some((it.at, fields))
+            Some((violation.at, fields))
         });
+
         let mut violations = Vec::from_iter(properties.chain(invariants));
         violations.retain(|(at, _)| self.filter.window.contains(at));
         violations.sort_by_key(|(at, _)| *at);
         for (at, fields) in violations {
             let mut description = self.describe(&json!({"violation": fields}));
+            // A violation names no broker, so it matches every broker.
             description.brokers.clone_from(&self.filter.brokers);
             self.select(at, Place::At(None), description);
         }
@@ -120,10 +131,12 @@ impl<'a> Tracer<'a> {
         describe(event, &self.layout, Some(self.spec))
     }
 
+    /// Passes on a line if its partitions, brokers and kind match the filter.
     fn select(&mut self, at: SimTime, place: Place, description: Description) {
         fn matches<T: PartialEq>(wanted: &[T], found: &[T]) -> bool {
-            wanted.is_empty() || found.iter().any(|it| wanted.contains(it))
+            wanted.is_empty() || found.iter().any(|value| wanted.contains(value))
         }
+
         let Filter {
             partitions,
             brokers,
@@ -140,6 +153,79 @@ impl<'a> Tracer<'a> {
                 });
             }
         }
+    }
+
+    /// Traces the sending or the arrival of a message.
+    fn trace_message(&mut self, at: SimTime, event: &Event<'_>, message: &SentMessage<'_>) {
+        let mut description = self.describe(message.body);
+        let ends = [message.from, message.to].map(|node| match node {
+            Node::Broker(id) => Some(*id),
+            _ => None,
+        });
+        description.brokers.extend(ends.iter().flatten());
+
+        // An incremental fetch also serves the partitions that it does not list.
+        if description.partitions.is_empty() || description.kind == "Fetch" {
+            let shared = self.filter.partitions.iter().filter(|&&index| {
+                let hosts = &self.layout.partitions[index].brokers;
+                ends.iter().flatten().all(|id| hosts.contains(id))
+            });
+            description.partitions.extend(shared);
+        }
+
+        let mut add = |name: &str, value| {
+            description
+                .fields
+                .push((name.to_owned(), Field::Scalar(value)))
+        };
+        match *event {
+            Event::MessageSent { departs, .. } if departs != at => {
+                add("departs_ms", json!(departs.as_nanos() as f64 / 1e6))
+            }
+            Event::MessageArrived {
+                is_deferred: true, ..
+            } => add("deferred", json!(true)),
+            _ => {}
+        }
+
+        let place = Place::Message {
+            from: message.from.clone(),
+            to: message.to.clone(),
+            has_arrived: matches!(event, Event::MessageArrived { .. }),
+        };
+        self.select(at, place, description);
+    }
+
+    /// Traces an event that is not a message.
+    fn trace_local(&mut self, at: SimTime, event: &Event<'_>) {
+        let mut description = self.describe(event);
+
+        // Add the brokers that `describe` does not find. The first one decides the column.
+        let brokers = &mut description.brokers;
+        match event {
+            Event::Change(Change::Election(election)) => {
+                brokers.extend(election.from.into_iter().chain(election.to))
+            }
+            Event::Change(Change::Isr(change)) if change.by == IsrAuthor::Leader => {
+                brokers.insert(0, change.leader)
+            }
+            Event::Change(Change::Isr(change)) => brokers.extend(&change.new_isr),
+            Event::Change(Change::FaultStarted { fault, .. } | Change::FaultEnded { fault }) => {
+                brokers.extend(&self.fault_brokers[*fault]);
+            }
+            _ => {}
+        }
+        let place = Place::At(subject(event, &description));
+
+        // A change that names no partition or no broker matches all of them.
+        let is_change = matches!(event, Event::Change(_));
+        if is_change && description.partitions.is_empty() {
+            description.partitions.clone_from(&self.filter.partitions);
+        }
+        if is_change && description.brokers.is_empty() {
+            description.brokers.clone_from(&self.filter.brokers);
+        }
+        self.select(at, place, description);
     }
 }
 
@@ -160,6 +246,7 @@ impl Observer for Tracer<'_> {
     }
 
     fn event(&mut self, at: SimTime, event: &Event<'_>) {
+        // The end of a fault names no broker, so remember those of its start, even outside the window.
         if let Event::Change(Change::FaultStarted {
             fault,
             broker,
@@ -172,105 +259,54 @@ impl Observer for Tracer<'_> {
                 self.fault_brokers[fault].extend(client);
             }
         }
-        let is_change = matches!(event, Event::Change(_));
-        if !self.filter.window.contains(&at) || self.only_changes && !is_change {
+
+        let is_wanted = !self.only_changes || matches!(event, Event::Change(_));
+        if !self.filter.window.contains(&at) || !is_wanted || is_redundant(event) {
             return;
         }
+
         match event {
-            // Other lines already show these.
-            Event::Step(step) if !matches!(step.kind, StepKind::Fetched { .. }) => {}
-            Event::Evidence(
-                Evidence::FaultApplied {
-                    has_effect: true, ..
-                }
-                | Evidence::Evaluated {
-                    evaluation: Evaluation::Held | Evaluation::NotPromised(_),
-                    ..
-                }
-                | Evidence::FinalLog { .. }
-                | Evidence::UncleanIsr(_)
-                | Evidence::CandidatesChanged { .. }
-                | Evidence::IntactReplica { .. }
-                | Evidence::StatusChanged { .. },
-            ) => {}
-            Event::Record(RecordEvent::HighWatermark { from, offset, .. })
-                if *from == Some(*offset) => {}
             Event::MessageSent { message, .. } | Event::MessageArrived { message, .. } => {
-                let mut description = self.describe(message.body);
-                let ends = [message.from, message.to].map(|node| match node {
-                    Node::Broker(id) => Some(*id),
-                    _ => None,
-                });
-                description.brokers.extend(ends.iter().flatten());
-                // An incremental fetch also serves the partitions that it does not list.
-                if description.partitions.is_empty() || description.kind == "Fetch" {
-                    let shared = self.filter.partitions.iter().filter(|&&index| {
-                        let hosts = &self.layout.partitions[index].brokers;
-                        ends.iter().flatten().all(|id| hosts.contains(id))
-                    });
-                    description.partitions.extend(shared);
-                }
-                let mut add = |name: &str, value| {
-                    description
-                        .fields
-                        .push((name.to_owned(), Field::Scalar(value)))
-                };
-                match *event {
-                    Event::MessageSent { departs, .. } if departs != at => {
-                        add("departs_ms", json!(departs.as_nanos() as f64 / 1e6))
-                    }
-                    Event::MessageArrived {
-                        is_deferred: true, ..
-                    } => add("deferred", json!(true)),
-                    _ => {}
-                }
-                let place = Place::Message {
-                    from: message.from.clone(),
-                    to: message.to.clone(),
-                    has_arrived: matches!(event, Event::MessageArrived { .. }),
-                };
-                self.select(at, place, description);
+                self.trace_message(at, event, message)
             }
-            _ => {
-                let mut description = self.describe(event);
-                if is_change && description.partitions.is_empty() {
-                    description.partitions.clone_from(&self.filter.partitions);
-                }
-                let brokers = &mut description.brokers;
-                match event {
-                    Event::Change(Change::Election(it)) => {
-                        brokers.extend(it.from.into_iter().chain(it.to))
-                    }
-                    Event::Change(Change::Isr(it)) if it.by == IsrAuthor::Leader => {
-                        brokers.insert(0, it.leader)
-                    }
-                    Event::Change(Change::Isr(it)) => brokers.extend(&it.new_isr),
-                    Event::Change(
-                        Change::FaultStarted { fault, .. } | Change::FaultEnded { fault },
-                    ) => {
-                        brokers.extend(&self.fault_brokers[*fault]);
-                    }
-                    _ => {}
-                }
-                let place = Place::At(subject(event, &description));
-                if is_change && description.brokers.is_empty() {
-                    description.brokers.clone_from(&self.filter.brokers);
-                }
-                self.select(at, place, description);
-            }
+            _ => self.trace_local(at, event),
         }
+    }
+}
+
+/// Returns whether an event needs no line, because other lines already show it or it changes nothing.
+fn is_redundant(event: &Event<'_>) -> bool {
+    match event {
+        Event::Step(step) => !matches!(step.kind, StepKind::Fetched { .. }),
+        Event::Evidence(
+            Evidence::FaultApplied {
+                has_effect: true, ..
+            }
+            | Evidence::Evaluated {
+                evaluation: Evaluation::Held | Evaluation::NotPromised(_),
+                ..
+            }
+            | Evidence::FinalLog { .. }
+            | Evidence::UncleanIsr(_)
+            | Evidence::CandidatesChanged { .. }
+            | Evidence::IntactReplica { .. }
+            | Evidence::StatusChanged { .. },
+        ) => true,
+        Event::Record(RecordEvent::HighWatermark { from, offset, .. }) => *from == Some(*offset),
+        _ => false,
     }
 }
 
 /// Returns whether the lines of this kind are changes or violations.
 fn is_change(kind: &str) -> bool {
+    // In the schema, each variant is an object whose only required key is its name.
     let schema = schemars::schema_for!(Change).to_value();
     let mut variants = schema["oneOf"].as_array().into_iter().flatten();
     matches!(kind, "violation" | "isr-shrink" | "isr-expand")
         || kind
             .strip_prefix("broker-")
-            .is_some_and(|it| BrokerChangeKind::NAMES.contains(&it))
-        || variants.any(|it| it["required"][0] == kind)
+            .is_some_and(|name| BrokerChangeKind::NAMES.contains(&name))
+        || variants.any(|variant| variant["required"][0] == kind)
 }
 
 /// Returns the node in whose column an event is marked.
@@ -279,17 +315,17 @@ fn subject(event: &Event<'_>, description: &Description) -> Option<Node> {
         Event::Change(Change::Election(_) | Change::Elr { .. } | Change::Controller { .. }) => {
             Some(Node::Controller)
         }
-        Event::Change(Change::Isr(it)) if it.by != IsrAuthor::Leader => Some(Node::Controller),
-        _ => description
-            .brokers
-            .first()
-            .map(|&id| Node::Broker(id))
-            .or_else(|| {
-                let mut fields = description.fields.iter();
-                let (_, client) =
-                    fields.find(|(name, _)| name == "producer" || name == "consumer")?;
-                Some(Node::Client(client.to_string()))
-            }),
+        Event::Change(Change::Isr(change)) if change.by != IsrAuthor::Leader => {
+            Some(Node::Controller)
+        }
+        _ => {
+            if let Some(&id) = description.brokers.first() {
+                return Some(Node::Broker(id));
+            }
+            let mut fields = description.fields.iter();
+            let (_, client) = fields.find(|(name, _)| name == "producer" || name == "consumer")?;
+            Some(Node::Client(client.to_string()))
+        }
     }
 }
 
@@ -320,6 +356,7 @@ impl Line {
                 ("arrived", json!(has_arrived)),
             ]);
         }
+
         let head = head
             .into_iter()
             .map(|(name, value)| (name.to_owned(), Field::Scalar(value)));
@@ -332,39 +369,32 @@ impl Line {
 
 /// The text format: a sequence diagram with one column for each node.
 pub struct Diagram {
-    /// Empty if there are too many nodes.
+    /// The node of each column; empty if there are too many nodes.
     columns: Vec<Node>,
 }
 
 impl Diagram {
     /// Chooses the nodes that get a column. The partition indexes of `filter` must exist in `spec`.
     pub fn new(spec: &ClusterSpec, filter: &Filter) -> Self {
-        let (layout, shown) = (Layout::of(spec), &filter.partitions);
+        let layout = Layout::of(spec);
+        let shown = &filter.partitions;
         let has_replica = |id: &i32| {
             shown.is_empty()
                 || shown
                     .iter()
-                    .any(|&it| layout.partitions[it].brokers.contains(id))
+                    .any(|&index| layout.partitions[index].brokers.contains(id))
         };
-        let clients = spec
-            .producers
-            .iter()
-            .map(|it| &it.name)
-            .chain(spec.reader_names());
-        let mut columns = Vec::from_iter(
-            clients
-                .filter(|_| !filter.only_changes)
-                .cloned()
-                .map(Node::Client),
-        );
-        columns.extend(
-            spec.brokers
-                .iter()
-                .map(|it| it.id)
-                .filter(has_replica)
-                .map(Node::Broker),
-        );
+
+        let mut columns = Vec::new();
+        if !filter.only_changes {
+            let producers = spec.producers.iter().map(|producer| &producer.name);
+            let clients = producers.chain(spec.reader_names());
+            columns.extend(clients.cloned().map(Node::Client));
+        }
+        let brokers = spec.brokers.iter().map(|broker| broker.id);
+        columns.extend(brokers.filter(has_replica).map(Node::Broker));
         columns.push(Node::Controller);
+
         if columns.len() > COLUMNS_MAX {
             columns.clear();
         }
@@ -401,6 +431,7 @@ impl Diagram {
         )
     }
 
+    /// Aligns the four parts of a line.
     fn row(&self, time: &str, nodes: &str, kind: &str, fields: &str) -> String {
         let width = if self.columns.is_empty() {
             4 * COLUMN_CHARS
@@ -411,13 +442,16 @@ impl Diagram {
         one_line(format!("{time:>14}  {nodes:width$}{kind:17} {fields}").trim_end())
     }
 
+    /// Draws the mark or the arrow of an event across the columns. Nodes without a column are named instead.
     fn draw(&self, place: &Place) -> String {
-        let position = |node| Some(self.columns.iter().position(|it| it == node)? * COLUMN_CHARS);
+        let position =
+            |node| Some(self.columns.iter().position(|column| column == node)? * COLUMN_CHARS);
         let mut cells = Vec::from_iter(
             format!("{:COLUMN_CHARS$}", '·')
                 .repeat(self.columns.len())
                 .chars(),
         );
+
         match place {
             Place::At(None) => {}
             Place::At(Some(node)) => match position(node) {
@@ -429,18 +463,46 @@ impl Diagram {
                 to,
                 has_arrived,
             } => {
-                let (shaft, right, left) = if *has_arrived {
-                    ('─', ('├', '▶'), ('┤', '◀'))
+                let arrow = if *has_arrived {
+                    Arrow::ARRIVED
                 } else {
-                    ('┄', ('○', '▷'), ('○', '◁'))
+                    Arrow::SENT
                 };
                 let (Some(tail), Some(head)) = (position(from), position(to)) else {
-                    return format!("{} {shaft}{} {}", label(from), right.1, label(to));
+                    let (_, tip) = arrow.rightwards;
+                    return format!("{} {}{tip} {}", label(from), arrow.shaft, label(to));
                 };
-                cells[tail.min(head)..tail.max(head)].fill(shaft);
-                (cells[tail], cells[head]) = if tail < head { right } else { left };
+
+                let (base, tip) = if tail < head {
+                    arrow.rightwards
+                } else {
+                    arrow.leftwards
+                };
+                cells[tail.min(head)..tail.max(head)].fill(arrow.shaft);
+                cells[tail] = base;
+                cells[head] = tip;
             }
         }
         String::from_iter(cells)
     }
+}
+
+/// The characters of a message's arrow. Each direction has one at the sender and one at the receiver.
+struct Arrow {
+    shaft: char,
+    rightwards: (char, char),
+    leftwards: (char, char),
+}
+
+impl Arrow {
+    const SENT: Arrow = Arrow {
+        shaft: '┄',
+        rightwards: ('○', '▷'),
+        leftwards: ('○', '◁'),
+    };
+    const ARRIVED: Arrow = Arrow {
+        shaft: '─',
+        rightwards: ('├', '▶'),
+        leftwards: ('┤', '◀'),
+    };
 }

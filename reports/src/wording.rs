@@ -1,4 +1,7 @@
 //! The words for metrics and checks. Text, figures and JUnit share them, so that one label has one meaning.
+//!
+//! A [`Statistic`] is either a metric of a run, or the *share* of runs in which something happened.
+//! A [`Check`] is one result that can affect the exit code, such as that of a property or an expectation.
 
 use isrlab_runner::stats::Interval;
 use isrlab_runner::{Check, CheckKind, Policy, Statistic, Status, Violation};
@@ -11,18 +14,23 @@ use isrlab_sim::summary::metric::{OverSeeds, Unit};
 use crate::human;
 
 /// Returns the label of a metric, or else its name.
-pub(crate) fn label(of: Statistic) -> &'static str {
-    of.metric().and_then(|it| it.label).unwrap_or(of.name())
+pub(crate) fn label(statistic: Statistic) -> &'static str {
+    statistic
+        .metric()
+        .and_then(|metric| metric.label)
+        .unwrap_or(statistic.name())
 }
 
 /// Returns `count`, `ms`, `1/s`, or `share` for a share of runs.
-pub(crate) fn unit(of: Statistic) -> &'static str {
-    of.metric().map_or("share", |metric| metric.unit.name())
+pub(crate) fn unit(statistic: Statistic) -> &'static str {
+    statistic
+        .metric()
+        .map_or("share", |metric| metric.unit.name())
 }
 
 /// Describes a metric or a share of runs, in whole sentences.
-pub(crate) fn doc(of: Statistic) -> String {
-    let text = match of {
+pub(crate) fn doc(statistic: Statistic) -> String {
+    let text = match statistic {
         Statistic::Metric(id) => id.metric().doc,
         Statistic::Share(share) => &format!("Fraction of runs in which {}", share.doc),
     };
@@ -30,14 +38,15 @@ pub(crate) fn doc(of: Statistic) -> String {
 }
 
 /// Whether several seeds are shown by their maximum, and not by their mean.
-pub(crate) fn is_maximum(of: Statistic) -> bool {
-    of.metric()
-        .is_some_and(|it| it.over_seeds == OverSeeds::Max)
+pub(crate) fn is_maximum(statistic: Statistic) -> bool {
+    statistic
+        .metric()
+        .is_some_and(|metric| metric.over_seeds == OverSeeds::Max)
 }
 
 /// Formats a value of a metric.
-pub(crate) fn value(of: Statistic, value: f64) -> String {
-    match of.metric().map(|it| it.unit) {
+pub(crate) fn value(statistic: Statistic, value: f64) -> String {
+    match statistic.metric().map(|metric| metric.unit) {
         Some(Unit::Moment) => human::moment(value),
         Some(Unit::Milliseconds) => human::duration(value),
         Some(Unit::Bytes) => human::bytes(value),
@@ -47,32 +56,37 @@ pub(crate) fn value(of: Statistic, value: f64) -> String {
 }
 
 /// Formats a mean and half the width of its interval in one unit: `13.6 ± 0.5 s`. A share is in percentage points.
-pub(crate) fn with_margin(of: Statistic, mean: f64, margin: f64) -> String {
-    rounded(of, [mean, margin], margin, |[mean, margin], unit| {
+pub(crate) fn with_margin(statistic: Statistic, mean: f64, margin: f64) -> String {
+    rounded(statistic, [mean, margin], margin, |[mean, margin], unit| {
         format!("{mean} ± {margin}{unit}")
     })
 }
 
 /// Formats a mean whose interval reaches from 0 to `high`: `1.5 s (0 to 3.3 s)`.
-pub(crate) fn with_upper_end(of: Statistic, mean: f64, high: f64) -> String {
-    rounded(of, [mean, high], high - mean, |[mean, high], unit| {
-        format!("{mean}{unit} (0 to {high}{unit})")
-    })
+pub(crate) fn with_upper_end(statistic: Statistic, mean: f64, high: f64) -> String {
+    rounded(
+        statistic,
+        [mean, high],
+        high - mean,
+        |[mean, high], unit| format!("{mean}{unit} (0 to {high}{unit})"),
+    )
 }
 
 /// Passes a mean, another number and their unit to `join`. If `margin` is negligible, it returns only the mean.
 ///
 /// Both get the decimals that show one digit of `margin`, or two if it begins with 1 or 2.
 fn rounded(
-    of: Statistic,
+    statistic: Statistic,
     [mean, other]: [f64; 2],
     margin: f64,
     join: impl Fn([String; 2], &str) -> String,
 ) -> String {
     const DECIMALS_MAX: usize = 6;
+    /// The margin must be at least this many units of the last decimal.
+    const MARGIN_UNITS_MIN: f64 = 3.0;
 
     let (size, unit) = match (
-        of.metric().map(|metric| metric.unit),
+        statistic.metric().map(|metric| metric.unit),
         mean.abs().max(margin),
     ) {
         (Some(Unit::Moment | Unit::Milliseconds), 1e3..) => (1e3, " s"),
@@ -86,7 +100,7 @@ fn rounded(
     let other = other / size;
     let margin = margin / size;
 
-    let is_enough = |&decimals: &usize| margin * libm::exp10(decimals as f64) >= 3.0;
+    let is_enough = |&decimals: &usize| margin * libm::exp10(decimals as f64) >= MARGIN_UNITS_MIN;
     match (0..=DECIMALS_MAX).find(is_enough) {
         None => human::trimmed(mean, DECIMALS_MAX) + unit,
         Some(0) => join(
@@ -101,13 +115,13 @@ fn rounded(
 }
 
 /// Formats a mean difference with its sign: `+1.2 ± 0.5 s`.
-pub(crate) fn difference(of: Statistic, mean: f64, interval: Option<Interval>) -> String {
+pub(crate) fn difference(statistic: Statistic, mean: f64, interval: Option<Interval>) -> String {
     let margin = interval.map_or(0.0, |interval| (interval.high - interval.low) / 2.0);
     if mean == 0.0 && margin == 0.0 {
         return "0".to_owned();
     }
     let sign = if mean > 0.0 { "+" } else { "" };
-    format!("{sign}{}", with_margin(of, mean, margin))
+    format!("{sign}{}", with_margin(statistic, mean, margin))
 }
 
 /// Names a check, whatever its status.
@@ -132,7 +146,7 @@ pub(crate) fn clause(check: &Check) -> String {
     subject(check) + verb(check)
 }
 
-/// Like [`clause`], but a guarantee has its statement too.
+/// States the result like [`clause`], but also quotes the statement of a guarantee.
 pub(crate) fn explained_clause(check: &Check) -> String {
     if check.kind == CheckKind::Guarantee && !check.sentence().is_empty() {
         format!("the guarantee {}{}", stated(check), verb(check))
@@ -146,6 +160,7 @@ pub(crate) fn stated(check: &Check) -> String {
     format!("\"{}\" ({})", check.sentence(), check.name)
 }
 
+/// Returns the words that follow the [`subject`], with a leading space. Some kinds of checks need none.
 fn verb(check: &Check) -> &'static str {
     match (check.kind, check.status) {
         (CheckKind::Start | CheckKind::Completion | CheckKind::Premise | CheckKind::Harm, _) => "",
@@ -175,7 +190,8 @@ pub(crate) fn time_label(check: &Check) -> &'static str {
     }
 }
 
-/// Returns the values or the reason behind a check, such as `3 records in orders-0, first at 20.000 s; cause: KAFKA-1211`.
+/// Returns the values or the reason behind a check.
+/// An example is `3 records in orders-0, first at 20.000 s; cause: KAFKA-1211`.
 pub(crate) fn evidence(check: &Check) -> String {
     let Some(Violation {
         allowed_by,
@@ -189,18 +205,22 @@ pub(crate) fn evidence(check: &Check) -> String {
     else {
         return check.evidence.clone();
     };
+
     let others = match partitions.saturating_sub(1) {
         0 => String::new(),
         others => format!(" and {}", human::counted(others, "other partition")),
     };
     let at = human::time(human::ms(*at_ns));
     if let Some(invariant) = invariant {
-        let follower = (invariant.follower).map_or(String::new(), |id| format!(" (follower {id})"));
+        let follower = invariant
+            .follower
+            .map_or(String::new(), |id| format!(" (follower {id})"));
         return format!(
             "in {partition}{follower}{others}, first at {at}: {}; {}",
             invariant.event, invariant.state
         );
     }
+
     let records = if *records == 0 {
         String::new()
     } else {
@@ -212,6 +232,7 @@ pub(crate) fn evidence(check: &Check) -> String {
     let allowed = allowed_by
         .as_ref()
         .map_or(String::new(), |setting| format!("; allowed by {setting}"));
+
     let label = time_label(check);
     let facts = format!("{records}in {partition}{others}, {label} {at}{cause}{allowed}");
     human::joined(&facts, "; ", &check.evidence)
@@ -222,6 +243,7 @@ pub(crate) fn timestamp_policy(policy: &TimestampPolicy) -> String {
     if policy.timestamp_type == TimestampType::LogAppendTime {
         return policy.timestamp_type.to_string();
     }
+
     let limit = |ms: TimeMs| (ms < TimeMs::MAX).then(|| human::duration(ms.as_millis() as f64));
     let limits = match (
         limit(policy.limits.after_max),

@@ -1,6 +1,10 @@
 //! Everything that can pass or fail is a [`Check`]. The mark, the exit code and JUnit follow from its [`Outcome`].
 //!
-//! docs/reference/verdicts.md has the same table for users.
+//! A check has a [`Status`], which says what happened, such as "violated" or "not tested". Its *outcome* says what
+//! that means for the command. For example, an untested expectation is skipped, but with `--strict` it makes the
+//! command incomplete. docs/reference/verdicts.md has the whole table for users.
+//!
+//! A [`CheckTotal`] adds up one check over the runs of a *cell*, which are runs that differ only in their seed.
 
 use isrlab_scenarios::{Expectation, Scenario};
 pub use isrlab_scenarios::{Margin, Status};
@@ -23,7 +27,7 @@ pub enum Outcome {
     Passed,
     /// An expected or allowed violation, or harm to clients.
     Tolerated,
-    /// It would be `Incomplete` with `--strict`.
+    /// The check was not tested. With `--strict`, the outcome would be `Incomplete`.
     Skipped,
     /// Runs are missing or could not have failed. With `--strict`, also an untested check.
     Incomplete,
@@ -66,16 +70,16 @@ pub enum Policy {
     Allowed,
     /// A known bug of this Kafka version has put records at risk. Their loss would be another check.
     KnownRisk,
-    /// It is about the scenario's own faults, which a search has replaced.
+    /// The check is about the scenario's own faults, which a search has replaced.
     Replaced,
 }
 
 /// One statement about one run, one model, or a whole command.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Check {
-    /// Its subject. Compare this, and not `name`.
+    /// The subject of the check. Compare this, and not `name`.
     pub id: CheckId,
-    /// Together with `status`, it decides the [`Outcome`].
+    /// The class of the check. Together with `status`, it decides the [`Outcome`].
     pub kind: CheckKind,
     /// For display: the name of a property, invariant, fault, setting or metric, or else a sentence.
     pub name: String,
@@ -139,7 +143,7 @@ pub struct Violation {
     pub partitions: u64,
     /// The number of affected records; 0 if the property is not about records.
     pub records: u64,
-    /// `None` for a built-in property.
+    /// The details of a violated invariant; `None` for a built-in property.
     pub invariant: Option<InvariantFacts>,
     /// Set if the run had a custom ISR rule, and no known cause explains the violation.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -149,7 +153,7 @@ pub struct Violation {
 /// A custom ISR rule that is the likely cause of a violation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SuspectRule {
-    /// Its name without the profile, such as `hybrid`.
+    /// The name of the rule without the profile, such as `hybrid`.
     pub name: String,
     /// The built-in profile that it changes.
     pub base: String,
@@ -180,6 +184,7 @@ impl SuspectRule {
         })
     }
 
+    /// Says in complete sentences how likely the rule is to be the cause.
     fn explanation(&self) -> String {
         let SuspectRule { name, base, .. } = self;
         let mut text = match self.base_fails {
@@ -195,6 +200,7 @@ impl SuspectRule {
                 format!("The profile {base} violates this property without the rule {name} too.")
             }
         };
+
         if let Some(gap) = self.fetch_gap_ns.map(SimDuration::from_nanos) {
             text += &format!(
                 " A follower keeps up if it fetches all new records at least every {gap}, which is half of \
@@ -258,12 +264,12 @@ impl Check {
         }
     }
 
-    /// Whether it has this subject.
+    /// Whether the check has this subject.
     pub fn is(&self, id: impl Into<CheckId>) -> bool {
         self.id == id.into()
     }
 
-    /// Whether `--require` names it.
+    /// Whether `--require` names the check.
     pub fn is_required(&self) -> bool {
         self.policy == Some(Policy::Required)
     }
@@ -283,7 +289,7 @@ impl Check {
         }
     }
 
-    /// `strict` is the option `--strict`.
+    /// Returns the effect of the check on its command. `strict` is the option `--strict`.
     pub(crate) fn outcome(&self, strict: bool) -> Outcome {
         use {CheckKind::*, Status::*};
         match (self.kind, self.status) {
@@ -307,7 +313,7 @@ impl Check {
         let allowed_by = self
             .violation
             .as_ref()
-            .and_then(|it| it.allowed_by.as_deref());
+            .and_then(|violation| violation.allowed_by.as_deref());
         (&self.id, self.cause, &self.place, allowed_by)
     }
 
@@ -340,12 +346,19 @@ impl Check {
     pub fn explanation(&self) -> String {
         if (self.kind, self.status) == (CheckKind::Settling, Status::NotTested) {
             return "The cluster had not come to rest when the load ended, so the results may be incomplete. \
-                    Use a longer --duration. If the scenario is meant to end this way, add open.ended = true.".to_owned();
+                    Use a longer --duration. If the scenario is meant to end this way, add open.ended = true."
+.to_owned();
         }
 
         match self.suspect() {
             Some(rule) => rule.explanation(),
-            None => self.cause.map_or("", |cause| cause.describe().1).to_owned(),
+            None => {
+                let Some(cause) = self.cause else {
+                    return String::new();
+                };
+                let (_, explanation) = cause.describe();
+                explanation.to_owned()
+            }
         }
     }
 }
@@ -361,7 +374,8 @@ pub struct CheckTotal {
     pub settings: String,
     /// The effect of `check` on the command, after `--strict` is applied.
     pub outcome: Outcome,
-    /// The check in the first run with the worst result, or in the run that came closest to a limit or exceeded it most.
+    /// The check in the first run with the worst result, or in the run that came closest to a limit or
+    /// exceeded it most.
     pub check: Check,
     /// The seed of that run.
     pub seed: Option<u64>,
@@ -369,6 +383,13 @@ pub struct CheckTotal {
     pub runs: u64,
     /// The command that shows a violation; otherwise empty.
     pub command: String,
+}
+
+/// The run that a total quotes if several runs fail with the same rank.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum QuotedFailure {
+    First,
+    FurthestBeyondLimit,
 }
 
 impl CheckTotal {
@@ -386,6 +407,7 @@ impl CheckTotal {
         }
     }
 
+    /// Creates the total of a single run.
     pub(crate) fn of_run(check: Check, seed: u64, strict: bool) -> Self {
         CheckTotal {
             seed: Some(seed),
@@ -396,43 +418,41 @@ impl CheckTotal {
 
     /// Adds later runs of a search to the totals of their cell. One random run that tests a check is enough.
     pub(crate) fn add_to(self, totals: &mut Vec<CheckTotal>) {
-        self.add_ranked(totals, |total| total.check.rank(), false);
+        self.add_ranked(totals, |total| total.check.rank(), QuotedFailure::First);
     }
 
     /// Adds a later seed to the totals of its cell. The worst outcome counts, among the seeds with records.
     pub(crate) fn add_seed_to(self, totals: &mut Vec<CheckTotal>) {
-        self.add_ranked(
-            totals,
-            |total| {
-                (
-                    !total.check.lacks_records,
-                    total.outcome,
-                    total.check.rank(),
-                )
-            },
-            true,
-        );
+        let rank = |total: &CheckTotal| {
+            let has_records = !total.check.lacks_records;
+            (has_records, total.outcome, total.check.rank())
+        };
+        self.add_ranked(totals, rank, QuotedFailure::FurthestBeyondLimit);
     }
 
-    /// Of several failures it keeps the first, or with `keeps_largest` the one furthest beyond its limit.
+    /// Merges this total into that of the same check. A higher rank replaces a lower one, and equal ranks add up.
     fn add_ranked<R: Ord>(
         self,
         totals: &mut Vec<CheckTotal>,
         rank: fn(&CheckTotal) -> R,
-        keeps_largest: bool,
+        quoted: QuotedFailure,
     ) {
-        match totals
+        let same_check = totals
             .iter_mut()
-            .find(|total| total.check.key() == self.check.key())
-        {
+            .find(|total| total.check.key() == self.check.key());
+        match same_check {
             None => totals.push(self),
             Some(total) if rank(total) == rank(&self) => {
                 total.runs += self.runs;
-                let (new, old) = (&self.check.margins, &total.check.margins);
+
+                // Quote the run that came closest to its limit, or that exceeded it most.
+                let new = &self.check.margins;
+                let old = &total.check.margins;
                 let is_worse = match self.check.status {
                     Status::Held => !new.is_empty() && (old.is_empty() || new < old),
+                    _ if quoted == QuotedFailure::First => false,
                     // An infinite value has no margin.
-                    _ => keeps_largest && !old.is_empty() && (new.is_empty() || new > old),
+                    _ => !old.is_empty() && (new.is_empty() || new > old),
                 };
                 if is_worse {
                     total.check = self.check;

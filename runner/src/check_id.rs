@@ -1,4 +1,7 @@
 //! The identity of a check. Code compares this; a check's text is only for display and for the user's options.
+//!
+//! A [`CheckId`] names the subject of a check, such as one property or one fault. A [`CheckKind`] is its class, which
+//! decides how serious a failure is. The table at the end lists each [`Fact`]: a subject that needs no parameter.
 
 use isrlab_scenarios::file::FaultKind;
 use isrlab_sim::properties::Property;
@@ -46,7 +49,7 @@ impl CheckKind {
         )
     }
 
-    /// Whether the scenario states such checks.
+    /// Whether the user writes checks of this kind in the scenario.
     pub fn is_users(self) -> bool {
         matches!(self, CheckKind::Expectation | CheckKind::Invariant)
     }
@@ -138,6 +141,7 @@ impl From<Fact> for CheckId {
     }
 }
 
+/// Defines [`Fact`] from rows of a variant, its [`CheckKind`], and the clause that is shown as the check's name.
 macro_rules! facts {
     ($($fact:ident, $kind:ident, $clause:literal;)*) => {
         /// A statement about a run or a command that has a check of its own.

@@ -30,6 +30,7 @@ pub struct Comparison {
     pub metrics: BTreeMap<Statistic, Pairs>,
 }
 
+/// Writes the statistics of each metric, sorted by the metric's name.
 fn serialize_metrics<S: Serializer>(
     metrics: &BTreeMap<Statistic, Pairs>,
     serializer: S,
@@ -54,6 +55,7 @@ impl Comparison {
         self.metrics.get(&metric).copied().unwrap_or_default()
     }
 
+    /// Adds a pair of runs to each metric that has a value in both.
     fn add(&mut self, baseline: &RunRecord, other: &RunRecord) {
         for (metric, value) in other.values() {
             if let Some(baseline_value) = baseline.statistic(metric) {
@@ -83,6 +85,7 @@ impl Results {
         let mut others = Reader::new(parts);
 
         for cell in 0..plan.cells() {
+            // The cells with the same varied values are consecutive, in the order of the profiles.
             let baseline = cell - cell % plan.profiles.len();
             if cell == baseline || self.cell(cell).is_none() {
                 continue;
@@ -101,9 +104,14 @@ impl Results {
                 settings: settings.collect(),
                 metrics: BTreeMap::new(),
             };
+
             for (baseline_run, run) in plan.runs_of(baseline).zip(plan.runs_of(cell)) {
-                if let Some((first, second)) = baselines.get(baseline_run)?.zip(others.get(run)?) {
-                    comparison.add(first, second);
+                let baseline_record = baselines.get(baseline_run)?;
+                let record = others.get(run)?;
+                if let Some(baseline_record) = baseline_record
+                    && let Some(record) = record
+                {
+                    comparison.add(baseline_record, record);
                 }
             }
 

@@ -1,4 +1,7 @@
 //! Threads, interrupts and progress.
+//!
+//! A caller passes a [`Control`] into long work, to stop it and to receive its [`Progress`].
+//! [`parallel`] spreads numbered tasks over threads, and returns their results in order.
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;
@@ -18,7 +21,7 @@ const THREADS_MAX: usize = 1_024;
 pub struct Progress {
     /// The number of runs in the whole plan.
     pub runs: usize,
-    /// Includes the runs of an earlier, interrupted command.
+    /// The number of finished runs, including those of an earlier, interrupted command.
     pub runs_done: usize,
     /// While a search runs its classic fault sequences: their finished runs, and all their runs under this profile.
     pub classics: Option<(usize, usize)>,
@@ -75,16 +78,17 @@ pub fn parallel<T: Send>(
     task: impl Fn(usize) -> Result<Option<T>, RunError> + Sync,
 ) -> Result<Vec<T>, RunError> {
     // The tasks without a result, with their errors.
-    let ends = Mutex::new(BTreeMap::new());
-    let ends = || ends.lock().expect("no task runs under the lock");
-    let indices = (0..count).take_while(|_| ends().is_empty());
+    let unfinished = Mutex::new(BTreeMap::new());
+    let lock_unfinished = || unfinished.lock().expect("no task runs under the lock");
+    let indices = (0..count).take_while(|_| lock_unfinished().is_empty());
     let run = |index| match task(index) {
         Ok(Some(result)) => Some((index, result)),
         end => {
-            ends().insert(index, end.err());
+            lock_unfinished().insert(index, end.err());
             None
         }
     };
+
     let mut done: Vec<_> = match threads.min(count).min(THREADS_MAX) {
         0 | 1 => indices.filter_map(run).collect(),
         // Unlike a split range, `par_bridge` starts the tasks in order. So an early end discards few results.
@@ -95,9 +99,13 @@ pub fn parallel<T: Send>(
             })
             .expect("the system can start threads"),
     };
+
+    // Other threads may have finished later tasks. Drop those, so that the results have no gap.
     done.sort_by_key(|(index, _)| *index);
-    done.truncate(*ends().keys().next().unwrap_or(&count));
-    match ends().values_mut().find_map(Option::take) {
+    let first_unfinished = *lock_unfinished().keys().next().unwrap_or(&count);
+    done.truncate(first_unfinished);
+
+    match lock_unfinished().values_mut().find_map(Option::take) {
         Some(error) => Err(error),
         None => Ok(done.into_iter().map(|(_, result)| result).collect()),
     }

@@ -1,4 +1,8 @@
 //! Runs parts on Dask. Dask has only a Python client, so `dask_client.py` runs as a child process.
+//!
+//! Dask spreads tasks over the machines of a cluster. Each task here continues one *part*, a range of runs.
+//! [`run`] sends the plan and then the parts to the client, as lines of JSON. A worker calls [`work`], and returns
+//! the part with more finished runs. This process saves the part, and submits it again until it is done.
 
 use std::io::{BufRead, BufReader, Write};
 use std::path::{Path, PathBuf};
@@ -17,6 +21,8 @@ use crate::{Control, Finished, Parts, Plan, RunError, RunRecord};
 const SUBMITTED_MAX: usize = 4_096;
 /// A worker starts no run after this time, and returns its part.
 const WORK_INTERVAL: Duration = Duration::from_secs(30);
+/// The longest wait for a message between two checks for an interrupt.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A line that the client prints.
 #[derive(Deserialize)]
@@ -41,13 +47,16 @@ enum Message<F> {
 pub fn run<F: Finished>(parts: &Parts<'_, F>, scheduler: Option<&str>) -> Result<(), RunError> {
     let mut client = Client::<F>::start(scheduler, parts.plan.threads)?;
     if client.receive(parts.control)?.is_none() {
-        // While it connects, it does not notice that its input closes.
+        // While the client connects, it does not notice that its input closes.
         drop(client.child.kill());
         return Ok(());
     }
     client.send(&parts.plan.to_json());
-    let (mut numbers, mut submitted) = (0..parts.count(), 0);
+
+    let mut numbers = 0..parts.count();
+    let mut submitted = 0;
     loop {
+        // Take a new part while Dask has room. Otherwise wait for a part to come back.
         let part = if submitted < SUBMITTED_MAX
             && let Some(number) = numbers.next()
         {
@@ -56,14 +65,15 @@ pub fn run<F: Finished>(parts: &Parts<'_, F>, scheduler: Option<&str>) -> Result
             && let Some(Message::Part(part)) = client.receive(parts.control)?
         {
             let saved = parts.load(part.number)?.finished.count();
-            let runs = part.finished.count().saturating_sub(saved);
+            let new_runs = part.finished.count().saturating_sub(saved);
             parts.save(&part)?;
-            parts.report(runs, parts.virtual_ns(runs));
+            parts.report(new_runs, parts.virtual_ns(new_runs));
             submitted -= 1;
             part
         } else {
             return Ok(());
         };
+
         if !parts.is_done(&part) {
             client.send(&json!(part).to_string());
             submitted += 1;
@@ -77,22 +87,28 @@ pub fn run<F: Finished>(parts: &Parts<'_, F>, scheduler: Option<&str>) -> Result
 /// If the input is invalid or of another version, or a cell cannot be simulated.
 pub fn work(plan: &str, part: &str) -> Result<String, RunError> {
     let plan = Plan::from_json(plan)?;
+
+    // The text does not name the type of the part, so try both.
     let continued =
         resume::<Vec<RunRecord>>(&plan, part).or_else(|| resume::<Campaign>(&plan, part));
     continued.ok_or_else(|| RunError::refused("the second line is not a part of the plan"))?
 }
 
-/// Returns `None` unless the text is a part of this type and plan.
+/// Continues a part, and returns it as JSON. Returns `None` unless the text is a part of this type and plan.
 fn resume<F: Finished>(plan: &Plan, part: &str) -> Option<Result<String, RunError>> {
     let parts = Parts::<F>::new(plan, Path::new(""), Control::default());
     let mut part = serde_json::from_str::<Part<F>>(part)
         .ok()
         .filter(|part| part.number < parts.count())?;
-    let (runs, deadline) = (parts.runs(part.number), Instant::now() + WORK_INTERVAL);
+
+    let runs = parts.runs(part.number);
+    let deadline = Instant::now() + WORK_INTERVAL;
     let resumed = part.finished.resume(&parts, runs, deadline);
     Some(resumed.map(|()| serde_json::to_string(&part).expect("a part is plain data")))
 }
 
+/// The child process that runs `dask_client.py`.
+///
 /// The client cancels its tasks and ends when its standard input closes, even if this process is killed.
 struct Client<F> {
     child: Child,
@@ -106,12 +122,15 @@ impl<F: Finished> Client<F> {
         let settings = json!({ "scheduler": scheduler, "workers": workers, "program": program.to_string_lossy() });
         let mut command = isolated_command(&python);
         command.args(["-c", include_str!("dask_client.py"), &settings.to_string()]);
+
         let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().map_err(|error| {
             RunError::refused(format!(
                 "--on dask: cannot start {}: {error}; set ISRLAB_PYTHON to a Python that has Dask",
                 python.display()
             ))
         })?;
+
+        // A thread does the blocking reads, so that `receive` can notice an interrupt.
         let lines = BufReader::new(child.stdout.take().expect("it is piped"))
             .lines()
             .map_while(Result::ok);
@@ -134,7 +153,7 @@ impl<F: Finished> Client<F> {
         let _ = writeln!(self.child.stdin.as_mut().expect("it is piped"), "{line}");
     }
 
-    /// Returns `None` after an interrupt.
+    /// Waits for the next message. Returns `None` after an interrupt.
     fn receive(&self, control: Control<'_>) -> Result<Option<Message<F>>, RunError> {
         let failed = |reason: &str| {
             Err(RunError::Incomplete(format!(
@@ -142,7 +161,7 @@ impl<F: Finished> Client<F> {
             )))
         };
         while !control.is_stopped() {
-            match self.messages.recv_timeout(Duration::from_millis(100)) {
+            match self.messages.recv_timeout(POLL_INTERVAL) {
                 Ok(Message::Refused(reason)) => return Err(RunError::refused(reason)),
                 Ok(Message::Failed(reason)) => return failed(&reason),
                 Ok(message) => return Ok(Some(message)),
@@ -163,7 +182,7 @@ impl<F> Drop for Client<F> {
     }
 }
 
-/// Prefers the Python of the environment in which this program is installed.
+/// Returns the Python to start: `ISRLAB_PYTHON`, or else the one beside this program, or else the one on the path.
 fn python(program: &Path) -> PathBuf {
     let name = if cfg!(windows) {
         "python.exe"

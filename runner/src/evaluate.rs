@@ -1,8 +1,12 @@
 //! Turns the summary of a run into its checks.
+//!
+//! The checks cover the built-in properties, the user's invariants and expectations, and whether each fault happened.
+//! They also list each *harm*: trouble that violates no promise of Kafka, such as an outage. A harm never fails a run.
 
 use isrlab_scenarios::ExpectationObserver;
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{Cause, Evaluation};
+use isrlab_sim::history;
 use isrlab_sim::properties::Property;
 use isrlab_sim::protocol::formula::LagInput;
 use isrlab_sim::summary::{
@@ -15,6 +19,12 @@ use crate::{
     Violation,
 };
 
+const SECOND_NS: u64 = 1_000_000_000;
+/// A longer controlled shutdown is a harm. The text of [`Fact::SlowShutdown`] names this limit.
+const SLOW_SHUTDOWN_NS: u64 = 60 * SECOND_NS;
+/// A cluster keeps up if it appends this share of the offered records. A higher share would report milder overloads.
+const KEEPING_UP_SHARE: f64 = 0.95;
+
 /// Returns the checks of a run that reached its end.
 pub(crate) fn checks(
     cell: &Cell,
@@ -23,34 +33,32 @@ pub(crate) fn checks(
 ) -> Vec<Check> {
     let scenario = &cell.scenario;
     let mut checks = properties(cell, summary);
-    checks.extend(
-        summary
-            .invariants
-            .iter()
-            .map(|result| invariant(cell, summary, result)),
-    );
+    for result in &summary.invariants {
+        checks.push(invariant(cell, summary, result));
+    }
+
     for verdict in scenario.evaluate(&cell.spec.profile, expectations, summary) {
-        let (status, evidence) = (verdict.status, verdict.evidence);
         let expectation = &scenario.expectations()[verdict.index];
-        if let (Status::Held, Some((property, at))) = (status, expectation.violation_at()) {
+        if verdict.status == Status::Held
+            && let Some((property, at)) = expectation.violation_at()
+        {
             add_expected_violation(&mut checks, property, at);
         }
         checks.push(Check {
             margins: verdict.margins,
-            ..Check::of_expectation(scenario, expectation, status, evidence)
+            ..Check::of_expectation(scenario, expectation, verdict.status, verdict.evidence)
         });
     }
-    checks.extend(summary.exercised.faults.iter().map(|(name, count)| {
-        Check::new(
-            CheckId::Fault(name.to_string()),
-            if *count > 0 {
-                Status::Held
-            } else {
-                Status::NotTested
-            },
-            "",
-        )
-    }));
+
+    // A pass means less if a fault, a formula or the whole run had nothing to do.
+    for (name, count) in &summary.exercised.faults {
+        let status = if *count > 0 {
+            Status::Held
+        } else {
+            Status::NotTested
+        };
+        checks.push(Check::new(CheckId::Fault(name.to_string()), status, ""));
+    }
     for formula in &cell.spec.lag.own_formulas {
         if summary.lag.formula(&formula.name).max.is_none() {
             let id = CheckId::Formula(formula.name.to_string());
@@ -64,6 +72,7 @@ pub(crate) fn checks(
             "choose a longer --duration",
         ));
     }
+
     checks.extend(harms(cell, summary).map(|id| Check::new(id, Status::Allowed, "")));
     checks
 }
@@ -90,47 +99,65 @@ fn add_expected_violation(checks: &mut Vec<Check>, property: Property, at: SimTi
 
 /// Returns a check for each violated property and cause, and then one for each other property that applies.
 fn properties(cell: &Cell, summary: &RunSummary) -> Vec<Check> {
+    let mut checks = violated_properties(cell, summary);
+    checks.extend(other_properties(cell, summary));
+    checks
+}
+
+/// Returns the check of one violation in one partition.
+fn violation_check(cell: &Cell, summary: &RunSummary, found: &history::Violation) -> Check {
     let findings = &summary.history;
+    let is_expected = cell.scenario.expects(&cell.spec.profile, found, summary);
+    let status = if is_expected {
+        Status::Allowed
+    } else {
+        Status::Violated
+    };
+
+    let evidence = if found.cause == Cause::OwnFormula {
+        let own = summary
+            .lag
+            .own_violations
+            .iter()
+            .filter(|report| report.property == found.property);
+        own.map(describe_report).join("; ")
+    } else if let Some(candidate) = findings.incomplete_candidate(found) {
+        candidate.to_string()
+    } else {
+        findings.repetition_note("")
+    };
+    let suspect = match found.cause {
+        Cause::Unknown => SuspectRule::of(&cell.spec, found.property),
+        _ => None,
+    };
+
+    let mut check = Check {
+        cause: Some(found.cause),
+        violation: Some(Box::new(Violation {
+            allowed_by: found.allowed_by.map(|setting| setting.to_string()),
+            at_ns: found.at.as_nanos(),
+            partition: cell.layout.partitions[found.partition].to_string(),
+            partitions: 1,
+            records: found.records,
+            invariant: None,
+            suspect,
+        })),
+        ..Check::new(found.property, status, evidence)
+    };
+    if check.kind == CheckKind::Guarantee && found.allowed_by.is_some() {
+        check.kind = CheckKind::AllowedLoss;
+    }
+    check
+}
+
+/// Returns a check for each violated property and cause, added up over the partitions.
+fn violated_properties(cell: &Cell, summary: &RunSummary) -> Vec<Check> {
     let mut checks: Vec<Check> = Vec::new();
-    for found in &findings.violations {
-        let is_expected = cell.scenario.expects(&cell.spec.profile, found, summary);
-        let status = if is_expected {
-            Status::Allowed
-        } else {
-            Status::Violated
-        };
-        let evidence = if found.cause == Cause::OwnFormula {
-            let own = summary
-                .lag
-                .own_violations
-                .iter()
-                .filter(|it| it.property == found.property);
-            own.map(describe_report).join("; ")
-        } else if let Some(candidate) = findings.incomplete_candidate(found) {
-            candidate.to_string()
-        } else {
-            findings.repetition_note("")
-        };
-        let mut check = Check {
-            cause: Some(found.cause),
-            violation: Some(Box::new(Violation {
-                allowed_by: found.allowed_by.map(|setting| setting.to_string()),
-                at_ns: found.at.as_nanos(),
-                partition: cell.layout.partitions[found.partition].to_string(),
-                partitions: 1,
-                records: found.records,
-                invariant: None,
-                suspect: SuspectRule::of(&cell.spec, found.property)
-                    .filter(|_| found.cause == Cause::Unknown),
-            })),
-            ..Check::new(found.property, status, evidence)
-        };
-        if check.kind == CheckKind::Guarantee && found.allowed_by.is_some() {
-            check.kind = CheckKind::AllowedLoss;
-        }
+    for found in &summary.history.violations {
+        let check = violation_check(cell, summary, found);
         let same = checks
             .iter_mut()
-            .find(|other| other.key() == check.key() && other.status == status);
+            .find(|other| other.key() == check.key() && other.status == check.status);
         match same.and_then(|same| same.violation.as_mut()) {
             Some(sum) => {
                 sum.partitions += 1;
@@ -139,6 +166,7 @@ fn properties(cell: &Cell, summary: &RunSummary) -> Vec<Check> {
             None => checks.push(check),
         }
     }
+
     // A harm comes before the risk that led to it.
     checks.sort_by_key(|check| {
         let has_no_records = check
@@ -147,9 +175,14 @@ fn properties(cell: &Cell, summary: &RunSummary) -> Vec<Check> {
             .map(|violation| violation.records == 0);
         (has_no_records, check.is(Property::CandidatesComplete))
     });
+    checks
+}
+
+/// Returns a check for each property that held, or that applies but was not tested.
+fn other_properties(cell: &Cell, summary: &RunSummary) -> impl Iterator<Item = Check> {
     let subject = cell.spec.subject();
-    checks.extend(Property::ALL.iter().filter_map(|&property| {
-        let evaluation = findings.evaluations.get(property);
+    Property::ALL.iter().filter_map(move |&property| {
+        let evaluation = summary.history.evaluations.get(property);
         let (status, reason) = match evaluation {
             Some(Evaluation::Held) => (Status::Held, String::new()),
             Some(Evaluation::NotPromised(reason) | Evaluation::NotTested(reason)) => {
@@ -161,18 +194,19 @@ fn properties(cell: &Cell, summary: &RunSummary) -> Vec<Check> {
             ),
             Some(Evaluation::Violated(_)) | None => return None,
         };
+
         Some(Check {
             was_false: matches!(evaluation, Some(Evaluation::NotPromised(_))),
             ..Check::new(property, status, reason)
         })
-    }));
-    checks
+    })
 }
 
+/// Describes a wrong lag that a user's formula reported, with the inputs that were known.
 fn describe_report(report: &FormulaViolation) -> String {
     let inputs = LagInput::ALL
         .into_iter()
-        .filter_map(|it| Some(format!("{it} = {}", report.inputs.get(it)?)));
+        .filter_map(|input| Some(format!("{input} = {}", report.inputs.get(input)?)));
     format!(
         "formula {} reported {} for a backlog of {}, from {}",
         report.formula.name(),
@@ -184,34 +218,50 @@ fn describe_report(report: &FormulaViolation) -> String {
     )
 }
 
-fn invariant(cell: &Cell, summary: &RunSummary, result: &InvariantResult) -> Check {
+/// Returns the status of an invariant, and the evidence for it.
+fn invariant_status(
+    cell: &Cell,
+    summary: &RunSummary,
+    result: &InvariantResult,
+) -> (Status, String) {
+    if result.violation.is_some() {
+        let profile = &cell.spec.profile;
+        let is_expected = cell
+            .scenario
+            .expects_invariant(profile, &result.name, summary);
+        let status = if is_expected {
+            Status::Allowed
+        } else {
+            Status::Violated
+        };
+        return (status, String::new());
+    }
+
+    if let Some(since) = result.open {
+        let reason =
+            format!("the run ended within its time limit, with the condition false since {since}");
+        return (Status::NotTested, reason);
+    }
+    if let Some(reason) = result.untestable {
+        return (Status::NotTested, reason.to_owned());
+    }
+
     let known = if result.was_unknown {
         " while its quantities were known"
     } else {
         ""
     };
-    let (status, evidence) = match (&result.violation, result.open) {
-        (Some(_), _)
-            if cell
-                .scenario
-                .expects_invariant(&cell.spec.profile, &result.name, summary) =>
-        {
-            (Status::Allowed, String::new())
-        }
-        (Some(_), _) => (Status::Violated, String::new()),
-        (_, Some(since)) => (
-            Status::NotTested,
-            format!("the run ended within its time limit, with the condition false since {since}"),
-        ),
-        _ => match result.untestable {
-            Some(reason) => (Status::NotTested, reason.to_owned()),
-            None if result.is_tested => (Status::Held, format!("{} held{known}", result.text)),
-            None => (
-                Status::NotTested,
-                format!("the situation that it describes never occurred{known}"),
-            ),
-        },
-    };
+    if result.is_tested {
+        (Status::Held, format!("{} held{known}", result.text))
+    } else {
+        let reason = format!("the situation that it describes never occurred{known}");
+        (Status::NotTested, reason)
+    }
+}
+
+/// Returns the check of an `[[invariant]]` table, with the details of its first violation.
+fn invariant(cell: &Cell, summary: &RunSummary, result: &InvariantResult) -> Check {
+    let (status, evidence) = invariant_status(cell, summary, result);
     let violation = result.violation.clone().map(|first| Violation {
         allowed_by: None,
         at_ns: first.at.as_nanos(),
@@ -226,6 +276,7 @@ fn invariant(cell: &Cell, summary: &RunSummary, result: &InvariantResult) -> Che
             state: first.state,
         }),
     });
+
     Check {
         violation: violation.map(Box::new),
         ..Check::new(CheckId::Invariant(result.name.clone()), status, evidence)
@@ -236,6 +287,7 @@ fn invariant(cell: &Cell, summary: &RunSummary, result: &InvariantResult) -> Che
 fn harms(cell: &Cell, summary: &RunSummary) -> impl Iterator<Item = CheckId> {
     let value = |id: MetricId| Some(id.metric().value(summary)?.as_f64());
     let spec = &cell.spec;
+
     // Without a limit, only a fault keeps a replica behind.
     let has_limits = spec.has_limits() || !summary.bottlenecks().is_empty();
     let by_metric = HEADLINES.iter().filter_map(move |headline| {
@@ -243,16 +295,27 @@ fn harms(cell: &Cell, summary: &RunSummary) -> impl Iterator<Item = CheckId> {
         let applies = has_limits || harm.trigger != MetricId::CatchUpBytesLast;
         (applies && value(harm.trigger)? > harm.threshold).then_some(CheckId::Harm(headline.metric))
     });
-    let has_backfill = (spec.consumers.iter().rev().skip(spec.lag.tasks()))
-        .any(|it| it.start.as_nanos() > 0 || spec.topics[it.topic].storage.records > 0);
+
+    // A consumer backfills if it starts late, or if its topic starts with records. Those of mirrors do not count.
+    let mut consumers = spec.consumers.iter().rev().skip(spec.lag.tasks());
+    let has_backfill = consumers.any(|consumer| {
+        consumer.start.as_nanos() > 0 || spec.topics[consumer.topic].storage.records > 0
+    });
+
     // The formulas of a mirror are proposals. Only a share group has a lag that Kafka itself reports.
     let exact = summary.history.evaluations.get(Property::LagExact);
     let others = [
         (Fact::Overload, is_overloaded(summary.at(ReadAt::EndOfLoad))),
-        (Fact::SlowShutdown, summary.shutdown_max_ns > 60 * SECOND_NS),
+        (
+            Fact::SlowShutdown,
+            summary.shutdown_max_ns > SLOW_SHUTDOWN_NS,
+        ),
         (
             Fact::UnfinishedOperation,
-            summary.operations.iter().any(|it| it.finished.is_none()),
+            summary
+                .operations
+                .iter()
+                .any(|operation| operation.finished.is_none()),
         ),
         (
             Fact::ConsumerBehind,
@@ -263,14 +326,13 @@ fn harms(cell: &Cell, summary: &RunSummary) -> impl Iterator<Item = CheckId> {
             matches!(exact, Some(Evaluation::NotPromised(_))),
         ),
     ];
+
     by_metric.chain(
         others
             .into_iter()
             .filter_map(|(fact, is_true)| is_true.then_some(fact.into())),
     )
 }
-
-const SECOND_NS: u64 = 1_000_000_000;
 
 /// Whether more than one second of the load is waiting at the end.
 fn is_backed_up(summary: &RunSummary) -> bool {
@@ -282,11 +344,20 @@ fn is_backed_up(summary: &RunSummary) -> bool {
 
 /// Whether producers are backed up at the end, behind a saturated resource.
 fn is_overloaded(summary: &RunSummary) -> bool {
-    let last_full = summary.resources.iter().filter_map(|it| it.last_full).max();
+    let last_full = summary
+        .resources
+        .iter()
+        .filter_map(|resource| resource.last_full)
+        .max();
+    let last_quarter_ns = summary.duration_ns / 4 * 3;
+    let was_full_late = last_full.is_some_and(|at| at.as_nanos() >= last_quarter_ns);
+    let offered = summary.history.records.offered as f64;
+    let appends_too_few = (summary.records_appended as f64) < KEEPING_UP_SHARE * offered;
+
     is_backed_up(summary)
-        && (summary.records_appended as f64) < 0.95 * summary.history.records.offered as f64
-        && last_full.is_some_and(|at| at.as_nanos() >= summary.duration_ns / 4 * 3)
-        && (summary.bottlenecks().iter()).any(|it| it.kind != LimitKind::Throttle)
+&& appends_too_few
+&& was_full_late
+&& summary.bottlenecks().iter().any(|limit| limit.kind != LimitKind::Throttle)
         // A partition that could not commit explains the waiting records better.
         && summary.history.outages.impaired.longest().is_zero()
 }

@@ -1,4 +1,4 @@
-//! Exit codes.
+//! The exit codes that all commands share, and their order of seriousness.
 
 /// The exit codes of `isrlab`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

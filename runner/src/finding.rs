@@ -1,4 +1,7 @@
 //! The identity of a failure, for the fuzzer and the shrinker.
+//!
+//! A *finding* is a violated check without its times and counts, such as a property with its cause. The fuzzer groups
+//! failed runs by their findings. The shrinker keeps a change only if the run still has the same finding.
 
 use std::cmp::Ordering;
 use std::fmt;
@@ -29,14 +32,21 @@ pub struct Finding {
 }
 
 impl Finding {
-    /// Returns `None` unless the check is a violated property, invariant or expectation. It may be expected or allowed.
+    /// Returns the finding of a violated property, invariant or expectation, even if the violation is expected or
+    /// allowed. Returns `None` for any other check.
     pub fn shown_by(check: &Check) -> Option<Finding> {
+        let is_violated = check.status >= Status::Allowed;
+        let can_be_finding = check.kind <= CheckKind::AllowedLoss;
+        if !is_violated || !can_be_finding {
+            return None;
+        }
+
         let (property, detail) = match &check.id {
             CheckId::Expectation(_) => (EXPECTATION, check.name.as_str()),
             CheckId::Panic(place) => (check.name.as_str(), place.as_str()),
             _ => (check.name.as_str(), check.cause.map_or("", Cause::name)),
         };
-        (check.status >= Status::Allowed && check.kind <= CheckKind::AllowedLoss).then(|| Finding {
+        Some(Finding {
             kind: check.kind,
             id: check.id.clone(),
             cause: check.cause,
@@ -51,7 +61,11 @@ impl Finding {
         let is_momentary = check.kind == CheckKind::Guarantee
             && check.status == Status::Allowed
             && check.cause.is_none();
-        Finding::shown_by(check).filter(|_| !is_momentary)
+        if is_momentary {
+            None
+        } else {
+            Finding::shown_by(check)
+        }
     }
 
     /// Returns the findings of a run, the most serious first.
@@ -74,16 +88,12 @@ impl Finding {
 /// The most serious finding comes first. Among guarantees, a risk is the last.
 impl Ord for Finding {
     fn cmp(&self, other: &Self) -> Ordering {
-        let [own, others] = [self, other].map(|finding| {
-            (
-                finding.kind,
-                finding.is_risk(),
-                &finding.property,
-                &finding.detail,
-                finding.id.expectation(),
-            )
-        });
-        own.cmp(&others)
+        self.kind
+            .cmp(&other.kind)
+            .then_with(|| self.is_risk().cmp(&other.is_risk()))
+            .then_with(|| self.property.cmp(&other.property))
+            .then_with(|| self.detail.cmp(&other.detail))
+            .then_with(|| self.id.expectation().cmp(&other.id.expectation()))
     }
 }
 

@@ -1,4 +1,8 @@
 //! `--require` and `--allow`, for runs and models alike.
+//!
+//! The two options form a *gate*, which changes the status of checks before they decide the exit code.
+//! `--allow` turns a violation into a tolerated one. `--require` does the opposite, and also demands that the
+//! property was tested.
 
 use isrlab_scenarios::{ALLOW_ALL, CheckNames, Scenario, UnknownName};
 use isrlab_sim::properties::Property;
@@ -12,7 +16,8 @@ use crate::{Check, CheckId, CheckKind, Finding, Policy, RunError, Status};
 pub struct Gate {
     /// The properties and invariants that must be tested and hold, whatever is expected or allowed.
     pub require: Vec<String>,
-    /// The violations that do not fail: a name for [`Finding::is_named`], or `all`. The name of an unused setting excuses that.
+    /// The violations that do not fail: a name for [`Finding::is_named`], or `all`.
+    /// The name of an unused setting excuses that setting.
     pub allow: Vec<String>,
 }
 
@@ -23,12 +28,13 @@ impl Gate {
     /// If a name is unknown, or both required and allowed.
     pub fn validate(&self, names: &CheckNames<'_>) -> Result<(), RunError> {
         let refuse = |option: &str, error: UnknownName| {
-            let help = error.help.map_or(String::new(), |it| format!("; {it}"));
+            let help = error.help.map_or(String::new(), |help| format!("; {help}"));
             RunError::refused(format!(
                 "{option}: {}{help}\n  accepted: {}",
                 error.message, error.accepted
             ))
         };
+
         for name in &self.require {
             let result = names.check_property(name);
             result.map_err(|error| refuse("--require", error))?;
@@ -59,15 +65,18 @@ impl Gate {
         self.require.iter().any(|name| name == property)
     }
 
-    /// Whether it excuses a violation or an unused setting.
+    /// Whether the gate excuses a violation or an unused setting.
     ///
-    /// Nothing excuses a failed self-check, and `all` covers no setting. A name that allows a loss also allows its risk.
+    /// Nothing excuses a failed self-check, and `all` covers no setting.
+    /// A name that allows a loss also allows its [risk](Finding::is_risk).
     pub fn allows(&self, check: &Check) -> bool {
         if let CheckId::Setting(name) = &check.id {
             return check.status == Status::NotTested && self.allow.contains(name);
         }
-        let Some(finding) = Finding::shown_by(check).filter(|_| check.status == Status::Violated)
-        else {
+        if check.status != Status::Violated {
+            return false;
+        }
+        let Some(finding) = Finding::shown_by(check) else {
             return false;
         };
 
@@ -108,8 +117,8 @@ impl Gate {
         for name in self.require.iter().unique() {
             let same = checks
                 .clone()
-                .filter(|it| it.kind.is_property() && it.name == *name);
-            let reason = match same.max_by_key(|it| it.rank()) {
+                .filter(|check| check.kind.is_property() && check.name == *name);
+            let reason = match same.max_by_key(|check| check.rank()) {
                 None => "it does not apply",
                 Some(check) if check.status == Status::NotTested => &check.evidence,
                 Some(_) => continue,

@@ -1,11 +1,13 @@
 //! The metrics that summaries show, and the values at which they are harm.
+//!
+//! A *harm* is trouble for clients or for redundancy, such as failed records. It is reported, but does not fail a run.
 
 use isrlab_sim::summary::ConsumerStats;
 use isrlab_sim::summary::MetricId::{self, *};
 
 /// A metric that summaries show.
 pub struct Headline {
-    /// It also identifies the check of its harm.
+    /// The metric to show, which also identifies the check of its harm.
     pub metric: MetricId,
     /// `None` if no value of the metric counts as harm.
     pub harm: Option<Harm>,
@@ -20,6 +22,7 @@ pub struct Harm {
 }
 
 impl Headline {
+    /// Reports a harm if the shown metric is above `threshold`.
     const fn above(self, threshold: f64, clause: &'static str) -> Self {
         Headline {
             harm: Some(Harm {
@@ -31,6 +34,7 @@ impl Headline {
         }
     }
 
+    /// Reports a harm if another metric, `trigger`, is above 0.
     const fn with_any(self, trigger: MetricId, clause: &'static str) -> Self {
         Headline {
             harm: Some(Harm {
@@ -43,13 +47,16 @@ impl Headline {
     }
 }
 
+/// Starts a row for a metric that is shown, and is no harm.
 const fn metric(metric: MetricId) -> Headline {
     Headline { metric, harm: None }
 }
 
 const HOUR_MS: f64 = 3_600_000.0;
 
-/// The most serious first. Times have a threshold above 0, because even a normal election takes some time.
+/// The metrics of summaries, the most serious first.
+///
+/// Some times have a threshold above 0. For example, even a normal election leaves a partition without a leader.
 #[rustfmt::skip]
 pub static HEADLINES: &[Headline] = &[
     metric(RecordsLost).above(0.0, "acknowledged records were lost: {}"),
@@ -79,7 +86,8 @@ pub static HEADLINES: &[Headline] = &[
     metric(RecordsDuplicated).above(0.0, "records were written twice: {}"),
     metric(UnavailableMsMax).above(0.0, "a partition had an outage of up to {}"),
     metric(LeaderlessMsMax).above(1_000.0, "a partition had no running leader for up to {}"),
-    metric(ConsumerGapMsMax).above(ConsumerStats::LONG_GAP.as_nanos() as f64 / 1e6, "consumers got no records for up to {}"),
+    metric(ConsumerGapMsMax)
+        .above(ConsumerStats::LONG_GAP.as_nanos() as f64 / 1e6, "consumers got no records for up to {}"),
     metric(UnderMinIsrClockMs).above(0.0, "an ISR was below min.insync.replicas for {}"),
     metric(IsrFlaps).above(0.0, "replicas left the ISR and came back"),
     metric(IsrStayedOut).above(0.0, "replicas left the ISR and were out at the end"),

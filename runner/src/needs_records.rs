@@ -1,4 +1,7 @@
 //! A run needs records. Without them, a producer is unused, and a limit on waits proves nothing.
+//!
+//! For example, a limit on the wait of records holds trivially if the producer was idle during the only fault.
+//! This module reports such a check as not tested.
 
 use isrlab_sim::summary::RunSummary;
 use isrlab_sim::summary::metric::Component;
@@ -12,7 +15,9 @@ pub(crate) fn skip_limits(cell: &Cell, summary: &RunSummary, checks: &mut [Check
             check.status = Status::NotTested;
             check.lacks_records = true;
             check.margins.clear();
-            check.evidence = "no record met a fault: none was offered or waited in an affected partition while a fault was active".into();
+            check.evidence = "no record met a fault: none was offered or waited in an affected \
+                partition while a fault was active"
+                .into();
             if let CheckId::Expectation(index) = check.id
                 && let Some(subject) = cell.scenario.expectations()[index].subject()
             {
@@ -54,6 +59,7 @@ pub(crate) fn unused_producers(cell: &Cell, summary: &RunSummary) -> Vec<Check> 
     let writes_nothing =
         !has_acknowledged && !cell.scenario.expects_failed_records(profile, summary);
 
+    // A table with `count` stands for that many consecutive producers.
     let mut producers = producers.iter();
     let mut checks = Vec::new();
     for table in tables {

@@ -1,9 +1,16 @@
 //! Turns a panic of one run into a value.
+//!
+//! `catch_unwind` does not return the place of a panic. So a panic hook stores the place and the message for the
+//! thread. Outside [`catch_panic`], the hook prints panics as usual.
 
 use std::cell::RefCell;
 use std::panic::{self, AssertUnwindSafe};
 use std::sync::Once;
 
+/// The number of components at the end of a path that a location keeps, as in `runner/src/panic.rs`.
+const PATH_COMPONENTS: usize = 3;
+
+/// A panic that was caught.
 #[derive(Default)]
 pub(crate) struct Panic {
     /// `FILE:LINE`, with the last three components of the path.
@@ -31,16 +38,17 @@ pub(crate) fn catch_panic<T>(call: impl FnOnce() -> T) -> Result<T, Panic> {
             });
         }));
     });
+
     CAUGHT.set(Some(Panic::default()));
     let result = panic::catch_unwind(AssertUnwindSafe(call));
     let caught = CAUGHT.take().unwrap_or_default();
     result.map_err(|_| caught)
 }
 
-/// The path of a dependency is absolute, and differs between machines.
+/// Returns the end of a path. The whole path of a dependency is absolute, and differs between machines.
 fn short_path(path: &str) -> String {
     let components: Vec<&str> = path.split(['/', '\\']).collect();
-    components[components.len().saturating_sub(3)..].join("/")
+    components[components.len().saturating_sub(PATH_COMPONENTS)..].join("/")
 }
 
 #[cfg(test)]

@@ -2,6 +2,10 @@
 //!
 //! A *part* is a range of runs that depends only on the plan. In a search it is a campaign. Its file is replaced
 //! atomically every few seconds. A command continues the unfinished parts, so repeating it resumes it.
+//!
+//! The runs form *groups* of equal size, and no part crosses the end of a group. A search has a group for each profile,
+//! and other plans have only one. For example, two groups of 5 runs with up to 3 runs in a part give the parts
+//! 0..3, 3..5, 5..8 and 8..10.
 
 use std::marker::PhantomData;
 use std::ops::Range;
@@ -18,6 +22,7 @@ use crate::{Cell, Control, Plan, Progress, RunError, RunRecord, parallel, run_un
 
 /// A plan has this many parts, unless it has fewer runs or the parts would be too large.
 const PARTS: usize = 256;
+/// The most records in a part. A part is held in memory, and saved as a whole.
 const PART_RUNS_MAX: usize = 256;
 /// No run starts this long after a part was last saved.
 pub(crate) const SAVE_INTERVAL: Duration = Duration::from_secs(5);
@@ -29,7 +34,7 @@ type RunOne<'a> = dyn Fn(&Cell, u64, &mut dyn FnMut(SimTime) -> bool) -> Result<
 
 /// The finished runs of a part: a record of each, or a campaign. They are always its first ones.
 pub trait Finished: Default + Serialize + DeserializeOwned + Send + 'static {
-    /// Returns the most runs in a part, and the number of consecutive runs that no part crosses.
+    /// Returns the most runs in a part, and the number of runs in a group. No part crosses the end of a group.
     fn sizes(plan: &Plan) -> (usize, usize);
 
     /// Returns the virtual time of one run in nanoseconds; 0 if it is unknown.
@@ -57,6 +62,7 @@ pub trait Finished: Default + Serialize + DeserializeOwned + Send + 'static {
     ) -> Result<(), RunError>;
 }
 
+/// One part: its number in the plan, from 0, and its finished runs.
 #[derive(Default, Serialize, Deserialize)]
 pub(crate) struct Part<F> {
     pub number: usize,
@@ -70,12 +76,15 @@ impl<F: Finished> Part<F> {
         format!("[{},{json}]", crc32fast::hash(json.as_bytes()))
     }
 
-    /// Returns `None` if the file is damaged.
+    /// Parses the content of a part's file. Returns `None` if the file is damaged.
     fn from_file(bytes: &[u8]) -> Option<Self> {
         let text = str::from_utf8(bytes).ok()?;
         let (crc, json) = text.strip_prefix('[')?.strip_suffix(']')?.split_once(',')?;
         let is_intact = crc.parse() == Ok(crc32fast::hash(json.as_bytes()));
-        is_intact.then(|| serde_json::from_str(json).ok())?
+        if !is_intact {
+            return None;
+        }
+        serde_json::from_str(json).ok()
     }
 }
 
@@ -86,12 +95,15 @@ pub struct Parts<'a, F = Vec<RunRecord>> {
     folder: &'a Path,
     /// The number of runs that an earlier command has finished.
     pub runs_resumed: usize,
+    /// The number of runs that this command has finished.
     runs_done: AtomicUsize,
     virtual_ns_done: AtomicU64,
     content: PhantomData<F>,
 }
 
 impl<'a, F: Finished> Parts<'a, F> {
+    /// Opens the saved parts, and counts their finished runs.
+    ///
     /// `folder` must exist, and may only hold parts of this plan. A damaged part counts as missing,
     /// and so does one whose [files](RunRecord::files) are missing or have changed.
     ///
@@ -106,6 +118,7 @@ impl<'a, F: Finished> Parts<'a, F> {
         Ok(parts)
     }
 
+    /// Creates the parts without reading the folder.
     pub(crate) fn new(plan: &'a Plan, folder: &'a Path, control: Control<'a>) -> Self {
         Parts {
             plan,
@@ -118,16 +131,22 @@ impl<'a, F: Finished> Parts<'a, F> {
         }
     }
 
+    /// Returns the number of parts.
     pub(crate) fn count(&self) -> usize {
-        let (size, group) = F::sizes(self.plan);
-        self.plan.runs() / group * group.div_ceil(size)
+        let (part_size, group_size) = F::sizes(self.plan);
+        let groups = self.plan.runs() / group_size;
+        groups * group_size.div_ceil(part_size)
     }
 
+    /// Returns the runs of the plan that belong to a part.
     pub(crate) fn runs(&self, number: usize) -> Range<usize> {
-        let (size, group) = F::sizes(self.plan);
-        let first = number / group.div_ceil(size) * group;
-        let start = number % group.div_ceil(size) * size;
-        first + start..first + group.min(start + size)
+        let (part_size, group_size) = F::sizes(self.plan);
+        let parts_per_group = group_size.div_ceil(part_size);
+
+        let group_start = number / parts_per_group * group_size;
+        let start_in_group = number % parts_per_group * part_size;
+        let end_in_group = group_size.min(start_in_group + part_size);
+        group_start + start_in_group..group_start + end_in_group
     }
 
     pub(crate) fn is_done(&self, part: &Part<F>) -> bool {
@@ -138,6 +157,7 @@ impl<'a, F: Finished> Parts<'a, F> {
         self.folder.join(format!("{number}.json"))
     }
 
+    /// Reads a part. Returns an empty one if its file is missing, is damaged, or does not fit the plan.
     pub(crate) fn load(&self, number: usize) -> Result<Part<F>, RunError> {
         let part = read_member(&self.path(number))?.and_then(|bytes| Part::from_file(&bytes));
         let fits = |part: &Part<F>| {
@@ -156,26 +176,30 @@ impl<'a, F: Finished> Parts<'a, F> {
         AtomicFile::write(&self.path(part.number), part.to_file().as_bytes())
     }
 
+    /// Returns the virtual time of this many runs; 0 if it is unknown.
     pub(crate) fn virtual_ns(&self, runs: usize) -> u64 {
         F::run_ns(self.plan).saturating_mul(runs as u64)
     }
 
+    /// Whether another run may start.
     pub(crate) fn may_start(&self, deadline: Instant) -> bool {
         !self.control.is_stopped() && Instant::now() < deadline
     }
 
     /// Reports more finished runs and virtual time.
     pub(crate) fn report(&self, runs: usize, virtual_ns: u64) {
+        let runs_before = self.runs_done.fetch_add(runs, Ordering::Relaxed);
+        let virtual_ns_before = self
+            .virtual_ns_done
+            .fetch_add(virtual_ns, Ordering::Relaxed);
+
         (self.control.progress)(&Progress {
             runs: self.plan.runs(),
-            runs_done: self.runs_resumed + self.runs_done.fetch_add(runs, Ordering::Relaxed) + runs,
+            runs_done: self.runs_resumed + runs_before + runs,
             classics: None,
             budget: None,
             virtual_ns: self.virtual_ns(self.plan.runs() - self.runs_resumed),
-            virtual_ns_done: self
-                .virtual_ns_done
-                .fetch_add(virtual_ns, Ordering::Relaxed)
-                .saturating_add(virtual_ns),
+            virtual_ns_done: virtual_ns_before.saturating_add(virtual_ns),
         });
     }
 }
@@ -230,6 +254,7 @@ impl Parts<'_> {
         parallel(self.plan.threads, self.count(), finish).map(drop)
     }
 
+    /// Appends the records of the missing `runs`, until the deadline or an interrupt.
     fn advance(
         &self,
         records: &mut Vec<RunRecord>,
@@ -241,10 +266,15 @@ impl Parts<'_> {
         let mut cached: Option<Cell> = None;
         while records.len() < runs.len() && self.may_start(deadline) {
             let (number, seed) = plan.run(runs.start + records.len());
-            let cell = cached
-                .take()
-                .filter(|cell| cell.number == number)
-                .map_or_else(|| plan.prepare(number), Ok)?;
+
+            // The seeds of a cell are consecutive runs, so they can share the prepared cell.
+            let reusable = cached.take().filter(|cell| cell.number == number);
+            let cell = match reusable {
+                Some(cell) => cell,
+                None => plan.prepare(number)?,
+            };
+
+            // Progress counts only the load, and not the time in which the run settles.
             let mut reported_ns = 0;
             let end_of_load = cell.spec.end_of_load();
             let mut keep_going = |now: SimTime| {
@@ -253,6 +283,7 @@ impl Parts<'_> {
                 reported_ns = reported_ns.max(now.as_nanos());
                 !self.control.is_stopped()
             };
+
             let record = run_one(cached.insert(cell), seed, &mut keep_going);
             if let Some(record) = record.map_err(|error| plan.in_cell(number, error))? {
                 self.report(1, record.duration_ns.saturating_sub(reported_ns));
@@ -288,7 +319,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Returns `None` if the run has not finished.
+    /// Returns the record of a run; `None` if the run has not finished.
     pub(crate) fn get(&mut self, run: usize) -> Result<Option<&RunRecord>, RunError> {
         if !self.runs.contains(&run) {
             let (size, _) = Vec::<RunRecord>::sizes(self.parts.plan);

@@ -1,6 +1,12 @@
 //! The runs to do: a scenario under profiles, values and seeds.
+//!
+//! A [`Plan`] numbers its runs, builds their clusters, and writes the command lines that repeat them.
+//!
+//! For example, a sweep varies one key (an *axis*) over 3 values, with 2 profiles and 10 seeds. It has 3 *points*,
+//! 6 *cells* and 60 runs. If the key cannot affect the first profile, the 3 cells of that profile share their runs.
+//! That leaves 4 *combinations* and 40 runs.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -14,11 +20,12 @@ use serde::{Deserialize, Serialize};
 
 use crate::folder::CommandKind;
 use crate::layout::Layout;
-use crate::{Check, Control, Gate, RunError, Statistic, VERSION, parallel};
+use crate::{Check, CheckTotal, Control, Gate, RunError, Statistic, Status, VERSION, parallel};
 
 /// The trace of a violated invariant begins this long before the violation.
 const TRACE_LEAD_MS: u64 = 50;
 
+/// The most runs of a plan. A larger plan is refused.
 pub(crate) const RUNS_MAX: usize = 1_000_000_000;
 
 /// The runs of a command. It has no option that only a search or real brokers need.
@@ -26,12 +33,13 @@ pub(crate) const RUNS_MAX: usize = 1_000_000_000;
 /// A *point* is one value for each varied key. A *cell* is a point under one profile. A *run* is a cell
 /// with one seed. All three are numbered from 0.
 ///
-/// Cells that differ only in keys that cannot affect their profile are one *combination*. Only the first of them has runs.
+/// Cells that differ only in keys that cannot affect their profile are one *combination*.
+/// Only the first of them has runs.
 #[derive(Clone, Debug)]
 pub struct Plan {
     /// Names the command in files and documents.
     pub kind: CommandKind,
-    /// Overrides are already applied.
+    /// The scenario, with its overrides already applied.
     pub scenario: Scenario,
     /// The library name or path of the scenario, for commands that repeat a run; empty for random clusters.
     pub reference: String,
@@ -77,7 +85,7 @@ struct StoredPlan {
 
 /// One combination of values under one profile, ready to run.
 pub struct Cell {
-    /// Its position in the plan, from 0.
+    /// The position of the cell in its plan, from 0.
     pub number: usize,
     /// The scenario with the cell's values set.
     pub scenario: Scenario,
@@ -87,7 +95,7 @@ pub struct Cell {
     pub layout: Arc<Layout>,
     /// Applies to the checks of each run.
     pub(crate) gate: Gate,
-    /// The fuzzer has drawn it. A known bug is then a finding even if it only puts records at risk.
+    /// Whether the fuzzer drew the scenario. A known bug is then a finding even if it only puts records at risk.
     pub(crate) is_fuzzed: bool,
 }
 
@@ -142,7 +150,8 @@ impl Plan {
         self.points().saturating_mul(self.profiles.len())
     }
 
-    /// Whether a varied key can change the runs of a profile. A key of an ISR rule changes only the profiles with that rule.
+    /// Whether a varied key can change the runs of a profile.
+    /// A key of an ISR rule changes only the profiles with that rule.
     pub fn affects(&self, axis: &Axis, profile: &Profile) -> bool {
         let Some(path) = axis.key().strip_prefix("rule.") else {
             return true;
@@ -169,6 +178,7 @@ impl Plan {
         self.combinations_of(0..self.profiles.len(), &self.axes)
     }
 
+    /// Counts the combinations of `axes` under the profiles with these indexes.
     fn combinations_of(&self, profiles: impl Iterator<Item = usize>, axes: &[Axis]) -> usize {
         let of_profile = |profile| {
             axes.iter()
@@ -180,6 +190,9 @@ impl Plan {
     }
 
     /// Returns the cell of the combination with this index.
+    ///
+    /// The number of a point has one digit for each axis. This finds the digits from the left, by counting the
+    /// combinations that each value of a digit covers.
     fn combination(&self, mut index: usize) -> usize {
         let mut profiles = Vec::from_iter(0..self.profiles.len());
         let mut point = 0;
@@ -199,7 +212,8 @@ impl Plan {
         point * self.profiles.len() + profiles[index]
     }
 
-    /// Returns the cell whose runs stand for `cell`. It has the first value of each key that cannot affect the profile.
+    /// Returns the cell whose runs stand for `cell`.
+    /// That cell has the first value of each key that cannot affect the profile.
     pub fn source(&self, cell: usize) -> usize {
         let mut point = 0;
         for (axis, value) in self.point(cell) {
@@ -287,25 +301,52 @@ impl Plan {
 
     /// The command that repeats one run.
     pub fn repeat_command(&self, cell: usize, seed: u64) -> String {
-        self.run_command("replay", cell, seed) + &self.gate_options() + self.strict_option()
+        self.repeat_command_with(cell, seed, self.needed_files(Some(cell)))
+    }
+
+    /// Like [`Self::repeat_command`], for a caller that already has the [needed files](Self::needed_files).
+    fn repeat_command_with(&self, cell: usize, seed: u64, files: &[String]) -> String {
+        self.run_command("replay", cell, seed, files) + &self.gate_options() + self.strict_option()
+    }
+
+    /// Gives each violated check of a run the command that shows its violation.
+    pub(crate) fn set_violation_commands(&self, totals: &mut [CheckTotal]) {
+        // Finding the files can reload the scenario. They depend only on the point, so its commands share them.
+        let mut files_by_point = BTreeMap::new();
+
+        for total in totals {
+            if let Some(cell) = total.cell
+                && let Some(seed) = total.seed
+                && total.check.status == Status::Violated
+            {
+                let point = cell / self.profiles.len();
+                let files = *files_by_point
+                    .entry(point)
+                    .or_insert_with(|| self.needed_files(Some(cell)));
+                total.command = self.violation_command(cell, seed, &total.check, files);
+            }
+        }
     }
 
     /// The command that shows a violation in one run: a trace of the moment for an invariant, and
     /// otherwise a replay.
-    pub(crate) fn violation_command(&self, cell: usize, seed: u64, check: &Check) -> String {
-        let Some(violation) = check.violation.as_ref().filter(|it| it.invariant.is_some()) else {
-            return self.repeat_command(cell, seed);
+    fn violation_command(&self, cell: usize, seed: u64, check: &Check, files: &[String]) -> String {
+        let violation = match &check.violation {
+            Some(violation) if violation.invariant.is_some() => violation,
+            _ => return self.repeat_command_with(cell, seed, files),
         };
+
         let to = SimDuration::from_nanos(violation.at_ns);
         let from = SimDuration::from_millis(to.as_millis().saturating_sub(TRACE_LEAD_MS));
-        let trace = self.run_command("trace", cell, seed);
+        let trace = self.run_command("trace", cell, seed, files);
         let partition = quoted(&violation.partition);
         format!("{trace} --partition {partition} --from {from} --to {to}")
     }
 
-    fn run_command(&self, verb: &str, cell: usize, seed: u64) -> String {
+    /// Returns `isrlab VERB` with the options that select one run.
+    fn run_command(&self, verb: &str, cell: usize, seed: u64, files: &[String]) -> String {
         let profiles = std::slice::from_ref(self.profile(cell));
-        self.input_command(verb, profiles, Some(cell)) + &options("--seed", [seed])
+        self.input_command(verb, profiles, Some(cell), files) + &options("--seed", [seed])
     }
 
     /// Returns the `isrlab replay` that repeats all runs.
@@ -321,21 +362,32 @@ impl Plan {
     /// Like [`replay_command`](Self::replay_command), without the profiles and the seed if the scenario names them.
     pub fn short_replay_command(&self) -> String {
         let Seeds { first, count } = self.seeds;
-        let compared = self.scenario.file().compare.iter().map(|it| it.0.as_str());
+        let compared = self
+            .scenario
+            .file()
+            .compare
+            .iter()
+            .map(|name| name.0.as_str());
         let is_default = self.scenario.rules().is_empty()
             && compared.eq(self.profiles.iter().map(Profile::name));
         let profiles = if is_default { &[][..] } else { &self.profiles };
-        self.input_command("replay", profiles, None)
+
+        self.input_command("replay", profiles, None, self.needed_files(None))
             + &options("--seed", (first != self.scenario.seed()).then_some(first))
             + &options("--seeds", (count > 1).then_some(count))
             + &self.gate_options()
             + self.strict_option()
     }
 
-    /// Returns a command line with the scenario, its profiles and overrides, the command's `own` [`options`], and `--strict`.
+    /// Returns a command line with the scenario, its profiles and overrides, the command's `own` [`options`],
+    /// and `--strict`.
     pub fn command(&self, own: &[String]) -> String {
-        self.input_command(self.kind.into(), &self.profiles, None)
-            + &own.concat()
+        self.input_command(
+            self.kind.into(),
+            &self.profiles,
+            None,
+            self.needed_files(None),
+        ) + &own.concat()
             + self.strict_option()
     }
 
@@ -364,11 +416,20 @@ impl Plan {
             Some(scenario) => scenario.unused_settings(&[]),
             None => self.scenario.unused_settings(&self.axes),
         };
-        let is_needed = unused.iter().any(|it| !it.place.is_empty());
+        let is_needed = unused.iter().any(|setting| !setting.place.is_empty());
         if is_needed { files } else { &[] }
     }
 
-    fn input_command(&self, verb: &str, profiles: &[Profile], cell: Option<usize>) -> String {
+    /// Returns `isrlab VERB` with the scenario, the profiles, the overrides, and the varied values of `cell`.
+    ///
+    /// `files` are the [needed files](Self::needed_files) of `cell`.
+    fn input_command(
+        &self,
+        verb: &str,
+        profiles: &[Profile],
+        cell: Option<usize>,
+        files: &[String],
+    ) -> String {
         let mut command = format!("isrlab {verb}");
         if !self.reference.is_empty() {
             command += &format!(" {}", quoted(&self.reference));
@@ -376,12 +437,15 @@ impl Plan {
         if self.scenario.allows_outside_files() {
             command += " --allow-outside-files";
         }
+
         // `--rule` would put the rule on top of profiles that have none.
         let has_rule = profiles.iter().any(|profile| profile.custom.is_some());
-        let files = self.needed_files(cell);
-        let layers = (self.scenario.layers().iter())
-            .filter(|it| has_rule || it.kind() != LayerKind::Rule)
-            .filter(|it| files.is_empty() || !it.is_from_settings_file());
+        let layers = self
+            .scenario
+            .layers()
+            .iter()
+            .filter(|layer| has_rule || layer.kind() != LayerKind::Rule)
+            .filter(|layer| files.is_empty() || !layer.is_from_settings_file());
         let mut settings = Vec::new();
         for (option, argument) in layers.filter_map(Layer::option) {
             match option {
@@ -391,20 +455,29 @@ impl Plan {
         }
         settings.extend(cell.into_iter().flat_map(|cell| self.settings(cell)));
         command += &options("--properties", files);
+
+        // Without the ISR rule, its parameters must go too. Those of lag formulas have the same prefix, and stay.
         let is_for_formula = |setting: &str| {
             let mut formulas = self.scenario.formulas().iter();
             self.scenario.rules().is_empty()
-                || formulas.any(|it| setting.starts_with(&format!("rule.{}.", it.name)))
+                || formulas.any(|formula| setting.starts_with(&format!("rule.{}.", formula.name)))
         };
-        settings.retain(|it| has_rule || !it.starts_with("rule.") || is_for_formula(it));
+        settings
+            .retain(|setting| has_rule || !setting.starts_with("rule.") || is_for_formula(setting));
+
         command += &options("--profile", profiles.iter().map(Profile::name));
         command + &options("--set", settings)
     }
 
     /// Returns the first and the last point under each profile. A varied key can add timestamps or limits.
     pub fn corner_cells(&self) -> Vec<Cell> {
-        let (profiles, cells) = (self.profiles.len(), self.cells());
-        let numbers = (0..profiles).chain(profiles.max(cells - profiles)..cells);
+        let profiles = self.profiles.len();
+        let cells = self.cells();
+        let first_point = 0..profiles;
+        // This range is empty if the plan has only one point.
+        let last_point = profiles.max(cells - profiles)..cells;
+
+        let numbers = first_point.chain(last_point);
         numbers
             .filter_map(|number| self.prepare(number).ok())
             .collect()
@@ -416,8 +489,8 @@ impl Plan {
             .scenario
             .expectations()
             .iter()
-            .flat_map(|it| it.metrics())
-            .map(|it| it.id.into());
+            .flat_map(|expectation| expectation.metrics())
+            .map(|metric| metric.id.into());
         self.plots.iter().copied().chain(expected).collect()
     }
 
@@ -462,6 +535,7 @@ impl Plan {
         self.check_with(control, |cell| self.prepare(cell).map(drop))
     }
 
+    /// Like [`Self::check`], with `check_cell` as the test of each cell.
     pub(crate) fn check_with(
         &self,
         control: Control<'_>,
@@ -480,6 +554,12 @@ impl Plan {
     fn check_options(&self) -> Result<(), RunError> {
         self.gate
             .validate(&CheckNames::of_scenario(self.scenario.file()))?;
+        self.check_axes()?;
+        self.check_run_count()
+    }
+
+    /// Refuses a key that is varied twice, that `--set` would override, or that has an option of its own.
+    fn check_axes(&self) -> Result<(), RunError> {
         let refuse = |message: String| Err(RunError::refused(message));
         let mut keys = BTreeSet::new();
         for key in self.axes.iter().map(Axis::key) {
@@ -488,6 +568,7 @@ impl Plan {
                     "{key} is varied twice; use --vary once for each key"
                 ));
             }
+
             let bare = |key: &str| {
                 key.trim_start_matches("properties.")
                     .trim_start_matches("settings.")
@@ -502,6 +583,7 @@ impl Plan {
                     "{key} is varied and set; remove `properties.`, or --set (or --duration)"
                 ));
             }
+
             if key == "seed" {
                 return refuse("seed cannot be varied by --vary; use --seeds".to_owned());
             }
@@ -509,6 +591,12 @@ impl Plan {
                 return refuse("compare cannot be varied by --vary; use --profile".to_owned());
             }
         }
+        Ok(())
+    }
+
+    /// Refuses a plan with no runs or too many, or whose last seed overflows.
+    fn check_run_count(&self) -> Result<(), RunError> {
+        let refuse = |message: String| Err(RunError::refused(message));
         let runs = self.runs();
         if !(1..=RUNS_MAX).contains(&runs) {
             return refuse(format!(
@@ -518,12 +606,10 @@ impl Plan {
                 self.seeds.count
             ));
         }
-        if self
-            .seeds
-            .first
-            .checked_add(self.seeds.count.saturating_sub(1))
-            .is_none()
-        {
+
+        let Seeds { first, count } = self.seeds;
+        let last_seed = first.checked_add(count.saturating_sub(1));
+        if last_seed.is_none() {
             return refuse(format!(
                 "--seed {} with --seeds {}: the last seed would be above {}; use a smaller first seed",
                 self.seeds.first,
@@ -563,10 +649,12 @@ impl Plan {
         serde_json::to_string(&stored).expect("a plan is plain data")
     }
 
+    /// Restores a plan from [`Self::to_json`], as a remote worker does. Refuses a plan of another version of isrlab.
     pub(crate) fn from_json(json: &str) -> Result<Self, RunError> {
         fn invalid(error: impl std::fmt::Display) -> RunError {
             RunError::refused(format!("the plan is invalid: {error}"))
         }
+
         let stored: StoredPlan = serde_json::from_str(json).map_err(invalid)?;
         if stored.version != VERSION {
             return Err(RunError::refused(format!(
@@ -574,12 +662,14 @@ impl Plan {
                 stored.version
             )));
         }
+
         let inputs = stored.inputs.into_iter().map(|(name, text)| InputFile {
             name,
             text: text.into(),
         });
         let scenario = Scenario::from_layers(&stored.layers, inputs.collect(), &stored.profiles)
             .map_err(invalid)?;
+
         let plan = Plan {
             kind: stored.kind,
             axes: stored
@@ -598,7 +688,7 @@ impl Plan {
 
 /// Returns ` NAME VALUE` for each value, quoted for a POSIX shell.
 pub fn options(name: &str, values: impl IntoIterator<Item = impl ToString>) -> String {
-    let values = values.into_iter().map(|it| quoted(&it.to_string()));
+    let values = values.into_iter().map(|value| quoted(&value.to_string()));
     values.map(|value| format!(" {name} {value}")).collect()
 }
 

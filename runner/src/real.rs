@@ -1,4 +1,8 @@
 //! Judges a run on real brokers. It has the checks of a simulated run, as far as they were observed.
+//!
+//! A scenario can expect a bug, but a real build of Kafka may have the fix. So an expectation must not fail because
+//! the build did too well. To find those expectations, each is also evaluated on an *ideal* run, which has no harm.
+//! For example, `records_lost >= 1` fails on the ideal run too, so its failure on real brokers is skipped.
 
 use isrlab_scenarios::{Expectation, ExpectationObserver};
 use isrlab_sim::event::Cause;
@@ -41,7 +45,7 @@ pub struct Reproduction {
     pub compared_run: u64,
     /// A sentence for each fault of that run that ended over a second later than planned.
     pub late_faults: Vec<String>,
-    /// That run beside its prediction; empty if the simulations did not finish.
+    /// The results of `compared_run` beside their prediction; empty if the simulations did not finish.
     pub comparison: Vec<Row>,
     /// The most serious violation of a guarantee in the simulation.
     #[serde(skip)]
@@ -51,7 +55,8 @@ pub struct Reproduction {
 /// One result of a real run beside its prediction.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Row {
-    /// The name of the metric, if there is one. The time of an event counts from the fault before it, which the name gives.
+    /// The name of the metric, if there is one.
+    /// The time of an event counts from the fault before it, which the name gives.
     pub name: String,
     /// A number, a text or `never`.
     pub real: String,
@@ -59,7 +64,8 @@ pub struct Row {
     pub simulated: String,
     /// The width of the range as a share of its larger end, or the number of distinct values.
     pub width: String,
-    /// A number must be in the range, widened by 15 % and for times by at least 1 s. Any other value must occur in a seed.
+    /// Whether the real value matches the prediction. A number must be in the range, widened by 15 % and for times
+    /// by at least 1 s. Any other value must occur in a seed.
     pub agrees: bool,
     /// Whether the real run and all seeds have 0 or `none`.
     pub is_trivial: bool,
@@ -75,7 +81,8 @@ impl Cell {
 }
 
 impl Results {
-    /// Adds up runs on real brokers, under the one profile of their build. No seed selects such a run, so only `command` repeats it.
+    /// Adds up runs on real brokers, under the one profile of their build.
+    /// No seed selects such a run, so only `command` repeats it.
     ///
     /// # Errors
     /// The first error among `records`.
@@ -85,15 +92,21 @@ impl Results {
         records: impl IntoIterator<Item = Result<RunRecord, E>>,
     ) -> Result<Self, E> {
         let results = Results::add_up(plan, command, records)?;
+
         let profile = &plan.profiles[0];
-        let applies = |it: &Expectation| it.is_under(profile);
+        let applies = |expectation: &Expectation| expectation.is_under(profile);
         let untested = if plan.scenario.expectations().iter().any(applies) {
-            results.untested(results.unchecked().filter(|it| applies(it)), no_run_uses)
+            results.untested(
+                results
+                    .unchecked()
+                    .filter(|expectation| applies(expectation)),
+                no_run_uses,
+            )
         } else {
             let name = profile.name();
             let reason = format!("none of the scenario's expectations applies to {name}");
             let first = results.unchecked().next();
-            Vec::from_iter(first.map(|it| results.skipped(it, reason)))
+            Vec::from_iter(first.map(|expectation| results.skipped(expectation, reason)))
         };
         Ok(results.finish(Some(plan.runs()), untested))
     }
@@ -106,36 +119,42 @@ impl RunRecord {
         let observer = ExpectationObserver::default();
         let ideal = scenario.evaluate(&cell.spec.profile, &observer, &without_harm(&summary));
         let mut record = Run::new(cell, scenario.seed(), &observer, summary).record;
+
         for (value, metric) in record.metrics.iter_mut().zip(METRICS) {
-            value.take_if(|_| !is_observed(metric));
+            if !is_observed(metric) {
+                *value = None;
+            }
         }
         record.not_validated.clear();
         record.producers.clear();
+
         let mut checks = std::mem::take(&mut record.checks);
         checks.retain_mut(keep_observed);
         let expectations = checks
             .iter_mut()
-            .filter(|it| it.kind == CheckKind::Expectation);
+            .filter(|check| check.kind == CheckKind::Expectation);
         for (check, ideal) in expectations.zip(ideal) {
             let expectation = &scenario.expectations()[ideal.index];
             let violates = &scenario.file().expectations[ideal.index].violates;
             let metrics = expectation.metrics();
+            let is_unobserved = metrics.is_empty()
+                || expectation.subject().is_some()
+                || expectation.is_conditional()
+                || !metrics.iter().all(|metric| is_observed(metric));
+            let ideal_fails_too =
+                check.status == Status::Violated && ideal.status == Status::Violated;
+
             if violates.as_ref().is_some_and(|name| name != "nothing") {
                 check.kind = CheckKind::Probe;
                 skip(check, "no build has to violate a property");
-            } else if metrics.is_empty()
-                || expectation.subject().is_some()
-                || expectation.is_conditional()
-                || !metrics.iter().all(|it| is_observed(it))
-            {
+            } else if is_unobserved {
                 skip(check, NOT_OBSERVED);
-            } else if [check.status, ideal.status] == [Status::Violated; 2]
-                && !record.breaks_limit(expectation)
-            {
+            } else if ideal_fails_too && !record.breaks_limit(expectation) {
                 let reason = "it requires a problem or an exact count, which no build has to show";
                 skip(check, &format!("{reason}; {}", check.evidence));
             }
         }
+
         for invariant in scenario.invariants_under(&cell.spec.profile) {
             checks.push(Check::not_tested(
                 CheckId::Invariant(invariant.name),
@@ -148,13 +167,21 @@ impl RunRecord {
     /// Whether a metric is worse than the expectation's range. An exact count above 0 is no limit.
     fn breaks_limit(&self, expectation: &Expectation) -> bool {
         expectation.metrics().iter().any(|metric| {
+            let Some((low, high)) = expectation.bounds(metric.id) else {
+                return false;
+            };
+            let Some(value) = self.value(metric.id) else {
+                return false;
+            };
+
+            let is_exact_count = low == high && low > 0.0;
             let is_benefit = metric.on_real_brokers == OnRealBrokers::Benefit;
-            match expectation.bounds(metric.id).zip(self.value(metric.id)) {
-                Some(((low, high), _)) if low == high && low > 0.0 => false,
-                Some(((low, _), value)) if is_benefit => value < low,
-                Some(((_, high), value)) => value > high,
-                None => false,
-            }
+            let is_worse = if is_benefit {
+                value < low
+            } else {
+                value > high
+            };
+            is_worse && !is_exact_count
         })
     }
 }

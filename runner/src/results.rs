@@ -1,4 +1,8 @@
 //! The one result of all commands that do runs, and the steps from which each builds it.
+//!
+//! A *cell* is the runs that differ only in their seed. [`Results`] is built in three steps: the runs of each cell are
+//! added up in a [`CellResult`] and a [`CheckTotal`] for each check, `add_cell` stores these, and `finish` adds the
+//! checks of the whole command.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,13 +17,14 @@ use crate::{
     Statistic, Status,
 };
 
-/// A larger sweep keeps only the metrics that summaries show, and no built-in property that passed. The CSV files have all metrics.
+/// The most cells for which all results stay in memory. A larger sweep keeps only the metrics that summaries show,
+/// and no built-in property that passed. The CSV files have all metrics.
 const FULL_CELLS_MAX: usize = 1_000;
 
 /// All runs of a plan, added up. Its memory grows with the cells, but not with the seeds.
 #[derive(Clone, Debug, Serialize)]
 pub struct Results {
-    /// If a budget ended a search, this has the seeds that were run.
+    /// The plan of the runs. If a budget ended a search, this has the seeds that were run.
     #[serde(skip)]
     pub plan: Plan,
     /// The command line that repeats all runs.
@@ -31,7 +36,8 @@ pub struct Results {
     /// In a sweep: each further profile against the first, in the order of the cells.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub differences: Vec<Comparison>,
-    /// The checks of each cell, and then those of the whole command. They alone decide the [`outcome`](Self::outcome).
+    /// The checks of each cell, and then those of the whole command.
+    /// They alone decide the [`outcome`](Self::outcome).
     pub checks: Vec<CheckTotal>,
     /// The parts of the simulator that a run rests on, and that were not compared with real Kafka. A search lists none.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
@@ -67,10 +73,58 @@ pub struct CellResult {
     /// Each metric that has a value in some run, and each share of runs. A search has none.
     #[serde(serialize_with = "serialize_metrics")]
     metrics: BTreeMap<Statistic, Moments>,
+    /// The severity of the worst run. A search has none.
     #[serde(skip)]
-    pub(crate) worst: Option<(Outcome, usize, Vec<f64>)>,
+    worst: Option<Severity>,
 }
 
+/// Orders runs by how bad they are. The fields are compared from first to last.
+#[derive(Clone, Debug, PartialEq, PartialOrd)]
+struct Severity {
+    /// The outcome of a failed or unfinished run, and otherwise `Passed`.
+    outcome: Outcome,
+    failed_checks: usize,
+    /// The value of each metric of [`HEADLINES`]; 0 for a harm that the run did not have.
+    headline_values: Vec<f64>,
+}
+
+impl Severity {
+    fn of(record: &RunRecord, outcome: Outcome, strict: bool) -> Self {
+        let checks = &record.checks;
+        let headline_values = HEADLINES.iter().map(|headline| {
+            let is_its_harm = |check: &Check| check.is(CheckId::Harm(headline.metric));
+            if headline.harm.is_none() || checks.iter().any(is_its_harm) {
+                record.value(headline.metric).unwrap_or(0.0)
+            } else {
+                0.0
+            }
+        });
+
+        // A run in which a fault did not happen is not worse than one in which it did.
+        let is_unfinished = checks.iter().any(|check| {
+            matches!(
+                check.kind,
+                CheckKind::Completion | CheckKind::Settling | CheckKind::Premise
+            ) && check.outcome(strict) >= Outcome::Skipped
+        });
+        let outcome = if outcome >= Outcome::Failed || is_unfinished {
+            outcome
+        } else {
+            Outcome::Passed
+        };
+
+        let failed = checks
+            .iter()
+            .filter(|check| check.outcome(strict) >= Outcome::Failed);
+        Severity {
+            outcome,
+            failed_checks: failed.count(),
+            headline_values: headline_values.collect(),
+        }
+    }
+}
+
+/// Writes the statistics of each metric, sorted by the metric's name.
 fn serialize_metrics<S: Serializer>(
     metrics: &BTreeMap<Statistic, Moments>,
     serializer: S,
@@ -98,42 +152,19 @@ impl CellResult {
             .unwrap_or_default()
     }
 
+    /// Adds a run to the counts and the statistics, and stores its seed if it is the worst so far.
     fn add(&mut self, record: &RunRecord, strict: bool) {
         let outcome = record.outcome(strict);
         self.cell = record.cell;
         self.runs += 1;
-        self.runs_failed += u64::from(outcome >= Outcome::Failed);
+        if outcome >= Outcome::Failed {
+            self.runs_failed += 1;
+        }
         for (metric, value) in record.values() {
             self.metrics.entry(metric).or_default().add(value);
         }
-        let sizes = HEADLINES.iter().map(|headline| {
-            let counts = headline.harm.is_none()
-                || record
-                    .checks
-                    .iter()
-                    .any(|check| check.is(CheckId::Harm(headline.metric)));
-            counts
-                .then(|| record.value(headline.metric))
-                .flatten()
-                .unwrap_or(0.0)
-        });
-        // A run in which a fault did not happen is not worse than one in which it did.
-        let is_unfinished = record.checks.iter().any(|check| {
-            matches!(
-                check.kind,
-                CheckKind::Completion | CheckKind::Settling | CheckKind::Premise
-            ) && check.outcome(strict) >= Outcome::Skipped
-        });
-        let rank = if outcome >= Outcome::Failed || is_unfinished {
-            outcome
-        } else {
-            Outcome::Passed
-        };
-        let failed = record
-            .checks
-            .iter()
-            .filter(|it| it.outcome(strict) >= Outcome::Failed);
-        let severity = Some((rank, failed.count(), sizes.collect()));
+
+        let severity = Some(Severity::of(record, outcome, strict));
         if severity > self.worst {
             self.worst = severity;
             self.worst_seed = record.seed;
@@ -144,16 +175,18 @@ impl CellResult {
 impl Results {
     /// For a saved counterexample: returns a profile that repeats it, and its violation as a clause.
     ///
-    /// The simulator does not check most properties of the models. Instead, the scenario expects the model's states, and
-    /// one expectation names the violation after [`COUNTEREXAMPLE_MARK`]. So the run shows the violation if all of them hold.
+    /// The simulator does not check most properties of the models. Instead, the scenario expects the model's states,
+    /// and one expectation names the violation after [`COUNTEREXAMPLE_MARK`]. So the run shows the violation if all
+    /// of them hold.
     pub fn model_violation(&self) -> Option<(&str, &str)> {
         self.cells.iter().find_map(|cell| {
             let mut checks = self
                 .of_kind(CheckKind::Expectation)
-                .filter(|it| it.cell == Some(cell.cell));
-            let all_held = checks.clone().all(|it| it.outcome == Outcome::Passed);
-            let marked = checks.find_map(|it| it.check.name.split_once(COUNTEREXAMPLE_MARK));
-            Some((cell.profile.as_str(), marked.filter(|_| all_held)?.1))
+                .filter(|total| total.cell == Some(cell.cell));
+            let all_held = checks.clone().all(|total| total.outcome == Outcome::Passed);
+            let (_, violation) =
+                checks.find_map(|total| total.check.name.split_once(COUNTEREXAMPLE_MARK))?;
+            all_held.then_some((cell.profile.as_str(), violation))
         })
     }
 
@@ -166,13 +199,8 @@ impl Results {
         records: impl IntoIterator<Item = Result<RunRecord, E>>,
     ) -> Result<Self, E> {
         let mut results = Results::add_up(plan, plan.replay_command(), records)?;
-        for total in &mut results.checks {
-            if let Some((cell, seed)) = total.cell.zip(total.seed)
-                && total.check.status == Status::Violated
-            {
-                total.command = plan.violation_command(cell, seed, &total.check);
-            }
-        }
+        plan.set_violation_commands(&mut results.checks);
+
         for index in 0..results.checks.len() {
             let total = &results.checks[index];
             if let Some(cell) = total.cell {
@@ -180,19 +208,19 @@ impl Results {
             }
         }
 
-        // The checks of a cell begin with the most serious kind.
-        for total in results
-            .checks
-            .iter()
-            .rev()
-            .filter(|it| it.outcome >= Outcome::Failed)
-        {
-            if let Some((cell, seed)) = total.cell.zip(total.seed)
-                && let Ok(index) = results.cells.binary_search_by_key(&cell, |it| it.cell)
+        // The checks of a cell begin with the most serious kind. In reverse, its seed is stored last, and stays.
+        for total in results.checks.iter().rev() {
+            if total.outcome >= Outcome::Failed
+                && let Some(cell) = total.cell
+                && let Some(seed) = total.seed
+                && let Ok(index) = results
+                    .cells
+                    .binary_search_by_key(&cell, |result| result.cell)
             {
                 results.cells[index].worst_seed = seed;
             }
         }
+
         let untested = results.untested(results.unchecked(), no_run_uses);
         Ok(results.finish(Some(plan.runs()), untested))
     }
@@ -212,7 +240,8 @@ impl Results {
     fn violates(&self, profile: &str, cell: usize, id: &CheckId) -> Option<bool> {
         let profiles = &self.plan.profiles;
         let position = profiles.iter().position(|other| other.name() == profile)?;
-        let base = self.cell(cell - cell % profiles.len() + position)?;
+        let first_of_point = cell - cell % profiles.len();
+        let base = self.cell(first_of_point + position)?;
 
         let first = self
             .checks
@@ -236,6 +265,7 @@ impl Results {
         let mut results = Results::new(plan, command);
         let mut cell = CellResult::default();
         let mut totals = Vec::new();
+
         for record in records {
             let record = record?;
             if record.cell != cell.cell {
@@ -248,6 +278,7 @@ impl Results {
                 CheckTotal::of_run(check, record.seed, plan.strict).add_seed_to(&mut totals);
             }
         }
+
         results.add_cell(cell, totals);
         Ok(results)
     }
@@ -266,12 +297,14 @@ impl Results {
         }
     }
 
-    /// Each violation gets the command that repeats all runs.
+    /// Stores a cell and the totals of its checks. Each violation gets the command that repeats all runs.
     pub(crate) fn add_cell(&mut self, mut cell: CellResult, mut totals: Vec<CheckTotal>) {
         if cell.runs == 0 && totals.is_empty() {
             return;
         }
-        let (plan, number) = (&self.plan, cell.cell);
+
+        let plan = &self.plan;
+        let number = cell.cell;
         cell.profile = plan.profile(number).name().to_owned();
         let point = plan.point(number).into_iter();
         cell.settings = point
@@ -283,6 +316,7 @@ impl Results {
                 )
             })
             .collect();
+
         if cell.runs < plan.seeds.count {
             let evidence = format!("{} runs of this combination finished", cell.runs);
             let check = Check::not_tested(Fact::MissingRuns, evidence);
@@ -301,16 +335,19 @@ impl Results {
 
         let is_large = plan.cells() > FULL_CELLS_MAX;
         trim_metrics(plan, &mut cell.metrics);
+
         // A property that one run violates has not held.
         let violated = totals
             .iter()
             .filter(|total| total.check.violation.is_some());
         let violated = Vec::from_iter(violated.map(|total| total.check.id.clone()));
         totals.retain(|CheckTotal { check, outcome, .. }| {
-            check.kind > CheckKind::Guarantee
-                || *outcome > Outcome::Passed
-                || !(is_large || violated.contains(&check.id))
+            let is_built_in_pass =
+                check.kind <= CheckKind::Guarantee && *outcome <= Outcome::Passed;
+            let is_dropped = is_built_in_pass && (is_large || violated.contains(&check.id));
+            !is_dropped
         });
+
         totals.sort_by_key(|total| total.check.kind);
         self.checks
             .extend(totals.into_iter().map(|total| CheckTotal {
@@ -342,10 +379,13 @@ impl Results {
         expectations: impl Iterator<Item = &'a Expectation>,
         reason: fn(&Expectation) -> String,
     ) -> Vec<Check> {
-        let checks = Vec::from_iter(expectations.map(|it| self.skipped(it, reason(it))));
+        let checks = Vec::from_iter(
+            expectations.map(|expectation| self.skipped(expectation, reason(expectation))),
+        );
         if checks.is_empty() || !self.plan.scenario.is_built_in() {
             return checks;
         }
+
         let evidence = format!(
             "{} of {} not tested, because this command changes the scenario",
             checks.len(),
@@ -354,6 +394,7 @@ impl Results {
         vec![Check::not_tested(Fact::DroppedExpectations, evidence)]
     }
 
+    /// Returns the check of an expectation that was not tested.
     pub(crate) fn skipped(&self, expectation: &Expectation, reason: String) -> Check {
         Check::of_expectation(&self.plan.scenario, expectation, Status::NotTested, reason)
     }
@@ -379,6 +420,8 @@ impl Results {
                 ..Check::not_tested(CheckId::Setting(unused.name.clone()), unused.reason)
             };
             gate.apply(&mut check);
+
+            // If a varied key is unused, no cell has tested its value.
             let mut varied = plan
                 .axes
                 .iter()
@@ -410,7 +453,9 @@ impl Results {
 
     /// Returns the totals of one kind of check, in the order of the cells.
     pub fn of_kind(&self, kind: CheckKind) -> impl Iterator<Item = &CheckTotal> + Clone {
-        self.checks.iter().filter(move |it| it.check.kind == kind)
+        self.checks
+            .iter()
+            .filter(move |total| total.check.kind == kind)
     }
 
     /// Returns the totals of one subject, in the order of the cells.
@@ -471,6 +516,6 @@ pub(crate) fn trim_metrics<T>(plan: &Plan, metrics: &mut BTreeMap<Statistic, T>)
 
 /// Returns the usual reason why an expectation has no check.
 pub(crate) fn no_run_uses(expectation: &Expectation) -> String {
-    let names = Vec::from_iter(expectation.profiles().iter().map(|it| it.name()));
+    let names = Vec::from_iter(expectation.profiles().iter().map(|profile| profile.name()));
     format!("no run uses {}", names.join(" or "))
 }

@@ -1,4 +1,7 @@
-//! Does one run.
+//! Does one run: one cell of a plan with one seed.
+//!
+//! [`simulate`] only runs the simulator. [`run`] also judges the result, and returns a [`RunRecord`] with the metrics
+//! and the checks. Commands save and add up those records.
 
 use std::collections::BTreeSet;
 
@@ -34,12 +37,14 @@ impl Run {
         needs_records::skip_limits(cell, &summary, &mut checks);
         checks.extend(needs_records::unused_producers(cell, &summary));
 
+        // The order matters: each later step reads the statuses and policies that the gate has set.
         checks.iter_mut().for_each(|check| cell.gate.apply(check));
         if !cell.is_fuzzed {
             checks.iter_mut().for_each(evaluate::excuse_known_risk);
         }
         checks.extend(cell.gate.untested(checks.iter()));
         checks.push(settling::check(cell, &summary, &checks));
+
         let record = RunRecord {
             cell: cell.number,
             seed,
@@ -65,11 +70,12 @@ pub struct ProducerRecord {
     pub name: String,
     /// The topic that it writes to; `None` for a mirror's task with several.
     pub topic: Option<String>,
-    /// In the order of [`Subset::METRICS`].
+    /// The producer's values, in the order of [`Subset::METRICS`].
     pub metrics: Vec<Option<MetricValue>>,
 }
 
 impl ProducerRecord {
+    /// Returns a record for each producer of a run; none for a fuzzed run.
     fn all(cell: &Cell, summary: &RunSummary) -> Vec<Self> {
         if cell.is_fuzzed {
             return Vec::new();
@@ -106,15 +112,17 @@ pub struct RunRecord {
     pub seed: u64,
     /// The virtual length of the run, without settling.
     pub duration_ns: u64,
-    /// In the order of [`METRICS`].
+    /// The value of each metric, in the order of [`METRICS`].
     pub metrics: Vec<Option<MetricValue>>,
-    /// In the order of the scenario. Empty for a fuzzed or real run.
+    /// The results of each producer, in the order of the scenario. Empty for a fuzzed or real run.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub producers: Vec<ProducerRecord>,
-    /// Its properties, invariants, expectations, faults and harms.
+    /// The checks of the run's properties, invariants, expectations, faults and harms.
     pub checks: Vec<Check>,
+    /// The parts of the simulator that the run used, and that were not compared with real Kafka.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub(crate) not_validated: BTreeSet<String>,
+    /// The behaviour of Kafka that the run lacks, and that could have changed its results.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub(crate) not_simulated: BTreeSet<String>,
     /// The name and the [checksum](crate::folder::checksum) of each file that the run wrote beside its part.
@@ -138,6 +146,7 @@ impl RunRecord {
         Statistic::all().filter_map(|statistic| Some((statistic, self.statistic(statistic)?)))
     }
 
+    /// Returns the value of a metric, or 0 or 1 for a share of runs.
     pub(crate) fn statistic(&self, statistic: Statistic) -> Option<f64> {
         match statistic {
             Statistic::Metric(id) => self.value(id),
@@ -180,9 +189,9 @@ pub fn simulate(
 /// When a run takes the scenario's samples, which costs time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Sampling {
-    /// For the observer.
+    /// Takes samples in any case, because the observer needs them.
     Always,
-    /// Only if an expectation reads them.
+    /// Takes samples only if an expectation reads them.
     ForChecks,
 }
 
@@ -197,13 +206,15 @@ pub fn run(
     observer: &mut dyn Observer,
     keep_going: &mut dyn FnMut(SimTime) -> bool,
 ) -> Result<Option<Run>, RunError> {
-    let (scenario, profile) = (&cell.scenario, &cell.spec.profile);
+    let scenario = &cell.scenario;
+    let profile = &cell.spec.profile;
     let needs_samples = scenario
         .expectations()
         .iter()
-        .any(|it| it.applies_to(profile) && it.needs_samples());
+        .any(|expectation| expectation.applies_to(profile) && expectation.needs_samples());
     let sample_every =
         (sampling == Sampling::Always || needs_samples).then(|| scenario.sample_every());
+
     let mut expectations = ExpectationObserver::new(scenario, profile);
     let observer = &mut Tee::new(&mut expectations, observer);
     let summary = simulate(&cell.spec, seed, sample_every, observer, keep_going)?;

@@ -1,4 +1,8 @@
 //! The check whether a run was cut short.
+//!
+//! A run is *cut short* if the cluster had not come to rest when the load ended. The simulator lists the *reasons*,
+//! such as an outage that did not end. A reason is *excused* if it follows from a violation that the user expects or
+//! allows. The first other reason is reported, with a longer duration to try.
 
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::PartitionIndex;
@@ -8,13 +12,16 @@ use isrlab_sim::summary::{CutShort, RunSummary};
 
 use crate::{Cell, Check, CheckId, Fact, Status};
 
+/// Returns the check that the run was long enough.
+///
 /// `checks` are the other checks of the run, after `--allow` and `--require` are applied.
 pub(crate) fn check(cell: &Cell, summary: &RunSummary, checks: &[Check]) -> Check {
     let rising = cell.scenario.rising_metric(&cell.spec.profile, summary);
     let rising = rising.map(|id| CutShort::Rising(id.metric().name));
     let mut reasons = summary.cut_short.iter().chain(&rising);
     let reason = reasons.find(|reason| !is_excused(reason, cell, summary, checks));
-    let (status, evidence) = match reason.map(|it| describe(it, cell)) {
+
+    let (status, evidence) = match reason.map(|reason| describe(reason, cell)) {
         None => (Status::Held, String::new()),
         Some(text) if cell.scenario.file().open_ended == Some(true) => {
             (Status::Held, format!("{text}, which open.ended allows"))
@@ -40,61 +47,76 @@ fn suggested_end(cell: &Cell, summary: &RunSummary) -> SimTime {
 /// Whether an expected or allowed violation explains the reason.
 fn is_excused(reason: &CutShort, cell: &Cell, summary: &RunSummary, checks: &[Check]) -> bool {
     let is_allowed = |id: CheckId, cause| {
-        let mut allowed = checks.iter().filter(|it| it.status == Status::Allowed);
+        let mut allowed = checks
+            .iter()
+            .filter(|check| check.status == Status::Allowed);
         allowed.any(|check| check.id == id && check.cause == cause)
     };
+
     let guarantees = (summary.history.violations.iter())
         // A risk alone has no effect on the run.
         .filter(|violation| violation.property != Property::CandidatesComplete)
         .filter(|violation| is_allowed(violation.property.into(), Some(violation.cause)))
-        .map(|it| (it.partition, it.at));
+        .map(|violation| (violation.partition, violation.at));
+
     // An invariant causes nothing, but it can describe the same change or outage.
     let is_outage = matches!(reason, CutShort::Outage(_) | CutShort::NoLeader(_));
     let invariants = (cell.spec.invariants.iter().zip(&summary.invariants))
         .filter(|(invariant, _)| is_allowed(CheckId::Invariant(invariant.name.clone()), None))
         .filter_map(|(invariant, result)| {
-            let it = result.violation.as_ref()?;
-            let is_same = reason.at() == Some(it.at) || (is_outage && invariant.reads_outages());
-            is_same.then_some((it.partition, it.at))
+            let violation = result.violation.as_ref()?;
+            let is_same =
+                reason.at() == Some(violation.at) || (is_outage && invariant.reads_outages());
+            is_same.then_some((violation.partition, violation.at))
         });
+
     guarantees
         .chain(invariants)
-        .any(|violation| follows_from(reason, violation, summary))
+        .any(|(partition, at)| follows_from(reason, partition, at, summary))
 }
 
 /// Whether a violation came first, in the same partition, with no new fault after it.
 fn follows_from(
     reason: &CutShort,
-    (partition, at): (PartitionIndex, SimTime),
+    partition: PartitionIndex,
+    violated_at: SimTime,
     summary: &RunSummary,
 ) -> bool {
     // Without a partition in common, a fault that is still active is the likelier cause.
     let is_quiet = summary.history.recovery != Recovery::FaultActive;
-    reason.partition().map_or(is_quiet, |it| it == partition)
-        && reason.at().is_none_or(|it| at <= it)
-        && summary.last_fault <= Some(at)
+    let is_related = reason
+        .partition()
+        .map_or(is_quiet, |affected| affected == partition);
+    let came_first = reason.at().is_none_or(|reason_at| violated_at <= reason_at);
+    is_related && came_first && summary.last_fault <= Some(violated_at)
 }
 
+/// Returns a reason as a clause.
 fn describe(reason: &CutShort, cell: &Cell) -> String {
     let name = |partition: &PartitionIndex| &cell.layout.partitions[*partition];
     let late = |at: &SimTime| {
         let seconds = at.as_millis() as f64 / 1e3;
         format!("at {seconds:.3} s, after the load had ended")
     };
+
     match reason {
-        CutShort::LeaderChanged(it, at) => {
-            format!("the leader of {} changed {}", name(it), late(at))
+        CutShort::LeaderChanged(partition, at) => {
+            format!("the leader of {} changed {}", name(partition), late(at))
         }
-        CutShort::IsrShrank(it, at) => format!("the ISR of {} shrank {}", name(it), late(at)),
+        CutShort::IsrShrank(partition, at) => {
+            format!("the ISR of {} shrank {}", name(partition), late(at))
+        }
         CutShort::Fault(fault, at) => format!("the fault \"{fault}\" ends {}", late(at)),
         CutShort::Operation(fault) => format!("the steps of \"{fault}\" did not finish"),
-        CutShort::Reassignment(it) => format!("the reassignment of {} did not finish", name(it)),
-        CutShort::Outage(it) => format!("an outage of {} did not end", name(it)),
+        CutShort::Reassignment(partition) => {
+            format!("the reassignment of {} did not finish", name(partition))
+        }
+        CutShort::Outage(partition) => format!("an outage of {} did not end", name(partition)),
         CutShort::NoMajority => {
             "it ended without a controller, because the voters had no majority".to_owned()
         }
         CutShort::Records => "records were still waiting".to_owned(),
-        CutShort::NoLeader(it) => format!("{} ended without a leader", name(it)),
+        CutShort::NoLeader(partition) => format!("{} ended without a leader", name(partition)),
         CutShort::Shutdown(id) => format!("the shutdown of broker {id} did not finish"),
         CutShort::Backlog(reader) => format!("{reader} did not catch up"),
         CutShort::GrowingBacklog(reader) => {

@@ -1,4 +1,7 @@
 //! The quantities that a cell reports over its seeds: metrics, and proportions of runs.
+//!
+//! A *cell* is the runs that differ only in their seed. For example, its metric `isr_shrinks` counts the removals from
+//! the ISR in each run. Its proportion `shrunk` is the *share* of runs, from 0 to 1, with at least one removal.
 
 use std::str::FromStr;
 
@@ -11,7 +14,7 @@ use crate::RunError;
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Proportion {
     pub(crate) metric: MetricId,
-    /// Its name in `--plot` and in `cells.csv`.
+    /// The name in `--plot` and in `cells.csv`.
     pub name: &'static str,
     /// The event that is counted, as a clause.
     pub doc: &'static str,
@@ -67,7 +70,7 @@ impl Statistic {
 
     pub(crate) fn all() -> impl Iterator<Item = Self> {
         let shares = PROPORTIONS.iter().map(Self::Share);
-        shares.chain(METRICS.iter().map(|it| it.id.into()))
+        shares.chain(METRICS.iter().map(|metric| metric.id.into()))
     }
 
     /// Returns its name in options and files.
@@ -78,7 +81,7 @@ impl Statistic {
         }
     }
 
-    /// Returns `None` for a share of runs.
+    /// Returns the definition of the metric; `None` for a share of runs.
     pub fn metric(self) -> Option<&'static Metric> {
         match self {
             Self::Metric(id) => Some(id.metric()),
@@ -103,7 +106,7 @@ impl FromStr for Statistic {
     type Err = RunError;
 
     fn from_str(name: &str) -> Result<Self, RunError> {
-        let found = Self::all().find(|it| it.name() == name);
+        let found = Self::all().find(|statistic| statistic.name() == name);
         found.ok_or_else(|| RunError::Refused(similar_metrics(name, Self::all().map(Self::name))))
     }
 }

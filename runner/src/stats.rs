@@ -42,6 +42,7 @@ impl Moments {
         self.count += 1;
         self.min = self.min.min(value);
         self.max = self.max.max(value);
+
         let from_mean = value - self.mean;
         self.mean += from_mean / self.count as f64;
         self.squares += from_mean * (value - self.mean);
@@ -79,13 +80,14 @@ impl Moments {
         } else {
             // The interval of a rare count would reach below 0.
             let floor = if self.min()? >= 0.0 { 0.0 } else { f64::MIN };
-            self.mean_interval().map(|it| Interval {
-                low: it.low.max(floor),
-                ..it
+            self.mean_interval().map(|interval| Interval {
+                low: interval.low.max(floor),
+                ..interval
             })
         }
     }
 
+    /// Returns Student's 95 % interval of the mean; `None` with fewer than two observations.
     fn mean_interval(&self) -> Option<Interval> {
         let deviation = self.standard_deviation()?;
         let half_width = t_quantile_975(self.count - 1) * deviation / (self.count as f64).sqrt();
@@ -164,14 +166,17 @@ impl Direction {
 /// The 97.5 % quantile of the standard normal distribution.
 const NORMAL_QUANTILE_975: f64 = 1.959_963_984_540_054;
 
+/// Above this many degrees of freedom, statrs is less exact than the first term of the Cornish–Fisher series.
+const STATRS_DEGREES_MAX: u64 = 1_000;
+
 /// The 97.5 % quantile of Student's t; `degrees` is at least 1. It is rounded to six decimals, so that
 /// every platform gets the same value.
 fn t_quantile_975(degrees: u64) -> f64 {
-    // Above this, statrs is less exact than the first term of the Cornish–Fisher series.
-    if degrees > 1_000 {
+    if degrees > STATRS_DEGREES_MAX {
         let z = NORMAL_QUANTILE_975;
         return z + (z * z * z + z) / (4.0 * degrees as f64);
     }
+
     let distribution =
         StudentsT::new(0.0, 1.0, degrees as f64).expect("the degrees of freedom are above 0");
     (distribution.inverse_cdf(0.975) * 1e6).round() / 1e6
@@ -182,11 +187,14 @@ pub fn wilson_interval(hits: u64, total: u64) -> Option<Interval> {
     if total == 0 {
         return None;
     }
-    let (n, z) = (total as f64, NORMAL_QUANTILE_975);
+
+    let n = total as f64;
+    let z = NORMAL_QUANTILE_975;
     let share = hits as f64 / n;
     let scale = 1.0 + z * z / n;
     let middle = (share + z * z / (2.0 * n)) / scale;
     let half_width = z / scale * (share * (1.0 - share) / n + z * z / (4.0 * n * n)).sqrt();
+
     // With no hits or only hits, the bound is exactly 0 or 1. Avoid rounding errors there.
     let low = if hits == 0 {
         0.0
@@ -205,20 +213,22 @@ pub fn wilson_interval(hits: u64, total: u64) -> Option<Interval> {
 const EXACT_MAX: usize = 10_000;
 /// The low bits that binning drops. Ten bits of the fraction stay, so the error is at most 0.1 %.
 const BINNED_BITS: u32 = 42;
+/// The sign bit of an `f64`.
+const SIGN_BIT: u64 = 1 << 63;
 
 /// Quantiles in bounded memory. They are exact up to 10,000 distinct values, and binned beyond.
 ///
 /// An HDR histogram is unsuitable: it takes only non-negative integers, and is never exact for large ones.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Quantiles {
-    /// The key is a bit pattern that sorts like the value.
+    /// The number of observations of each value or bin. The key is a bit pattern that sorts like the value.
     counts: BTreeMap<u64, u64>,
     is_binned: bool,
     total: u64,
 }
 
 impl Quantiles {
-    /// `value` must not be NaN.
+    /// Adds an observation, which must not be NaN.
     pub fn add(&mut self, value: f64) {
         *self.counts.entry(self.key(value)).or_default() += 1;
         self.total += 1;
@@ -244,21 +254,23 @@ impl Quantiles {
     /// The observation with this rank, counted from 0.
     fn observation(&self, rank: u64) -> Option<f64> {
         let mut seen = 0;
-        let entry = self.counts.iter().find(|(_, count)| {
-            seen += **count;
-            seen > rank
-        });
-        entry.map(|(key, _)| self.value(*key))
+        for (&key, &count) in &self.counts {
+            seen += count;
+            if seen > rank {
+                return Some(self.value(key));
+            }
+        }
+        None
     }
 
+    /// Returns the key of a value, or of its bin.
     fn key(&self, value: f64) -> u64 {
         // Adding 0.0 turns −0.0 into 0.0, so that both get the same key.
         let bits = (value + 0.0).to_bits();
-        let ordered = if bits >> 63 == 1 {
-            !bits
-        } else {
-            bits | 1 << 63
-        };
+
+        // The bits of negative numbers sort in reverse, so they are inverted. The other numbers move above them.
+        let is_negative = bits & SIGN_BIT != 0;
+        let ordered = if is_negative { !bits } else { bits | SIGN_BIT };
         if self.is_binned {
             ordered >> BINNED_BITS
         } else {
@@ -269,19 +281,22 @@ impl Quantiles {
     /// Returns the value of a key, or the middle of its bin. The inverse of `key`.
     fn value(&self, key: u64) -> f64 {
         // This bin holds 0 and the tiniest positive numbers. Return 0, which is far more common.
-        if self.is_binned && key == 1 << (63 - BINNED_BITS) {
+        if self.is_binned && key == SIGN_BIT >> BINNED_BITS {
             return 0.0;
         }
+
         let ordered = if self.is_binned {
             (key << BINNED_BITS) | 1 << (BINNED_BITS - 1)
         } else {
             key
         };
-        f64::from_bits(if ordered >> 63 == 1 {
-            ordered & !(1 << 63)
-        } else {
+        let is_negative = ordered & SIGN_BIT == 0;
+        let bits = if is_negative {
             !ordered
-        })
+        } else {
+            ordered & !SIGN_BIT
+        };
+        f64::from_bits(bits)
     }
 }
 

@@ -1,4 +1,6 @@
 //! The plan, the command line and the results of `isrlab sweep`.
+//!
+//! A *sweep* runs a scenario with each combination of the values of some keys. Each varied key is an [`Axis`].
 
 use std::collections::BTreeSet;
 
@@ -28,19 +30,29 @@ impl Plan {
                 RunError::refused(format!("--vary {text}: {error}\n  accepted: {accepted}"))
             })?);
         }
-        let written = self.scenario.sweep();
-        if let Some(sweep) = written.filter(|_| vary.is_empty()) {
+
+        let sweep_table = self.scenario.sweep();
+        if vary.is_empty()
+            && let Some(sweep) = sweep_table
+        {
             self.axes.clone_from(&sweep.axes);
         }
+
         let mut expectations = self.scenario.expectations().iter();
         let has_expectations = !self.scenario.drops_expectations(&self.axes)
-            && expectations.any(|it| self.profiles.iter().any(|profile| it.applies_to(profile)));
+            && expectations.any(|expectation| {
+                self.profiles
+                    .iter()
+                    .any(|profile| expectation.applies_to(profile))
+            });
         let default = if has_expectations {
             SEEDS_WITH_EXPECTATIONS
         } else {
             1
         };
-        self.seeds.count = seeds.or(written.and_then(|it| it.seeds)).unwrap_or(default);
+        self.seeds.count = seeds
+            .or(sweep_table.and_then(|sweep| sweep.seeds))
+            .unwrap_or(default);
         Ok(self)
     }
 
@@ -51,7 +63,10 @@ impl Plan {
             options("--seed", [self.seeds.first]),
             options("--seeds", [self.seeds.count]),
             self.gate_options(),
-            options("--plot", self.plots.iter().map(|it| it.name())),
+            options(
+                "--plot",
+                self.plots.iter().map(|statistic| statistic.name()),
+            ),
         ])
     }
 }
@@ -67,8 +82,9 @@ impl Results {
     ) -> Result<Self, E> {
         let mut results = Results::of(plan, records)?;
         results.command = plan.sweep_command();
+
         let expectations = results.of_kind(CheckKind::Expectation);
-        let judged = BTreeSet::from_iter(expectations.filter_map(|it| it.cell));
+        let judged = BTreeSet::from_iter(expectations.filter_map(|total| total.cell));
         for cell in &mut results.cells {
             if !plan.scenario.expectations().is_empty() && !judged.contains(&cell.cell) {
                 cell.outcome = cell.outcome.max(Outcome::Skipped);

@@ -1,5 +1,8 @@
 //! The parts of the simulator that are missing, or that no recording of real Kafka tests
 //! (`docs/reference/limits.md`).
+//!
+//! Results name the parts that their runs depend on, so that users know which numbers to trust less.
+//! [`not_simulated`] lists the missing parts, and [`parts`] the untested ones.
 
 use std::collections::BTreeSet;
 
@@ -17,37 +20,41 @@ const CARD_MAX: u64 = 5_000_000;
 const USE_MIN: f64 = 0.1;
 /// The most replicas of a broker whose changes of leaders were measured.
 const REPLICAS_MAX: usize = 600;
+/// The untested part if records with `acks=0` or `acks=1` are lost while a live leader is replaced.
 const HANDOVER: &str = "the number of records lost in a handover";
 
 /// Returns the behaviour of Kafka that could have changed the run's results, and that is not
 /// simulated. Each entry is a noun phrase, followed by sentences that explain it.
 pub(crate) fn not_simulated(spec: &ClusterSpec, summary: &RunSummary) -> BTreeSet<String> {
+    let mut missing = BTreeSet::new();
+
     let fetcher = "the wait for a fetcher to stop. Before Kafka 1.1, a follower of a silent leader \
         can block until its fetch times out, by default after 30 s (KAFKA-6051). It announces the \
         new leader only then, so a real failover can take that long.";
-    let applies = spec.profile.waits_for_fetchers()
+    let waits_for_fetcher = spec.profile.waits_for_fetchers()
         && summary.leader_changes > 0
-        && started_faults(spec, summary).any(|it| silences_broker(spec, &it.effect));
+        && started_faults(spec, summary).any(|fault| silences_broker(spec, &fault.effect));
+    if waits_for_fetcher {
+        missing.insert(fetcher.to_owned());
+    }
+
     let metadata = "the loss of a voter's metadata with its disk. If a majority of the voters \
         lose their disks, a real cluster can forget its topics.";
     let has_combined_nodes =
-        (spec.quorum.voters.iter()).any(|it| matches!(it.node, Node::Broker(_)));
-    let loses_disk = started_faults(spec, summary).any(|it| {
+        (spec.quorum.voters.iter()).any(|voter| matches!(voter.node, Node::Broker(_)));
+    let loses_disk = started_faults(spec, summary).any(|fault| {
         matches!(
-            it.effect,
+            fault.effect,
             Effect::Brokers(_, BrokerFault::Stop(spec::Stop::DiskLoss, _))
         )
     });
-    [
-        (applies, fetcher),
-        (has_combined_nodes && loses_disk, metadata),
-    ]
-    .into_iter()
-    .filter(|(applies, _)| *applies)
-    .map(|(_, text)| text.to_owned())
-    .collect()
+    if has_combined_nodes && loses_disk {
+        missing.insert(metadata.to_owned());
+    }
+    missing
 }
 
+/// Returns the faults that happened at least once in the run.
 fn started_faults<'a>(
     spec: &'a ClusterSpec,
     summary: &RunSummary,
@@ -64,19 +71,21 @@ fn silences_broker(spec: &ClusterSpec, effect: &Effect) -> bool {
             BrokerFault::Pause(_) | BrokerFault::Stop(spec::Stop::PowerLoss(_), _),
         ) => true,
         Effect::Links(links, impairment, _) if impairment.is_cut() => {
-            let brokers = || spec.brokers.iter().map(|it| Node::Broker(it.id));
-            brokers().any(|a| brokers().any(|b| links.directions([&a, &b]).contains(&true)))
+            let brokers = || spec.brokers.iter().map(|broker| Node::Broker(broker.id));
+            brokers().any(|from| brokers().any(|to| links.directions([&from, &to]).contains(&true)))
         }
         _ => false,
     }
 }
 
-/// Returns the parts that a run has used, as noun phrases.
+/// Returns the untested parts of the simulator that a run has used, as noun phrases.
 pub(crate) fn parts(spec: &ClusterSpec, summary: &RunSummary) -> BTreeSet<String> {
-    use {BrokerFault::*, Command::*, PartitionAction::*};
     let faults = Vec::from_iter(started_faults(spec, summary));
-    let resources = summary.resources.iter().filter(|it| it.peak >= USE_MIN);
-    let resources = resources.filter_map(|it| match it.resource {
+    let resources = summary
+        .resources
+        .iter()
+        .filter(|usage| usage.peak >= USE_MIN);
+    let resources = resources.filter_map(|usage| match usage.resource {
         Resource::Disk(_) => Some("disks"),
         Resource::RackLink { .. } => Some("the capacity between racks"),
         Resource::Inbound(Node::Broker(id)) | Resource::Outbound(Node::Broker(id)) => {
@@ -85,10 +94,43 @@ pub(crate) fn parts(spec: &ClusterSpec, summary: &RunSummary) -> BTreeSet<String
         Resource::Inbound(_) | Resource::Outbound(_) => Some("the network cards of clients"),
         Resource::SocketBuffer { .. } => None,
     });
-    let has_loss = (summary.history.losses.iter())
-        .any(|it| matches!(it.cause, Cause::AcksZero | Cause::AcksOne));
+    let mut parts = BTreeSet::from_iter(resources.map(String::from));
+
+    let mut losses = summary.history.losses.iter();
+    let has_loss = losses.any(|loss| matches!(loss.cause, Cause::AcksZero | Cause::AcksOne));
     let handover = has_loss.then_some(HANDOVER);
-    let faults = faults.iter().filter_map(|fault| match &fault.effect {
+    for fault in &faults {
+        parts.extend(part_of_fault(spec, &fault.effect, handover).map(String::from));
+    }
+    if has_rebalance_loss(spec, summary) {
+        parts.insert(HANDOVER.to_owned());
+    }
+
+    let mut producers = spec.producers.iter();
+    if producers.any(|producer| producer.settings.rules.is_librdkafka) {
+        parts.insert("librdkafka".to_owned());
+    }
+
+    let replicas: usize = spec
+        .partitions()
+        .map(|partition| partition.replicas.len())
+        .sum();
+    if summary.leader_changes > 0 && replicas > REPLICAS_MAX * spec.brokers.len() {
+        parts.insert("failover times with this many partitions".to_owned());
+    }
+    parts
+}
+
+/// Returns the untested part that a fault uses, if any. `handover` is the result for one that replaces a live leader.
+///
+/// The match lists every effect, so that the compiler asks about a new one.
+fn part_of_fault(
+    spec: &ClusterSpec,
+    effect: &Effect,
+    handover: Option<&'static str>,
+) -> Option<&'static str> {
+    use {BrokerFault::*, Command::*, PartitionAction::*};
+    match effect {
         Effect::Brokers(target, fault) => match *fault {
             DiskDelay { .. } | Limit(Device::Disk, ..) => Some("disks"),
             Stop(spec::Stop::PowerLoss(_), _) => Some("power loss"),
@@ -126,21 +168,7 @@ pub(crate) fn parts(spec: &ClusterSpec, summary: &RunSummary) -> BTreeSet<String
         | Effect::Hold(..)
         | Effect::Mirror(..)
         | Effect::ShareWrites(..) => None,
-    });
-    let partitions = spec.partitions();
-    let replicas: usize = partitions.map(|it| it.replicas.len()).sum();
-    let is_large = summary.leader_changes > 0 && replicas > REPLICAS_MAX * spec.brokers.len();
-    let clients = spec
-        .producers
-        .iter()
-        .filter_map(|it| it.settings.rules.is_librdkafka.then_some("librdkafka"));
-    resources
-        .chain(faults)
-        .chain(clients)
-        .chain(has_rebalance_loss(spec, summary).then_some(HANDOVER))
-        .chain(is_large.then_some("failover times with this many partitions"))
-        .map(String::from)
-        .collect()
+    }
 }
 
 /// Whether a preferred leader took over without some records, possibly by automatic rebalancing.
@@ -163,17 +191,18 @@ fn wakes_as_leader(spec: &ClusterSpec, target: &Target, length: SimDuration) -> 
     let settings = &spec.replication;
     let mut partitions = spec.partitions();
     (settings.replica_lag_time_max..settings.session_timeout(&spec.profile)).contains(&length)
-        && partitions.any(|it| may_affect(target, it.replicas[0]))
+        && partitions.any(|partition| may_affect(target, partition.replicas[0]))
 }
 
+/// Whether the machine of broker `id`, or a fault, limits its network card to a rate above [`CARD_MAX`].
 fn has_fast_card(spec: &ClusterSpec, faults: &[&FaultSpec], id: i32) -> bool {
-    let broker = spec.brokers.iter().filter(|it| it.id == id);
-    let faults = faults.iter().map(|it| match &it.effect {
+    let broker = spec.brokers.iter().filter(|broker| broker.id == id);
+    let faults = faults.iter().map(|fault| match &fault.effect {
         Effect::Brokers(target, BrokerFault::Limit(Device::Card, limit, _)) => {
             may_affect(target, id).then_some(*limit)
         }
         _ => None,
     });
-    let limits = broker.map(|it| it.machine.inbound.max(it.machine.outbound));
-    limits.chain(faults).any(|it| it > Some(CARD_MAX))
+    let limits = broker.map(|broker| broker.machine.inbound.max(broker.machine.outbound));
+    limits.chain(faults).any(|limit| limit > Some(CARD_MAX))
 }

@@ -1,4 +1,7 @@
 //! The options that change a scenario. The commands and the Rust library share them.
+//!
+//! [`Changes::apply`] adds rules and invariants, selects the profiles that will run, and then applies
+//! `--properties` and `--set`. Those two come last, because their values are checked under the selected profiles.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -33,11 +36,11 @@ pub struct Changes {
 /// The profiles that a command runs if `--profile` names none.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ByDefault {
-    /// Those of the scenario, and the rules of `--rule`.
+    /// The profiles of the scenario, and the rules of `--rule`.
     Compared,
-    /// The rules of `--rule`, or else those of the scenario.
+    /// The rules of `--rule`, or else the profiles of the scenario.
     Rules,
-    /// The rules of `--rule`, or else the first of the scenario.
+    /// The rules of `--rule`, or else the first profile of the scenario.
     First,
 }
 
@@ -51,7 +54,7 @@ impl Changes {
         mut scenario: Scenario,
         default: ByDefault,
     ) -> Result<(Scenario, Vec<String>), LoadError> {
-        let written = scenario.rules().len();
+        let own_rule_count = scenario.rules().len();
         for reference in &self.rules {
             scenario = scenario.with_rule(&RuleFile::load(reference)?)?;
         }
@@ -65,11 +68,13 @@ impl Changes {
             scenario = scenario.with_version_of(&properties)?;
         }
 
-        let added = &scenario.rules()[written..];
+        let added = &scenario.rules()[own_rule_count..];
         let mut profiles = self.select(&scenario, added, default)?;
         self.add_rust_rules(&scenario, &mut profiles)?;
-        let is_unused =
-            |own: &&OwnRule| !profiles.is_empty() && !profiles.iter().any(|it| own.is_in(it));
+
+        let is_unused = |own: &&OwnRule| {
+            !profiles.is_empty() && !profiles.iter().any(|profile| own.is_in(profile))
+        };
         let notes = Vec::from_iter(added.iter().filter(is_unused).map(|own| {
             let name = own.rule.name();
             format!("the rule {name} does not run, because no --profile names it")
@@ -78,6 +83,7 @@ impl Changes {
             ByDefault::First if profiles.is_empty() => Selection::First,
             _ => Selection::Given(profiles),
         });
+
         if !self.properties.is_empty() {
             scenario = scenario.with_settings_of(properties)?;
         }
@@ -88,7 +94,8 @@ impl Changes {
         Ok((scenario, notes))
     }
 
-    /// Resolves the names of `--profile`. `rules` are those of `--rule`.
+    /// Resolves the names of `--profile`, and combines them with the `rules` of `--rule`.
+    /// An empty result leaves the choice to the scenario.
     fn select(
         &self,
         scenario: &Scenario,
@@ -98,19 +105,23 @@ impl Changes {
         let has_rule = |profile: &&Profile| rules.iter().any(|own| own.is_in(profile));
         let named = self.profiles.iter().map(|name| resolve(scenario, name));
         let mut profiles: Vec<Profile> = named.try_collect()?;
+
         let keeps_compared = default == ByDefault::Compared && self.rust_rules.is_empty();
         if profiles.is_empty() && !keeps_compared {
             profiles.extend(scenario.profiles().iter().filter(has_rule).cloned());
         } else if !rules.is_empty() && profiles.iter().all(|profile| profile.custom.is_none()) {
+            // No named profile has a custom rule, so each rule runs on top of each profile.
             let on_top = |profile| rules.iter().map(move |own| own.on(profile));
             profiles = profiles.iter().flat_map(on_top).collect();
         }
+
         Ok(profiles
             .into_iter()
-            .unique_by(|it| it.name().to_owned())
+            .unique_by(|profile| profile.name().to_owned())
             .collect())
     }
 
+    /// Adds a profile `BASE+RULE` for each rule that is written in Rust.
     fn add_rust_rules(
         &self,
         scenario: &Scenario,
@@ -123,10 +134,11 @@ impl Changes {
             if base.custom.is_some() {
                 return refuse("a profile can have only one custom rule");
             }
+
             let profile = base.with_shared_rule(&name, rule.clone());
             // Scenarios and results identify a rule by its name.
             if scenario.rules().iter().any(|own| own.is_in(&profile))
-                || profiles.iter().any(|it| it.name() == name)
+                || profiles.iter().any(|other| other.name() == name)
             {
                 return refuse("another rule has this name");
             }
@@ -138,13 +150,16 @@ impl Changes {
 
 /// Refuses a formula that fits no reader of the scenario.
 fn check_formulas_are_used(scenario: &Scenario) -> Result<(), LoadError> {
-    let has = |kind| match kind {
+    let has_reader = |kind| match kind {
         ReaderKind::Mirror => !scenario.file().mirrors.is_empty(),
         ReaderKind::ShareGroup => !scenario.file().share_groups.is_empty(),
     };
+
     for formula in scenario.formulas() {
-        let mut kinds = ReaderKind::ALL.into_iter().filter(|&it| formula.fits(it));
-        if !kinds.clone().any(has) {
+        let mut kinds = ReaderKind::ALL
+            .into_iter()
+            .filter(|&kind| formula.fits(kind));
+        if !kinds.clone().any(has_reader) {
             let message = format!(
                 "the formula {} ({}) is for a {}, but the scenario has none",
                 formula.name,

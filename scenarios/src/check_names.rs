@@ -1,4 +1,7 @@
 //! The names that `--require`, `--allow` and the key `allow` accept.
+//!
+//! `--require` takes a property or an invariant. `--allow` also takes the cause of a violation, `PROPERTY:CAUSE`,
+//! the sentence of an expectation, or an unused setting.
 
 use std::iter::successors;
 
@@ -23,6 +26,7 @@ pub const EXPECTATION: &str = "expectation";
 pub struct CheckNames<'a> {
     /// Built-in properties, and the user's invariants.
     properties: Vec<&'a str>,
+    /// The causes to which a run can attribute a violation.
     causes: Vec<&'a str>,
     /// The sentences of expectations.
     expectations: Vec<&'a str>,
@@ -54,13 +58,15 @@ impl<'a> CheckNames<'a> {
 
     /// Returns the names of a scenario's runs, including the guarantees that do not apply to it.
     pub fn of_scenario(file: &'a ScenarioFile) -> Self {
-        let guarantees = Property::ALL.iter().filter(|it| !it.is_self_check());
-        let mut properties: Vec<&str> = guarantees.map(|it| it.name()).collect();
+        let guarantees = Property::ALL
+            .iter()
+            .filter(|property| !property.is_self_check());
+        let mut properties: Vec<&str> = guarantees.map(|property| property.name()).collect();
         properties.extend(file.invariant_names());
         CheckNames {
             properties,
             causes: Cause::all().map(|cause| cause.name()).collect(),
-            expectations: file.expectations.iter().map(|it| &*it.that).collect(),
+            expectations: file.expectations.iter().map(|table| &*table.that).collect(),
             has_settings: true,
             producers: file.producers.iter().map(|table| &*table.name).collect(),
         }
@@ -71,7 +77,7 @@ impl<'a> CheckNames<'a> {
     /// # Errors
     /// Unless it is a property or an invariant.
     pub fn check_property(&self, name: &str) -> Result<(), UnknownName> {
-        find(name, &self.properties, || self.accepted_properties())
+        require_among(name, &self.properties, || self.accepted_properties())
     }
 
     /// Checks a name of `--allow` or of the key `allow`.
@@ -87,27 +93,35 @@ impl<'a> CheckNames<'a> {
         }
 
         let mut properties = self.properties.clone();
-        properties.extend(self.expectations.first().map(|_| EXPECTATION));
+        if !self.expectations.is_empty() {
+            properties.push(EXPECTATION);
+        }
         let causes = [&self.causes[..], &self.expectations].concat();
         let all = [&properties[..], &causes, &[ALLOW_ALL]].concat();
-        let (part, names) = match name.split_once(':').filter(|_| !all.contains(&name)) {
+
+        // Find the part of the name that may be wrong. A whole name can contain a colon too.
+        let (part, names) = match name.split_once(':') {
+            Some(_) if all.contains(&name) => (name, all),
             Some((property, cause)) if properties.contains(&property) => (cause, causes),
             Some((property, _)) => (property, properties),
             None => (name, all),
         };
-        find(part, &names, || {
-            let mut accepted = self.accepted_properties();
-            if !self.causes.is_empty() {
-                accepted += &format!(", a cause ({}), PROPERTY:CAUSE", self.causes.join(", "));
-            }
-            if !self.expectations.is_empty() {
-                accepted += ", the sentence of an expectation";
-            }
-            if self.has_settings {
-                accepted += ", the name of an unused setting";
-            }
-            format!("{accepted}, or \"{ALLOW_ALL}\"")
-        })
+        require_among(part, &names, || self.accepted_by_allow())
+    }
+
+    /// Describes the names that `--allow` accepts, for an error message.
+    fn accepted_by_allow(&self) -> String {
+        let mut accepted = self.accepted_properties();
+        if !self.causes.is_empty() {
+            accepted += &format!(", a cause ({}), PROPERTY:CAUSE", self.causes.join(", "));
+        }
+        if !self.expectations.is_empty() {
+            accepted += ", the sentence of an expectation";
+        }
+        if self.has_settings {
+            accepted += ", the name of an unused setting";
+        }
+        format!("{accepted}, or \"{ALLOW_ALL}\"")
     }
 
     fn accepted_properties(&self) -> String {
@@ -119,8 +133,10 @@ impl<'a> CheckNames<'a> {
 ///
 /// The setting need not be unused now: the key `allow` is read before the files of `--properties`.
 fn is_setting(name: &str) -> bool {
-    let mut names = successors(Some(name), |name| Some(name.split_once('.')?.1));
-    names.any(|name| {
+    let mut endings = successors(Some(name), |name| {
+        name.split_once('.').map(|(_, rest)| rest)
+    });
+    endings.any(|name| {
         kafka::is_setting(name)
             || kafka::is_connect_setting(name)
             || SchemaNode::section("settings").key(name).is_some()
@@ -128,7 +144,12 @@ fn is_setting(name: &str) -> bool {
     })
 }
 
-fn find(name: &str, names: &[&str], accepted: impl Fn() -> String) -> Result<(), UnknownName> {
+/// Fails unless `name` is one of `names`. `accepted` describes them for the error.
+fn require_among(
+    name: &str,
+    names: &[&str],
+    accepted: impl Fn() -> String,
+) -> Result<(), UnknownName> {
     if names.contains(&name) {
         return Ok(());
     }

@@ -1,4 +1,6 @@
 //! Describes the defaults of settings, from the tables of versions.
+//!
+//! The schema appends each phrase to the description of its key, and the reference page reads it there.
 
 use std::collections::BTreeMap;
 
@@ -13,21 +15,32 @@ pub(crate) type Defaults = BTreeMap<String, String>;
 
 /// Returns the defaults with the name of their table in the schema.
 pub(crate) fn by_table() -> [(&'static str, Defaults); 8] {
-    let share =
-        Profile::VERSIONS.map(|it| (it.base_name(), it.share.map(|rules| rules.settings())));
-    let brokers = Profile::VERSIONS.map(|it| (it.base_name(), it.defaults));
-    let producers = ClientProfile::VERSIONS.map(|it| (it.name, it.producer));
-    let consumers = ClientProfile::VERSIONS.map(|it| (it.name, it.consumer));
+    let share = Profile::VERSIONS.map(|profile| {
+        (
+            profile.base_name(),
+            profile.share.map(|rules| rules.settings()),
+        )
+    });
+    let brokers = Profile::VERSIONS.map(|profile| (profile.base_name(), profile.defaults));
+    let producers = ClientProfile::VERSIONS.map(|client| (client.name, client.producer));
+    let consumers = ClientProfile::VERSIONS.map(|client| (client.name, client.consumer));
+
+    // A mirror has the settings of its two clients, each under a prefix.
     let of_mirrors = |prefix: &str, settings: fn(ClientProfile) -> Settings| {
-        let versions =
-            Profile::VERSIONS.map(|it| (it.base_name(), settings(ClientProfile::of_mirror(&it))));
+        let versions = Profile::VERSIONS.map(|profile| {
+            (
+                profile.base_name(),
+                settings(ClientProfile::of_mirror(&profile)),
+            )
+        });
         let defaults = describe("", &versions).into_iter();
         let defaults = defaults.map(|(name, text)| (format!("{prefix}{name}"), text));
         ("Mirror", defaults.collect())
     };
+
     [
-        of_mirrors(Mirror::CONSUMER, |it| Settings::of(&it.consumer)),
-        of_mirrors(Mirror::PRODUCER, |it| Settings::of(&it.producer)),
+        of_mirrors(Mirror::CONSUMER, |client| Settings::of(&client.consumer)),
+        of_mirrors(Mirror::PRODUCER, |client| Settings::of(&client.producer)),
         ("Settings", describe("", &brokers)),
         ("Settings", describe("", &share)),
         ("ShareGroup", describe("", &share)),
@@ -40,7 +53,9 @@ pub(crate) fn by_table() -> [(&'static str, Defaults); 8] {
     ]
 }
 
-/// `versions` has names and settings, oldest first. `prefix` precedes each name.
+/// Describes the first default of each setting, and each later change.
+///
+/// `versions` has the name and the settings of each version, oldest first. `prefix` precedes a version's name.
 fn describe(
     prefix: &str,
     versions: &[(impl std::fmt::Display, impl serde::Serialize)],
@@ -49,10 +64,11 @@ fn describe(
     let mut before = toml::Table::new();
     for (version, settings) in versions {
         let Settings(values) = Settings::of(settings);
-        for (name, value) in values
-            .iter()
-            .filter(|&(name, value)| before.get(name) != Some(value))
-        {
+        for (name, value) in &values {
+            if before.get(name) == Some(value) {
+                continue;
+            }
+
             let value = match value.as_integer() {
                 Some(-1 | MILLIS_MAX..) => "no limit".to_owned(),
                 _ => format!("`{}`", serde_json::json!(value)),

@@ -1,4 +1,7 @@
 //! Error messages about a scenario: the position, the mistake, and the accepted values.
+//!
+//! The loader reports a mistake as a [`Problem`], which has only a byte range. [`Problem::resolve`] looks up the
+//! file and the line, and returns the [`LoadError`] that users see.
 
 use std::fmt;
 use std::ops::{Deref, Range};
@@ -15,7 +18,7 @@ pub struct LoadError(pub(crate) Box<Diagnostic>);
 pub struct Diagnostic {
     /// The file as the user named it, or the option, such as `--set`.
     pub file: String,
-    /// `None` for an option, and for a mistake that concerns the whole file.
+    /// The line and column; `None` for an option, and for a mistake that concerns the whole file.
     pub position: Option<Position>,
     /// The path of the key, such as `producer.p-0.record.bytes`; may be empty.
     pub key: String,
@@ -61,6 +64,7 @@ impl fmt::Display for Diagnostic {
             write!(f, " {}:", self.key)?;
         }
         write!(f, " {}", self.message)?;
+
         if let Some(snippet) = &self.snippet {
             let number = self
                 .position
@@ -79,6 +83,7 @@ impl fmt::Display for Diagnostic {
                 "^".repeat(*width)
             )?;
         }
+
         if let Some(help) = &self.help {
             write!(f, "\n  help: {help}")?;
         }
@@ -118,16 +123,19 @@ impl Problem {
         self
     }
 
+    /// Adds a phrase that describes the valid values or keys.
     pub(crate) fn accepted(mut self, accepted: impl Into<String>) -> Self {
         self.diagnostic.accepted = Some(accepted.into());
         self
     }
 
+    /// Adds a likely correction.
     pub(crate) fn help(mut self, help: impl Into<Option<String>>) -> Self {
         self.diagnostic.help = help.into();
         self
     }
 
+    /// Looks up the file, the position and the source line of the mistake.
     pub(crate) fn resolve(self, sources: &Sources) -> LoadError {
         let Problem {
             span,

@@ -2,29 +2,41 @@
 //!
 //! The syntax is a subset of Rust's expressions, and `syn` parses it. A duration is a literal with a
 //! suffix, such as `500ms`. A rate is a number that is divided by `s`.
+//!
+//! [`Parser::syntax`] turns the text into a tree of `syn`. [`Parser::convert`] turns that into an [`Expression`],
+//! and computes the unit of each part. The type `Q` lists the quantities that an expression can read.
 
 use std::cell::RefCell;
-use std::ops::Range;
+use std::ops::{Range, RangeInclusive};
 
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::protocol::expression::{Expression, Operator, Quantity, Unit};
 use itertools::Itertools;
 use proc_macro2::{TokenStream, TokenTree};
 use syn::spanned::Spanned;
-use syn::{Expr, ExprCall, Lit, UnOp};
+use syn::{Expr, ExprBinary, ExprCall, Lit, UnOp};
 
 use crate::diagnostic::Problem;
 use crate::document::Location;
 use crate::suggest::{RULE_IN_RUST, did_you_mean, excerpt, labelled_metrics};
 
+/// Describes the accepted syntax, for error messages.
 const SYNTAX: &str = "names, whole numbers, durations such as 500ms or 1.5s, true, false, parentheses, \
                       && || ! == != < <= > >= + - * /, min(a, b) and max(a, b)";
 
 /// Limits the characters of operators and parentheses, and with them the depth of the recursion.
 const SYMBOLS_MAX: usize = 120;
+/// Limits the length of an expression.
 const BYTES_MAX: usize = 1_000;
 /// The most names that an error lists.
 const NAMES_MAX: usize = 30;
+/// The number of names that an error shows of a longer list, if it also suggests one.
+const NAMES_WITH_HELP: usize = 3;
+
+/// A value of [`Unit::Rate`] is in millionths per second.
+const RATE_SCALE: f64 = 1e6;
+/// The accepted rates per second. A lower one is below the resolution, and a much higher one overflows an `i64`.
+const RATES: RangeInclusive<f64> = 1e-6..=1e12;
 
 /// The names that an expression can use, each with its value. A name may be a call such as `fault("gc")`.
 pub(crate) type Names<Q> = Vec<(String, Expression<Q>)>;
@@ -32,9 +44,9 @@ pub(crate) type Names<Q> = Vec<(String, Expression<Q>)>;
 /// A part of an expression that compares two values.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Comparison<Q> {
-    /// As it is written, on one line, such as `lag > records`.
+    /// The comparison as it is written, on one line, such as `lag > records`.
     pub text: String,
-    /// A constant if it reads no quantity.
+    /// The parsed comparison. It is a constant if it reads no quantity.
     pub expression: Expression<Q>,
 }
 
@@ -48,7 +60,7 @@ pub(crate) fn parse<Q: Quantity>(
     parse_with_comparisons(text, unit, names, at).map(|(expression, _)| expression)
 }
 
-/// As [`parse`], and also returns the comparisons in the text.
+/// Parses like [`parse`], and also returns the comparisons in the text.
 pub(crate) fn parse_with_comparisons<Q: Quantity>(
     text: &str,
     unit: Unit,
@@ -62,6 +74,7 @@ pub(crate) fn parse_with_comparisons<Q: Quantity>(
         comparisons: RefCell::default(),
     };
     let syntax = parser.syntax()?;
+
     match parser.convert(&syntax)? {
         (expression, found) if found == unit => Ok((expression, parser.comparisons.take())),
         (_, found) => {
@@ -76,13 +89,16 @@ pub(crate) fn parse_with_comparisons<Q: Quantity>(
     }
 }
 
+/// Parses one `text`, whose location in the file is `at`.
 struct Parser<'a, Q> {
     text: &'a str,
     names: &'a Names<Q>,
     at: &'a Location,
+    /// The comparisons that have been converted so far.
     comparisons: RefCell<Vec<Comparison<Q>>>,
 }
 
+/// An expression with the unit of its value.
 type Typed<Q> = (Expression<Q>, Unit);
 
 /// Splits an expression into its names and numbers.
@@ -103,6 +119,7 @@ impl<Q: Quantity> Parser<'_, Q> {
         self.text.get(range_of(syntax)).unwrap_or_default()
     }
 
+    /// Returns the problem for an unexpected part of the text, with help for common mistakes.
     fn unsupported(&self, range: Range<usize>) -> Problem {
         let part = self.text.get(range.clone()).unwrap_or_default();
         let help = match part {
@@ -127,6 +144,7 @@ impl<Q: Quantity> Parser<'_, Q> {
             }
             _ => None,
         };
+
         let message = match part {
             "" => "ends too early".to_owned(),
             _ => format!("has an unexpected \"{}\"", excerpt(part)),
@@ -135,6 +153,7 @@ impl<Q: Quantity> Parser<'_, Q> {
         problem.help(help.map(str::to_owned))
     }
 
+    /// Parses the text with `syn`, after refusing text that `syn` would skip or recurse on too deeply.
     fn syntax(&self) -> Result<Expr, Problem> {
         let text = self.text;
         let is_symbol = |c: char| "()<>=!&|+-*/".contains(c);
@@ -142,17 +161,23 @@ impl<Q: Quantity> Parser<'_, Q> {
         // Rust would skip a comment.
         let comment = text.find("//").or(text.find("/*"));
         if let Some(start) = text.find(|c| !is_symbol(c) && !is_plain(c)).or(comment) {
-            let end = text.ceil_char_boundary(start + 1 + usize::from(comment == Some(start)));
+            let length = if comment == Some(start) {
+                "//".len()
+            } else {
+                1
+            };
+            let end = text.ceil_char_boundary(start + length);
             return Err(self.unsupported(start..end));
         }
-        if text.matches(is_symbol).count() + text.matches('.').count() > SYMBOLS_MAX
-            || text.len() > BYTES_MAX
-        {
+
+        let symbols = text.matches(is_symbol).count() + text.matches('.').count();
+        if symbols > SYMBOLS_MAX || text.len() > BYTES_MAX {
             let accepted = format!(
                 "{BYTES_MAX} characters, of which {SYMBOLS_MAX} may be operators and parentheses"
             );
             return Err(self.at.problem("is too long").accepted(accepted));
         }
+
         // Frees the positions of earlier expressions, which the thread would otherwise keep.
         proc_macro2::extra::invalidate_current_thread_spans();
         let tokens = text.parse::<TokenStream>().map_err(|error| {
@@ -169,30 +194,14 @@ impl<Q: Quantity> Parser<'_, Q> {
         })
     }
 
+    /// Converts a tree of `syn`, and checks its names and units.
     fn convert(&self, syntax: &Expr) -> Result<Typed<Q>, Problem> {
         match syntax {
             Expr::Paren(inner) => self.convert(&inner.expr),
             Expr::Lit(literal) => self.literal(&literal.lit),
             Expr::Path(_) => self.name(self.text_of(syntax), syntax),
             Expr::Call(call) => self.call(call),
-            Expr::Binary(binary) => match self.text_of(&binary.op).parse() {
-                Ok(Operator::Divide) if self.is_per_second(&binary.right) => {
-                    self.rate(&binary.left)
-                }
-                Ok(operator) => {
-                    let (expression, unit) =
-                        self.binary(operator, [&binary.left, &binary.right], &binary.op)?;
-                    if unit == Unit::Condition && !matches!(operator, Operator::And | Operator::Or)
-                    {
-                        self.comparisons.borrow_mut().push(Comparison {
-                            text: self.text_of(syntax).split_whitespace().join(" "),
-                            expression: expression.clone(),
-                        });
-                    }
-                    Ok((expression, unit))
-                }
-                Err(_) => Err(self.unsupported(range_of(&binary.op))),
-            },
+            Expr::Binary(binary) => self.infix(binary),
             Expr::Unary(unary) => match (&unary.op, self.convert(&unary.expr)?) {
                 (UnOp::Not(_), (operand, Unit::Condition)) => {
                     Ok((Expression::Not(Box::new(operand)), Unit::Condition))
@@ -211,14 +220,38 @@ impl<Q: Quantity> Parser<'_, Q> {
         }
     }
 
+    /// Converts `left OPERATOR right`, which may be a rate. Records it if it is a comparison.
+    fn infix(&self, syntax: &ExprBinary) -> Result<Typed<Q>, Problem> {
+        let Ok(operator) = self.text_of(&syntax.op).parse::<Operator>() else {
+            return Err(self.unsupported(range_of(&syntax.op)));
+        };
+        if operator == Operator::Divide && self.is_per_second(&syntax.right) {
+            return self.rate(&syntax.left);
+        }
+
+        let (expression, unit) =
+            self.binary(operator, [&syntax.left, &syntax.right], &syntax.op)?;
+        let is_comparison =
+            unit == Unit::Condition && !matches!(operator, Operator::And | Operator::Or);
+        if is_comparison {
+            self.comparisons.borrow_mut().push(Comparison {
+                text: self.text_of(syntax).split_whitespace().join(" "),
+                expression: expression.clone(),
+            });
+        }
+        Ok((expression, unit))
+    }
+
+    /// Whether a divisor is the `s` of a rate. A defined name `s` takes precedence.
     fn is_per_second(&self, divisor: &Expr) -> bool {
         self.text_of(divisor) == "s" && self.names.iter().all(|(name, _)| name != "s")
     }
 
+    /// Converts the number before `/s`.
     fn rate(&self, number: &Expr) -> Result<Typed<Q>, Problem> {
         match self.text_of(number).replace('_', "").parse::<f64>() {
-            Ok(rate) if rate == 0.0 || (1e-6..=1e12).contains(&rate.abs()) => {
-                Ok(constant((rate * 1e6).round() as i64, Unit::Rate))
+            Ok(rate) if rate == 0.0 || RATES.contains(&rate.abs()) => {
+                Ok(constant((rate * RATE_SCALE).round() as i64, Unit::Rate))
             }
             _ => Err(self
                 .problem(range_of(number), "has no valid number before /s")
@@ -226,6 +259,7 @@ impl<Q: Quantity> Parser<'_, Q> {
         }
     }
 
+    /// Converts a boolean, a whole number or a duration.
     fn literal(&self, literal: &Lit) -> Result<Typed<Q>, Problem> {
         let text = self.text_of(literal).replace('_', "");
         let refuse = |reason: &str| {
@@ -234,12 +268,15 @@ impl<Q: Quantity> Parser<'_, Q> {
                 "a whole number, a duration such as 500ms, 1.5s or 2m, or a rate such as 0.5/s",
             ))
         };
+
         match (literal, text.parse::<i64>(), text.parse::<SimDuration>()) {
             (Lit::Bool(flag), ..) => Ok(constant(flag.value.into(), Unit::Condition)),
             (_, Ok(number), _) => Ok(constant(number, Unit::Number)),
             (.., Ok(time)) if time.as_nanos().is_multiple_of(Q::TICK_NS) => {
-                let ticks = i64::try_from(time.as_nanos() / Q::TICK_NS);
-                ticks.map_or_else(|_| refuse("is too long"), |it| Ok(constant(it, Unit::Time)))
+                match i64::try_from(time.as_nanos() / Q::TICK_NS) {
+                    Ok(ticks) => Ok(constant(ticks, Unit::Time)),
+                    Err(_) => refuse("is too long"),
+                }
             }
             (.., Ok(_)) => refuse("is finer than a broker's clock (1ms)"),
             (Lit::Float(number), ..) if number.suffix().is_empty() => {
@@ -249,9 +286,11 @@ impl<Q: Quantity> Parser<'_, Q> {
         }
     }
 
+    /// Looks up the value of a name.
     fn name(&self, name: &str, syntax: &impl Spanned) -> Result<Typed<Q>, Problem> {
         let found = self.names.iter().find(|(known, _)| known == name);
         let typed = found.and_then(|(_, value)| Some((value.clone(), value.unit()?)));
+
         typed.ok_or_else(|| {
             let names = || self.names.iter().map(|(known, _)| known.as_str());
             let help = did_you_mean(name, names()).or_else(|| labelled_metrics(name, names()));
@@ -259,7 +298,7 @@ impl<Q: Quantity> Parser<'_, Q> {
                 .nth(NAMES_MAX)
                 .map(|_| "… (docs/reference/output.md lists all)");
             let shown = if help.is_some() && more.is_some() {
-                3
+                NAMES_WITH_HELP
             } else {
                 NAMES_MAX
             };
@@ -272,6 +311,7 @@ impl<Q: Quantity> Parser<'_, Q> {
         })
     }
 
+    /// Converts `min(a, b)`, `max(a, b)`, or a name in the form of a call, such as `fault("gc")`.
     fn call(&self, call: &ExprCall) -> Result<Typed<Q>, Problem> {
         let function = self.text_of(&call.func);
         match (function.parse(), &Vec::from_iter(&call.args)[..]) {
@@ -283,47 +323,30 @@ impl<Q: Quantity> Parser<'_, Q> {
         }
     }
 
+    /// Applies an operator to two operands whose units must fit. `token` is the operator in the text.
     fn binary(
         &self,
         operator: Operator,
         [left, right]: [&Expr; 2],
         token: &impl Spanned,
     ) -> Result<Typed<Q>, Problem> {
-        let (first, second) = (self.convert(left)?, self.convert(right)?);
-        let units = (first.1, second.1);
-        let first = infer_unit(first, operator, units.1);
-        let second = infer_unit(second, operator, units.0);
-        let Some(unit) = operator.unit(first.1, second.1) else {
-            let help = match units {
-                (Unit::Time, Unit::Number) | (Unit::Number, Unit::Time) => {
-                    Some("a duration needs a unit, as in 500ms; a parameter too, as in \"500ms\"")
-                }
-                (Unit::Rate, Unit::Number) | (Unit::Number, Unit::Rate) => {
-                    Some("a rate needs a unit, as in 500/s")
-                }
-                (Unit::Records, Unit::Time) | (Unit::Time, Unit::Records)
-                    if matches!(operator, Operator::Multiply | Operator::Divide) =>
-                {
-                    Some(RULE_IN_RUST)
-                }
-                (_, divisor) if operator == Operator::Divide && divisor != Unit::Number => {
-                    Some("a divisor is a plain number; write a * 100 <= b for a share")
-                }
-                (Unit::Offset, Unit::Records | Unit::Number) | (Unit::Records, Unit::Offset) => {
-                    Some("the difference of two offsets is a number of records")
-                }
-                _ => None,
-            };
-            let [left, right] = [left, right].map(|side| excerpt(self.text_of(side)));
+        let (first, left_unit) = self.convert(left)?;
+        let (second, right_unit) = self.convert(right)?;
+        let (first, inferred_left) = infer_unit((first, left_unit), operator, right_unit);
+        let (second, inferred_right) = infer_unit((second, right_unit), operator, left_unit);
+
+        let Some(unit) = operator.unit(inferred_left, inferred_right) else {
             let message = format!(
-                "applies {operator} to {} ({left}) and {} ({right})",
-                units.0, units.1
+                "applies {operator} to {left_unit} ({}) and {right_unit} ({})",
+                excerpt(self.text_of(left)),
+                excerpt(self.text_of(right))
             );
-            return Err(self
-                .problem(range_of(token), message)
-                .help(help.map(str::to_owned)));
+            let help = unit_help(operator, left_unit, right_unit).map(str::to_owned);
+            return Err(self.problem(range_of(token), message).help(help));
         };
-        match (first.0, second.0) {
+
+        // Two constants become one, so that `infer_unit` treats `2 * 3` like `6`.
+        match (first, second) {
             (_, Expression::Constant(0, _)) if operator == Operator::Divide => {
                 Err(self.problem(range_of(right), "divides by 0"))
             }
@@ -340,12 +363,36 @@ impl<Q: Quantity> Parser<'_, Q> {
     }
 }
 
+/// Returns advice for an operator that cannot combine these units.
+fn unit_help(operator: Operator, left: Unit, right: Unit) -> Option<&'static str> {
+    match (left, right) {
+        (Unit::Time, Unit::Number) | (Unit::Number, Unit::Time) => {
+            Some("a duration needs a unit, as in 500ms; a parameter too, as in \"500ms\"")
+        }
+        (Unit::Rate, Unit::Number) | (Unit::Number, Unit::Rate) => {
+            Some("a rate needs a unit, as in 500/s")
+        }
+        (Unit::Records, Unit::Time) | (Unit::Time, Unit::Records)
+            if matches!(operator, Operator::Multiply | Operator::Divide) =>
+        {
+            Some(RULE_IN_RUST)
+        }
+        (_, divisor) if operator == Operator::Divide && divisor != Unit::Number => {
+            Some("a divisor is a plain number; write a * 100 <= b for a share")
+        }
+        (Unit::Offset, Unit::Records | Unit::Number) | (Unit::Records, Unit::Offset) => {
+            Some("the difference of two offsets is a number of records")
+        }
+        _ => None,
+    }
+}
+
 /// Finds an `as`, or a `<` without a left operand. `syn` would parse a type there, which can overflow the stack.
 fn start_of_type(tokens: TokenStream) -> Option<Range<usize>> {
     let mut follows_operand = false;
     tokens.into_iter().find_map(|token| {
-        let is_operand = !matches!(token, TokenTree::Punct(_));
-        let lacks_operand = !std::mem::replace(&mut follows_operand, is_operand);
+        let lacks_operand = !follows_operand;
+        follows_operand = !matches!(token, TokenTree::Punct(_));
         match token {
             TokenTree::Group(group) => start_of_type(group.stream()),
             TokenTree::Ident(word) if word == "as" => Some(word.span().byte_range()),
@@ -363,7 +410,7 @@ fn constant<Q>(value: i64, unit: Unit) -> Typed<Q> {
 
 /// Gives a plain number the unit that fits the `other` operand. Only 0 can become a duration or a rate.
 fn infer_unit<Q>(operand: Typed<Q>, operator: Operator, other: Unit) -> Typed<Q> {
-    let Expression::Constant(value, Unit::Number) = operand.0 else {
+    let (Expression::Constant(value, Unit::Number), _) = operand else {
         return operand;
     };
     match (operator, other) {

@@ -1,4 +1,7 @@
 //! Recognises a file that was given to the wrong command.
+//!
+//! For example, `isrlab replay server.properties` then names the option that reads this file, instead of
+//! reporting a TOML error. The kind is a guess from typical lines.
 
 use std::io::Read;
 use std::path::{Path, PathBuf};
@@ -31,18 +34,22 @@ impl FileKind {
     /// Guesses the kind from the start of a file. `None` if nothing fits, if the file cannot be read,
     /// or if it is not a regular file: reading a pipe would consume it.
     pub fn of(path: &Path) -> Option<FileKind> {
-        path.metadata().ok().filter(std::fs::Metadata::is_file)?;
+        if !path.is_file() {
+            return None;
+        }
+
         let mut head = Vec::new();
         let file = std::fs::File::open(path).ok()?;
         file.take(HEAD_BYTES).read_to_end(&mut head).ok()?;
-        let of_text =
-            FileKind::of_text(String::from_utf8_lossy(&head).trim_start_matches('\u{FEFF}'));
+        let text = String::from_utf8_lossy(&head);
+        if let Some(kind) = FileKind::of_text(text.trim_start_matches('\u{FEFF}')) {
+            return Some(kind);
+        }
+
         let name = path.to_string_lossy();
         let endings = [".properties", ".env", ".yaml", ".yml"];
-        of_text.or(endings
-            .iter()
-            .any(|it| name.ends_with(it))
-            .then_some(FileKind::Settings))
+        let has_settings_name = endings.iter().any(|ending| name.ends_with(ending));
+        has_settings_name.then_some(FileKind::Settings)
     }
 
     fn of_text(text: &str) -> Option<FileKind> {
@@ -54,35 +61,32 @@ impl FileKind {
         let has_line = |start: &str| lines().any(|line| line.starts_with(start));
         let keys = || {
             let top_level = lines().take_while(|line| !line.starts_with('['));
-            top_level.filter_map(|line| Some(line.split_once('=')?.0.trim().trim_matches('"')))
+            top_level
+                .filter_map(|line| line.split_once('='))
+                .map(|(key, _)| key.trim().trim_matches('"'))
         };
         let is_rule_key = |key: &str| {
             SchemaNode::section("rule").key(key).is_some()
                 && SchemaNode::root().key(key).is_none()
                 && key != "name"
         };
-        let is_json = text.trim_start().starts_with('{');
-        Some(
-            if keys().any(|key| key == "title") || has_line("[[topic]]") || has_line("[settings]") {
-                FileKind::Scenario
-            } else if keys().any(is_rule_key) {
-                FileKind::Rule
-            } else if has_line("[[invariant]]") {
-                FileKind::Invariants
-            } else if lines().any(is_log_line) {
-                FileKind::Log
-            } else if is_json
-                && ["\"partitions\"", "\"topic\"", "\"replicas\""]
-                    .iter()
-                    .all(|key| text.contains(key))
-            {
-                FileKind::Reassignment
-            } else if looks_like_yaml(text) || looks_like_settings(text) {
-                FileKind::Settings
-            } else {
-                return None;
-            },
-        )
+
+        // The order matters: a scenario can also have invariants, and a log can list settings.
+        if keys().any(|key| key == "title") || has_line("[[topic]]") || has_line("[settings]") {
+            Some(FileKind::Scenario)
+        } else if keys().any(is_rule_key) {
+            Some(FileKind::Rule)
+        } else if has_line("[[invariant]]") {
+            Some(FileKind::Invariants)
+        } else if lines().any(is_log_line) {
+            Some(FileKind::Log)
+        } else if looks_like_reassignment(text) {
+            Some(FileKind::Reassignment)
+        } else if looks_like_yaml(text) || looks_like_settings(text) {
+            Some(FileKind::Settings)
+        } else {
+            None
+        }
     }
 
     /// Refuses a file of another kind. A file of no known kind passes.
@@ -129,6 +133,7 @@ impl FileKind {
         }
     }
 
+    /// Says how to use a file of this kind.
     fn usage(self, file: &str) -> String {
         let command = match self {
             FileKind::Scenario => "replay",
@@ -146,18 +151,34 @@ impl FileKind {
     }
 }
 
-/// Whether a line has a log level, and a time of day or a level field as in JSON logs.
+/// Whether a text is a JSON object with the keys of a reassignment plan.
+fn looks_like_reassignment(text: &str) -> bool {
+    let keys = ["\"partitions\"", "\"topic\"", "\"replicas\""];
+    text.trim_start().starts_with('{') && keys.iter().all(|key| text.contains(key))
+}
+
+/// Whether a line has a log level, and also a time of day, a logger of Kafka, or a level field as in JSON logs.
 fn is_log_line(line: &str) -> bool {
-    let is_time = |it: &[u8]| {
-        it[2] == b':' && it[5] == b':' && it[..2].iter().chain(&it[3..5]).all(u8::is_ascii_digit)
-    };
+    const LEVELS: [&str; 6] = ["TRACE", "DEBUG", "INFO", "WARN", "ERROR", "FATAL"];
     let mut words = line.split(|c: char| !c.is_ascii_alphanumeric());
-    words.any(|word| {
+    if !words.any(|word| LEVELS.contains(&word)) {
+        return false;
+    }
+
+    let is_time = |bytes: &[u8]| {
         matches!(
-            word,
-            "TRACE" | "DEBUG" | "INFO" | "WARN" | "ERROR" | "FATAL"
+            bytes,
+            [
+                b'0'..=b'9',
+                b'0'..=b'9',
+                b':',
+                b'0'..=b'9',
+                b'0'..=b'9',
+                b':'
+            ]
         )
-    }) && (line.as_bytes().windows(6).any(is_time)
+    };
+    line.as_bytes().windows("HH:MM:".len()).any(is_time)
         || line.contains("(kafka.")
-        || line.starts_with('{') && line.contains("level\""))
+        || (line.starts_with('{') && line.contains("level\""))
 }

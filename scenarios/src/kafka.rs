@@ -1,4 +1,8 @@
 //! The names of Kafka's settings, including those that isrlab does not simulate.
+//!
+//! The names come from text files beside this one. An *owner* is a part of Kafka that has a setting, such as
+//! `broker`. A *fixed* setting could change a result but is not simulated, so a user's value is only compared with
+//! its default.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -14,13 +18,15 @@ static SETTINGS: LazyLock<Owners> = LazyLock::new(|| parse(include_str!("kafka_s
 /// `NAME=DEFAULT` of each setting that could change a result, and that is not simulated.
 static FIXED: LazyLock<Owners> = LazyLock::new(|| parse(include_str!("fixed_settings.txt")));
 
+/// Reads the words of a file. A header such as `[producer,consumer]` names the owners of the words after it.
 fn parse(text: &'static str) -> Owners {
     let lines = text.lines().filter(|line| !line.starts_with('#'));
-    let (mut settings, mut owner) = (Owners::new(), "");
+    let mut settings = Owners::new();
+    let mut header = "";
     for word in lines.flat_map(str::split_whitespace) {
         match word.strip_prefix('[') {
-            Some(section) => owner = section.trim_end_matches(']'),
-            None => settings.entry(word).or_default().extend(owner.split(',')),
+            Some(section) => header = section.trim_end_matches(']'),
+            None => settings.entry(word).or_default().extend(header.split(',')),
         }
     }
     settings
@@ -37,13 +43,18 @@ pub(crate) fn is_setting(name: &str) -> bool {
 
 /// Whether only Kafka Connect or MirrorMaker 2 has a setting of this name.
 pub(crate) fn is_connect_setting(name: &str) -> bool {
+    // The first line is a comment.
     let lines = include_str!("connect_settings.txt").lines().skip(1);
-    lines.flat_map(|line| line.split(' ')).any(|it| it == name)
+    lines
+        .flat_map(|line| line.split(' '))
+        .any(|known| known == name)
 }
 
 /// Whether `owner`, a section of `kafka_settings.txt`, has a setting of this name.
 pub(crate) fn is_setting_of(owner: &str, name: &str) -> bool {
-    SETTINGS.get(name).is_some_and(|all| all.contains(&owner))
+    SETTINGS
+        .get(name)
+        .is_some_and(|owners| owners.contains(&owner))
 }
 
 /// Whether a name is a setting of Kafka, but not a key of any table in the scenario format.
@@ -72,7 +83,7 @@ mod tests {
         }
     }
 
-    /// So no setting passes `--strict` only because nobody thought of it.
+    /// Ensures that no setting passes `--strict` only because nobody thought of it.
     #[test]
     fn each_setting_is_simulated_or_has_a_default_or_is_harmless() {
         let harmless = parse(include_str!("../tests/harmless_settings.txt"));
@@ -93,7 +104,11 @@ mod tests {
                     || harmless.keys().any(|pattern| matches(pattern, name))
             };
             let names = setting_names().filter(|name| is_setting_of(owner, name));
-            undecided.extend(names.filter(|it| !is_decided(it)).map(|it| (owner, it)));
+            undecided.extend(
+                names
+                    .filter(|name| !is_decided(name))
+                    .map(|name| (owner, name)),
+            );
         }
         assert_eq!(undecided, []);
     }

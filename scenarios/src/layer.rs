@@ -1,4 +1,7 @@
 //! The files and overrides that make up a scenario.
+//!
+//! For example, `isrlab replay a.toml --rule b.toml --set seed=2` has three *layers*: the scenario's file, a rule
+//! file and an override. Layers keep their text, so the scenario can be loaded again with more or fewer of them.
 
 use serde::{Deserialize, Serialize};
 
@@ -35,6 +38,7 @@ pub struct Layer {
     /// The path or built-in name of a file, or the expression of a formula; empty for an override.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub(crate) file: String,
+    /// The TOML of a file, or `KEY=VALUE` for an override.
     pub(crate) text: String,
     /// `FILE:LINE` of a property, if it is known. Runs do not depend on it.
     #[serde(skip)]
@@ -63,10 +67,12 @@ impl Layer {
         Layer::new(LayerKind::Formula, expression, &text)
     }
 
+    /// Whether the layer was made by [`Layer::of_expression`].
     pub(crate) fn is_expression(&self) -> bool {
         *self == Layer::of_expression(&self.file)
     }
 
+    /// Returns the layer for `KEY=VALUE`. A key with [`PROPERTY_PREFIX`] makes a property, whatever `kind` is.
     pub(crate) fn of_override(kind: LayerKind, key: &str, value: &str) -> Self {
         let (kind, key) = match key.trim().strip_prefix(PROPERTY_PREFIX) {
             Some(key) => (LayerKind::Property, key),
@@ -75,12 +81,12 @@ impl Layer {
         Layer::new(kind, "", &format!("{key}={value}"))
     }
 
-    /// Returns its kind, which decides its place among the layers.
+    /// Returns the kind, which decides the layer's place among the others.
     pub fn kind(&self) -> LayerKind {
         self.kind
     }
 
-    /// Returns its name in messages: a file, or an option such as `--set`.
+    /// Returns the layer's name in messages: a file, or an option such as `--set`.
     pub fn origin(&self) -> &str {
         match self.kind {
             LayerKind::Formula if self.is_expression() => "--rule",
@@ -103,16 +109,20 @@ impl Layer {
 
     /// Returns the key of an override; `None` for a file.
     pub fn key(&self) -> Option<&str> {
-        let assignment = (self.kind >= LayerKind::Property).then(|| self.text())?;
-        Some(assignment.split_once('=')?.0)
+        let is_file = self.kind < LayerKind::Property;
+        if is_file {
+            return None;
+        }
+        let (key, _value) = self.text().split_once('=')?;
+        Some(key)
     }
 
-    /// Whether it is a setting from a file of `--properties`.
+    /// Whether the layer is a setting from a file of `--properties`.
     pub fn is_from_settings_file(&self) -> bool {
         !self.place.is_empty()
     }
 
-    /// Returns the option and argument that add it to a command; `None` for the scenario's own file.
+    /// Returns the option and argument that add the layer to a command; `None` for the scenario's own file.
     pub fn option(&self) -> Option<(&'static str, String)> {
         Some(match self.kind {
             LayerKind::BuiltIn | LayerKind::File => return None,

@@ -62,5 +62,5 @@ pub use suggest::similar_metrics;
 pub use sweep::{Axis, AxisValue, SweepSpec, VaryError};
 pub use versions::versions;
 
-/// In the `that` of an expectation, this precedes the violation that a model's counterexample shows.
+/// The text that precedes the violation of a model's counterexample, in the key `that` of an `[[expect]]` table.
 pub const COUNTEREXAMPLE_MARK: &str = "counterexample: ";

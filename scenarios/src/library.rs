@@ -8,12 +8,13 @@ pub const STARTER: &str = include_str!("../starter.toml");
 /// A scenario or rule file that is compiled into isrlab.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LibraryEntry {
-    /// Its name on the command line.
+    /// The name on the command line, which is the file's name without `.toml`.
     pub name: &'static str,
     /// The TOML, with its comments.
     pub text: &'static str,
 }
 
+/// Embeds files as entries: `entries!["folder": "a", "b"; "other": "c"]` starts with `scenarios/folder/a.toml`.
 macro_rules! entries {
     ($($folder:literal: $($name:literal),* $(,)?);+) => {
         &[$($(LibraryEntry {
@@ -23,6 +24,7 @@ macro_rules! entries {
     };
 }
 
+/// The title and the scenarios of each subject.
 const GROUPS: &[(&str, &[LibraryEntry])] = &[
     (
         "Start here: four Kafka tickets",
@@ -158,8 +160,13 @@ pub fn library_groups() -> &'static [(&'static str, &'static [LibraryEntry])] {
 
 /// Returns every scenario of the library, in the order of [`library_groups`].
 pub fn library() -> &'static [LibraryEntry] {
-    static ALL: LazyLock<Vec<LibraryEntry>> =
-        LazyLock::new(|| GROUPS.iter().flat_map(|group| group.1).copied().collect());
+    static ALL: LazyLock<Vec<LibraryEntry>> = LazyLock::new(|| {
+        GROUPS
+            .iter()
+            .flat_map(|&(_, entries)| entries)
+            .copied()
+            .collect()
+    });
     &ALL
 }
 

@@ -1,14 +1,19 @@
 //! The note for a run with very many sends. It says how to write the same load with fewer.
+//!
+//! A *send* is one arrival of records at a producer. Each send costs simulation time. For example, 100 sends per
+//! second of 1,000 records carry the same bytes as 100,000 sends of one record.
 
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::spec::{Arrivals, ClusterSpec, ProducerSpec};
 
 use crate::file::{Producer, Rate, ScenarioFile};
 
-/// A run with more sends than this gets the note.
+/// A run with more sends than this gets the note. A lower limit would also warn about runs that are fast enough.
 const SENDS_MAX: f64 = 50e6;
 /// The suggested rate is at least this many sends per second, so that a producer still meets short faults.
 const RATE_MIN: f64 = 5.0;
+/// The producer's buffer must hold this many of the suggested sends, so that a few waiting ones do not fill it.
+const BUFFERED_SENDS_MIN: u64 = 16;
 
 /// Returns the note as a lower-case phrase, or `None` if the run of `spec` has few enough sends.
 pub(crate) fn note(file: &ScenarioFile, spec: &ClusterSpec) -> Option<String> {
@@ -61,6 +66,8 @@ fn larger_sends(table: &Producer, spec: &ClusterSpec) -> Option<String> {
         Some(rate) => ("rate", rate),
         None => ("arrivals.rate", table.arrivals.as_ref()?.rate?),
     };
+
+    // A table with `count` makes several producers. The first stands for all.
     let first_name = match table.count {
         Some(_) => format!("{}-0", table.name),
         None => table.name.clone(),
@@ -77,10 +84,13 @@ fn larger_sends(table: &Producer, spec: &ClusterSpec) -> Option<String> {
     let bytes_max = u64::from(settings.max_request_size.min(message_max).min(segment_max))
         .min(spec.replication.socket_request_max_bytes)
         .min(spec.replication.replica_fetch_max_bytes)
-        .min(settings.buffer_memory / 16);
+        .min(settings.buffer_memory / BUFFERED_SENDS_MIN);
+
     let records = u64::from(producer.records_per_arrival);
     let bytes = records * u64::from(producer.record_bytes);
-    let factor_max = (bytes_max / bytes).min((rate.per_second(bytes) / RATE_MIN) as u64);
+    let factor_by_size = bytes_max / bytes;
+    let factor_by_rate = (rate.per_second(bytes) / RATE_MIN) as u64;
+    let factor_max = factor_by_size.min(factor_by_rate);
     if factor_max < 10 {
         return None;
     }

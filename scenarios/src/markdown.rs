@@ -2,6 +2,9 @@
 
 use itertools::Itertools;
 
+/// Markdown needs at least this many backticks around a code block.
+const FENCE_LENGTH_MIN: usize = 3;
+
 /// Returns a Markdown table with an empty line before it; nothing if it has no rows.
 ///
 /// Rows that differ only in their first cell become one row.
@@ -15,13 +18,15 @@ pub fn table<const N: usize>(
             cells.map(|cell| cell.replace('|', "\\|")).join(" | ")
         )
     };
+
     let mut merged: Vec<[String; N]> = Vec::new();
     for row in rows {
-        match merged.iter_mut().find(|it| it[1..] == row[1..]) {
+        match merged.iter_mut().find(|earlier| earlier[1..] == row[1..]) {
             Some(same) => same[0] += &format!(", {}", row[0]),
             None => merged.push(row),
         }
     }
+
     let body = String::from_iter(merged.into_iter().map(line));
     if body.is_empty() {
         return body;
@@ -50,8 +55,9 @@ pub fn text(text: &str) -> String {
 
 /// Returns a code block that `lines` cannot close. They must end with a line break.
 pub fn code_block(language: &str, lines: &str) -> String {
-    let longest = lines.split(|c| c != '`').map(str::len).fold(2, usize::max);
-    let fence = "`".repeat(longest + 1);
+    let backtick_runs = lines.split(|c| c != '`');
+    let longest_run = backtick_runs.map(str::len).max().unwrap_or(0);
+    let fence = "`".repeat(FENCE_LENGTH_MIN.max(longest_run + 1));
     format!("{fence}{language}\n{lines}{fence}\n")
 }
 

@@ -1,4 +1,6 @@
-//! Makes text from files safe to show. A terminal obeys control codes, and bidirectional overrides reorder what it shows.
+//! Makes text from files safe to show.
+//!
+//! A terminal obeys control codes, and bidirectional overrides reorder what it shows.
 
 use std::borrow::Cow;
 
@@ -17,9 +19,10 @@ pub fn escape(text: &str) -> Cow<'_, str> {
     if !text.contains(needs_escape) {
         return Cow::Borrowed(text);
     }
+
     let mut escaped = String::with_capacity(text.len());
-    for (at, c) in text.char_indices() {
-        if needs_escape(c) && !text[at..].starts_with("\r\n") {
+    for (offset, c) in text.char_indices() {
+        if needs_escape(c) && !text[offset..].starts_with("\r\n") {
             escaped += &format!("\\u{:04x}", u32::from(c));
         } else {
             escaped.push(c);

@@ -1,4 +1,4 @@
-//! Reads the text of an input file.
+//! Reads an input file up to a size limit, and turns each failure into a message for the user.
 
 use std::io::{self, Read};
 use std::path::Path;
@@ -24,10 +24,13 @@ pub(crate) fn read_bytes(
         ),
         _ => error(path, &format!("cannot be read: {cause}"), None),
     };
+
+    // Reading one byte more than the limit detects a larger input, even in a pipe.
     let mut bytes = Vec::new();
     std::fs::File::open(path)
         .and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes))
         .map_err(unreadable)?;
+
     if bytes.len() as u64 > FILE_BYTES_MAX {
         let help =
             "put recorded times into a CSV file of their own (arrivals of kind \"recorded\")";
@@ -40,13 +43,15 @@ pub(crate) fn read_bytes(
     Ok(bytes)
 }
 
-/// Like [`read_bytes`], for a file in UTF-8.
+/// Reads a regular file in UTF-8. The arguments are those of [`read_bytes`].
 pub(crate) fn read_file(
     path: &Path,
     noun: &str,
     suggest: impl Fn(&str) -> Option<String>,
 ) -> Result<String, LoadError> {
-    if let Some(metadata) = path.metadata().ok().filter(|it| !it.is_file()) {
+    if let Ok(metadata) = path.metadata()
+        && !metadata.is_file()
+    {
         let kind = if metadata.is_dir() {
             "a folder"
         } else {
@@ -55,6 +60,7 @@ pub(crate) fn read_file(
         let message = format!("is {kind}, not {noun}");
         return Err(error(path, &message, None));
     }
+
     String::from_utf8(read_bytes(path, noun, suggest)?).map_err(|invalid| {
         let mut error = error(path, "is not UTF-8 here", None);
         error.0.position = Some(position(

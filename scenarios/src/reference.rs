@@ -1,4 +1,7 @@
-//! The scenario reference, as Markdown.
+//! Generates the reference page for scenario files, as Markdown.
+//!
+//! The page has a section for each table of the format, and one about expressions. The descriptions of the keys come
+//! from the schema, and so from the doc comments in [`crate::file`].
 
 use isrlab_sim::protocol::formula::LagInput;
 use isrlab_sim::protocol::membership::{Clause, RuleQuantity};
@@ -45,7 +48,7 @@ const SCRIPT_KEYS: [&str; 5] = [
     "isr.check.first",
 ];
 
-/// Longer enumerations, those of faults and defects, have tables of their own.
+/// The most choices that a row lists. Longer enumerations, those of faults and defects, have tables of their own.
 const CHOICES_MAX: usize = 20;
 
 const EXPRESSIONS: &str = "
@@ -76,9 +79,9 @@ fn type_name(key: SchemaNode) -> String {
         return key.text("x-label").into();
     }
     match (key.subschema("items"), key.choices().len()) {
-        (Some(item), _) if item.has_type("array") => type_name(item),
-        (Some(item), _) if key.is_one_or_many() => format!("{} or array", type_name(item)),
-        (Some(item), _) => format!("{} array", type_name(item)),
+        (Some(element), _) if element.has_type("array") => type_name(element),
+        (Some(element), _) if key.is_one_or_many() => format!("{} or array", type_name(element)),
+        (Some(element), _) => format!("{} array", type_name(element)),
         (None, 0) => key.text("type").replace("object", "table"),
         (None, 1..=CHOICES_MAX) => code_list(key.choices().iter().copied()),
         (None, _) => "string".into(),
@@ -92,22 +95,30 @@ fn described_in(title: &str, name: &str, key: SchemaNode) -> Option<&'static str
         .find(|table| {
             table
                 .key(name)
-                .is_some_and(|it| it.summary() == key.summary())
+                .is_some_and(|earlier| earlier.summary() == key.summary())
         })
         .map(|table| table.text("title"))
 }
 
+/// Appends a row for each key. Keys for scripted runs, and optional keys that an earlier table describes, are only
+/// named below the rows.
 fn append_keys(page: &mut String, table: SchemaNode) {
     let title = table.text("title");
     let is_top_level = title == SchemaNode::root().text("title");
-    let (mut rows, mut repeated, mut scripted) = (Vec::new(), Vec::new(), Vec::new());
+
+    let mut rows = Vec::new();
+    let mut repeated = Vec::new();
+    let mut scripted = Vec::new();
     for (name, key) in table.keys() {
-        let starts_with = |prefixes: &[&str]| prefixes.iter().any(|it| name.starts_with(it));
+        let starts_with =
+            |prefixes: &[&str]| prefixes.iter().any(|prefix| name.starts_with(prefix));
+        // Tables have their own sections, and so do the clients whose settings a mirror takes.
         if (is_top_level && key.holds_tables())
             || starts_with(&[Mirror::CONSUMER, Mirror::PRODUCER])
         {
             continue;
         }
+
         if starts_with(&SCRIPT_KEYS) {
             scripted.push(name);
         } else if let Some(earlier) = described_in(title, name, key)
@@ -124,6 +135,7 @@ fn append_keys(page: &mut String, table: SchemaNode) {
             rows.push([code(name), value, default.into(), key.summary().into()]);
         }
     }
+
     *page += &markdown::table(["key", "type", "default", "meaning"], rows);
     for (earlier, names) in repeated.into_iter().into_group_map().into_iter().sorted() {
         *page += &format!(
@@ -139,6 +151,7 @@ fn append_keys(page: &mut String, table: SchemaNode) {
     }
 }
 
+/// Appends the section about one table of the format: its summary, its keys and its kinds.
 fn append_table(page: &mut String, table: SchemaNode) {
     let title = table.text("title");
     let heading = if title.starts_with('[') {
@@ -148,9 +161,11 @@ fn append_table(page: &mut String, table: SchemaNode) {
     };
     *page += &format!("\n## {heading}\n\n{}\n", table.summary());
     append_keys(page, table);
+
     let kinds = table.kinds().map(|kind| {
-        let [name, required, optional] =
-            ["const", "x-requires", "x-allows"].map(|it| code_list(kind.strings(it)));
+        let name = code_list(kind.strings("const"));
+        let required = code_list(kind.strings("x-requires"));
+        let optional = code_list(kind.strings("x-allows"));
         [name, required, optional, kind.summary().into()]
     });
     *page += &markdown::table(
@@ -168,28 +183,38 @@ pub fn keys_of(title: &str) -> Vec<(&'static str, String)> {
         .collect()
 }
 
+/// Appends the syntax of expressions, and the names that rules, invariants, formulas and expectations can read.
 fn append_expressions(page: &mut String) {
     *page += EXPRESSIONS;
     *page += "\nA rule sees one follower at a time, as the leader knows it. `check.period` can read only `lag_time_max`.\n";
     let conditions = Clause::ALL
         .into_iter()
-        .filter(|&it| it != Clause::CheckPeriod);
+        .filter(|&clause| clause != Clause::CheckPeriod);
     let rows = RuleQuantity::ALL.map(|quantity| {
-        let (with, without): (Vec<_>, Vec<_>) = conditions.clone().partition(|it| it.has(quantity));
+        let (with, without): (Vec<_>, Vec<_>) =
+            conditions.clone().partition(|clause| clause.has(quantity));
         let mut meaning = quantity.description().to_owned();
         if !without.is_empty() {
-            meaning += &format!(" Only in {}.", code_list(with.iter().map(|it| it.name())));
+            meaning += &format!(
+                " Only in {}.",
+                code_list(with.iter().map(|clause| clause.name()))
+            );
         }
         [code(quantity.name()), meaning]
     });
     *page += &markdown::table(["name", "meaning"], rows);
+
     *page += "\nAn invariant sees one partition at a time. In a scenario, `fault(\"NAME\")` is true while that fault is active.\n";
-    let rows = StateQuantity::ALL.map(|it| [code(it.name()), it.description().into()]);
+    let rows =
+        StateQuantity::ALL.map(|quantity| [code(quantity.name()), quantity.description().into()]);
     *page += &markdown::table(["name", "meaning"], rows);
+
     *page += "\nA [formula](../guides/own-formula.md) for a lag reads these inputs.\n";
-    let rows = LagInput::ALL.map(|it| [code(it.name()), it.description().into()]);
+    let rows = LagInput::ALL.map(|input| [code(input.name()), input.description().into()]);
     *page += &markdown::table(["name", "meaning"], rows);
+
     *page += "\nAn expectation reads the [metrics](output.md#metrics). With `at` it reads one sample of the subject in `of` instead.\n";
-    let rows = SampleQuantity::ALL.map(|it| [code(it.name()), it.description().into()]);
+    let rows =
+        SampleQuantity::ALL.map(|quantity| [code(quantity.name()), quantity.description().into()]);
     *page += &markdown::table(["name", "meaning"], rows);
 }

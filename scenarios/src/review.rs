@@ -1,5 +1,9 @@
 //! Finds the overrides that have no effect, or another one than the user may expect.
 //!
+//! An override is *useless* if the runs are the same without it. It is *hidden* if a more specific value, such as a
+//! topic's, takes precedence. It is *ignored* if a profile lacks the setting or never reads it.
+//! In a sweep, an *axis* is a varied key, and a *cell* is the scenario with one value of each axis.
+//!
 //! Loading does none of this work, so the cells of a sweep do not pay for it.
 
 use isrlab_sim::protocol::Profile;
@@ -19,6 +23,9 @@ use crate::schema::{SchemaNode, literal_default};
 use crate::sweep::Axis;
 use crate::versions::versions_with;
 
+/// A value of the file can equal only one value of an axis, so two cells find each override that it hides.
+const SAMPLED_VALUES: usize = 2;
+
 impl Scenario {
     /// Returns warnings for a command that varies `axes` under the selected profiles, each a lower-case phrase.
     ///
@@ -33,12 +40,14 @@ impl Scenario {
                 notes.extend(cell.override_notes());
                 useless.extend(cell.useless_overrides().cloned());
             } else {
-                useless.retain(|layer| cell.useless_overrides().any(|it| it == layer));
+                // An override is useless only if that holds in every sampled cell.
+                useless.retain(|layer| cell.useless_overrides().any(|other| other == layer));
             }
             notes.extend(range_notes(cell.file()));
             notes.extend(compression_note(cell.file()));
             notes.extend(cell.load_notes);
         }
+
         notes.extend(useless.iter().map(|layer| {
             format!(
                 "{} changes nothing: the runs are the same without it",
@@ -53,49 +62,65 @@ impl Scenario {
     /// `--strict` cannot pass. `axes` are those of a sweep.
     pub fn unused_settings(&self, axes: &[Axis]) -> Vec<UnusedSetting> {
         let mut unused = Vec::from_iter(self.input.properties.unused(self.selected()));
-        unused.retain(|it| it.reason != UNPLACED || self.file().voters.is_empty());
+        unused.retain(|setting| setting.reason != UNPLACED || self.file().voters.is_empty());
+
         let cells = || self.diagonal(axes, |axis| axis.values().len());
         // The owner of a setting does not matter if the other possible owner already has its value.
-        unused.retain(|it| {
-            let layers = self.input.properties.other_owner_layers(it, self.file());
+        unused.retain(|setting| {
+            let layers = self
+                .input
+                .properties
+                .other_owner_layers(setting, self.file());
             layers.is_none_or(|layers| cells().any(|cell| !cell.has_values(layers.clone())))
         });
+
+        // A sweep may vary the versions and the number of brokers, so compare the files with each value.
         let specs = cells().flat_map(|cell| {
             let profiles = cell.selected().iter();
-            Vec::from_iter(profiles.filter_map(|it| cell.cluster_spec(it).ok()))
+            Vec::from_iter(profiles.filter_map(|profile| cell.cluster_spec(profile).ok()))
         });
         unused.extend(self.input.properties.other_defaults(specs));
         let sizes = cells().map(|cell| cell.blueprint.brokers.len());
         unused.extend(self.input.properties.deployment.other_size(sizes));
+
         for cell in self.sample_cells(axes) {
-            // Real files often spell out defaults. `--set` and `--vary` ask to test their value.
-            let is_spelt_out = |name: &str| {
-                cell.blueprint.properties.iter().any(|it| it == name) && cell.has_default(name)
-            };
-            unused.extend(
-                cell.hidden
-                    .iter()
-                    .filter(|it| !is_spelt_out(&it.name))
-                    .cloned(),
-            );
-            for (name, layer) in cell.applied_overrides() {
-                if (layer.kind != LayerKind::Property || concerns_replication(name))
-                    && cell.selected().iter().all(|it| ignores(it, name))
-                    && !cell.has_default(name)
-                    && let Some(reason) = no_effect(name, cell.selected())
-                {
-                    unused.push(UnusedSetting::new(
-                        name,
-                        &layer.place,
-                        &format!("it {reason}"),
-                    ));
-                }
-            }
+            unused.extend(cell.hidden_settings());
+            unused.extend(cell.ignored_settings());
         }
         unused
             .into_iter()
-            .unique_by(|it| (it.name.clone(), it.place.clone()))
+            .unique_by(|setting| (setting.name.clone(), setting.place.clone()))
             .collect()
+    }
+
+    /// Returns the hidden overrides that count as unused.
+    fn hidden_settings(&self) -> Vec<UnusedSetting> {
+        // Real files often spell out defaults. `--set` and `--vary` ask to test their value.
+        let is_spelt_out = |name: &str| {
+            self.blueprint.properties.iter().any(|key| key == name) && self.has_default(name)
+        };
+        self.hidden
+            .iter()
+            .filter(|setting| !is_spelt_out(&setting.name))
+            .cloned()
+            .collect()
+    }
+
+    /// Returns the overrides that differ from their default, and that every selected profile ignores.
+    fn ignored_settings(&self) -> Vec<UnusedSetting> {
+        let mut ignored = Vec::new();
+        for (name, layer) in self.applied_overrides() {
+            let matters = layer.kind != LayerKind::Property || concerns_replication(name);
+            if matters
+                && self.selected().iter().all(|profile| ignores(profile, name))
+                && !self.has_default(name)
+                && let Some(reason) = no_effect(name, self.selected())
+            {
+                let reason = format!("it {reason}");
+                ignored.push(UnusedSetting::new(name, &layer.place, &reason));
+            }
+        }
+        ignored
     }
 
     /// Whether `[settings]` gives a key the value that each selected profile has without it.
@@ -104,6 +129,8 @@ impl Scenario {
         let Some(given) = self.file().settings.as_ref().and_then(value) else {
             return false;
         };
+
+        // If the profile has no default for the key, the one in the key's description applies.
         let documented = SchemaNode::section("settings").key(name).and_then(|key| {
             value(&Settings::default().with(name, literal_default(key.text("description"))))
         });
@@ -115,25 +142,28 @@ impl Scenario {
 
     /// Returns enough cells of a sweep to find all notes; without axes, the scenario itself.
     fn sample_cells(&self, axes: &[Axis]) -> impl Iterator<Item = Scenario> {
-        // A value of the file can equal only one value of an axis, so two cells find what it hides.
         // Kafka may refuse any value of a share group's setting.
         let needed = |axis: &Axis| {
             if axis.key().contains("share.") {
                 axis.values().len()
             } else {
-                2
+                SAMPLED_VALUES
             }
         };
         self.diagonal(axes, needed)
     }
 
     /// Returns cells that have the first `needed` values of each axis; without axes, the scenario itself.
+    ///
+    /// Cell N has value N of each axis, or its last value. So the axes `1,2,3` and `a,b` give `1 a`, `2 b` and `3 b`.
+    /// Cells that fail to load are left out.
     fn diagonal(
         &self,
         axes: &[Axis],
         needed: fn(&Axis) -> usize,
     ) -> impl Iterator<Item = Scenario> {
-        let cells = (0..axes.iter().map(needed).max().unwrap_or(0)).filter_map(|index| {
+        let cell_count = axes.iter().map(needed).max().unwrap_or(0);
+        let cells = (0..cell_count).filter_map(|index| {
             let point = axes
                 .iter()
                 .map(|axis| (axis, index.min(axis.values().len() - 1)));
@@ -166,18 +196,23 @@ impl Scenario {
             })
     }
 
+    /// Returns the notes about the files of `--properties`, and about each applied override.
     fn override_notes(&self) -> Vec<String> {
         let profiles = self.selected();
         let applied = Vec::from_iter(self.applied_overrides());
         let is_overridden = |layer: &Layer| {
-            !applied.iter().any(|(_, it)| *it == layer)
-                || self.hidden.iter().any(|it| layer.key() == Some(&it.name))
+            !applied.iter().any(|(_, other)| *other == layer)
+                || self
+                    .hidden
+                    .iter()
+                    .any(|setting| layer.key() == Some(&setting.name))
         };
-        let is_ignored = |name: &str| profiles.iter().all(|it| ignores(it, name));
+        let is_ignored = |name: &str| profiles.iter().all(|profile| ignores(profile, name));
         let mut notes = self
             .input
             .properties
             .notes(profiles, is_overridden, is_ignored);
+
         for &(name, layer) in &applied {
             if name == "compare" && layer.is_from_settings_file() {
                 notes.push(format!(
@@ -194,51 +229,79 @@ impl Scenario {
 
     /// Says who got a setting that both brokers and clients have, unless the user has named the table or set both.
     fn owner_note(&self, layer: &Layer, applied: &[(&str, &Layer)]) -> Option<String> {
+        let key = layer.key()?;
         // An ambiguous file has its own note.
-        let key = layer.key().filter(|key| {
-            layer.kind != LayerKind::Property || !self.input.properties.is_ambiguous(key)
-        })?;
-        let is_set = |key: &str| applied.iter().any(|it| it.0 == key);
-        let mut names = SchemaNode::section("settings").key_names().iter();
-        names.find_map(|&name| {
-            let clients = CLIENTS.into_iter().filter(|it| SchemaNode::section(it).key(name).is_some());
-            let of_clients = Vec::from_iter(clients.filter_map(|client| {
-                Some(format!("{client}.{}.{name}", client_names(self.file(), client).first()?))
-            }));
-            let of_all = CLIENTS.map(|client| [format!("{client}.{name}"), format!("{client}.*.{name}")]);
-            if is_set(name) && of_clients.iter().chain(of_all.as_flattened()).any(|key| is_set(key)) {
-                return None;
+        if layer.kind == LayerKind::Property && self.input.properties.is_ambiguous(key) {
+            return None;
+        }
+
+        let is_set = |key: &str| applied.iter().any(|&(applied_key, _)| applied_key == key);
+        for &name in SchemaNode::section("settings").key_names() {
+            let client_keys = self.client_keys(name);
+            let keys_for_all =
+                CLIENTS.map(|client| [format!("{client}.{name}"), format!("{client}.*.{name}")]);
+            let mut spellings = client_keys.iter().chain(keys_for_all.as_flattened());
+            let is_set_for_both = is_set(name) && spellings.any(|key| is_set(key));
+            if is_set_for_both {
+                continue;
             }
-            if key == name && !of_clients.is_empty() {
-                let others = of_clients.join(" or ");
-                return Some(format!("{name} was changed for the brokers; for a client, use {others} with --set or --vary"));
+
+            if key == name && !client_keys.is_empty() {
+                let others = client_keys.join(" or ");
+                return Some(format!(
+                    "{name} was changed for the brokers; for a client, use {others} with --set or --vary"
+                ));
             }
-            let (client, _) = key.split_once('.')?;
-            (self.input.properties.unprefixed.contains(&layer.place) && of_clients.iter().any(|it| it == key)).then(|| {
-                format!("{name} was changed for the {client}s; for the brokers, use settings.{name} with --set or --vary")
-            })
-        })
+            if let Some((client, _)) = key.split_once('.')
+                && self.input.properties.unprefixed.contains(&layer.place)
+                && client_keys.iter().any(|client_key| client_key == key)
+            {
+                return Some(format!(
+                    "{name} was changed for the {client}s; for the brokers, use settings.{name} with --set or --vary"
+                ));
+            }
+        }
+        None
     }
 
+    /// Returns the keys that set `name` for the first producer and the first consumer, if they have this setting.
+    fn client_keys(&self, name: &str) -> Vec<String> {
+        let mut keys = Vec::new();
+        for client in CLIENTS {
+            if SchemaNode::section(client).key(name).is_some()
+                && let Some(table) = client_names(self.file(), client).first()
+            {
+                keys.push(format!("{client}.{table}.{name}"));
+            }
+        }
+        keys
+    }
+
+    /// Returns the notes about values of the scenario itself: a slow run, and keys without an effect.
     fn file_notes(&self) -> Vec<String> {
         let mut notes = Vec::new();
         let file = self.file();
         let mut specs = self
             .selected()
             .iter()
-            .filter_map(|it| self.cluster_spec(it).ok());
+            .filter_map(|profile| self.cluster_spec(profile).ok());
         notes.extend(specs.find_map(|spec| many_sends::note(file, &spec)));
-        let has_zookeeper = |it: &Profile| it.controller.has_zookeeper();
+
+        let has_zookeeper = |profile: &Profile| profile.controller.has_zookeeper();
         if !file.voters.is_empty()
             && let Some(names) = profile_names(self.selected(), has_zookeeper)
         {
             notes.push(format!("controller.voters has no effect under {names}"));
         }
-        let has_period = file.settings.iter().any(|it| it.has("isr.check.period"));
+
+        let has_period = file
+            .settings
+            .iter()
+            .any(|settings| settings.has("isr.check.period"));
         for rule in file
             .rules
             .iter()
-            .filter(|it| has_period && it.check_period.is_some())
+            .filter(|rule| has_period && rule.check_period.is_some())
         {
             notes.push(format!(
                 "isr.check.period replaces check.period of the rule {}",
@@ -249,12 +312,16 @@ impl Scenario {
     }
 }
 
+/// Warns that compression does not change sizes, if a producer or mirror turns it on.
 fn compression_note(file: &ScenarioFile) -> Option<String> {
-    let producers = file.producers.iter().map(|it| ("", &it.settings));
+    let producers = file
+        .producers
+        .iter()
+        .map(|producer| ("", &producer.settings));
     let mirrors = file
         .mirrors
         .iter()
-        .map(|it| (Mirror::PRODUCER, &it.settings));
+        .map(|mirror| (Mirror::PRODUCER, &mirror.settings));
     let note = "compression.type does not shrink records here: size limits, batches and bandwidth \
         count record.bytes, so set that to the compressed size";
     producers
@@ -272,9 +339,13 @@ fn ignores(profile: &Profile, name: &str) -> bool {
 
 /// Returns a clause about the profiles that ignore a setting; `None` if none does.
 fn no_effect(name: &str, profiles: &[Profile]) -> Option<String> {
-    let ignoring = profile_names(profiles, |it| ignores(it, name))?;
-    let owners = versions_with(|it| has_setting(name, it))
-        .filter(|_| !profiles.iter().all(|it| has_setting(name, it)));
+    let ignoring = profile_names(profiles, |profile| ignores(profile, name))?;
+    let all_have_setting = profiles.iter().all(|profile| has_setting(name, profile));
+    let owners = if all_have_setting {
+        None
+    } else {
+        versions_with(|profile| has_setting(name, profile))
+    };
     Some(match owners {
         Some(owners) => format!("has no effect under {ignoring}; it exists under {owners}"),
         None => format!("has no effect under {ignoring}"),

@@ -1,4 +1,7 @@
 //! Files with one ISR rule or formula (`--rule`), or with invariants (`--invariants`).
+//!
+//! Each file is first checked alone, and can then be added to a scenario as a [`Layer`].
+//! An ISR rule decides which followers are in sync. A formula has the key `lag`, and computes the lag of a reader.
 
 use std::path::Path;
 
@@ -44,21 +47,11 @@ impl RuleFile {
                 return RuleFile::check(Layer::of_expression(reference));
             }
         }
-        let names = || rule_library().iter().map(|entry| entry.name);
+
         let text = match rule_library().iter().find(|entry| entry.name == reference) {
             Some(entry) => Ok(entry.text.to_owned()),
-            None => read_file(Path::new(reference), "a rule file", |name| {
-                let all = || {
-                    format!(
-                        "give a file, a formula such as 'end_offset - lro - 1', or one of the ISR rules {}",
-                        names().join(", ")
-                    )
-                };
-                let file = format!("{reference}.toml");
-                let near = Path::new(&file)
-                    .is_file()
-                    .then(|| format!("did you mean \"{file}\"?"));
-                Some(near.or(did_you_mean(name, names())).unwrap_or_else(all))
+            None => read_file(Path::new(reference), "a rule file", |stem| {
+                Some(missing_rule_help(reference, stem))
             }),
         };
         text.and_then(|text| RuleFile::parse(&text, reference))
@@ -74,6 +67,7 @@ impl RuleFile {
         RuleFile::check(Layer::new(LayerKind::Rule, origin, text))
     }
 
+    /// Parses a layer, and compiles its rule or formula only to find mistakes.
     fn check(mut layer: Layer) -> Result<RuleFile, LoadError> {
         let check = |mut table: Rule, root| {
             if !layer.is_expression() {
@@ -91,6 +85,7 @@ impl RuleFile {
             SchemaNode::section("rule"),
             check,
         )?;
+
         if table.lag.is_some() {
             layer.kind = LayerKind::Formula;
         }
@@ -103,11 +98,27 @@ impl RuleFile {
     }
 }
 
+/// Returns the advice for an argument of `--rule` that names no file. `stem` is its name without an extension.
+fn missing_rule_help(reference: &str, stem: &str) -> String {
+    let file = format!("{reference}.toml");
+    if Path::new(&file).is_file() {
+        return format!("did you mean \"{file}\"?");
+    }
+
+    let names = || rule_library().iter().map(|entry| entry.name);
+    did_you_mean(stem, names()).unwrap_or_else(|| {
+        format!(
+            "give a file, a formula such as 'end_offset - lro - 1', or one of the ISR rules {}",
+            names().join(", ")
+        )
+    })
+}
+
 /// Whether an argument of `--rule` is meant as a formula. Names and paths can also contain `-` and `/`.
 fn is_expression(reference: &str) -> bool {
     let has_input = reference
         .split(['-', '/'])
-        .any(|it| LagInput::NAMES.contains(&it));
+        .any(|word| LagInput::NAMES.contains(&word));
     !reference.ends_with(".toml") && (has_input || reference.contains([' ', '+', '*', '(']))
 }
 
@@ -137,6 +148,7 @@ impl InvariantFile {
         const ACCEPTED: &str = "one or more [[invariant]] tables";
         let text = read_file(Path::new(path), "a file with invariants", |_| None)?;
         let layer = Layer::new(LayerKind::Invariants, path, &text);
+
         let check = |tables: Vec<file::Invariant>, root: Location| {
             if tables.is_empty() {
                 return root.refuse("invariant", "is missing", ACCEPTED);
@@ -148,13 +160,16 @@ impl InvariantFile {
                 invariants,
             })
         };
-        if text
+
+        let is_scenario = text
             .lines()
-            .any(|line| line.trim_start().starts_with("title"))
-        {
+            .any(|line| line.trim_start().starts_with("title"));
+        if is_scenario {
             let of_scenario = |file: ScenarioFile, root| check(file.invariants, root);
             return read(&text, path, SchemaNode::root(), of_scenario);
         }
+
+        // A rule can have `[[invariant]]` tables too, so its schema serves here. Its other keys are refused.
         read(
             &text,
             path,

@@ -3,6 +3,10 @@
 //! An *override* replaces one value of the file, like `--set KEY=VALUE`.
 //! A *cell* of a sweep is one value of each varied key.
 //! *Recorded files* are CSV files with the times at which a producer sends, and reassignment plans.
+//!
+//! A [`Scenario`] keeps the texts of its *layers*, which are its files and overrides. To add a layer, it loads all
+//! of them again. The expectations of a built-in scenario describe its original runs, so it *drops* them if an
+//! override changes those runs.
 
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
@@ -39,12 +43,25 @@ use crate::sweep::{Axis, SweepSpec};
 /// Keys that select or judge the runs of a built-in scenario, and do not change them.
 const RUN_KEYS: [&str; 4] = ["allow", "seed", "sample.every", "compare"];
 
+/// The most scenarios that an error suggests, so that it stays short.
+const SUGGESTIONS_MAX: usize = 3;
+
+/// A shorter text is a part of too many names to suggest them.
+const NAME_PART_BYTES_MIN: usize = 3;
+
+/// Whether new layers count as a change of the runs. A changed built-in scenario drops its expectations.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Runs {
+    Changed,
+    Unchanged,
+}
+
 /// The profiles that will run. Overrides are checked only under these.
 #[derive(Clone, Debug)]
 pub enum Selection {
     /// The first of the [profiles](Scenario::profiles) of the scenario.
     First,
-    /// These profiles; all of the scenario if there are none.
+    /// The listed profiles. An empty list selects all profiles of the scenario.
     Given(Vec<Profile>),
 }
 
@@ -82,7 +99,8 @@ pub struct Scenario {
 #[derive(Clone, Debug)]
 pub(crate) struct Input {
     pub sources: Sources,
-    /// For [`Scenario::with_file`], whose `sources` have no text: its layer, written when it is first needed.
+    /// The only layer of a scenario from [`Scenario::with_file`], whose `sources` have no text.
+    /// The layer is written when it is first needed. `None` for other scenarios.
     built: Option<OnceLock<[Layer; 1]>>,
     inputs: InputFiles,
     selection: Selection,
@@ -136,7 +154,7 @@ impl Scenario {
         Scenario::from_path_in(path, path.parent().unwrap_or(path), allow_outside)
     }
 
-    /// Like [`Scenario::from_path`], for a scenario whose recorded files are in another `folder`.
+    /// Reads a scenario file whose recorded files are in another `folder`. See [`Scenario::from_path`].
     ///
     /// # Errors
     /// As for [`Scenario::from_path`].
@@ -192,8 +210,12 @@ impl Scenario {
             files,
             ..InputFiles::default()
         };
-        let (rules, overrides): (Vec<_>, Vec<_>) =
-            rest.iter().cloned().partition(|it| it.key().is_none());
+
+        // Rules come first, because a profile may name one. Overrides come last, because the profiles check them.
+        let (rules, overrides): (Vec<_>, Vec<_>) = rest
+            .iter()
+            .cloned()
+            .partition(|layer| layer.key().is_none());
         let scenario = load_layer(first.clone(), inputs)?.with_layers(rules)?;
         let profiles: Result<_, _> = profiles.iter().map(|name| scenario.profile(name)).collect();
         let selection = Selection::Given(profiles.map_err(|error| refuse(error.to_string()))?);
@@ -208,8 +230,8 @@ impl Scenario {
         Scenario::parse(&file.to_toml()?, name)
     }
 
-    /// Like [`Scenario::from_values`], with the name and the recorded files of this scenario. It does
-    /// the same checks, but neither writes nor parses a text.
+    /// Checks `file` like [`Scenario::from_values`], but neither writes nor parses a text.
+    /// The result has the name and the recorded files of this scenario.
     ///
     /// # Errors
     /// If `file` has a mistake. The error has its key, but no position.
@@ -294,6 +316,7 @@ impl Scenario {
         }
     }
 
+    /// Returns the settings of `files` together with those of earlier files, without applying them.
     pub(crate) fn read_properties(&self, files: &[PathBuf]) -> Result<Properties, LoadError> {
         for file in files {
             FileKind::Settings.check(file)?;
@@ -304,7 +327,7 @@ impl Scenario {
         Ok(properties)
     }
 
-    /// Compares the version that the files name, unless the scenario has `compare`.
+    /// Sets `compare` to the version that the files name, unless the scenario already has that key.
     pub(crate) fn with_version_of(&self, properties: &Properties) -> Result<Scenario, LoadError> {
         match properties.profile_layer() {
             Some(layer) if self.file().compare.is_empty() => self.with_layers([layer]),
@@ -312,6 +335,7 @@ impl Scenario {
         }
     }
 
+    /// Applies the simulated settings as overrides, and keeps all settings for the notes.
     pub(crate) fn with_settings_of(&self, properties: Properties) -> Result<Scenario, LoadError> {
         let mut scenario = self.with_layers(properties.layers(self.file()))?;
         scenario.input.properties = Arc::new(properties);
@@ -339,17 +363,20 @@ impl Scenario {
 
     /// Whether other layers produce the same runs and have the same `allow`.
     pub(crate) fn runs_like(&self, layers: Vec<Layer>) -> bool {
-        let Ok(other) = &self.reload(layers, true) else {
+        let Ok(other) = &self.reload(layers, Runs::Changed) else {
             return false;
         };
-        let (file, other_file) = (self.file(), other.file());
+        let file = self.file();
+        let other_file = other.file();
+
         // In a random cluster, even a default value replaces a random one.
         let is_random = file
             .fuzz
             .as_ref()
             .is_some_and(|fuzz| fuzz.random_cluster == Some(true));
-        (self.seed(), self.sample_every(), self.profiles())
-            == (other.seed(), other.sample_every(), other.profiles())
+        self.seed() == other.seed()
+            && self.sample_every() == other.sample_every()
+            && self.profiles() == other.profiles()
             && file.allow == other_file.allow
             && file.fuzz == other_file.fuzz
             && (!is_random || file.settings == other_file.settings)
@@ -358,10 +385,11 @@ impl Scenario {
 
     /// Whether its clusters already have the values of these layers, as written or by default.
     pub(crate) fn has_values(&self, added: Vec<Layer>) -> bool {
-        let other = self.reload(self.layers_with(added), true);
+        let other = self.reload(self.layers_with(added), Runs::Changed);
         other.is_ok_and(|other| self.has_clusters_of(&other))
     }
 
+    /// Whether both scenarios have the same cluster under each selected profile.
     fn has_clusters_of(&self, other: &Scenario) -> bool {
         let mut profiles = self.selected().iter();
         profiles.all(|profile| self.cluster_spec(profile) == other.cluster_spec(profile))
@@ -379,8 +407,12 @@ impl Scenario {
         let layers = point.iter().map(|(axis, value)| {
             Layer::of_override(LayerKind::Vary, axis.key(), axis.values()[*value].text())
         });
-        let is_changed = self.drops_expectations(point.iter().map(|(axis, _)| *axis));
-        self.reload(self.layers_with(layers), is_changed)
+        let runs = if self.drops_expectations(point.iter().map(|(axis, _)| *axis)) {
+            Runs::Changed
+        } else {
+            Runs::Unchanged
+        };
+        self.reload(self.layers_with(layers), runs)
     }
 
     /// Returns the index of the value of `axis` that the scenario has without a sweep.
@@ -393,15 +425,17 @@ impl Scenario {
         unchanged.exactly_one().ok()
     }
 
-    /// Whether it was selected from the library by its name.
+    /// Whether the scenario was selected from the library by its name.
     pub fn is_built_in(&self) -> bool {
         self.input.sources.0[0].kind == LayerKind::BuiltIn
     }
 
-    /// Whether it is a built-in scenario that overrides or `axes` change. Its own `[sweep]` is no change.
+    /// Whether this is a built-in scenario that overrides or `axes` change. Its own `[sweep]` is no change.
     pub fn drops_expectations<'a>(&self, axes: impl IntoIterator<Item = &'a Axis>) -> bool {
         let is_own = |axis| self.sweep().is_some_and(|sweep| sweep.axes.contains(axis));
-        self.expectations().iter().any(|it| it.is_dropped)
+        self.expectations()
+            .iter()
+            .any(|expectation| expectation.is_dropped)
             || self.is_built_in() && !axes.into_iter().all(is_own)
     }
 
@@ -410,6 +444,7 @@ impl Scenario {
         self.blueprint.sweep.as_ref()
     }
 
+    /// Returns the current and the `added` layers, in the order in which they apply.
     fn layers_with(&self, added: impl IntoIterator<Item = Layer>) -> Vec<Layer> {
         let mut layers = self.layers().to_vec();
         layers.extend(added);
@@ -417,25 +452,26 @@ impl Scenario {
         layers
     }
 
+    /// Adds layers. A built-in scenario keeps its expectations if its runs stay the same.
     fn with_layers(&self, added: impl IntoIterator<Item = Layer>) -> Result<Scenario, LoadError> {
         let layers = self.layers_with(added);
         let keeps_runs = |layer: &Layer| layer.key().is_none_or(|key| RUN_KEYS.contains(&key));
         if self.is_built_in() && !layers.iter().all(keeps_runs) {
-            let changed = self.reload(layers.clone(), true)?;
+            let changed = self.reload(layers.clone(), Runs::Changed)?;
             // An override that repeats a value or a default is no change.
-            let unchanged = layers.iter().filter(|it| keeps_runs(it)).cloned();
+            let unchanged = layers.iter().filter(|layer| keeps_runs(layer)).cloned();
             if !changed.runs_like(unchanged.collect()) {
                 return Ok(changed);
             }
         }
-        self.reload(layers, false)
+        self.reload(layers, Runs::Unchanged)
     }
 
-    /// With `is_changed`, a built-in scenario drops its expectations.
-    fn reload(&self, layers: Vec<Layer>, is_changed: bool) -> Result<Scenario, LoadError> {
+    /// Loads other layers with the recorded files and the selection of this scenario.
+    fn reload(&self, layers: Vec<Layer>, runs: Runs) -> Result<Scenario, LoadError> {
         let origin = if self.is_built_in() {
             Origin::BuiltIn {
-                is_changed,
+                is_changed: runs == Runs::Changed,
                 compare: Some(&self.written_compare),
             }
         } else {
@@ -497,7 +533,7 @@ impl Scenario {
         &self.blueprint.file
     }
 
-    /// Like [`Scenario::file`], without the settings of `--properties` that the profile lacks.
+    /// Returns the merged values, without the settings of `--properties` that the profile lacks.
     pub fn file_under(&self, profile: &Profile) -> ScenarioFile {
         let mut file = self.file().clone();
         file.settings = file
@@ -516,33 +552,45 @@ impl Scenario {
     pub fn merged_text(&self) -> Result<String, LoadError> {
         let mut file = self.file().clone();
         let profiles = self.selected();
-        file.compare = profiles.iter().map(|it| it.name().into()).collect();
+        file.compare = profiles
+            .iter()
+            .map(|profile| profile.name().into())
+            .collect();
         if self.drops_expectations([]) {
             file.allow = self.allowed_without_expectations();
         }
+
         let mut expectations = self.expectations().iter();
         file.expectations.retain_mut(|table| {
             let expectation = expectations.next().expect("each table has one");
-            let applying = profiles.iter().filter(|it| expectation.applies_to(it));
-            let under = Vec::from_iter(applying.map(|it| it.name().into()));
+            let applying = profiles
+                .iter()
+                .filter(|profile| expectation.applies_to(profile));
+            let under = Vec::from_iter(applying.map(|profile| profile.name().into()));
             let is_kept = !under.is_empty();
             if !expectation.profiles().is_empty() {
                 table.under = under;
             }
             is_kept
         });
-        for profile in profiles {
-            file.settings = self.file_under(profile).settings;
+
+        // Profiles may keep different settings. Look for one whose settings reproduce the clusters of all.
+        let has_same_cluster = |merged: &Scenario, name: &str| {
+            merged
+                .profile(name)
+                .is_ok_and(|profile| merged.cluster_spec(&profile) == self.cluster_spec(&profile))
+        };
+        for candidate in profiles {
+            file.settings = self.file_under(candidate).settings;
             if let Ok(merged) = self.with_file(file.clone())
-                && profiles.iter().all(|it| {
-                    merged
-                        .profile(it.name())
-                        .is_ok_and(|it| merged.cluster_spec(&it) == self.cluster_spec(&it))
-                })
+                && profiles
+                    .iter()
+                    .all(|profile| has_same_cluster(&merged, profile.name()))
             {
                 return file.to_toml();
             }
         }
+
         let message = "only some of the profiles have these settings, so one text cannot hold them";
         Err(LoadError::in_file(
             self.name(),
@@ -558,7 +606,11 @@ impl Scenario {
         let expected = self
             .expectations()
             .iter()
-            .filter(|it| self.selected().iter().any(|profile| it.is_under(profile)))
+            .filter(|expectation| {
+                self.selected()
+                    .iter()
+                    .any(|profile| expectation.is_under(profile))
+            })
             .filter_map(Expectation::allowed_name)
             .filter(|name| names.check_allowed(name).is_ok());
         self.file()
@@ -606,7 +658,11 @@ impl Scenario {
             return format!("expect.{}", expectation.index() + 1);
         }
         let position = self.input.sources.position(expectation.span);
-        format!("{}:{}", self.origin(), position.map_or(0, |it| it.line))
+        format!(
+            "{}:{}",
+            self.origin(),
+            position.map_or(0, |position| position.line)
+        )
     }
 
     /// Returns the cluster under a profile, with all defaults.
@@ -615,7 +671,9 @@ impl Scenario {
     /// If the scenario's settings contradict the defaults of the profile. Never for one of
     /// [`Scenario::profiles`], unless other profiles are selected.
     pub fn cluster_spec(&self, profile: &Profile) -> Result<ClusterSpec, LoadError> {
-        if let Some((_, spec)) = self.checked.as_deref().filter(|it| it.0 == *profile) {
+        if let Some((checked_profile, spec)) = self.checked.as_deref()
+            && checked_profile == profile
+        {
             return Ok(spec.clone());
         }
         self.blueprint
@@ -632,20 +690,22 @@ impl Scenario {
     pub fn expects(&self, profile: &Profile, violation: &Violation, summary: &RunSummary) -> bool {
         let is_expected = |violation: &Violation| {
             self.in_force(profile, summary)
-                .any(|expect| expect.expects(violation, summary))
+                .any(|expectation| expectation.expects(violation, summary))
         };
+        if is_expected(violation) {
+            return true;
+        }
+        if violation.cause == Cause::Unknown {
+            return false;
+        }
+
         let implies = |other: &Violation| {
             other.cause == violation.cause
                 && other.property != Property::CandidatesComplete
                 && (other.allowed_by.is_none() || violation.allowed_by.is_some())
         };
-        is_expected(violation)
-            || violation.cause != Cause::Unknown
-                && summary
-                    .history
-                    .violations
-                    .iter()
-                    .any(|other| implies(other) && is_expected(other))
+        let mut others = summary.history.violations.iter();
+        others.any(|other| implies(other) && is_expected(other))
     }
 
     /// Returns the expectations under this profile whose `given` certainly holds in the run.
@@ -654,31 +714,36 @@ impl Scenario {
         profile: &Profile,
         summary: &RunSummary,
     ) -> impl Iterator<Item = &Expectation> {
-        self.expectations().iter().filter(move |expect| {
-            expect.is_under(profile) && expect.given.iter().all(|it| it.is_certain(summary))
+        self.expectations().iter().filter(move |expectation| {
+            expectation.is_under(profile)
+                && expectation
+                    .given
+                    .iter()
+                    .all(|condition| condition.is_certain(summary))
         })
     }
 
-    /// Like [`Scenario::expects`], for an invariant.
+    /// Whether the scenario expects this run to violate the invariant `name`. See [`Scenario::expects`].
     pub fn expects_invariant(&self, profile: &Profile, name: &str, summary: &RunSummary) -> bool {
         self.in_force(profile, summary)
-            .any(|expect| matches!(&expect.check, Check::ViolatesInvariant(it) if it == name))
+            .any(|expectation| matches!(&expectation.check, Check::ViolatesInvariant(invariant) if invariant == name))
     }
 
     /// Whether an expectation says that records fail in this run, as `records_failed >= 1` does.
     pub fn expects_failed_records(&self, profile: &Profile, summary: &RunSummary) -> bool {
         self.in_force(profile, summary)
-            .any(|expect| match &expect.check {
+            .any(|expectation| match &expectation.check {
                 Check::Metrics { condition, .. } => condition.requires_any(MetricId::FAILURES),
                 _ => false,
             })
     }
 
-    /// Returns a metric that meets a limit only because it was read at the end of the load, while it was still rising.
+    /// Returns a metric that meets a limit only because it was read at the end of the load, while it was still
+    /// rising.
     pub fn rising_metric(&self, profile: &Profile, summary: &RunSummary) -> Option<MetricId> {
         self.in_force(profile, summary)
-            .filter(|it| it.applies_to(profile))
-            .find_map(|it| match &it.check {
+            .filter(|expectation| expectation.applies_to(profile))
+            .find_map(|expectation| match &expectation.check {
                 Check::Metrics {
                     condition,
                     subset: None,
@@ -715,6 +780,7 @@ impl ExpectationObserver {
     }
 }
 
+/// Loads a scenario that consists only of its own file.
 fn load_layer(first: Layer, inputs: InputFiles) -> Result<Scenario, LoadError> {
     let origin = match first.kind {
         LayerKind::BuiltIn => Origin::BuiltIn {
@@ -737,6 +803,7 @@ impl Input {
         }
     }
 
+    /// Converts a problem to an error. Values that a program has built have no position to show.
     fn resolve(&self, problem: Problem) -> LoadError {
         let mut error = problem.resolve(&self.sources);
         if self.built.is_some() {
@@ -751,6 +818,7 @@ impl Input {
         self.build(document, origin)
     }
 
+    /// Resolves the names and defaults of a document, and checks its cluster under each selected profile.
     fn build(
         mut self,
         document: Result<Document<ScenarioFile>, Problem>,
@@ -763,18 +831,19 @@ impl Input {
             properties,
             hidden,
         } = document.map_err(|problem| self.resolve(problem))?;
+
         let blueprint = Blueprint::new(file, root, properties, &mut self.inputs, origin);
         notes.append(&mut self.inputs.notes);
         let resolve = |problem| self.resolve(problem);
         let blueprint = blueprint.map_err(resolve)?;
         supported::check_properties(&blueprint).map_err(resolve)?;
+
         let mut checked = None;
         for profile in self.selection.among(&blueprint.compare) {
-            checked = Some(Arc::new((
-                profile.clone(),
-                blueprint.cluster(profile).map_err(resolve)?,
-            )));
+            let spec = blueprint.cluster(profile).map_err(resolve)?;
+            checked = Some(Arc::new((profile.clone(), spec)));
         }
+
         Ok(Scenario {
             input: self,
             checked,
@@ -789,17 +858,20 @@ impl Input {
 /// Suggests a file with this stem, a similar name, and names that contain it.
 fn suggest_library_name(name: &str) -> Option<String> {
     let file = format!("{name}.toml");
-    let file = Path::new(&file).is_file().then_some(file.as_str());
     let names = || library().iter().map(|entry| entry.name);
-    let mut similar = Vec::from_iter(
-        names()
-            .filter(|it| name.len() > 2 && it.contains(name))
-            .take(3),
-    );
+
+    let mut similar: Vec<&str> = Vec::new();
+    if name.len() >= NAME_PART_BYTES_MIN {
+        let containing = names().filter(|known| known.contains(name));
+        similar = containing.take(SUGGESTIONS_MAX).collect();
+    }
     if similar.is_empty() {
         similar.extend(nearest(name, names()));
     }
-    similar.splice(..0, file);
+    if Path::new(&file).is_file() {
+        similar.insert(0, &file);
+    }
+
     Some(match similar[..] {
         [] => "`isrlab list` shows all scenarios".into(),
         _ => format!("did you mean {}?", quoted_list(&similar)),

@@ -3,6 +3,7 @@
 //! [`SchemaNode`] reads it for the loader and the reference page. [`schema`] turns it into standard
 //! JSON Schema for editors.
 //!
+//! A *key* is a name in a scenario, such as `duration`. A *keyword* is a name in the schema, such as `minimum`.
 //! A *kind* is one value of a table's `kind` key, such as `crash` in `[[fault]]`. The module
 //! [`crate::file`] explains the `x-` keywords.
 
@@ -19,6 +20,9 @@ use crate::suggest::quoted_list;
 
 /// The key that selects the variant of a table.
 pub(crate) const KIND: &str = "kind";
+
+/// The default maximum of an `i64`. Ranges are checked as `f64`, which holds every integer up to this one exactly.
+const INT64_MAX: i64 = 1 << 53;
 
 /// Returns the keys that can take the place of a key of a kind.
 pub(crate) fn alternatives(key: &str) -> &'static [&'static str] {
@@ -78,13 +82,16 @@ fn adapt_to_toml(schema: &mut Schema) {
     let Some(schema) = schema.as_object_mut() else {
         return;
     };
-    if schema
+
+    // An `Option` appears as a second choice of `anyOf`, as a value of `enum`, or as another `type`.
+    let is_optional = schema
         .get("anyOf")
-        .is_some_and(|choices| choices[1]["type"] == "null")
-        && let Some(Value::Object(inner)) =
-            schema.remove("anyOf").map(|mut choices| choices[0].take())
-    {
-        schema.extend(inner);
+        .is_some_and(|choices| choices[1]["type"] == "null");
+    if is_optional {
+        let first_choice = schema.remove("anyOf").map(|mut choices| choices[0].take());
+        if let Some(Value::Object(inner)) = first_choice {
+            schema.extend(inner);
+        }
     }
     if let Some(Value::Array(names)) = schema.get_mut("enum") {
         names.retain(|name| !name.is_null());
@@ -95,16 +102,22 @@ fn adapt_to_toml(schema: &mut Schema) {
             schema["type"] = only.take();
         }
     }
-    if let Some(format) = schema.remove("format").filter(|format| format != "double") {
+
+    let integer_format = schema.remove("format").filter(|format| format != "double");
+    if let Some(format) = integer_format {
+        let maximum = if format == "int64" {
+            INT64_MAX
+        } else {
+            INT_MAX
+        };
         schema.entry("minimum").or_insert(0.into());
-        schema
-            .entry("maximum")
-            .or_insert(if format == "int64" { 1 << 53 } else { INT_MAX }.into());
+        schema.entry("maximum").or_insert(maximum.into());
     }
+
     if let Some(Value::String(description)) = schema.get_mut("description") {
         *description = description
             .split("\n\n")
-            .map(|it| it.replace('\n', " "))
+            .map(|paragraph| paragraph.replace('\n', " "))
             .join("\n\n");
     }
 }
@@ -140,7 +153,7 @@ pub(crate) struct SchemaNode(&'static Node);
 /// load thousands of scenarios.
 #[derive(Debug, Default)]
 struct Node {
-    /// Its own keywords, followed by those that it inherits.
+    /// The node's own keywords, followed by those that it inherits.
     keywords: Vec<(&'static str, &'static Value)>,
     subschemas: OnceLock<Vec<(&'static str, Node)>>,
     keys: OnceLock<Vec<(&'static str, Node)>>,
@@ -152,7 +165,8 @@ struct Node {
 }
 
 impl Node {
-    /// Follows `$ref`, and the table form of a delay.
+    /// Collects the keywords of a schema. It inherits those of its `$ref`, or of the table form of a delay, which is
+    /// the second choice of `anyOf`.
     fn new(schema: &'static Value) -> Self {
         let inherited = |schema: &&'static Value| match schema["$ref"].as_str() {
             Some(path) => Some(definition(path.trim_start_matches("#/$defs/"))),
@@ -167,9 +181,11 @@ impl Node {
     }
 }
 
-/// Faster than a map, because the lists are short and most names differ in length.
+/// Returns the first value with this name. A scan is faster than a map, because the lists are short and most names
+/// differ in length.
 fn find<'a, T>(entries: &'a [(&str, T)], name: &str) -> Option<&'a T> {
-    Some(&entries.iter().find(|entry| entry.0 == name)?.1)
+    let (_, value) = entries.iter().find(|(key, _)| *key == name)?;
+    Some(value)
 }
 
 fn definition(name: &str) -> &'static Value {
@@ -183,6 +199,7 @@ fn entries(value: &'static Value) -> impl Iterator<Item = (&'static str, &'stati
 }
 
 impl SchemaNode {
+    /// Returns the schema of the top level of a scenario.
     pub(crate) fn root() -> Self {
         static ROOT: LazyLock<Node> = LazyLock::new(|| Node::new(DERIVED.as_value()));
         Self(&ROOT)
@@ -353,6 +370,7 @@ impl SchemaNode {
             (Some(min), _) => format!(" of {min} or more"),
             _ => String::new(),
         };
+
         let title = self.element().text("title");
         match self.text("type") {
             _ if !self.text("x-accepts").is_empty() => format!("{}{range}", self.text("x-accepts")),
@@ -375,11 +393,13 @@ impl SchemaNode {
             .subschema("items")
             .map(Self::accepts)
             .unwrap_or_default();
-        let array = match (
-            self.get("minItems").as_u64().unwrap_or(0),
-            self.get("maxItems").as_u64(),
-        ) {
-            _ if self.is_one_or_many() => return format!("{element}; or an array of these"),
+        if self.is_one_or_many() {
+            return format!("{element}; or an array of these");
+        }
+
+        let min = self.get("minItems").as_u64().unwrap_or(0);
+        let max = self.get("maxItems").as_u64();
+        let array = match (min, max) {
             (0, None) => "an array".into(),
             (_, None) => "a non-empty array".into(),
             (min, Some(max)) if min == max => format!("an array of {min}"),
@@ -402,12 +422,13 @@ pub fn schema() -> Value {
     let mut schema = DERIVED.clone();
     RecursiveTransform(add_short_forms).transform(&mut schema);
     RecursiveTransform(allow_unquoted_keys).transform(&mut schema);
+
     let mut schema = schema.to_value();
     for (name, table) in TABLES.into_iter().zip(SchemaNode::tables().skip(1)) {
         let rules: Vec<Value> = table
             .kinds()
             .enumerate()
-            .map(|(index, kind)| kind_rule(table, kind, index == 0))
+            .map(|(index, kind)| kind_rule(table, kind, index))
             .collect();
         if !rules.is_empty() {
             schema["$defs"][name]["allOf"] = rules.into();
@@ -417,19 +438,19 @@ pub fn schema() -> Value {
     schema
 }
 
-/// Expresses `x-requires` and `x-allows` in standard keywords. The rule of the first kind also
-/// applies to a table without `kind`.
-fn kind_rule(table: SchemaNode, kind: SchemaNode, is_first: bool) -> Value {
+/// Expresses `x-requires` and `x-allows` in standard keywords. `index` is the position of `kind` among the kinds.
+fn kind_rule(table: SchemaNode, kind: SchemaNode, index: usize) -> Value {
+    // An editor sees an unquoted `a.b` as the key `a`, so that is allowed too.
     let mut names = table.keys_for(kind).to_vec();
-    names.extend(
-        names
-            .clone()
-            .iter()
-            .filter_map(|name| Some(name.split_once('.')?.0)),
-    );
+    for name in table.keys_for(kind) {
+        if let Some((first_word, _)) = name.split_once('.') {
+            names.push(first_word);
+        }
+    }
     names.sort_unstable();
     names.dedup();
-    let required: &[&str] = if is_first { &[] } else { &[KIND] };
+
+    // A required key that has alternatives becomes a choice between them.
     let mut own = kind.strings("x-requires");
     let replaceable = own
         .extract_if(.., |key| !alternatives(key).is_empty())
@@ -439,6 +460,9 @@ fn kind_rule(table: SchemaNode, kind: SchemaNode, is_first: bool) -> Value {
         let keys = std::iter::once(&key).chain(alternatives(key));
         then["anyOf"] = keys.map(|key| json!({ "required": [key] })).collect();
     }
+
+    // The rule of the first kind also applies to a table without `kind`.
+    let required: &[&str] = if index == 0 { &[] } else { &[KIND] };
     json!({
         "if": { "properties": { KIND: { "enum": kind.strings("const") } }, "required": required },
         "then": then,
@@ -450,6 +474,7 @@ fn add_short_forms(schema: &mut Schema) {
     let Some(schema) = schema.as_object_mut() else {
         return;
     };
+
     if schema.contains_key("x-one-or-many") {
         let items = schema.remove("items");
         schema.remove("type");
@@ -458,6 +483,8 @@ fn add_short_forms(schema: &mut Schema) {
             json!([items, { "type": "array", "items": items, "minItems": 1 }]),
         );
     }
+
+    // Booleans and numeric choices are valid with and without quotes, as in `acks = 1`.
     if schema.get("type").is_some_and(|name| name == "boolean") {
         schema.insert("enum".into(), json!(["true", "false"]));
     }
@@ -468,6 +495,7 @@ fn add_short_forms(schema: &mut Schema) {
         names.extend(unquoted.filter(|value| !value.is_f64()).collect::<Vec<_>>());
         schema.remove("type");
     }
+
     let description = schema.get("description").and_then(Value::as_str);
     if let Some(value) = description.and_then(literal_default) {
         schema.insert("default".into(), value);

@@ -1,4 +1,8 @@
 //! The texts that a scenario is read from, and positions in them.
+//!
+//! All layers (files and overrides) share one range of byte offsets, as if their texts were joined with one byte
+//! between them. After a file of 100 bytes, the next file starts at 101. Overrides start at [`OVERRIDES_START`].
+//! So a [`Span`] alone identifies both a layer and a position in it.
 
 use std::ops::Range;
 
@@ -19,9 +23,9 @@ const SECRET_WORDS: [&str; 5] = ["password", "secret", "token", "jaas", "ssl."];
 /// A place in a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Position {
-    /// From 1. Only a line feed ends a line.
+    /// The line number, from 1. Only a line feed ends a line.
     pub line: usize,
-    /// From 1, in characters. A tab counts as one.
+    /// The column in characters, from 1. A tab counts as one.
     pub column: usize,
 }
 
@@ -63,19 +67,26 @@ impl Sources {
     /// Returns each layer with the offset at which its spans start.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (usize, &Layer)> {
         self.0.iter().scan(0, |next: &mut usize, layer| {
-            let start = layer.key().map_or(*next, |_| OVERRIDES_START.max(*next));
+            let is_override = layer.key().is_some();
+            let start = if is_override {
+                OVERRIDES_START.max(*next)
+            } else {
+                *next
+            };
             *next = start + layer.text.len() + 1;
             Some((start, layer))
         })
     }
 
+    /// Returns the start offset and the layer that contain a span.
     fn find(&self, span: Span) -> (usize, &Layer) {
         let before = self.iter().take_while(|(start, _)| *start <= span.start);
         before.last().expect("the first layer starts at 0")
     }
 
     pub(crate) fn layer(&self, span: Span) -> &Layer {
-        self.find(span).1
+        let (_, layer) = self.find(span);
+        layer
     }
 
     /// Returns the text that contains a span, and the span's range in it.
@@ -94,16 +105,23 @@ impl Sources {
     }
 
     /// Returns the span of a `range` of `content`, the string that is written at `span`.
+    /// Returns all of `span` if the range cannot be found there.
     pub(crate) fn narrow(&self, span: Span, content: &str, range: Range<usize>) -> Span {
+        let last_index = content.len().saturating_sub(1);
+        let first_marked = range.start.min(last_index);
+
         // Quotes and escapes make the source longer, so each character is looked up after the one before it.
         let mut source = self.text_of(span).char_indices();
-        let mut positions = content.char_indices().map_while(|(index, wanted)| {
-            let is_wanted = |&(_, written): &(usize, char)| written == wanted;
-            Some((index, span.start + source.find(is_wanted)?.0))
-        });
-        let last = content.len().saturating_sub(1);
-        let found = positions.find(|&(index, _)| index >= range.start.min(last));
-        found.map_or(span, |(_, start)| (start..start + range.len()).into())
+        for (index, wanted) in content.char_indices() {
+            let Some((offset, _)) = source.find(|&(_, written)| written == wanted) else {
+                break;
+            };
+            if index >= first_marked {
+                let start = span.start + offset;
+                return Span::from(start..start + range.len());
+            }
+        }
+        span
     }
 
     /// Returns the line and column at which a span starts in its file; `None` in an override.
@@ -122,6 +140,7 @@ impl Sources {
         if SECRET_WORDS.iter().any(|word| lower_line.contains(word)) {
             return None;
         }
+
         let column = text[line_start..start].chars().count();
         let marked = text[start..end.min(line_end)].trim_end().chars().count();
 

@@ -5,29 +5,51 @@ use isrlab_sim::summary::Metric;
 /// The advice for a rule file that asks for state or rates.
 pub(crate) const RULE_IN_RUST: &str = "an ISR rule with state or rates must be written in Rust; cli/examples/rule.rs keeps a moving average for each follower";
 
+/// Longer names get no suggestion. Nobody misspells such a long name, and comparing it is slow.
+const NAME_BYTES_MAX: usize = 300;
+
+/// A name may have one typo for every this many bytes. Allowing more would also match unrelated names.
+const BYTES_PER_TYPO: usize = 5;
+
+/// The most metrics that a message suggests, so that it stays short.
+const METRICS_MAX: usize = 3;
+
+/// A shorter text is a part of too many metrics to suggest them.
+const METRIC_BYTES_MIN: usize = 4;
+
+/// A suggested metric has a higher score than this. A lower limit finds more typos, but also unrelated names.
+/// The score is the Jaro-Winkler similarity, from 0 to 1, unless one of the next two applies.
+const SCORE_THRESHOLD: f64 = 0.85;
+/// The score of a metric whose name contains the text.
+const SCORE_IN_NAME: f64 = 1.0;
+/// The score of a metric whose label contains the text. These metrics come first.
+const SCORE_IN_LABEL: f64 = 2.0;
+
 /// Returns the most similar known name, if `name` could be a misspelling or a part of it.
 pub(crate) fn nearest<'a>(name: &str, names: impl Iterator<Item = &'a str>) -> Option<&'a str> {
-    // Nobody misspells such a long name, and comparing it is slow.
-    if name.len() > 300 {
+    if name.len() > NAME_BYTES_MAX {
         return None;
     }
+
     let normalize = |text: &str| text.to_lowercase().replace(['_', '-', ' '], ".");
     let wanted = normalize(name);
     let distance = |candidate: &str| {
         let candidate = normalize(candidate);
-        let typos_max = (wanted.len() / 5).max(1);
+        let typos_max = (wanted.len() / BYTES_PER_TYPO).max(1);
         let is_part = has_words_of(&candidate, &wanted) || has_words_of(&wanted, &candidate);
         // The distance is slow to compute, and at least the difference in length.
         if !is_part && wanted.chars().count().abs_diff(candidate.len()) > typos_max {
             return None;
         }
         let distance = strsim::damerau_levenshtein(&wanted, &candidate);
-        (is_part || distance <= typos_max && distance < wanted.len()).then_some(distance)
+        let is_typo = distance <= typos_max && distance < wanted.len();
+        (is_part || is_typo).then_some(distance)
     };
+
     names
         .filter_map(|candidate| Some((distance(candidate)?, candidate)))
-        .min_by_key(|near| near.0)
-        .map(|near| near.1)
+        .min_by_key(|&(distance, _)| distance)
+        .map(|(_, candidate)| candidate)
 }
 
 /// Whether `short` has at least two words, and `long` contains them all in the same order. Dots
@@ -55,26 +77,33 @@ pub(crate) fn labelled_metrics<'a>(
         let label = Metric::find(name).and_then(|metric| metric.label);
         label.is_some_and(|label| format!(" {} ", label.to_lowercase()).contains(&words))
     };
-    let near = Vec::from_iter(names.filter(has_word).take(3));
+    let near = Vec::from_iter(names.filter(has_word).take(METRICS_MAX));
     (!near.is_empty()).then(|| format!("did you mean {}?", quoted_list(&near)))
 }
 
 /// Suggests up to three known metrics for an unknown name. It also searches their labels in tables.
 pub fn similar_metrics<'a>(name: &str, names: impl Iterator<Item = &'a str>) -> String {
     let similarity = |metric: &str| {
-        let label = Metric::find(metric).and_then(|it| it.label);
-        if label.is_some_and(|it| it.to_lowercase().contains(&name.to_lowercase())) {
-            2.0
+        let label = Metric::find(metric).and_then(|found| found.label);
+        if label.is_some_and(|label| label.to_lowercase().contains(&name.to_lowercase())) {
+            SCORE_IN_LABEL
         } else if metric.contains(name) {
-            1.0
+            SCORE_IN_NAME
         } else {
             strsim::jaro_winkler(name, metric)
         }
     };
+
     let mut near: Vec<(f64, &str)> = names.map(|metric| (similarity(metric), metric)).collect();
-    near.retain(|(similarity, _)| (4..300).contains(&name.len()) && *similarity > 0.85);
-    near.sort_by(|a, b| b.0.total_cmp(&a.0));
-    let near: Vec<&str> = near.iter().take(3).map(|(_, metric)| *metric).collect();
+    let has_useful_length = (METRIC_BYTES_MIN..NAME_BYTES_MAX).contains(&name.len());
+    near.retain(|&(score, _)| has_useful_length && score > SCORE_THRESHOLD);
+    near.sort_by(|(left, _), (right, _)| right.total_cmp(left));
+    let near: Vec<&str> = near
+        .iter()
+        .take(METRICS_MAX)
+        .map(|(_, metric)| *metric)
+        .collect();
+
     match near[..] {
         [] => "no metric has this name. The metrics are the columns of summary.csv, which each replay writes".into(),
         _ => format!("did you mean {}?", near.join(" or ")),

@@ -1,4 +1,4 @@
-//! The page about Kafka versions, as Markdown.
+//! Generates the reference page about Kafka versions, from the protocol's tables of profiles, defects and clients.
 
 use isrlab_sim::protocol::profile::{ClientProfile, Defect, Profile};
 
@@ -22,7 +22,7 @@ The other profiles, such as `pre-4485` and `post-4485`, differ only in their rul
 /// Generates `docs/reference/versions.md`.
 pub fn versions() -> String {
     let mut page = INTRODUCTION.to_owned();
-    let changes = Profile::VERSIONS.map(|it| [code(it.name()), it.changes.into()]);
+    let changes = Profile::VERSIONS.map(|profile| [code(profile.name()), profile.changes.into()]);
     page += &table(["profile", "changes since the version before"], changes);
     append_defects(&mut page);
     append_clients(&mut page);
@@ -36,11 +36,10 @@ pub(crate) fn versions_with(has: impl Fn(&Profile) -> bool) -> Option<String> {
         .filter(|profile| has(profile))
         .map(|profile| profile.name());
     let first = names.next()?;
-    Some(
-        names
-            .next_back()
-            .map_or(first.to_owned(), |last| format!("{first} to {last}")),
-    )
+    match names.next_back() {
+        Some(last) => Some(format!("{first} to {last}")),
+        None => Some(first.to_owned()),
+    }
 }
 
 fn append_defects(page: &mut String) {
@@ -62,7 +61,7 @@ fn append_defects(page: &mut String) {
 
 fn append_clients(page: &mut String) {
     page.push_str("\n## Clients\n");
-    let rows = ClientProfile::VERSIONS.map(|it| [it.name.into(), it.changes.into()]);
+    let rows = ClientProfile::VERSIONS.map(|client| [client.name.into(), client.changes.into()]);
     *page += &table(["`client.version`", "changes"], rows);
     page.push_str(
         "\nA producer with `client.library = \"librdkafka\"` sends one partition in each request, and stays with a partition \

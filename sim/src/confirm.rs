@@ -8,6 +8,26 @@ use crate::history::{Findings, Violation};
 use crate::protocol::membership::{IsrProfile, JoinRule};
 use crate::protocol::profile::{Defect, Profile};
 
+/// The result of repeating the run under a profile with fixes.
+struct Repetition {
+    profile: Profile,
+    /// The violations of that run; `None` if it has no valid result.
+    violations: Option<Vec<Violation>>,
+}
+
+impl Repetition {
+    /// Returns the violations with the same partition, property and allowance as `original`.
+    fn violations_like(&self, original: &Violation) -> Option<Vec<Violation>> {
+        let is_alike = |other: &Violation| {
+            other.partition == original.partition
+                && other.property == original.property
+                && other.allowed_by == original.allowed_by
+        };
+        let violations = self.violations.as_ref()?;
+        Some(violations.iter().copied().filter(is_alike).collect())
+    }
+}
+
 /// Replaces each cause in `findings` that its fix does not confirm.
 ///
 /// `repeat` returns the violations of the same run under another profile; `None` if that run has no valid
@@ -20,21 +40,23 @@ pub(crate) fn confirm_causes<E>(
     profile: &Profile,
     mut repeat: impl FnMut(Profile) -> Result<Option<Vec<Violation>>, E>,
 ) -> Result<(), E> {
-    let mut runs: Vec<(Profile, Option<Vec<Violation>>)> = Vec::new();
-    let causes = findings.violations.iter().map(|violation| {
-        confirmed_cause(violation, profile.clone(), |fixed| {
-            let known = runs.iter().position(|run| run.0 == fixed);
-            let index = known.unwrap_or(runs.len());
-            if known.is_none() {
-                runs.push((fixed.clone(), repeat(fixed)?));
+    // Several violations can need the same fix, and then share one repetition.
+    let mut repetitions: Vec<Repetition> = Vec::new();
+    let mut causes = Vec::new();
+    for violation in &findings.violations {
+        let remaining = |fixed: Profile| -> Result<Option<Vec<Violation>>, E> {
+            if let Some(known) = repetitions.iter().find(|run| run.profile == fixed) {
+                return Ok(known.violations_like(violation));
             }
-            let key = |it: &Violation| (it.partition, it.property, it.allowed_by);
-            let is_alike = |it: &Violation| key(it) == key(violation);
-            let found = runs[index].1.as_ref();
-            Ok(found.map(|found| found.iter().copied().filter(is_alike).collect()))
-        })
-    });
-    let causes = causes.collect::<Result<_, E>>()?;
+            let repetition = repetitions.push_mut(Repetition {
+                profile: fixed.clone(),
+                violations: repeat(fixed)?,
+            });
+            Ok(repetition.violations_like(violation))
+        };
+        causes.push(confirmed_cause(violation, profile.clone(), remaining)?);
+    }
+
     findings.replace_causes(causes);
     Ok(())
 }
@@ -51,21 +73,26 @@ fn confirmed_cause<E>(
     let mut left = vec![*violation];
     while let Some(fixed) = left
         .iter()
-        .find_map(|it| with_fix(profile.clone(), it.cause))
+        .find_map(|other| with_fix(profile.clone(), other.cause))
     {
         // An unchanged profile does not have the defect that the events suggest.
         if fixed == profile {
             return Ok(Cause::Unknown);
         }
-        match remaining(fixed.clone())?
-            .filter(|found| found.iter().all(|it| it.cause != Cause::Unknown))
-        {
-            Some(found) => (profile, left) = (fixed, found),
-            None => return Ok(Cause::Unknown),
+
+        let Some(found) = remaining(fixed.clone())? else {
+            return Ok(Cause::Unknown);
+        };
+        if found.iter().any(|other| other.cause == Cause::Unknown) {
+            return Ok(Cause::Unknown);
         }
+        profile = fixed;
+        left = found;
     }
+
     // Only faults and settings are left. One that does the same harm without the defect is the true cause.
-    let is_same = |it: &&Violation| (it.at, it.records) == (violation.at, violation.records);
+    let is_same =
+        |other: &&Violation| other.at == violation.at && other.records == violation.records;
     Ok(left.iter().find(is_same).unwrap_or(violation).cause)
 }
 
@@ -92,9 +119,12 @@ fn with_fix(mut profile: Profile, cause: Cause) -> Option<Profile> {
 /// Returns the bugs that `original` has and `fixed` lacks.
 pub(crate) fn fixes(original: &Profile, fixed: &Profile) -> Vec<Cause> {
     let defects = original.defects.iter();
-    let removed = defects.filter(|&it| !fixed.defects.contains(it));
-    let rule = (original.isr_profile != fixed.isr_profile).then_some(Cause::JoinedEarly);
-    removed.map(Cause::Defect).chain(rule).collect()
+    let removed = defects.filter(|&defect| !fixed.defects.contains(defect));
+    let mut bugs: Vec<Cause> = removed.map(Cause::Defect).collect();
+    if original.isr_profile != fixed.isr_profile {
+        bugs.push(Cause::JoinedEarly);
+    }
+    bugs
 }
 
 #[cfg(test)]
@@ -149,7 +179,8 @@ mod tests {
 
     #[test]
     fn a_violation_that_outlives_its_fix_loses_its_cause() {
-        let (named, unknown) = (&[(FIRST, 0, 5)], &[(Unknown, 0, 5)]);
+        let named = &[(FIRST, 0, 5)];
+        let unknown = &[(Unknown, 0, 5)];
         check(named, &[named], unknown);
         check(named, &[&[(Unknown, 0, 1)]], unknown);
         check(named, &[&[(Unknown, 1, 5)]], named);
@@ -188,7 +219,8 @@ mod tests {
 
     #[test]
     fn a_second_defect_is_fixed_too() {
-        let (named, unknown) = (&[(FIRST, 0, 1)], &[(Unknown, 0, 1)]);
+        let named = &[(FIRST, 0, 1)];
+        let unknown = &[(Unknown, 0, 1)];
         check(named, &[&[(SECOND, 0, 1)], &[]], named);
         check(named, &[&[(SECOND, 0, 1)], unknown], unknown);
     }

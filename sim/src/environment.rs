@@ -1,6 +1,10 @@
 //! Everything outside the nodes, and how their [`Effects`] change it.
 //!
 //! A *handler* is a node's function for one message or timer. A *machine* is the host of a broker.
+//!
+//! The [`Environment`] lasts for the whole run. Each handler borrows it as [`NodeEffects`], which turns the node's
+//! messages and timers into entries of the event queue, and passes its events to the monitor.
+//! A *race* is a choice that timing decides in real Kafka, and that a random draw decides here.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -21,19 +25,22 @@ use crate::summary::TimestampStats;
 use crate::timestamps::Timestamps;
 use crate::view::LatestLeader;
 
+/// The id in events of a message that bypasses the network, and so has no [`MessageId`].
+const DIRECT_MESSAGE_ID: u32 = u32::MAX;
+
 /// The event queue, the network, the machines and the monitor.
 #[derive(Clone)]
 pub(crate) struct Environment {
     pub scheduler: Scheduler<Scheduled>,
     pub network: Network,
-    /// Indexed by broker.
+    /// The machine of each broker.
     pub machines: Vec<Machine>,
-    /// Indexed by partition.
+    /// The replica of each partition that began to lead in the highest epoch.
     pub leaders: Vec<LatestLeader>,
     pub monitor: Monitor,
     /// The random streams that decide the races of the controller, and of each consumer and member.
     pub races: BTreeMap<NodeId, Stream>,
-    /// `None` unless a topic has a timestamp policy.
+    /// The timestamps of records; `None` unless a topic has a timestamp policy.
     pub timestamps: Option<Box<Timestamps>>,
     /// Messages that are delivered as soon as the current handler returns.
     pub notifications: VecDeque<Envelope>,
@@ -65,7 +72,9 @@ impl Environment {
         self.transmit(id, at, observer);
     }
 
+    /// Reports a stored message as sent. Schedules its arrival, or queues it for the shared resources of its route.
     fn transmit(&mut self, id: MessageId, at: SimTime, observer: &mut dyn Observer) {
+        // A machine without power cannot close a connection. It does so when it is back.
         let envelope = self.network.peek(id);
         if matches!(envelope.message.body, Body::Closed)
             && let Some(resets) =
@@ -74,18 +83,23 @@ impl Environment {
             resets.insert(envelope.connection, self.network.take(id));
             return;
         }
+
         let arrives = self.network.arrival(id, at);
         self.monitor
             .on_sent(self.network.peek(id), &self.network, at, arrives);
         if self.monitor.interest.messages {
-            let (message, departs) = (self.network.describe(id), at);
+            let message = self.network.describe(id);
             observer.emit(
                 self.scheduler.now(),
-                Event::MessageSent { message, departs },
+                Event::MessageSent {
+                    message,
+                    departs: at,
+                },
             );
         }
+
         match arrives {
-            Some(at) => self.scheduler.schedule(at, Scheduled::Deliver(id)),
+            Some(arrival) => self.scheduler.schedule(arrival, Scheduled::Deliver(id)),
             None => {
                 self.network.enqueue(id, at);
                 self.advance_transfers();
@@ -96,7 +110,7 @@ impl Environment {
     /// Reports a message that bypasses the network. It is sent and arrives now.
     pub(crate) fn report_direct(&self, envelope: &Envelope, observer: &mut dyn Observer) {
         if self.monitor.interest.messages {
-            let message = self.network.describe_as(u32::MAX, envelope);
+            let message = self.network.describe_as(DIRECT_MESSAGE_ID, envelope);
             let departs = self.scheduler.now();
             observer.emit(departs, Event::MessageSent { message, departs });
             observer.emit(
@@ -112,61 +126,71 @@ impl Environment {
     /// Schedules the arrival of the messages that have passed the shared resources by now.
     #[inline(never)]
     pub(crate) fn advance_transfers(&mut self) {
-        let (now, scheduler) = (self.scheduler.now(), &mut self.scheduler);
+        let now = self.scheduler.now();
+        let scheduler = &mut self.scheduler;
         let deliver = |id, at| scheduler.schedule(at, Scheduled::Deliver(id));
         if let Some(at) = self.network.advance(now, deliver) {
             scheduler.schedule(at, Scheduled::Transfer);
         }
     }
 
+    /// Passes a message to the server of a connection as soon as the current handler returns.
     fn notify(&mut self, connection: ConnectionId, message: Message) {
         self.notifications
             .push_back(Envelope::request(connection, message));
     }
 
-    /// Closes the connection of a fetcher. The leader is notified immediately, and the follower
-    /// over the network if `notifies_client`.
-    fn reset(
-        &mut self,
-        connection: ConnectionId,
-        notifies_client: bool,
-        observer: &mut dyn Observer,
-    ) {
-        let Some(generation) = self.network.reset(connection) else {
-            return;
-        };
-        let message = Message {
-            generation,
-            body: Body::Closed,
-        };
-        self.notify(connection, message.clone());
-        if notifies_client {
-            self.send(
-                Envelope::response(connection, message),
-                self.scheduler.now(),
-                observer,
-            );
+    /// Closes the connections of the fetchers from and to a broker that has stopped. Each leader is notified
+    /// immediately, and the followers on other brokers over the network.
+    fn reset_fetchers(&mut self, stopped: BrokerIndex, observer: &mut dyn Observer) {
+        let mut fetchers = Vec::new();
+        for (connection, link) in self.network.links() {
+            if let Peer::Fetcher(follower, _) = link.peer
+                && (follower == stopped || link.broker == stopped)
+            {
+                fetchers.push((connection, follower));
+            }
+        }
+
+        for (connection, follower) in fetchers {
+            let Some(generation) = self.network.reset(connection) else {
+                continue;
+            };
+            let message = Message {
+                generation,
+                body: Body::Closed,
+            };
+            self.notify(connection, message.clone());
+            if follower != stopped {
+                let envelope = Envelope::response(connection, message);
+                self.send(envelope, self.scheduler.now(), observer);
+            }
         }
     }
 
-    /// The operating system closes the connections of a process that has ended.
-    fn on_stopped(&mut self, broker: BrokerIndex, observer: &mut dyn Observer) {
-        let fetchers = self
-            .network
-            .links()
-            .filter_map(|(connection, link)| match link.peer {
-                Peer::Fetcher(follower, _) if follower == broker || link.broker == broker => {
-                    Some((connection, follower != broker))
-                }
-                _ => None,
-            });
-        for (connection, notifies_client) in fetchers.collect::<Vec<_>>() {
-            self.reset(connection, notifies_client, observer);
+    /// Lets the share groups that read a partition retry the fetches that wait at a broker.
+    #[inline(always)]
+    fn retry_share_fetches(&mut self, broker: BrokerIndex, partition: PartitionIndex) {
+        let Some(groups) = self.share_groups.get(&partition) else {
+            return;
+        };
+        let now = self.scheduler.now();
+        let event = ShareEvent::RetryFetches(broker, partition);
+        for &group in groups {
+            self.scheduler.schedule(now, Scheduled::Share(group, event));
         }
+    }
+
+    /// Handles the end of a broker's process, whose connections the operating system closes.
+    fn on_stopped(&mut self, broker: BrokerIndex, observer: &mut dyn Observer) {
+        self.reset_fetchers(broker, observer);
+
         if self.machines[broker].votes_from.is_some() {
             self.scheduler
                 .schedule(self.scheduler.now(), Scheduled::CheckQuorum);
         }
+
+        // The events that a pause has deferred are due now.
         for event in self.machines[broker].stop() {
             self.scheduler.schedule(self.scheduler.now(), event);
         }
@@ -205,15 +229,15 @@ impl NodeEffects<'_> {
         if let NodeEvent::BecameLeader(replica) | NodeEvent::Resigned(replica) = event {
             self.environment.leaders[replica.partition()].update(replica);
         }
+
         let Environment {
             monitor,
             timestamps,
             ..
         } = &mut *self.environment;
-        let broker = if let NodeId::Broker(broker) = self.node {
-            broker
-        } else {
-            BrokerIndex(0)
+        let broker = match self.node {
+            NodeId::Broker(broker) => broker,
+            _ => BrokerIndex(0),
         };
         let out = &mut Reporter {
             config: self.config,
@@ -221,6 +245,7 @@ impl NodeEffects<'_> {
             observer: self.observer,
         };
         monitor.on_event(event, broker, out);
+
         match (*event, timestamps) {
             (NodeEvent::Process(broker, BrokerChangeKind::Stopped), _) => {
                 self.environment.on_stopped(broker, self.observer)
@@ -247,20 +272,14 @@ impl NodeEffects<'_> {
                     .add_timestamps(timestamps.topic_of(partition), None, &stats);
             }
             (NodeEvent::Process(_, BrokerChangeKind::Started), _) => {
+                // After a power loss, the peers only now learn that their connections are gone.
                 for (connection, reset) in self.machine().resets.take().unwrap_or_default() {
                     self.respond(connection, reset, now);
                 }
             }
             (NodeEvent::HighWatermark { replica, .. }, _) => {
-                let Environment {
-                    scheduler,
-                    share_groups,
-                    ..
-                } = self.environment;
-                let event = ShareEvent::RetryFetches(broker, replica.partition());
-                for &group in share_groups.get(&replica.partition()).into_iter().flatten() {
-                    scheduler.schedule(now, Scheduled::Share(group, event));
-                }
+                self.environment
+                    .retry_share_fetches(broker, replica.partition());
             }
             (NodeEvent::BecameLeader(replica), Some(timestamps)) => {
                 timestamps.elected(
@@ -343,10 +362,14 @@ impl Effects for NodeEffects<'_> {
     }
 
     fn unreachable_until(&mut self, connection: ConnectionId) -> Option<SimTime> {
-        let (now, network) = (self.now(), &mut self.environment.network);
-        match self.environment.machines[network.link(connection).broker].resets {
-            Some(_) => Some(SimTime::MAX),
-            None => network.start_blocking_call(connection, now),
+        let now = self.now();
+        let network = &mut self.environment.network;
+        let broker = network.link(connection).broker;
+        let has_no_power = self.environment.machines[broker].resets.is_some();
+        if has_no_power {
+            Some(SimTime::MAX)
+        } else {
+            network.start_blocking_call(connection, now)
         }
     }
 
@@ -369,6 +392,7 @@ impl Effects for NodeEffects<'_> {
 
     fn draw(&mut self, delay: Delay) -> SimDuration {
         let time = self.machine().draw(delay);
+        // A voter in the broker's process can vote once that process has started.
         if matches!(delay, Delay::Startup) && self.machine().votes_from.is_some() {
             let at = self.now() + time;
             self.machine().votes_from = Some(at);
@@ -383,16 +407,22 @@ impl Effects for NodeEffects<'_> {
         &mut self,
         proposal: &Proposal,
     ) -> Result<AlteredPartition, ControllerError> {
-        let (broker, now) = (self.broker(), self.now());
+        let broker = self.broker();
+        let now = self.now();
+
+        // The write fails if the link is cut, or if it would take longer than a heartbeat interval.
         let connection = ConnectionId::to_controller(broker);
-        let is_reachable = self.unreachable_until(connection).is_none()
-            && self.environment.network.zookeeper_arrival(broker, now)
-                <= now + self.config.heartbeat_interval();
-        let zookeeper = self
-            .zookeeper
-            .as_mut()
-            .filter(|_| is_reachable)
-            .ok_or(ControllerError::NotController)?;
+        if self.unreachable_until(connection).is_some() {
+            return Err(ControllerError::NotController);
+        }
+        let arrival = self.environment.network.zookeeper_arrival(broker, now);
+        if arrival > now + self.config.heartbeat_interval() {
+            return Err(ControllerError::NotController);
+        }
+        let Some(zookeeper) = &mut self.zookeeper else {
+            return Err(ControllerError::NotController);
+        };
+
         let (written, needs_timer) = zookeeper.write_isr(broker, proposal, now, self.config);
         if needs_timer {
             self.environment
@@ -404,7 +434,7 @@ impl Effects for NodeEffects<'_> {
 
     fn wall_clock(&self) -> TimeMs {
         let timestamps = self.environment.timestamps.as_ref();
-        let clock = timestamps.map(|it| it.broker_clocks[self.broker()]);
+        let clock = timestamps.map(|state| state.broker_clocks[self.broker()]);
         clock.unwrap_or_default().read_ms(self.now())
     }
 
@@ -413,7 +443,8 @@ impl Effects for NodeEffects<'_> {
         batch: &ProduceBatch,
         base: Offset,
     ) -> Result<Option<LargestTimestamp>, ProduceError> {
-        let (broker, now) = (self.broker(), self.now());
+        let broker = self.broker();
+        let now = self.now();
         let Environment {
             timestamps: Some(timestamps),
             monitor,
@@ -422,6 +453,7 @@ impl Effects for NodeEffects<'_> {
         else {
             return Ok(None);
         };
+
         let out = &mut Reporter {
             config: self.config,
             now,

@@ -1,4 +1,7 @@
 //! Evaluates expressions on ranges of values. A condition is then true, false or unknown.
+//!
+//! A condition has the value 0 for false and 1 for true. For example, if `lag` is from 2 to 5, then `lag + 1`
+//! is from 3 to 6. `lag < 9` is from 1 to 1, and so certainly true. `lag < 4` is from 0 to 1, and so unknown.
 
 use crate::protocol::expression::{Expression, Operator};
 
@@ -23,7 +26,7 @@ impl Interval {
         Interval(value, value)
     }
 
-    /// Returns a range that contains every value of the expression.
+    /// Returns a range that contains every value of the expression. `read` returns the range of a quantity.
     pub fn of<Q: Copy>(expression: &Expression<Q>, read: &impl Fn(Q) -> Interval) -> Interval {
         match expression {
             Expression::Constant(value, _) => Interval::exactly(*value),
@@ -39,10 +42,13 @@ impl Interval {
         }
     }
 
+    /// Returns the logical negation of a condition.
     fn negated(self) -> Interval {
-        Interval(1 - self.1, 1 - self.0)
+        let Interval(low, high) = self;
+        Interval(1 - high, 1 - low)
     }
 
+    /// Returns the range of a binary operator's results, with `self` as its left operand.
     fn combine(self, operator: Operator, other: Interval) -> Interval {
         use Operator::*;
         let with = |operator| self.combine(operator, other);
@@ -61,12 +67,23 @@ impl Interval {
             // The parser accepts only a constant other than 0 as a divisor.
             Divide => i128::saturating_div,
         };
-        if self.0 == self.1 && other.0 == other.1 {
-            return Interval::exactly(apply(self.0, other.0));
+
+        let Interval(left_low, left_high) = self;
+        let Interval(right_low, right_high) = other;
+        if left_low == left_high && right_low == right_high {
+            return Interval::exactly(apply(left_low, right_low));
         }
-        let mut corners = [self.0, self.1].map(|it| [apply(it, other.0), apply(it, other.1)]);
-        corners.as_flattened_mut().sort_unstable();
-        Interval(corners[0][0], corners[1][1])
+
+        // With one operand fixed, `apply` only rises or only falls. So its extremes are at the ends of the ranges.
+        let mut corners = [
+            apply(left_low, right_low),
+            apply(left_low, right_high),
+            apply(left_high, right_low),
+            apply(left_high, right_high),
+        ];
+        corners.sort_unstable();
+        let [lowest, .., highest] = corners;
+        Interval(lowest, highest)
     }
 }
 
@@ -80,15 +97,22 @@ mod tests {
         let wide = |(low, high): (i64, i64)| Interval(low.into(), high.into());
         for operator in Operator::ALL {
             let pairs = ranges().flat_map(|left| ranges().map(move |right| (left, right)));
-            for (left, right) in pairs.filter(|(left, right)| match operator {
-                Operator::And | Operator::Or => {
-                    left.0.min(right.0) >= 0 && left.1.max(right.1) <= 1
+            for (left, right) in pairs {
+                let (left_low, left_high) = left;
+                let (right_low, right_high) = right;
+                let is_valid = match operator {
+                    Operator::And | Operator::Or => {
+                        left_low.min(right_low) >= 0 && left_high.max(right_high) <= 1
+                    }
+                    Operator::Divide => right_low == right_high && right_low != 0,
+                    _ => true,
+                };
+                if !is_valid {
+                    continue;
                 }
-                Operator::Divide => right.0 == right.1 && right.0 != 0,
-                _ => true,
-            }) {
-                let values = (left.0..=left.1)
-                    .flat_map(|a| (right.0..=right.1).map(move |b| operator.apply(a, b)));
+
+                let values = (left_low..=left_high)
+                    .flat_map(|a| (right_low..=right_high).map(move |b| operator.apply(a, b)));
                 assert_eq!(
                     wide(left).combine(operator, wide(right)),
                     wide((values.clone().min().unwrap(), values.max().unwrap())),

@@ -1,4 +1,10 @@
-//! A cluster together with the checker of its history.
+//! The entry point of the simulator: a cluster together with the checker of its history.
+//!
+//! A run has two phases. During the *load*, producers send records and faults begin. The cluster then *settles*,
+//! which gives the pending records time to complete.
+//!
+//! A *repetition* is a further run with the same seed, which the caller's observer does not see. It confirms the
+//! cause of a violation, or evaluates an invariant that must know the outages in advance.
 
 use crate::confirm::{confirm_causes, fixes};
 use crate::engine::SimTime;
@@ -82,34 +88,46 @@ impl Simulation {
         if end != RunEnd::Finished {
             return Ok((end, summary));
         }
+
         let spec = &self.cluster.spec;
         let confirmed = confirm_causes(&mut summary.history, &spec.profile, |profile| {
             let fixed = ClusterSpec {
-                profile: profile.clone(),
+                profile,
                 invariants: Vec::new(),
                 duration,
                 ends_after_recovery: false,
                 ..spec.clone()
             };
-            let keep_going = &mut |_| keep_going(spec.end_of_load());
-            let Ok(mut repetition) = Simulation::new(&fixed, self.seed) else {
-                return Ok(None);
-            };
-            let run = repetition.run_once(&RunOptions::default(), &mut NoObserver, keep_going);
-            let abort = |mut failure: Box<SelfCheckFailure>| {
-                failure.summary.history.fixes = fixes(&spec.profile, &profile);
-                Abort::SelfCheck(failure)
-            };
-            match run.map_err(abort)? {
-                (RunEnd::Finished, summary) => Ok(Some(summary.history.violations)),
-                (RunEnd::Interrupted, _) => Err(Abort::Interrupted),
-                (RunEnd::Overloaded(_), _) => Ok(None),
-            }
+            self.repeat_with_fixes(&fixed, keep_going)
         });
+
         match confirmed {
             Ok(()) => Ok((end, summary)),
             Err(Abort::Interrupted) => Ok((RunEnd::Interrupted, summary)),
             Err(Abort::SelfCheck(failure)) => Err(failure),
+        }
+    }
+
+    /// Repeats the run with the specification `fixed`. Returns its violations; `None` if it has no valid result.
+    fn repeat_with_fixes(
+        &self,
+        fixed: &ClusterSpec,
+        keep_going: &mut dyn FnMut(SimTime) -> bool,
+    ) -> Result<Option<Vec<Violation>>, Abort> {
+        let Ok(mut repetition) = Simulation::new(fixed, self.seed) else {
+            return Ok(None);
+        };
+
+        let original = &self.cluster.spec;
+        let keep_going = &mut |_| keep_going(original.end_of_load());
+        match repetition.run_once(&RunOptions::default(), &mut NoObserver, keep_going) {
+            Ok((RunEnd::Finished, summary)) => Ok(Some(summary.history.violations)),
+            Ok((RunEnd::Interrupted, _)) => Err(Abort::Interrupted),
+            Ok((RunEnd::Overloaded(_), _)) => Ok(None),
+            Err(mut failure) => {
+                failure.summary.history.fixes = fixes(&original.profile, &fixed.profile);
+                Err(Abort::SelfCheck(failure))
+            }
         }
     }
 
@@ -120,7 +138,10 @@ impl Simulation {
         summary: &mut RunSummary,
         keep_going: &mut dyn FnMut(SimTime) -> bool,
     ) -> Result<RunEnd, Box<SelfCheckFailure>> {
-        let (spec, outages) = (&self.cluster.spec, &summary.history.outages);
+        let spec = &self.cluster.spec;
+        let outages = &summary.history.outages;
+
+        // The first run knew of no outage. Its results stand unless there was one.
         if end == RunEnd::Finished
             && spec.invariants.iter().any(Invariant::reads_outages)
             && !outages.with_missed().longest().is_zero()
@@ -128,29 +149,33 @@ impl Simulation {
             let mut repetition = Simulation::new(spec, self.seed).expect("it was valid before");
             repetition.cluster.set_outages(outages);
             let keep_going = &mut |_| keep_going(spec.end_of_load());
-            let repeated;
-            (end, repeated) =
+            let (repeated_end, repeated) =
                 repetition.run_once(&RunOptions::default(), &mut NoObserver, keep_going)?;
+            end = repeated_end;
             if end == RunEnd::Finished {
                 summary.invariants = repeated.invariants;
             }
         }
-        let results = spec.invariants.iter().zip(&mut summary.invariants);
-        for (invariant, result) in results.filter(|(it, _)| it.reads_outages()) {
+
+        for (invariant, result) in spec.invariants.iter().zip(&mut summary.invariants) {
+            if !invariant.reads_outages() {
+                continue;
+            }
             let limit = invariant.time_limit(spec.replication.replica_lag_time_max.into());
             if end != RunEnd::Finished {
-                (result.violation, result.partitions) = (None, 0);
+                result.violation = None;
+                result.partitions = 0;
                 result.untestable = Some("the run did not finish");
             } else if !outages.is_measured {
                 result.untestable = Some("no producer offered a valid record");
-            } else if limit.is_some_and(|it| !it.is_zero() && it < outages.on_time_max) {
+            } else if limit.is_some_and(|time| !time.is_zero() && time < outages.on_time_max) {
                 result.untestable = Some(Outages::BELOW_THRESHOLD);
             }
         }
         Ok(end)
     }
 
-    /// Like [`Self::run`], with the causes that the events suggest.
+    /// Runs the load, and lets the cluster settle. Violations keep the causes that the events suggest.
     fn run_once(
         &mut self,
         options: &RunOptions,
@@ -160,6 +185,7 @@ impl Simulation {
         let Simulation {
             cluster, checker, ..
         } = self;
+
         let (mut end, mut now) = cluster.run(options, checker, observer, keep_going);
         cluster.report_throttled(now, &mut Tee::new(checker, observer));
         let mut under_load = cluster.snapshot(now);
@@ -171,10 +197,15 @@ impl Simulation {
         let mut cut_short = Vec::new();
         if end == RunEnd::Finished {
             let settled = cluster.settle(checker, observer, keep_going);
-            (end, now, cut_short) = (settled.end, settled.at, settled.cut_short);
+            end = settled.end;
+            now = settled.at;
+            cut_short = settled.cut_short;
         }
+
         let totals = cluster.finish(now, &mut Tee::new(checker, observer));
         let history = checker.finish(now);
+
+        // Whatever is still pending shows that the run was cut short.
         cut_short.extend(history.open_outages.iter().copied().map(CutShort::Outage));
         if history.open_outages.is_empty() && checker.has_waiting_records() {
             cut_short.push(CutShort::Records);

@@ -1,4 +1,7 @@
 //! The true state of the brokers and links: who leads a partition, and what its logs hold.
+//!
+//! A node knows only what messages have told it. A [`View`] reads all brokers directly, and changes nothing.
+//! A *slot* is the index of a replica in its partition's assignment. A [`Host`] locates a replica on its broker.
 
 use std::ops::Range;
 
@@ -14,7 +17,7 @@ use crate::protocol::{FollowerState, History, LogOffsets, Offset, ReplicaSlot, T
 pub(crate) struct LatestLeader {
     slot: ReplicaSlot,
     epoch: i32,
-    /// Its log when it resigned; `None` while it leads.
+    /// The leader's log when it resigned; `None` while it leads.
     final_log: Option<LeaderLog>,
 }
 
@@ -38,9 +41,10 @@ impl From<&Replica> for LeaderLog {
 }
 
 impl LatestLeader {
-    /// Takes a replica of the partition that has begun or ceased to lead.
+    /// Records that a replica of the partition has begun or ceased to lead.
     pub(crate) fn update(&mut self, replica: &Replica) {
-        let (slot, epoch) = (replica.slot(), replica.leader_epoch());
+        let slot = replica.slot();
+        let epoch = replica.leader_epoch();
         if replica.state().is_leading() && (epoch >= self.epoch || slot == self.slot) {
             *self = LatestLeader {
                 slot,
@@ -60,7 +64,7 @@ pub(crate) struct View<'a> {
     pub brokers: &'a [Broker],
     pub machines: &'a [Machine],
     pub network: &'a Network,
-    /// By partition.
+    /// The latest leader of each partition.
     pub leaders: &'a [LatestLeader],
 }
 
@@ -85,7 +89,8 @@ impl<'a> View<'a> {
         (host, self.latest_log(partition).offsets)
     }
 
-    /// Returns the latest leader's log as a leader. What it loses after it has resigned brings no follower closer.
+    /// Returns the latest leader's log. After it has resigned, this is its log at that time, so that a later
+    /// truncation does not lower the lags of the followers.
     #[inline]
     pub(crate) fn latest_log(&self, partition: PartitionIndex) -> LeaderLog {
         let latest = &self.leaders[partition.index()];
@@ -124,6 +129,8 @@ impl<'a> View<'a> {
         {
             shared = offsets.start;
         }
+
+        // The follower need not copy the records that the leader has deleted.
         (end - shared.max(leader.start)).max(0)
     }
 }

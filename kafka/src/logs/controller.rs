@@ -1,4 +1,6 @@
 //! The facts that KRaft controllers log without naming a partition.
+//!
+//! A *voter* is a node that takes part in electing the active controller. Each voter logs which one it knows.
 
 use std::collections::HashMap;
 
@@ -34,11 +36,13 @@ pub struct BulkChange {
 /// Returns the gaps in order of their start. `entries` are in order of time.
 pub(super) fn gaps(entries: &[Entry]) -> Vec<ControllerGap> {
     let mut gaps = Vec::new();
+    // For each voter that is in a gap now, the index of that gap.
     let mut open = HashMap::new();
     for entry in entries {
         let LogEvent::QuorumLeader(voter, leader) = entry.event else {
             continue;
         };
+
         if leader == NO_LEADER {
             open.entry(voter).or_insert_with(|| {
                 gaps.push(ControllerGap {
@@ -51,10 +55,11 @@ pub(super) fn gaps(entries: &[Entry]) -> Vec<ControllerGap> {
             });
         } else if let Some(index) = open.remove(&voter) {
             let gap = &mut gaps[index];
-            gap.duration_ms = gap
-                .time_ms
-                .zip(entry.time())
-                .map(|(start, end)| end - start);
+            if let Some(start_ms) = gap.time_ms
+                && let Some(end_ms) = entry.time()
+            {
+                gap.duration_ms = Some(end_ms - start_ms);
+            }
             gap.next_leader = Some(leader);
         }
     }

@@ -1,6 +1,18 @@
-//! The ISR and the leader of each partition, as the lines state them.
+//! Rebuilds the ISR changes and elections of each partition from the events in the logs.
 //!
-//! Several nodes log the same state at different times. Kafka's epochs show which lines are new.
+//! Several nodes log the same state at different times, and any line may be missing. Kafka's epochs show which lines
+//! are new. The *partition epoch* rises with every change of a partition, and the *leader epoch* with every election.
+//!
+//! A *proposal* is a leader's line that it begins to change the ISR. It is *open* until a line shows the outcome.
+//! For example, these three lines give one [`IsrChange`]:
+//!
+//! 1. The leader logs "Shrinking ISR from 1,2,3 to 1,2". This is an open proposal.
+//! 2. The controller logs the ISR 1,2 with partition epoch 7. The epoch is new, so this is a change.
+//! 3. The leader logs "ISR updated to 1,2" with epoch 7. The epoch is not new, so the line only joins the first two.
+//!
+//! If a later line changes the ISR from 1 to 1,3, then the removal of broker 2 is missing. That change is *implied*.
+//!
+//! [`correct_skew`] first repairs the order of the lines. [`History::of`] then applies them one by one.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
@@ -69,7 +81,7 @@ pub struct IsrChange {
 impl IsrChange {
     /// Returns `time_ms`, unless the change is implied.
     pub(crate) fn exact_time(&self) -> Option<i64> {
-        self.time_ms.filter(|_| !self.is_implied)
+        if self.is_implied { None } else { self.time_ms }
     }
 
     /// Returns the node that removed (`false`) or added (`true`) replicas.
@@ -108,7 +120,7 @@ pub struct Election {
     pub leader_epoch: Option<i32>,
     /// The partition epoch after the election; `None` if no line shows it.
     pub partition_epoch: Option<i32>,
-    /// `false` only means that no line shows it.
+    /// Whether a line shows that the election was unclean. `false` does not prove that it was clean.
     pub is_unclean: bool,
 }
 
@@ -146,7 +158,7 @@ pub struct BrokerChange {
 /// The last known state of a partition. A field is `None` if no line shows it.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct Partition {
-    /// It is not unique if the topic was created again.
+    /// The topic and the number. Several partitions have this name if the topic was created again.
     pub name: Name,
     /// A broker id, or [`NO_LEADER`].
     pub leader: Option<i32>,
@@ -182,8 +194,9 @@ pub struct Partition {
 #[derive(Clone, Debug, Default)]
 struct Cursor {
     topic_id: Option<String>,
-    /// The partition epoch and the leader epoch of the known ISR.
+    /// The partition epoch of the known ISR.
     isr_partition_epoch: Option<i32>,
+    /// The leader epoch of the known ISR.
     isr_leader_epoch: Option<i32>,
     /// The highest partition epoch of any line.
     partition_epoch: Option<i32>,
@@ -193,20 +206,31 @@ struct Cursor {
     last_leader: Option<i32>,
     /// The brokers that became followers of an unknown leader.
     followers: BTreeSet<i32>,
-    /// Indexes into [`History::changes`] and [`History::elections`].
+    /// The index of the open proposal in [`History::changes`].
     open_proposal: Option<usize>,
+    /// The indexes in [`History::changes`] of the changes that [`History::set_isr`] has recorded.
     changes: Vec<usize>,
+    /// The index of the partition's latest election in [`History::elections`].
     last_election: Option<usize>,
+}
+
+/// The facts that earlier lines gave about the leadership, when a line names a leader.
+#[derive(Clone, Copy, Default)]
+struct PreviousRoles {
+    /// The leader before this line.
+    leader: Option<i32>,
+    /// Whether the newly named leader had become a follower. It must have been elected since.
+    was_follower: bool,
 }
 
 /// The ISR changes, elections and broker events in the logs, each in order of time.
 #[derive(Debug, Default)]
 pub struct History {
-    /// In order of their first line. A topic that is created again gets new entries.
+    /// The partitions, in order of their first line. A topic that is created again gets new entries.
     pub partitions: Vec<Partition>,
-    /// Includes open and refused proposals.
+    /// The ISR changes, including open and refused proposals.
     pub changes: Vec<IsrChange>,
-    /// Includes the changes to no leader.
+    /// The changes of leader, including those to no leader.
     pub elections: Vec<Election>,
     /// An event that both the controller and the broker logged is listed once.
     pub brokers: Vec<BrokerChange>,
@@ -222,77 +246,131 @@ pub struct History {
     by_name: BTreeMap<Name, Vec<usize>>,
 }
 
+/// The first line that shows a partition epoch.
+#[derive(Clone, Copy)]
+struct FirstLine {
+    epoch: i32,
+    /// The index of the line's entry.
+    index: usize,
+    /// The index of the last proposal between the first line of the previous epoch and this line.
+    proposal: Option<usize>,
+}
+
+/// The lines of one partition that [`late_lines`] has passed.
+#[derive(Default)]
+struct Seen<'a> {
+    topic_id: Option<&'a String>,
+    /// The index of the last proposal, unless it is in `first_lines` already.
+    proposal: Option<usize>,
+    /// The first line of each partition epoch. The epochs rise.
+    first_lines: Vec<FirstLine>,
+}
+
+/// A line about an ISR change that comes after another node's line about the result.
+struct LateLine {
+    /// The index of the line's entry.
+    index: usize,
+    /// The index of the entry before which it belongs.
+    target: usize,
+    /// The partition epoch after the change.
+    epoch: i32,
+}
+
 /// Moves each line with an old and a new ISR before the first line that shows its partition epoch or a later one.
 ///
 /// The clock of its writer is ahead, so it gets the time of that line. `entries` are and stay in order of time.
 pub(super) fn correct_skew(entries: &mut Vec<Entry>) {
-    #[derive(Default)]
-    struct Seen<'a> {
-        topic_id: Option<&'a String>,
-        proposal: Option<usize>,
-        /// Rising partition epochs, each with the index of its first line and of the proposal before that.
-        epochs: Vec<(i32, usize, Option<usize>)>,
-    }
-    let (mut partitions, mut moves) = (HashMap::<_, Seen<'_>>::new(), Vec::new());
-    for (index, entry) in entries.iter().enumerate() {
-        if let LogEvent::Proposal(name, _) = &entry.event {
-            partitions.entry(name).or_default().proposal = Some(index);
-        }
-        let LogEvent::State(
-            name,
-            state @ State {
-                partition_epoch: Some(epoch),
-                ..
-            },
-        ) = &entry.event
-        else {
-            continue;
-        };
-        let seen = partitions.entry(name).or_default();
-        if let Some(id) = &state.topic_id
-            && seen.topic_id.replace(id).is_some_and(|old| old != id)
-        {
-            seen.epochs.clear();
-        }
-        match seen
-            .epochs
-            .get(seen.epochs.partition_point(|it| it.0 < *epoch))
-        {
-            None => seen.epochs.push((*epoch, index, seen.proposal.take())),
-            Some(&(first_epoch, first, proposal)) if state.old_isr.is_some() => {
-                // The proposal for a later epoch also comes after this change.
-                let is_later = |&index: &usize| {
-                    let is_for_this = matches!(&entries[index].event, LogEvent::Proposal(_, it) if Some(&it.to) == state.isr.as_ref());
-                    first_epoch > *epoch
-                        && !is_for_this
-                        && entry.time_ms - entries[index].time_ms <= SAME_EVENT_MS
-                };
-                let target = proposal.filter(is_later).unwrap_or(first);
-                // A controller logs some changes twice. Its own lines are in order.
-                let is_own =
-                    matches!(&entries[first].event, LogEvent::State(_, it) if it.old_isr.is_some());
-                if !is_own && entry.time_ms - entries[target].time_ms <= SAME_EVENT_MS {
-                    moves.push((index, target, *epoch));
-                }
-            }
-            Some(_) => {}
-        }
-    }
+    let moves = late_lines(entries);
     if moves.is_empty() {
         return;
     }
+
+    // A key is a position and an epoch. The lines with one target sort by their epochs, and the target comes last.
     let mut keys = Vec::from_iter((0..entries.len()).map(|index| (index, i32::MAX)));
-    for (index, target, epoch) in moves {
-        entries[index].time_ms = entries[target].time_ms;
-        keys[index] = (target, epoch);
+    for late in moves {
+        entries[late.index].time_ms = entries[late.target].time_ms;
+        keys[late.index] = (late.target, late.epoch);
     }
+
     let keyed = entries.drain(..).zip(keys).sorted_by_key(|(_, key)| *key);
     entries.extend(keyed.map(|(entry, _)| entry));
 }
 
-/// Returns the outcome of each proposal that its leader's next line decides, by the index of its entry.
-fn outcomes(entries: &[Entry]) -> HashMap<usize, Status> {
-    let (mut direct, mut confirming) = (HashSet::new(), HashSet::new());
+/// Finds the lines that [`correct_skew`] must move.
+fn late_lines(entries: &[Entry]) -> Vec<LateLine> {
+    let mut partitions: HashMap<&Name, Seen<'_>> = HashMap::new();
+    let mut late = Vec::new();
+    for (index, entry) in entries.iter().enumerate() {
+        if let LogEvent::Proposal(name, _) = &entry.event {
+            partitions.entry(name).or_default().proposal = Some(index);
+        }
+        let LogEvent::State(name, state) = &entry.event else {
+            continue;
+        };
+        let Some(epoch) = state.partition_epoch else {
+            continue;
+        };
+
+        // The epochs start again if the topic is created again.
+        let seen = partitions.entry(name).or_default();
+        if let Some(id) = &state.topic_id {
+            if seen.topic_id.is_some_and(|old| old != id) {
+                seen.first_lines.clear();
+            }
+            seen.topic_id = Some(id);
+        }
+
+        let position = seen
+            .first_lines
+            .partition_point(|first| first.epoch < epoch);
+        let Some(&first) = seen.first_lines.get(position) else {
+            let proposal = seen.proposal.take();
+            seen.first_lines.push(FirstLine {
+                epoch,
+                index,
+                proposal,
+            });
+            continue;
+        };
+        if state.old_isr.is_none() {
+            continue;
+        }
+
+        // The proposal for a later epoch also comes after this change.
+        let is_recent = |other: usize| entry.time_ms - entries[other].time_ms <= SAME_EVENT_MS;
+        let proposes_this = |other: usize| match &entries[other].event {
+            LogEvent::Proposal(_, proposal) => Some(&proposal.to) == state.isr.as_ref(),
+            _ => false,
+        };
+        let target = match first.proposal {
+            Some(proposal)
+                if first.epoch > epoch && !proposes_this(proposal) && is_recent(proposal) =>
+            {
+                proposal
+            }
+            _ => first.index,
+        };
+
+        // A controller logs some changes twice. Its own lines are in order.
+        let is_same_writer = match &entries[first.index].event {
+            LogEvent::State(_, first_state) => first_state.old_isr.is_some(),
+            _ => false,
+        };
+        if !is_same_writer && is_recent(target) {
+            late.push(LateLine {
+                index,
+                target,
+                epoch,
+            });
+        }
+    }
+    late
+}
+
+/// Returns the leaders that write to ZooKeeper themselves, and never log a success. See [`Status::Written`].
+fn silent_leaders(entries: &[Entry]) -> HashSet<i32> {
+    let mut direct = HashSet::new();
+    let mut confirming: HashSet<i32> = HashSet::new();
     for entry in entries {
         match &entry.event {
             LogEvent::Proposal(_, proposal) if proposal.is_direct => {
@@ -304,25 +382,35 @@ fn outcomes(entries: &[Entry]) -> HashMap<usize, Status> {
             _ => {}
         }
     }
-    let (mut outcomes, mut open) = (HashMap::new(), HashMap::new());
+
+    direct.retain(|leader| !confirming.contains(leader));
+    direct
+}
+
+/// Returns the outcome of each proposal that its leader's next line decides, by the index of its entry.
+fn outcomes(entries: &[Entry]) -> HashMap<usize, Status> {
+    let silent = silent_leaders(entries);
+    let mut outcomes = HashMap::new();
+    // The index and the ISR of the open proposal, for each partition and leader.
+    let mut open = HashMap::new();
     // The ISR that each leader has failed to write. It usually fails again.
     let mut refused = HashMap::new();
+
     for (index, entry) in entries.iter().enumerate() {
         match &entry.event {
-            LogEvent::Proposal(
-                name,
-                Proposal {
-                    leader, from, to, ..
-                },
-            ) => {
-                if direct.contains(leader)
-                    && !confirming.contains(leader)
-                    && refused.remove(&(name, *leader)) != Some(to)
-                {
-                    outcomes.insert(index, Status::Written);
+            LogEvent::Proposal(name, proposal) => {
+                let key = (name, proposal.leader);
+                if silent.contains(&proposal.leader) {
+                    let last_refused = refused.remove(&key);
+                    if last_refused != Some(&proposal.to) {
+                        outcomes.insert(index, Status::Written);
+                    }
                 }
-                if let Some((earlier, proposed)) = open.insert((name, *leader), (index, to))
-                    && proposed == from
+
+                // A proposal that starts from the ISR of the previous one shows that the previous one succeeded.
+                let previous = open.insert(key, (index, &proposal.to));
+                if let Some((earlier, proposed)) = previous
+                    && proposed == &proposal.from
                 {
                     outcomes.insert(earlier, Status::Confirmed);
                 }
@@ -342,6 +430,7 @@ fn outcomes(entries: &[Entry]) -> HashMap<usize, Status> {
                     ..
                 },
             ) => {
+                // If this line shows the outcome, no later line may decide it. `History::apply_isr` records it.
                 let key = (name, *leader);
                 let is_result = open.get(&key).is_some_and(|(_, proposed)| *proposed == isr);
                 if *author == Author::Leader || (*author == Author::Unknown && is_result) {
@@ -354,13 +443,65 @@ fn outcomes(entries: &[Entry]) -> HashMap<usize, Status> {
     outcomes
 }
 
+/// Whether a line has an epoch, and that is below the known one.
+fn is_older(line_epoch: Option<i32>, known_epoch: Option<i32>) -> bool {
+    line_epoch.is_some() && line_epoch < known_epoch
+}
+
+/// The latest lines about the life cycle of each broker, by broker id.
+#[derive(Default)]
+struct BrokerLines<'a> {
+    /// The last line, and the change that it reports.
+    last: HashMap<i32, (&'a Entry, BrokerChangeKind)>,
+    /// The time at which the broker was last fenced or shut down; `None` if that line has no time.
+    down_ms: HashMap<i32, Option<i64>>,
+}
+
+impl<'a> BrokerLines<'a> {
+    /// Stores a line. Returns its change, unless the previous line about the broker has reported it.
+    fn add(
+        &mut self,
+        broker: i32,
+        kind: BrokerChangeKind,
+        entry: &'a Entry,
+    ) -> Option<BrokerChange> {
+        use BrokerChangeKind::{Fenced, ShuttingDown, Stopped};
+
+        if matches!(kind, Fenced | ShuttingDown | Stopped) {
+            self.down_ms.insert(broker, entry.time());
+        }
+
+        // The controller and the broker both log an event. A shutdown has several lines.
+        let last = self.last.insert(broker, (entry, kind));
+        let is_repeated = last.is_some_and(|(last, last_kind)| {
+            last_kind == kind
+                && entry.time_ms - last.time_ms <= SAME_EVENT_MS
+                && (last.pattern != entry.pattern || kind == ShuttingDown)
+        });
+        if is_repeated {
+            return None;
+        }
+        Some(BrokerChange {
+            time_ms: entry.time(),
+            broker,
+            kind,
+        })
+    }
+}
+
+// In the methods below, the argument `index` is the position of a partition in `History::partitions`.
 impl History {
+    /// Applies all `entries`, which are in order of time.
     pub(super) fn of(entries: &[Entry]) -> Self {
-        let (mut history, outcomes) = (History::default(), outcomes(entries));
-        let mut last_of_broker: HashMap<i32, (&Entry, BrokerChangeKind)> = HashMap::new();
-        let mut last_down = HashMap::new();
+        let outcomes = outcomes(entries);
+        let mut history = History {
+            controller_gaps: controller::gaps(entries),
+            ..History::default()
+        };
+        let mut broker_lines = BrokerLines::default();
+        // The topics whose deletion has begun, but not ended.
         let mut deleting = HashSet::new();
-        history.controller_gaps = controller::gaps(entries);
+
         for (index, entry) in entries.iter().enumerate() {
             match &entry.event {
                 LogEvent::Proposal(name, proposal) => {
@@ -377,24 +518,8 @@ impl History {
                     history.apply(partition, state, entry);
                 }
                 &LogEvent::Broker(broker, kind) => {
-                    use BrokerChangeKind::{Fenced, ShuttingDown, Stopped};
-                    // The controller and the broker both log an event. A shutdown has several lines.
-                    let last = last_of_broker.insert(broker, (entry, kind));
-                    let is_repeated = last.is_some_and(|(last, last_kind)| {
-                        last_kind == kind
-                            && entry.time_ms - last.time_ms <= SAME_EVENT_MS
-                            && (last.pattern != entry.pattern || kind == ShuttingDown)
-                    });
-                    if !is_repeated {
-                        history.brokers.push(BrokerChange {
-                            time_ms: entry.time(),
-                            broker,
-                            kind,
-                        });
-                    }
-                    if matches!(kind, Fenced | ShuttingDown | Stopped) {
-                        last_down.insert(broker, entry.time());
-                    }
+                    let change = broker_lines.add(broker, kind, entry);
+                    history.brokers.extend(change);
                 }
                 LogEvent::Version(version) => {
                     history.versions.insert(version.clone());
@@ -421,25 +546,29 @@ impl History {
                 LogEvent::Refusal(..) | LogEvent::Truncation(..) | LogEvent::QuorumLeader(..) => {}
             }
         }
-        for partition in &mut history.partitions {
+
+        history.finish(&broker_lines);
+        history
+    }
+
+    /// Fills the fields that describe the end of the logs, and drops the proposals that a change has replaced.
+    fn finish(&mut self, broker_lines: &BrokerLines<'_>) {
+        for partition in &mut self.partitions {
             let members = partition.isr.iter().flatten().copied();
             let went_down = |id: &i32| {
-                last_down
-                    .get(id)
-                    .is_some_and(|at| *at > partition.isr_time_ms)
+                let down_ms = broker_lines.down_ms.get(id);
+                down_ms.is_some_and(|at| *at > partition.isr_time_ms)
             };
             partition.down_since = members.filter(went_down).collect();
-            partition.proposal = partition.cursor.open_proposal.and_then(|index| {
-                Some((
-                    history.changes[index].leader?,
-                    history.changes[index].new_isr.clone(),
-                ))
+
+            partition.proposal = partition.cursor.open_proposal.and_then(|open| {
+                let proposal = &self.changes[open];
+                Some((proposal.leader?, proposal.new_isr.clone()))
             });
         }
-        history
-            .changes
+
+        self.changes
             .retain(|change| change.old_isr != change.new_isr);
-        history
     }
 
     /// Marks the partitions of a topic as deleted. A restarted controller replays old deletions, so ids must match.
@@ -467,20 +596,25 @@ impl History {
         if let Some(&index) = indexes.iter().rfind(has_same_id) {
             return index;
         }
+
         if let Some(&index) = indexes.last() {
             let old = &mut self.partitions[index];
+            // An equal id would have been found above.
+            let has_other_id = state.topic_id.is_some() && old.cursor.topic_id.is_some();
+            let is_created_again = state.is_created && old.isr.is_some();
+            // An empty log in epoch 0, long after a later epoch, is too late to belong to the old partition.
             let is_empty =
-                state.leader_epoch == Some(0) && state.role.is_some_and(|(_, leo)| leo == 0);
+                state.leader_epoch == Some(0) && state.role.is_some_and(|role| role.leo == 0);
             let has_moved_on =
                 old.leader_epoch > Some(0) && entry.time_ms - old.cursor.changed_ms > SAME_EVENT_MS;
-            old.is_replaced = (state.topic_id.is_some() && old.cursor.topic_id.is_some())
-                || (state.is_created && old.isr.is_some())
-                || old.is_deleted
-                || (is_empty && has_moved_on);
+
+            old.is_replaced =
+                has_other_id || is_created_again || old.is_deleted || (is_empty && has_moved_on);
             if !old.is_replaced {
                 return index;
             }
         }
+
         indexes.push(self.partitions.len());
         self.partitions.push(Partition {
             name: name.clone(),
@@ -489,6 +623,7 @@ impl History {
         self.partitions.len() - 1
     }
 
+    /// Records a leader's proposal. `status` is its outcome, as far as [`outcomes`] has found it.
     fn propose(&mut self, index: usize, proposal: &Proposal, status: Status, entry: &Entry) {
         let Proposal {
             leader,
@@ -497,7 +632,8 @@ impl History {
             offsets,
             ..
         } = proposal;
-        // A leader that was replaced can still propose. So its view only counts if it succeeds, or if there is no other.
+
+        // A replaced leader can still propose. So its view only counts if it succeeds, or if there is no other.
         let partition = &self.partitions[index];
         let may_lead = partition.leader.is_none_or(|known| known == *leader);
         let is_only_view = partition.leader_epoch.is_none() && may_lead;
@@ -507,11 +643,13 @@ impl History {
         } else if status == Status::Proposed && may_lead && partition.isr.is_none() {
             self.set_isr(index, from, None, entry);
         }
+
         let partition = &mut self.partitions[index];
         partition.cursor.open_proposal = (status == Status::Proposed).then_some(self.changes.len());
         if status.is_applied() {
             partition.store_isr(to, entry);
         }
+
         self.changes.push(IsrChange {
             time_ms: entry.time(),
             proposed_ms: entry.time(),
@@ -527,11 +665,12 @@ impl History {
         });
     }
 
+    /// Applies a line with the committed state of a partition: first its ISR, and then its leader.
     fn apply(&mut self, index: usize, state: &State, entry: &Entry) {
-        let is_older = |line: Option<i32>, known| line.is_some() && line < known;
         let partition = &mut self.partitions[index];
         let cursor = &mut partition.cursor;
         cursor.topic_id = cursor.topic_id.take().or(state.topic_id.clone());
+
         // A leader does not commit an old epoch that late. The topic was created again, and those lines are missing.
         if state.author == Author::Leader
             && is_older(state.partition_epoch, cursor.partition_epoch)
@@ -542,39 +681,48 @@ impl History {
             cursor.partition_epoch = None;
             partition.leader_epoch = None;
         }
+
+        // These compare the line with the earlier state, so they come before any update.
         let is_recent = entry.time_ms - cursor.changed_ms <= SAME_EVENT_MS;
         let is_stale = is_older(state.partition_epoch, cursor.partition_epoch)
             || is_older(state.leader_epoch, partition.leader_epoch);
-        // With ZooKeeper, a leader from outside the ISR is unclean. Kafka 1.1 to 3.1 do not log that.
-        let is_unclean = state.is_unclean
-            || (state.is_failover
-                && state
-                    .partition_epoch
-                    .is_some_and(|epoch| epoch.checked_sub(1) == cursor.isr_partition_epoch)
-                && partition
-                    .isr
-                    .as_ref()
-                    .zip(state.leader)
-                    .is_some_and(|(isr, leader)| !isr.contains(&leader)));
-        cursor.partition_epoch = cursor.partition_epoch.max(state.partition_epoch);
+        let is_outside_isr = partition.is_failover_outside_isr(state);
+
+        partition.cursor.partition_epoch =
+            partition.cursor.partition_epoch.max(state.partition_epoch);
         if let Some(isr) = &state.isr {
             self.apply_isr(index, isr, state, entry);
         }
+
         if is_stale {
             // A node whose clock is ahead can still have the only line about an election.
             if let Some(leader) = state.leader
                 && is_recent
                 && state.leader_epoch >= self.partitions[index].leader_epoch
             {
-                let was_follower = false;
-                self.elect(index, None, leader, was_follower, state, entry);
+                self.elect(index, leader, PreviousRoles::default(), state, entry);
             }
             return;
         }
+
+        if is_outside_isr {
+            let unclean = State {
+                is_unclean: true,
+                ..state.clone()
+            };
+            self.apply_leadership(index, &unclean, entry);
+        } else {
+            self.apply_leadership(index, state, entry);
+        }
+    }
+
+    /// Applies the replicas, the leader epoch and the leader of a line whose epochs are not outdated.
+    fn apply_leadership(&mut self, index: usize, state: &State, entry: &Entry) {
         let partition = &mut self.partitions[index];
         if let Some(replicas) = &state.replicas {
             partition.replicas = replicas.iter().copied().collect();
         }
+
         let is_new_epoch = state.leader_epoch > partition.leader_epoch;
         partition.leader_epoch = partition.leader_epoch.max(state.leader_epoch);
         if is_new_epoch {
@@ -586,116 +734,123 @@ impl History {
             };
             partition.cursor.open_proposal = partition.cursor.open_proposal.filter(is_current);
         }
-        match (state.leader, state.role) {
-            (Some(leader), _)
-                if is_new_epoch
-                    || state.leader_epoch.is_none()
-                    || partition.leader.is_none_or(|known| known == leader) =>
-            {
-                let state = State {
-                    is_unclean,
-                    ..state.clone()
-                };
-                self.set_leader(index, leader, &state, entry);
+
+        if let Some(leader) = state.leader {
+            // One epoch has only one leader.
+            let agrees = partition.leader.is_none_or(|known| known == leader);
+            if is_new_epoch || state.leader_epoch.is_none() || agrees {
+                self.set_leader(index, leader, state, entry);
             }
-            (None, Some((follower, _))) if is_new_epoch || partition.leader.is_none() => {
-                partition.cursor.followers.insert(follower);
-                if partition
-                    .cursor
-                    .last_leader
-                    .take_if(|leader| *leader == follower)
-                    .is_some()
-                {
-                    partition.cursor.last_election = Some(self.elections.len());
-                    self.elections
-                        .push(Election::new(index, Some(follower), None, state, entry));
-                }
-                partition.leader = None;
-                partition.leaders.push((entry.time_ms, None));
-            }
-            _ => {}
+        } else if let Some(role) = state.role
+            && (is_new_epoch || partition.leader.is_none())
+        {
+            self.follow_unknown_leader(index, role.broker, state, entry);
         }
     }
 
+    /// Applies a line in which a broker becomes a follower, but does not name its leader.
+    fn follow_unknown_leader(&mut self, index: usize, follower: i32, state: &State, entry: &Entry) {
+        let partition = &mut self.partitions[index];
+        partition.cursor.followers.insert(follower);
+
+        // If the leader became a follower, there was an election. A later line may name the winner.
+        if partition.cursor.last_leader == Some(follower) {
+            partition.cursor.last_leader = None;
+            partition.cursor.last_election = Some(self.elections.len());
+            self.elections
+                .push(Election::new(index, Some(follower), None, state, entry));
+        }
+
+        partition.leader = None;
+        partition.leaders.push((entry.time_ms, None));
+    }
+
+    /// Applies the ISR of a line. The line may show a new change, confirm the open proposal, or repeat a known change.
     fn apply_isr(&mut self, index: usize, isr: &Ids, state: &State, entry: &Entry) {
         let partition = &mut self.partitions[index];
-        let known_epoch = partition.cursor.isr_partition_epoch;
-        let known_leader_epoch = partition.cursor.isr_leader_epoch;
-        let epochs = state
-            .partition_epoch
-            .zip(known_epoch)
-            .or(state.leader_epoch.zip(known_leader_epoch));
-        let is_new = epochs.is_none_or(|(line, known)| line > known);
-        partition.cursor.isr_partition_epoch = known_epoch.max(state.partition_epoch);
-        partition.cursor.isr_leader_epoch = known_leader_epoch.max(state.leader_epoch);
-        let is_commit = state.author == Author::Leader;
+        let progress = partition.cursor.advance_isr_epochs(state);
+        let is_new = progress != EpochProgress::Known;
         let is_different = is_new && partition.isr.as_ref() != Some(isr);
+        let is_overdue = match (entry.time(), partition.isr_time_ms) {
+            (Some(now), Some(last)) => now - last > SAME_EVENT_MS,
+            _ => false,
+        };
+
+        let is_by_leader = state.author == Author::Leader;
+        let can_confirm = is_by_leader || (is_different && state.author == Author::Unknown);
         let confirmed = partition.cursor.open_proposal.take_if(|&mut open| {
             let proposal = &self.changes[open];
-            (&proposal.new_isr, proposal.leader) == (isr, state.leader)
-                && (is_commit || (is_different && state.author == Author::Unknown))
+            can_confirm && proposal.new_isr == *isr && proposal.leader == state.leader
         });
-        let has_gap = state
-            .partition_epoch
-            .zip(known_epoch)
-            .is_some_and(|(line, known)| line > known.saturating_add(1));
-        let is_overdue = entry
-            .time()
-            .zip(partition.isr_time_ms)
-            .is_some_and(|(now, last)| now - last > SAME_EVENT_MS);
-        if has_gap && is_overdue && is_different && confirmed.is_none() && state.old_isr.is_none() {
+
+        let is_unexplained = is_different && confirmed.is_none() && state.old_isr.is_none();
+        if progress == EpochProgress::Skipped && is_overdue && is_unexplained {
             // Any of the missing updates may have made the change.
             self.set_isr(index, isr, None, entry);
             return;
         }
+
         // Kafka 3 logs an accepted proposal without its epoch, and then the same change with it.
-        if let Some(&last) = partition.cursor.changes.last()
-            && let last = &mut self.changes[last]
-            && (last.epoch, last.author) == (None, Author::Leader)
-            && (Some(&last.old_isr), &last.new_isr) == (state.old_isr.as_ref(), isr)
-            && !is_different
-            && !is_overdue
-        {
-            last.epoch = state.partition_epoch;
-            return;
+        if let Some(&last) = partition.cursor.changes.last() {
+            let last = &mut self.changes[last];
+            let lacks_epoch = last.epoch.is_none() && last.author == Author::Leader;
+            let is_same_change =
+                Some(&last.old_isr) == state.old_isr.as_ref() && last.new_isr == *isr;
+            if lacks_epoch && is_same_change && !is_different && !is_overdue {
+                last.epoch = state.partition_epoch;
+                return;
+            }
         }
+
         let mut change = None;
         if is_new {
+            // If the change does not start from the known ISR, an implied change comes first.
             let proposed_from = confirmed.map(|open| self.changes[open].old_isr.clone());
             if let Some(old) = state.old_isr.as_ref().or(proposed_from.as_ref()) {
                 self.set_isr(index, old, None, entry);
             }
             change = self.set_isr(index, isr, Some(state), entry);
         }
-        if !is_commit && confirmed.is_none() {
+        if !is_by_leader && confirmed.is_none() {
             return;
         }
+
         // Another node can log the new ISR before the leader does.
-        let partition = &mut self.partitions[index];
-        let mut earlier = partition
-            .cursor
-            .changes
-            .iter()
-            .rev()
-            .take(LEADER_LAG_MAX)
-            .copied();
+        let changes = &self.partitions[index].cursor.changes;
+        let mut earlier = changes.iter().rev().take(LEADER_LAG_MAX).copied();
         let is_same = |&other: &usize| {
             let IsrChange { new_isr, epoch, .. } = &self.changes[other];
             new_isr == isr && (*epoch == state.partition_epoch || (epoch.is_none() && !is_new))
         };
-        match (change.or_else(|| earlier.find(is_same)), confirmed) {
+        let change = change.or_else(|| earlier.find(is_same));
+        self.attribute_to_leader(index, change, confirmed, isr, state);
+    }
+
+    /// Records that the leader has made the ISR `isr`.
+    ///
+    /// `change` is the recorded change to that ISR, and `confirmed` the proposal for it. Both are indexes into
+    /// [`Self::changes`], or `None` if the logs lack them.
+    fn attribute_to_leader(
+        &mut self,
+        index: usize,
+        change: Option<usize>,
+        confirmed: Option<usize>,
+        isr: &Ids,
+        state: &State,
+    ) {
+        match (change, confirmed) {
             (Some(change), _) => {
                 self.changes[change].author = Author::Leader;
                 self.changes[change].leader = state.leader;
                 if let Some(open) = confirmed {
-                    // The change replaces its proposal, which is left empty.
+                    // The change replaces its proposal. That is left empty, so `finish` drops it.
                     self.changes[change].offsets = std::mem::take(&mut self.changes[open].offsets);
                     self.changes[change].proposed_ms = self.changes[open].proposed_ms;
                     self.changes[open].old_isr.clone_from(isr);
                 }
             }
             (None, Some(open)) => self.changes[open].status = Status::Confirmed,
-            (None, None) => partition.unmatched_updates += 1,
+            (None, None) => self.partitions[index].unmatched_updates += 1,
         }
     }
 
@@ -711,11 +866,13 @@ impl History {
     ) -> Option<usize> {
         let partition = &mut self.partitions[index];
         let old_isr = partition.store_isr(isr, entry).filter(|old| old != isr)?;
+
         // A proposal cannot succeed after the ISR has changed.
         partition
             .cursor
             .open_proposal
             .take_if(|&mut open| self.changes[open].old_isr != *isr);
+
         partition.cursor.changes.push(self.changes.len());
         self.changes.push(IsrChange {
             time_ms: entry.time(),
@@ -737,53 +894,64 @@ impl History {
     fn set_leader(&mut self, index: usize, leader: i32, state: &State, entry: &Entry) {
         let partition = &mut self.partitions[index];
         let cursor = &mut partition.cursor;
-        if partition.leader.replace(leader) != Some(leader) {
+        if partition.leader != Some(leader) {
+            partition.leader = Some(leader);
             partition.leaders.push((entry.time_ms, Some(leader)));
             cursor.changed_ms = entry.time_ms;
         }
-        let known = cursor.last_leader.replace(leader);
-        let was_follower = std::mem::take(&mut cursor.followers).contains(&leader);
-        self.elect(index, known, leader, was_follower, state, entry);
+
+        let previous = PreviousRoles {
+            leader: cursor.last_leader,
+            was_follower: cursor.followers.contains(&leader),
+        };
+        cursor.last_leader = Some(leader);
+        cursor.followers.clear();
+        self.elect(index, leader, previous, state, entry);
     }
 
-    /// Records an election, or completes the last one. `known` is the leader before this line.
+    /// Records an election of `leader` if the lines show one, or completes the last election if it is the same.
     fn elect(
         &mut self,
         index: usize,
-        known: Option<i32>,
         leader: i32,
-        was_follower: bool,
+        previous: PreviousRoles,
         state: &State,
         entry: &Entry,
     ) {
         let cursor = &mut self.partitions[index].cursor;
         let is_other = |id: &i32| *id != leader;
-        let last = cursor.last_election.map(|last| &mut self.elections[last]);
-        let is_same = |last: &&mut Election| {
-            last.to.is_none_or(|to| to == leader)
-                && match (last.leader_epoch, state.leader_epoch) {
-                    (Some(known), Some(line)) => known == line,
-                    _ => {
-                        !was_follower
-                            && entry.time_ms - last.time_ms.unwrap_or(entry.time_ms)
-                                <= SAME_EVENT_MS
-                    }
+
+        // Several nodes log one election, each with some of its fields.
+        if let Some(last) = cursor.last_election {
+            let last = &mut self.elections[last];
+            let is_same_epoch = match (last.leader_epoch, state.leader_epoch) {
+                (Some(known), Some(line)) => known == line,
+                _ => {
+                    let age_ms = entry.time_ms - last.time_ms.unwrap_or(entry.time_ms);
+                    !previous.was_follower && age_ms <= SAME_EVENT_MS
                 }
-        };
-        if let Some(last) = last.filter(is_same) {
-            last.to = Some(leader);
-            last.partition_epoch = last
-                .partition_epoch
-                .or(state.partition_epoch.filter(|_| state.old_leader.is_some()));
-            last.leader_epoch = last.leader_epoch.or(state.leader_epoch);
-            last.from = last.from.or(state.old_leader.filter(is_other));
-            last.is_unclean |= state.is_unclean;
-            return;
+            };
+            if is_same_epoch && last.to.is_none_or(|to| to == leader) {
+                last.to = Some(leader);
+                if state.old_leader.is_some() {
+                    last.partition_epoch = last.partition_epoch.or(state.partition_epoch);
+                }
+                last.leader_epoch = last.leader_epoch.or(state.leader_epoch);
+                last.from = last.from.or(state.old_leader.filter(is_other));
+                last.is_unclean |= state.is_unclean;
+                return;
+            }
         }
-        let from = state.old_leader.filter(is_other).or(known.filter(is_other));
-        let is_stated =
-            state.is_failover || state.is_unclean || (leader == NO_LEADER && known.is_none());
-        if from.is_some() || was_follower || is_stated {
+
+        // A line that merely names a leader does not show that the leader has changed.
+        let from = state
+            .old_leader
+            .filter(is_other)
+            .or(previous.leader.filter(is_other));
+        let is_stated = state.is_failover
+            || state.is_unclean
+            || (leader == NO_LEADER && previous.leader.is_none());
+        if from.is_some() || previous.was_follower || is_stated {
             cursor.last_election = Some(self.elections.len());
             self.elections
                 .push(Election::new(index, from, Some(leader), state, entry));
@@ -791,8 +959,51 @@ impl History {
     }
 }
 
+/// How the epochs of a line compare with those of the known ISR.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum EpochProgress {
+    /// The line has the known epoch, or an earlier one.
+    Known,
+    /// The line has a later epoch, or none that can be compared.
+    New,
+    /// The partition epoch has risen by more than one, so lines are missing.
+    Skipped,
+}
+
+impl Cursor {
+    /// Raises the epochs of the known ISR to those of a line. Returns how they compared before.
+    fn advance_isr_epochs(&mut self, state: &State) -> EpochProgress {
+        let partition_epochs = state.partition_epoch.zip(self.isr_partition_epoch);
+        let leader_epochs = state.leader_epoch.zip(self.isr_leader_epoch);
+        self.isr_partition_epoch = self.isr_partition_epoch.max(state.partition_epoch);
+        self.isr_leader_epoch = self.isr_leader_epoch.max(state.leader_epoch);
+
+        if partition_epochs.is_some_and(|(line, known)| line > known.saturating_add(1)) {
+            return EpochProgress::Skipped;
+        }
+        match partition_epochs.or(leader_epochs) {
+            Some((line, known)) if line <= known => EpochProgress::Known,
+            _ => EpochProgress::New,
+        }
+    }
+}
+
 impl Partition {
-    /// Returns the previous ISR.
+    /// Whether a ZooKeeper controller elects a broker that was not in the ISR of the previous partition epoch.
+    ///
+    /// The election is then unclean. Kafka 1.1 to 3.1 do not log that.
+    fn is_failover_outside_isr(&self, state: &State) -> bool {
+        let is_next_epoch = state
+            .partition_epoch
+            .is_some_and(|epoch| epoch.checked_sub(1) == self.cursor.isr_partition_epoch);
+        let is_outside = match (&self.isr, state.leader) {
+            (Some(isr), Some(leader)) => !isr.contains(&leader),
+            _ => false,
+        };
+        state.is_failover && is_next_epoch && is_outside
+    }
+
+    /// Stores the ISR and the time of its line, without recording a change. Returns the previous ISR.
     fn store_isr(&mut self, isr: &Ids, entry: &Entry) -> Option<Ids> {
         self.first_isr
             .get_or_insert_with(|| (entry.time_ms, isr.clone()));

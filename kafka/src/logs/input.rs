@@ -1,4 +1,15 @@
 //! Reads log files line by line, and keeps their events and warnings.
+//!
+//! The input is rarely a clean `server.log`, so the reader takes three steps:
+//!
+//! 1. It splits a *paste*, which is text that has lost its line breaks, into its lines.
+//! 2. It makes a [`Record`] of each line with an event or a warning. The stack trace that follows is part of it.
+//! 3. It drops *copies*. The same line may be in several files, and in another *layout*: plain, after the prefix of
+//!    a log collector (`kafka-1 | `), or inside a JSON object.
+//!
+//! A [`Key`] reveals a copy. For example, `a.log` has one warning twice in a millisecond, so these are its occurrences
+//! 1 and 2. If `b.log` has the same two lines, they get the same keys, and are dropped. But if other lines show that
+//! another broker wrote `b.log`, they become the occurrences 3 and 4, and are kept.
 
 use std::borrow::Cow;
 use std::collections::{BTreeSet, HashMap};
@@ -32,9 +43,11 @@ const TIME_SHAPE: &[u8] = b"[dddd-dd-dd dd:dd:dd,ddd] ";
 pub(super) struct Entry {
     /// The time of the line. Without one, it is the last time before it, or 0.
     pub time_ms: i64,
+    /// Whether `time_ms` is the line's own time.
     is_dated: bool,
     /// An index into [`Input::files`].
     pub file: usize,
+    /// The number of the line in its file, from 1.
     line: u64,
     /// Identifies the wording of the line.
     pub pattern: Option<usize>,
@@ -42,19 +55,31 @@ pub(super) struct Entry {
 }
 
 impl Entry {
+    /// Returns the time of the line; `None` if it has none.
     pub(crate) fn time(&self) -> Option<i64> {
         self.is_dated.then_some(self.time_ms)
     }
 }
 
+/// The time and the place of a line with an event.
+#[derive(Clone, Copy, Debug)]
+pub struct EventLine {
+    /// Milliseconds since 1970. A line without a time has the last time before it, or 0.
+    pub time_ms: i64,
+    /// An index into [`Input::files`].
+    pub file: usize,
+    /// The number of the line in its file, from 1.
+    pub number: u64,
+}
+
 /// The lines of all files. A line that is in several files of one broker gives one event or message.
 #[derive(Debug, Default)]
 pub struct Input {
-    /// In the order in which they were read. Folders are replaced by their logs.
+    /// The files, in the order in which they were read. Folders are replaced by their logs.
     pub files: Vec<PathBuf>,
     /// The number of lines that are not empty.
     pub lines: u64,
-    /// The number of these that are malformed, or are neither an event nor part of a message.
+    /// The number of lines that are malformed, or are neither an event nor part of a message.
     pub lines_not_understood: u64,
     /// The number of lines that have an event, but no date and time.
     pub lines_without_time: u64,
@@ -62,7 +87,7 @@ pub struct Input {
     pub period: Option<Period>,
     /// All warnings, errors and malformed lines, and some notable lines of lower levels. The most serious come first.
     pub messages: Vec<Message>,
-    /// In order of time.
+    /// The events of all files, in order of time.
     pub(super) entries: Vec<Entry>,
     /// For each file, the brokers that lines name as their writer.
     writers: Vec<BTreeSet<i32>>,
@@ -78,6 +103,7 @@ impl Input {
             let result = reader.read(path.clone(), &mut open(&path)?);
             result.map_err(|source| Error::Read { path, source })?;
         }
+
         reader
             .input
             .entries
@@ -88,17 +114,23 @@ impl Input {
         })
     }
 
-    /// Returns the time, the index of the file and the line number (from 1) of each event, in order of time.
-    pub fn event_lines(&self) -> impl Iterator<Item = (i64, usize, u64)> {
-        self.entries
-            .iter()
-            .map(|entry| (entry.time_ms, entry.file, entry.line))
+    /// Returns the line of each event, in order of time.
+    pub fn event_lines(&self) -> impl Iterator<Item = EventLine> {
+        self.entries.iter().map(|entry| EventLine {
+            time_ms: entry.time_ms,
+            file: entry.file,
+            number: entry.line,
+        })
     }
 
     /// Returns the broker that wrote a file, if its lines name exactly one.
     pub(super) fn only_writer(&self, file: usize) -> Option<i32> {
         let writers = &self.writers[file];
-        writers.first().copied().filter(|_| writers.len() == 1)
+        if writers.len() == 1 {
+            writers.first().copied()
+        } else {
+            None
+        }
     }
 }
 
@@ -106,17 +138,20 @@ impl Input {
 fn read_line(file: &mut dyn BufRead, line: &mut Vec<u8>) -> io::Result<bool> {
     line.clear();
     file.take(JOINED_MAX as u64).read_until(b'\n', line)?;
+
     if line.len() == JOINED_MAX && split_joined(line).count() > 2 {
         return Err(io::Error::other(
             "it has more than 8 MiB of log lines without a line break; pass the original file",
         ));
     }
-    if !line.ends_with(b"\n")
-        && file.take(SKIPPED_BYTES_MAX).skip_until(b'\n')? as u64 == SKIPPED_BYTES_MAX
-    {
-        return Err(io::Error::other(
-            "it has a line of more than 1 GiB, so it is not a log",
-        ));
+
+    if !line.ends_with(b"\n") {
+        let skipped_bytes = file.take(SKIPPED_BYTES_MAX).skip_until(b'\n')?;
+        if skipped_bytes as u64 == SKIPPED_BYTES_MAX {
+            return Err(io::Error::other(
+                "it has a line of more than 1 GiB, so it is not a log",
+            ));
+        }
     }
     Ok(!line.is_empty())
 }
@@ -134,27 +169,35 @@ fn split_joined(line: &[u8]) -> impl Iterator<Item = &[u8]> {
         // A JSON record can have its line in two fields.
         (is_end && !before.ends_with(b"\"")).then_some(at)
     });
+
     let mut start = 0;
     ends.chain([line.len()]).map(move |end| {
-        let start = std::mem::replace(&mut start, end);
-        &line[start..end.min(start + LINE_MAX)]
+        let part = &line[start..end.min(start + LINE_MAX)];
+        start = end;
+        part
     })
 }
 
 /// Splits off an exception that follows the name of the logger in a paste, and its root cause.
+///
+/// For example, `WARN No (k.Logger)a.BError Caused by: a.CError` is split after the `)` and before `Caused by`.
+/// A missing part is empty.
 fn split_exception(line: &[u8]) -> [&[u8]; 3] {
-    let start = memchr::memchr_iter(b')', line).find(|&at| {
-        let is_in_name = |byte: &u8| byte.is_ascii_alphanumeric() || b"._$".contains(byte);
-        let mut next = line[at + 1..]
-            .trim_ascii_start()
-            .split(|byte| !is_in_name(byte));
-        next.next()
-            .is_some_and(|word| word.contains(&b'.') && is_exception(&unescaped(word)))
-            && line[..at].iter().rfind(|byte| !is_in_name(byte)) == Some(&b'(')
-    });
-    let Some(start) = start.filter(|_| json_message(line).is_none()) else {
-        return [line, &[], &[]];
+    let is_in_name = |byte: &u8| byte.is_ascii_alphanumeric() || b"._$".contains(byte);
+    let precedes_exception = |at: usize| {
+        let rest = line[at + 1..].trim_ascii_start();
+        let next_word = rest.split(|byte| !is_in_name(byte)).next();
+        next_word.is_some_and(|word| word.contains(&b'.') && is_exception(&unescaped(word)))
     };
+    let ends_logger = |at: usize| line[..at].iter().rfind(|byte| !is_in_name(byte)) == Some(&b'(');
+
+    let logger_end =
+        memchr::memchr_iter(b')', line).find(|&at| precedes_exception(at) && ends_logger(at));
+    let start = match logger_end {
+        Some(at) if json_message(line).is_none() => at,
+        _ => return [line, &[], &[]],
+    };
+
     let (line, trace) = line.split_at(start + 1);
     let cause = memchr::memmem::rfind(trace, b"Caused by: ").unwrap_or(trace.len());
     [line, &trace[..cause], &trace[cause..]]
@@ -171,16 +214,19 @@ fn json_message(line: &[u8]) -> Option<&[u8]> {
             .trim_ascii_start()
             .strip_prefix(b"\"")
     })?;
+
+    // The value ends at the first quote that no backslash escapes.
     let mut end = 0;
     while end < value.len() && value[end] != b'"' {
-        end += 1 + usize::from(value[end] == b'\\');
+        end += if value[end] == b'\\' { 2 } else { 1 };
     }
     let value = value.get(..end).unwrap_or(value);
+
     // JSON after a level is part of the message.
-    Matches::of(prefix)
-        .level
-        .is_none()
-        .then(|| value.strip_suffix(b"\\n").unwrap_or(value))
+    if Matches::of(prefix).level.is_some() {
+        return None;
+    }
+    Some(value.strip_suffix(b"\\n").unwrap_or(value))
 }
 
 /// Returns the text after the level, without the other fields of a JSON record.
@@ -188,8 +234,13 @@ fn message(line: &[u8], level: Option<usize>) -> String {
     let text = unescaped(json_message(line).unwrap_or(line));
     let after_level = level.and_then(|level| {
         let (before, rest) = text.split_once(LEVELS[level])?;
-        let is_in_name = before.ends_with(|it: char| it == '_' || it.is_ascii_uppercase());
-        rest.strip_prefix(' ').filter(|_| !is_in_name)
+        // `UNKNOWN_SERVER_ERROR` is no level.
+        let is_in_name = before.ends_with(|last: char| last == '_' || last.is_ascii_uppercase());
+        if is_in_name {
+            None
+        } else {
+            rest.strip_prefix(' ')
+        }
     });
     after_level.unwrap_or(&text).trim().to_owned()
 }
@@ -230,9 +281,29 @@ fn is_stack_frame(line: &str) -> bool {
     line.starts_with("at ") || marks.iter().any(|mark| line.contains(mark))
 }
 
+/// Returns the text that a log collector put before Kafka's time, without spaces. An example is `kafka-1|`.
+fn collector_prefix(line: &str) -> Option<String> {
+    let bytes = line.as_bytes();
+    let end = memchr::memchr_iter(b'[', bytes).find(|&at| has_shape(&bytes[at..], TIME_SHAPE))?;
+    if end == 0 || json_message(bytes).is_some() {
+        return None;
+    }
+
+    // The collector's own date and time name no broker.
+    let words = line[..end].split_whitespace();
+    let names = words.filter(|word| !word.starts_with(|first: char| first.is_ascii_digit()));
+    let prefix = String::from_iter(names);
+    if prefix.is_empty() {
+        None
+    } else {
+        Some(prefix)
+    }
+}
+
 /// A line with an event or a message. Later lines without a level can continue it.
 struct Record {
     matches: Matches,
+    /// The whole first line.
     text: String,
     /// The part of `text` that is the same in every layout.
     message: String,
@@ -241,8 +312,9 @@ struct Record {
     is_dated: bool,
     /// See [`Entry::time_ms`].
     time_ms: i64,
-    /// `None` if the line is malformed.
+    /// The events of the line; `None` if it is malformed.
     events: Option<Vec<LogEvent>>,
+    /// The exception in the stack trace. Each `Caused by` replaces it, so the root cause remains.
     exception: Option<String>,
 }
 
@@ -260,6 +332,7 @@ impl Record {
                 return true;
             }
         }
+
         if !self.matches.is_message {
             return false;
         }
@@ -271,11 +344,22 @@ impl Record {
     }
 }
 
-/// A hash that a record has in any layout, and which of the equal records it is, from 1. That is 0 if it cannot repeat.
-type Key = (u64, u64);
+/// Identifies a record, so that a copy in another file is recognised.
+#[derive(Clone, Copy, Hash)]
+struct Key {
+    /// A hash of the time and the content. It is the same in any layout.
+    content: u64,
+    /// Counts the records with this content, from 1, or is [`UNCOUNTED`].
+    occurrence: u64,
+}
 
+/// The occurrence of a record that cannot repeat, or that is no longer remembered.
+const UNCOUNTED: u64 = 0;
+
+/// Builds an [`Input`] from one file after another. The current file is the last of [`Input::files`].
 #[derive(Default)]
 struct Reader {
+    /// The limit [`ENTRIES_MAX`], which a test can lower.
     entries_max: usize,
     input: Input,
     groups: Groups,
@@ -294,6 +378,7 @@ struct Reader {
 }
 
 impl Reader {
+    /// Adds the records of one file.
     fn read(&mut self, path: PathBuf, file: &mut dyn BufRead) -> io::Result<()> {
         self.input.files.push(path);
         self.input.writers.push(BTreeSet::new());
@@ -301,7 +386,11 @@ impl Reader {
         self.time = None;
         self.occurrences = HashMap::new();
         self.shifted = HashMap::new();
-        let (mut line, mut number, mut record) = (Vec::new(), 0, None::<Record>);
+
+        let mut line = Vec::new();
+        let mut number = 0;
+        // The last record stays open, because the next line may continue it.
+        let mut open: Option<Record> = None;
         // The last line, if it was skipped. Its time is only parsed if it is needed.
         let mut skipped = Vec::new();
         while read_line(file, &mut line)? {
@@ -312,170 +401,216 @@ impl Reader {
                 let mut matches = Matches::of(line);
                 if matches.level.is_none() {
                     let text = unescaped(line.trim_ascii_end());
-                    if record
-                        .as_mut()
-                        .is_some_and(|record| record.extend(line, &text, number))
-                    {
+                    let is_continued = match &mut open {
+                        Some(record) => record.extend(line, &text, number),
+                        None => false,
+                    };
+                    if is_continued {
                         continue;
                     }
                     matches.is_message |= is_exception(&text);
                 }
-                self.add(record.take())?;
+
+                self.add(open.take())?;
                 if matches.pattern.is_none() && !matches.is_message {
-                    self.input.lines_not_understood += 1;
-                    if let Some(writers) = self.input.writers.last_mut()
-                        && memchr::memchr_iter(b'=', line).any(|at| line[..at].ends_with(b" id"))
-                    {
-                        writers.extend(writer(&unescaped(line)));
-                    }
-                    if self.time.is_none() {
-                        self.record_time(&unescaped(line), matches.position);
-                    } else if matches.level.is_some() {
-                        line.clone_into(&mut skipped);
-                    }
-                    continue;
+                    self.skip(line, matches, &mut skipped);
+                } else {
+                    open = Some(self.start_record(line, number, matches, &skipped));
+                    skipped.clear();
                 }
-                let text = unescaped(line.trim_ascii_end()).into_owned();
-                let mut time = self.record_time(&text, matches.position);
-                // An exception, or a record in a dump, belongs to a line before it.
-                if time.is_none()
-                    && matches.level.is_none()
-                    && (is_exception(&text) || text.contains("\"PARTITION_"))
-                {
-                    time = self.record_time(&unescaped(&skipped), 0).or(self.time);
-                }
-                skipped.clear();
-                let events = matches.parse(&text);
-                let message = message(line, matches.level);
-                let is_json = matches.is_message && json_message(line).is_some();
-                let exception = is_json.then(|| json_exception(&text, &message)).flatten();
-                record = Some(Record {
-                    message,
-                    matches,
-                    text,
-                    line: number,
-                    is_dated: time.is_some(),
-                    time_ms: self.time.unwrap_or(0),
-                    events,
-                    exception,
-                });
             }
         }
-        self.add(record)?;
+
+        self.add(open)?;
         self.add_deferred()?;
+        // The period of the logs also covers a skipped line at the end.
         self.record_time(&unescaped(&skipped), Matches::of(&skipped).position);
         Ok(())
+    }
+
+    /// Counts a line that is neither an event nor a message. It may still name the file's broker, or give a time.
+    #[inline]
+    fn skip(&mut self, line: &[u8], matches: Matches, skipped: &mut Vec<u8>) {
+        self.input.lines_not_understood += 1;
+        if let Some(writers) = self.input.writers.last_mut()
+            && memchr::memchr_iter(b'=', line).any(|at| line[..at].ends_with(b" id"))
+        {
+            writers.extend(writer(&unescaped(line)));
+        }
+
+        if self.time.is_none() {
+            self.record_time(&unescaped(line), matches.position);
+        } else if matches.level.is_some() {
+            line.clone_into(skipped);
+        }
+    }
+
+    /// Parses the first line of a record. `skipped` is the skipped line before it, or empty.
+    #[inline]
+    fn start_record(
+        &mut self,
+        line: &[u8],
+        number: u64,
+        matches: Matches,
+        skipped: &[u8],
+    ) -> Record {
+        let text = unescaped(line.trim_ascii_end()).into_owned();
+        let mut time = self.record_time(&text, matches.position);
+        // An exception, or a record in a dump, belongs to a line before it.
+        if time.is_none()
+            && matches.level.is_none()
+            && (is_exception(&text) || text.contains("\"PARTITION_"))
+        {
+            time = self.record_time(&unescaped(skipped), 0).or(self.time);
+        }
+
+        let events = matches.parse(&text);
+        let message = message(line, matches.level);
+        let exception = if matches.is_message && json_message(line).is_some() {
+            json_exception(&text, &message)
+        } else {
+            None
+        };
+
+        Record {
+            message,
+            matches,
+            text,
+            line: number,
+            is_dated: time.is_some(),
+            time_ms: self.time.unwrap_or(0),
+            events,
+            exception,
+        }
     }
 
     /// Parses and stores the time of a line. `position` is in bytes; see [`parse_time`].
     fn record_time(&mut self, text: &str, position: usize) -> Option<i64> {
         let time = parse_time(text, position)?;
-        if self.time.replace(time) != Some(time) {
+        if self.time != Some(time) {
+            self.time = Some(time);
             self.occurrences.clear();
         }
         self.input.period = Period::extend(self.input.period, time);
         Some(time)
     }
 
+    /// Whether `seen` has no room for the record. A record with an event is always remembered.
     fn is_forgotten(&self, record: &Record) -> bool {
         self.seen.len() >= SEEN_MAX && record.events.as_ref().is_none_or(Vec::is_empty)
     }
 
-    /// Returns `None` if this file repeats the line.
+    /// Returns the key of a record, and counts its occurrence. Returns `None` if this file repeats the line.
     fn key(&mut self, record: &Record) -> Option<Key> {
-        let (level, text) = (record.matches.level, record.message.as_str());
+        let mut key = Key {
+            content: self.content_hash(record),
+            occurrence: UNCOUNTED,
+        };
+        if self.is_forgotten(record) {
+            return Some(key);
+        }
+
+        // This compares the whole line. In one file, another prefix can mean another broker, as in the output of
+        // `docker compose logs`.
+        let may_repeat = record.matches.is_message || !record.is_dated;
+        if !may_repeat {
+            let earlier = self.occurrences.insert(hash(&record.text), 1);
+            if earlier.is_some() {
+                return None;
+            }
+        }
+
+        let is_proposal = matches!(record.events.as_deref(), Some([LogEvent::Proposal(..)]));
+        if may_repeat || !is_proposal {
+            let occurrences = self.occurrences.entry(key.content).or_default();
+            *occurrences += 1;
+            key.occurrence = *occurrences;
+        }
+        Some(key)
+    }
+
+    /// Hashes the time, and the parts of a record that do not depend on the layout.
+    fn content_hash(&self, record: &Record) -> u64 {
+        // Unlike a state, a proposal has no epoch that would reveal a copy.
+        if let Some([LogEvent::Proposal(name, proposal)]) = record.events.as_deref() {
+            return hash((
+                self.time,
+                name,
+                proposal.leader,
+                &proposal.from,
+                &proposal.to,
+            ));
+        }
+
+        let level = record.matches.level;
+        let text = record.message.as_str();
         let text = match level {
             Some(_) => text,
             None => from_exception(text).unwrap_or(text),
         };
-        let (key, is_proposal) = match record.events.as_deref() {
-            // Unlike a state, a proposal has no epoch that would reveal a copy.
-            Some([LogEvent::Proposal(name, it)]) => {
-                (hash((self.time, name, it.leader, &it.from, &it.to)), true)
-            }
-            _ => {
-                // Only the exception in a JSON record counts. A copy may lack one on the next line.
-                let exception = record
-                    .exception
-                    .as_ref()
-                    .filter(|it| record.text.contains(*it));
-                (hash((self.time, level, text, exception)), false)
-            }
-        };
-        if self.is_forgotten(record) {
-            return Some((key, 0));
-        }
-        let may_repeat = record.matches.is_message || !record.is_dated;
-        // In one file, another prefix can mean another broker, as in the output of `docker compose logs`.
-        if !may_repeat && self.occurrences.insert(hash(&record.text), 1).is_some() {
-            return None;
-        }
-        if may_repeat || !is_proposal {
-            let occurrences = self.occurrences.entry(key).or_default();
-            *occurrences += 1;
-            return Some((key, *occurrences));
-        }
-        Some((key, 0))
+
+        // Only the exception in a JSON record counts. A copy may lack one on the next line.
+        let exception = record
+            .exception
+            .as_ref()
+            .filter(|exception| record.text.contains(*exception));
+        hash((self.time, level, text, exception))
     }
 
     /// Whether the lines of two files, or else their prefixes, name different brokers.
-    fn are_different_brokers(&self, files: [usize; 2]) -> bool {
-        let [a, b] = files.map(|file| &self.input.writers[file]);
-        if !a.is_empty() && !b.is_empty() {
-            return a.is_disjoint(b);
+    fn are_different_brokers(&self, file: usize, other: usize) -> bool {
+        let writers = &self.input.writers;
+        if !writers[file].is_empty() && !writers[other].is_empty() {
+            return writers[file].is_disjoint(&writers[other]);
         }
-        let [a, b] = files.map(|file| &self.prefixes[file]);
-        a.len() == 1 && b.len() == 1 && a != b
+
+        let prefixes = &self.prefixes;
+        prefixes[file].len() == 1 && prefixes[other].len() == 1 && prefixes[file] != prefixes[other]
     }
 
     /// Stores the deferred records, except for copies.
     fn add_deferred(&mut self) -> io::Result<()> {
         let file = self.input.files.len() - 1;
-        for ((base, occurrence), record) in std::mem::take(&mut self.deferred) {
-            let mut key = (
-                base,
-                self.shifted
-                    .get(&base)
-                    .map_or(occurrence, |last| occurrence.max(last + 1)),
-            );
+        for (original, record) in std::mem::take(&mut self.deferred) {
+            // Skip the occurrences that this record cannot be a copy of: those of this file, and of other brokers.
+            let mut key = original;
+            if let Some(&last) = self.shifted.get(&key.content) {
+                key.occurrence = key.occurrence.max(last + 1);
+            }
             while let Some(&other) = self.seen.get(&hash(key))
-                && (other == file || self.are_different_brokers([file, other]))
-                && occurrence > 0
+                && (other == file || self.are_different_brokers(file, other))
+                && original.occurrence != UNCOUNTED
             {
-                key.1 += 1;
+                key.occurrence += 1;
             }
-            if key.1 > occurrence {
-                self.shifted.insert(base, key.1);
+            if key.occurrence > original.occurrence {
+                self.shifted.insert(key.content, key.occurrence);
             }
-            if !self.seen.contains_key(&hash(key)) {
+
+            let is_copy = self.seen.contains_key(&hash(key));
+            if !is_copy {
                 self.store(key, record)?;
             }
         }
         Ok(())
     }
 
+    /// Stores a complete record, or defers it if it may be a copy.
     fn add(&mut self, record: Option<Record>) -> io::Result<()> {
         let Some(record) = record else {
             return Ok(());
         };
+
         let file = self.input.files.len() - 1;
         self.input.writers[file].extend(writer(&record.text));
-        self.input.lines_not_understood += u64::from(record.events.is_none());
-        let text = record.text.as_bytes();
-        if self.prefixes[file].len() < 2
-            && let Some(end @ 1..) =
-                memchr::memchr_iter(b'[', text).find(|&at| has_shape(&text[at..], TIME_SHAPE))
-            && json_message(text).is_none()
-        {
-            let words = record.text[..end].split_whitespace();
-            // The collector's own date and time name no broker.
-            let prefix = String::from_iter(
-                words.filter(|it| !it.starts_with(|first: char| first.is_ascii_digit())),
-            );
-            if !prefix.is_empty() {
-                self.prefixes[file].insert(prefix);
-            }
+        if record.events.is_none() {
+            self.input.lines_not_understood += 1;
         }
+        // A second prefix already shows that the prefixes do not identify one broker.
+        if self.prefixes[file].len() < 2 {
+            self.prefixes[file].extend(collector_prefix(&record.text));
+        }
+
         match self.key(&record) {
             Some(key) if self.seen.contains_key(&hash(key)) => self.deferred.push((key, record)),
             Some(key) => self.store(key, record)?,
@@ -487,11 +622,13 @@ impl Reader {
         Ok(())
     }
 
+    /// Adds the message and the events of a record that is no copy. Fails if there are too many events.
     fn store(&mut self, key: Key, record: Record) -> io::Result<()> {
         let file = self.input.files.len() - 1;
         if !self.is_forgotten(&record) {
             self.seen.insert(hash(key), file);
         }
+
         let Record {
             message,
             matches,
@@ -515,8 +652,11 @@ impl Reader {
                 ..Message::default()
             });
         }
+
         let events = events.unwrap_or_default();
-        self.input.lines_without_time += u64::from(!is_dated && !events.is_empty());
+        if !is_dated && !events.is_empty() {
+            self.input.lines_without_time += 1;
+        }
         self.input
             .entries
             .extend(events.into_iter().map(|event| Entry {
@@ -527,6 +667,7 @@ impl Reader {
                 pattern: matches.pattern,
                 event,
             }));
+
         if self.input.entries.len() > self.entries_max {
             return Err(io::Error::other(format!(
                 "the logs have more than {} events; pass those of a shorter time",
@@ -599,7 +740,7 @@ mod tests {
     #[test]
     fn a_paste_may_be_long_or_start_within_a_line_and_json_is_not_split() {
         let events = |text: &str| {
-            read(&[("a.log", text.replace('\n', " ").as_bytes())]).map(|it| it.entries.len())
+            read(&[("a.log", text.replace('\n', " ").as_bytes())]).map(|input| input.entries.len())
         };
         let long = String::from_iter((0..1_000).map(shrink));
         assert!(long.len() > LINE_MAX);
@@ -626,7 +767,7 @@ mod tests {
         let files = [("a.log", &log), ("b.log", &log), ("c.log", &tail)];
         let input = read(&files.map(|(name, text)| (name, text.as_bytes()))).unwrap();
         assert_eq!(
-            Vec::from_iter(input.messages.iter().map(|it| it.count)),
+            Vec::from_iter(input.messages.iter().map(|group| group.count)),
             [40]
         );
     }
@@ -643,8 +784,8 @@ mod tests {
             (r#"{"log":"@\n","a":1}"#, 1),
             ("k1 | @\nk2 | @", 2),
         ] {
-            let [log, copy] =
-                ["@", layout].map(|it| lines.map(|line| it.replace('@', line)).join("\n"));
+            let [log, copy] = ["@", layout]
+                .map(|template| lines.map(|line| template.replace('@', line)).join("\n"));
             let input = read(&[("a.log", log.as_bytes()), ("b.log", copy.as_bytes())]).unwrap();
             assert_eq!(
                 (
@@ -741,7 +882,8 @@ mod tests {
             let mut entries = read(&[("a.log", log.as_bytes())]).unwrap().entries;
             crate::logs::history::correct_skew(&mut entries);
             let history = crate::logs::History::of(&entries);
-            let changes = Vec::from_iter(history.changes.iter().flat_map(|it| it.replicas()));
+            let changes =
+                Vec::from_iter(history.changes.iter().flat_map(|change| change.replicas()));
             assert_eq!(changes, [(4, false), (3, false), (2, false)], "{second}");
         }
     }

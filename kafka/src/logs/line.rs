@@ -2,6 +2,9 @@
 //!
 //! A line may have any prefix from a container or log collector. The table in `pattern.rs` chooses the
 //! parser. A parser returns `None` if the line is malformed, and an empty list if it has no event.
+//!
+//! A *mark* is the fixed text before a value, such as `leaderEpoch=`. Versions differ in their wording, so a value can
+//! have several marks. Some marks omit the start of a word: `ing ISR ` matches "Shrinking ISR" and "Expanding ISR".
 
 use isrlab_protocol::node::BrokerChangeKind;
 use serde::Serialize;
@@ -19,6 +22,7 @@ pub(crate) enum LogEvent {
     Refusal(Name, i32),
     State(Name, State),
     Truncation(Name, TruncationLine),
+    /// The broker with this id starts, stops, or is fenced or unfenced.
     Broker(i32, BrokerChangeKind),
     /// The version of Kafka, such as `3.9.1`.
     Version(String),
@@ -26,6 +30,7 @@ pub(crate) enum LogEvent {
     QuorumLeader(i32, i32),
     /// An operation of the controller, and the number of partitions that it changes.
     BulkChange(String, u32),
+    /// The controller begins or completes the deletion of a topic.
     Deletion {
         topic: String,
         topic_id: Option<String>,
@@ -80,8 +85,9 @@ pub(crate) struct State {
     pub leader_epoch: Option<i32>,
     pub partition_epoch: Option<i32>,
     pub author: Author,
-    /// The broker that becomes leader or follower, and its log end offset.
-    pub role: Option<(i32, i64)>,
+    /// The writer, if the line says that it becomes leader or follower.
+    pub role: Option<RoleChange>,
+    /// Whether a ZooKeeper controller creates the partition.
     pub is_created: bool,
     /// Whether a ZooKeeper controller replaces a leader that is gone.
     pub is_failover: bool,
@@ -89,15 +95,33 @@ pub(crate) struct State {
     pub is_unclean: bool,
 }
 
+/// A broker that becomes leader or follower.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct RoleChange {
+    pub broker: i32,
+    /// The broker's log end offset at that time.
+    pub leo: i64,
+}
+
+/// The condition under which Kafka logs a line about a truncation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Logged {
+    /// The line also appears if the log already ends at the target offset.
+    Routinely,
+    /// The line shows that records are removed.
+    OnRemoval,
+}
+
 /// One of the lines that a broker logs for a truncation.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct TruncationLine {
     pub broker: Option<i32>,
+    /// The log end offset before the truncation.
     pub from: Option<i64>,
+    /// The log end offset after the truncation.
     pub to: i64,
     pub high_watermark: Option<i64>,
-    /// Whether the line is also logged if the log already ends at `to`.
-    pub is_routine: bool,
+    pub logged: Logged,
 }
 
 /// Parses the text after the first of `marks` at which `parse` succeeds.
@@ -105,15 +129,17 @@ fn field<T>(line: &str, marks: &[&str], parse: impl Fn(&str) -> Option<T>) -> Op
     marks.iter().find_map(|mark| parse(after(line, mark)?))
 }
 
+/// Parses the id or epoch at the start of `text`.
 fn id(text: &str) -> Option<i32> {
     id_after(text, "")
 }
 
+/// Parses the list of broker ids at the start of `text`.
 fn list(text: &str) -> Option<Ids> {
-    Some(ids(text)?.0)
+    ids(text).map(|(brokers, _)| brokers)
 }
 
-/// Kafka logs -1 for an unknown offset.
+/// Parses the offset after `mark`. Returns `None` for -1, which Kafka logs for an unknown offset.
 fn offset(line: &str, mark: &str) -> Option<i64> {
     number_after(line, mark).filter(|&offset| offset >= 0)
 }
@@ -138,7 +164,7 @@ pub(crate) fn writer(line: &str) -> Option<i32> {
         "[BrokerServer id=",
         "[Kafka Server ",
     ];
-    field(line, &MARKS, id).or_else(|| Some(partition_and_leader(line)?.1))
+    field(line, &MARKS, id).or_else(|| partition_and_leader(line).map(|(_, leader)| leader))
 }
 
 /// Returns the partition and the broker that a line of `kafka.cluster.Partition` begins with.
@@ -170,14 +196,17 @@ fn named_partition(line: &str) -> Option<Name> {
     })
 }
 
+/// Returns `state` as the only event, for the partition that the line names.
 fn state_in(line: &str, state: State) -> Option<Vec<LogEvent>> {
     Some(vec![LogEvent::State(named_partition(line)?, state)])
 }
 
+/// A leader begins a change: `Shrinking ISR from 1,2,3 to 1,2`. Offsets may follow.
 pub(crate) fn proposal(line: &str) -> Option<Vec<LogEvent>> {
     let (name, leader) = partition_and_leader(line)?;
     let (from, rest) = ids(after(after(line, "ing ISR ")?, "from ")?)?;
     let (to, rest) = ids(rest.strip_prefix(" to ")?)?;
+
     let followers = rest.split("(brokerId: ").skip(1);
     let offsets = Offsets {
         high_watermark: offset(rest, "highWatermark: "),
@@ -186,6 +215,7 @@ pub(crate) fn proposal(line: &str) -> Option<Vec<LogEvent>> {
             .filter_map(|text| id(text).zip(offset(text, "endOffset: ")))
             .collect(),
     };
+
     // Later versions end the sentence of a removal, and do not log an expansion.
     let is_direct = to.len() > from.len() || !rest.starts_with('.');
     Some(vec![LogEvent::Proposal(
@@ -200,15 +230,15 @@ pub(crate) fn proposal(line: &str) -> Option<Vec<LogEvent>> {
     )])
 }
 
+/// A leader reports that its change succeeded: `ISR updated to 1,2 and version updated to 9`.
 pub(crate) fn isr_updated(line: &str) -> Option<Vec<LogEvent>> {
     let (name, leader) = partition_and_leader(line)?;
     let (isr, rest) = ids(after(after(line, "ISR updated")?, "to ")?)?;
+    let version = after(rest, "ersion updated to ")?.trim_start_matches('[');
     let state = State {
         isr: Some(isr),
         leader: Some(leader),
-        partition_epoch: Some(id(
-            after(rest, "ersion updated to ")?.trim_start_matches('[')
-        )?),
+        partition_epoch: Some(id(version)?),
         author: Author::Leader,
         ..State::default()
     };
@@ -218,10 +248,11 @@ pub(crate) fn isr_updated(line: &str) -> Option<Vec<LogEvent>> {
 /// A leader reports that its ISR change failed. If it retries, the proposal is still open.
 pub(crate) fn refused(line: &str) -> Option<Vec<LogEvent>> {
     let (name, leader) = partition_and_leader(line)?;
-    let is_final = !line.contains("Retrying");
-    Some(Vec::from_iter(
-        is_final.then_some(LogEvent::Refusal(name, leader)),
-    ))
+    if line.contains("Retrying") {
+        Some(Vec::new())
+    } else {
+        Some(vec![LogEvent::Refusal(name, leader)])
+    }
 }
 
 /// A controller reports that it rejected an ISR change.
@@ -239,6 +270,7 @@ pub(crate) fn role_change(line: &str) -> Option<Vec<LogEvent>> {
     // A broker that has skipped an epoch does not know the previous leader.
     let is_next = id_after(line, "leader epoch was ") == epoch.checked_sub(1);
     let is_follower = line.contains("] Follower ");
+
     let state = State {
         topic_id: topic_id(line),
         isr: field(line, &[" ISR "], list),
@@ -247,10 +279,17 @@ pub(crate) fn role_change(line: &str) -> Option<Vec<LogEvent>> {
         } else {
             Some(broker)
         },
-        old_leader: id_after(line, "Previous leader Some(").filter(|_| is_next),
+        old_leader: if is_next {
+            id_after(line, "Previous leader Some(")
+        } else {
+            None
+        },
         leader_epoch: Some(epoch),
         partition_epoch: id_after(line, "partition epoch "),
-        role: Some((broker, offset(line, "from offset ")?)),
+        role: Some(RoleChange {
+            broker,
+            leo: offset(line, "from offset ")?,
+        }),
         ..State::default()
     };
     state_in(line, state)
@@ -270,6 +309,7 @@ fn printed_state(line: &str) -> Option<State> {
         }
         None => field(line, &["isr=", "\"isr\":", "ISR:"], list)?,
     };
+
     Some(State {
         topic_id: topic_id(line),
         replicas: field(line, &["replicas="], list),
@@ -336,6 +376,7 @@ pub(crate) fn election_failed(line: &str) -> Option<Vec<LogEvent>> {
     }
 }
 
+/// A ZooKeeper controller elects a leader, and warns of "potential data loss".
 pub(crate) fn unclean_election(line: &str) -> Option<Vec<LogEvent>> {
     let leader = Some(id_after(line, "Elect leader ")?);
     state_in(
@@ -400,8 +441,8 @@ pub(crate) fn record(line: &str) -> Option<Vec<LogEvent>> {
     Some(vec![LogEvent::State(name, state)])
 }
 
-/// Leaves out KRaft's own log, and a replica that moves between the disks of a broker.
-fn truncation(line: &str, from: Option<i64>, to: i64, is_routine: bool) -> Option<Vec<LogEvent>> {
+/// Builds the event of a truncation. Leaves out KRaft's own log, and a replica that moves between a broker's disks.
+fn truncation(line: &str, from: Option<i64>, to: i64, logged: Logged) -> Option<Vec<LogEvent>> {
     let others = [
         "__cluster_metadata",
         "ReplicaAlterLogDirsThread",
@@ -410,12 +451,13 @@ fn truncation(line: &str, from: Option<i64>, to: i64, is_routine: bool) -> Optio
     if others.iter().any(|mark| line.contains(mark)) {
         return Some(Vec::new());
     }
+
     let truncation = TruncationLine {
         broker: writer(line),
         from,
         to,
         high_watermark: offset(line, "below high watermark "),
-        is_routine,
+        logged,
     };
     Some(vec![LogEvent::Truncation(
         named_partition(line)?,
@@ -423,23 +465,27 @@ fn truncation(line: &str, from: Option<i64>, to: i64, is_routine: bool) -> Optio
     )])
 }
 
+/// A follower's fetcher asks for a truncation, which may remove nothing.
 pub(crate) fn fetcher_truncates(line: &str) -> Option<Vec<LogEvent>> {
     let to = offset(line, "offset=").or_else(|| offset(line, "high watermark "))?;
-    truncation(line, None, to, true)
+    truncation(line, None, to, Logged::Routinely)
 }
 
+/// A replica's log removes its end: `Truncating to offset 9`.
 pub(crate) fn log_truncates(line: &str) -> Option<Vec<LogEvent>> {
-    truncation(line, None, offset(line, " to offset ")?, false)
+    truncation(line, None, offset(line, " to offset ")?, Logged::OnRemoval)
 }
 
 /// A fetch offset is out of range. The follower truncates only if it is ahead of its leader.
 pub(crate) fn offset_reset(line: &str) -> Option<Vec<LogEvent>> {
     match offset(line, "'s latest offset ") {
-        Some(to) => truncation(line, offset(line, " from "), to, false),
+        Some(to) => truncation(line, offset(line, " from "), to, Logged::OnRemoval),
         None => Some(Vec::new()),
     }
 }
 
+/// A broker enters the state `kind`. A line that names no broker has no event.
+///
 /// Controllers name the broker in the message, and brokers name themselves in its prefix. Other
 /// components use some of the same words.
 pub(crate) fn broker(line: &str, kind: BrokerChangeKind) -> Option<Vec<LogEvent>> {
@@ -477,6 +523,7 @@ pub(crate) fn bulk_change(line: &str) -> Option<Vec<LogEvent>> {
         None if rest.contains(" partition(s)") => number(rest)?.try_into().ok()?,
         None => return Some(Vec::new()),
     };
+
     let operation = before.rsplit([' ', '"']).next()?;
     Some(vec![LogEvent::BulkChange(operation.to_owned(), partitions)])
 }
@@ -505,6 +552,7 @@ pub(crate) fn sessions(line: &str) -> Option<Vec<LogEvent>> {
         ("bounced brokers: ", BrokerChangeKind::Unfenced),
         ("added brokers: ", BrokerChangeKind::Unfenced),
     ];
+
     let events = lists.into_iter().flat_map(|(mark, kind)| {
         let brokers = between(line, mark, ", ").and_then(list).unwrap_or_default();
         brokers
@@ -514,7 +562,7 @@ pub(crate) fn sessions(line: &str) -> Option<Vec<LogEvent>> {
     Some(events.collect())
 }
 
-/// `Kafka version: 3.9.1`, or a vendor's version such as `7.6.0-ccs`.
+/// A node logs `Kafka version: 3.9.1`, or a vendor's version such as `7.6.0-ccs`.
 pub(crate) fn version(line: &str) -> Option<Vec<LogEvent>> {
     let rest = after(line, "Kafka version")?.trim_start_matches([' ', ':']);
     let version = rest

@@ -1,6 +1,13 @@
 //! Reads the logs of Kafka 0.8 to 4.x, and reports what they state. It infers no causes.
 //!
-//! Lines become events and [`Message`]s. Events become a [`History`], which a [`Summary`] counts.
+//! [`Logs::read`] is the entry point. The data passes through these modules:
+//!
+//! 1. `source` finds and decompresses the files, and `input` reads their lines.
+//! 2. `pattern` recognises a line, and `line` parses its *events*, which are facts such as a new ISR.
+//!    Warnings and errors are grouped into [`Message`]s.
+//! 3. `history` and `truncation` join the events of all nodes into a [`History`] and [`Truncation`]s.
+//!
+//! A [`Summary`] counts the changes of a history.
 //!
 //! All times are milliseconds since 1970. A timestamp without a zone offset is read as UTC.
 
@@ -19,7 +26,7 @@ use std::path::PathBuf;
 
 pub use controller::{BulkChange, ControllerGap};
 pub use history::{BrokerChange, Election, History, IsrChange, Partition, Status};
-pub use input::Input;
+pub use input::{EventLine, Input};
 pub use line::{Author, NO_LEADER, Offsets};
 pub use message::Message;
 pub use scan::{Ids, Name, Period, format_time, number_after, parse_time};
@@ -51,7 +58,7 @@ pub struct Logs {
     pub input: Input,
     /// The ISR changes, elections and broker events.
     pub history: History,
-    /// In order of time.
+    /// The truncations of replicas, in order of time.
     pub truncations: Vec<Truncation>,
 }
 

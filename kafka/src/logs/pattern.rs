@@ -1,4 +1,7 @@
-//! The tables of known log lines.
+//! The tables of known log lines, and the search for them.
+//!
+//! A *fragment* is a fixed piece of text that identifies a kind of line. [`Matches::of`] searches a line for all
+//! fragments and log levels in one pass, so that only the relevant lines are parsed.
 //!
 //! The fragments come from the log statements of Kafka 0.10.2 to 4.3, and from the logs of 4.4. Some omit
 //! their first letter, so that they match it in upper and lower case.
@@ -10,7 +13,7 @@ use isrlab_protocol::node::BrokerChangeKind::*;
 
 use super::line::{self, LogEvent, broker};
 
-/// Returns `None` if the line is malformed.
+/// Parses the events of a line. Returns `None` if the line is malformed.
 type Parser = fn(&str) -> Option<Vec<LogEvent>>;
 
 /// A fragment of each line that reports an event, and its parser. The first matching row wins.
@@ -37,38 +40,44 @@ const EVENTS: &[(&str, Parser)] = &[
     ("[ReplicaFetcherManager on broker ", |_| Some(Vec::new())),
     // A broker starts and stops.
     ("Kafka version", line::version),
-    (" is now STARTING", |it| broker(it, Started)),
-    (" started (kafka.server.KafkaServer)", |it| {
-        broker(it, Started)
+    (" is now STARTING", |text| broker(text, Started)),
+    (" started (kafka.server.KafkaServer)", |text| {
+        broker(text, Started)
     }),
-    ("Successfully registered broker ", |it| {
-        broker(it, Registered)
+    ("Successfully registered broker ", |text| {
+        broker(text, Registered)
     }),
-    ("The broker has been unfenced", |it| broker(it, Unfenced)),
-    ("Starting controlled shutdown", |it| {
-        broker(it, ShuttingDown)
+    ("The broker has been unfenced", |text| {
+        broker(text, Unfenced)
     }),
-    ("Beginning controlled shutdown", |it| {
-        broker(it, ShuttingDown)
+    ("Starting controlled shutdown", |text| {
+        broker(text, ShuttingDown)
     }),
-    ("shut down completed", |it| broker(it, Stopped)),
+    ("Beginning controlled shutdown", |text| {
+        broker(text, ShuttingDown)
+    }),
+    ("shut down completed", |text| broker(text, Stopped)),
     // The KRaft controller.
     ("Rejecting AlterPartition request from", line::rejected),
     (" has altered ISR for ", line::isr_altered),
     ("artition change for ", line::partition_change),
     ("PartitionRecord for new partition", line::created),
     ("leader election for offline partition", line::offline),
-    ("because its session has timed out", |it| broker(it, Fenced)),
-    ("to unfence has been granted", |it| broker(it, Unfenced)),
-    ("Registering a new incarnation", |it| broker(it, Registered)),
-    ("to shut down has been granted", |it| {
-        broker(it, ShuttingDown)
+    ("because its session has timed out", |text| {
+        broker(text, Fenced)
     }),
-    ("granted a controlled shutdown", |it| {
-        broker(it, ShuttingDown)
+    ("to unfence has been granted", |text| broker(text, Unfenced)),
+    ("Registering a new incarnation", |text| {
+        broker(text, Registered)
     }),
-    ("granted an immediate shutdown", |it| {
-        broker(it, ShuttingDown)
+    ("to shut down has been granted", |text| {
+        broker(text, ShuttingDown)
+    }),
+    ("granted a controlled shutdown", |text| {
+        broker(text, ShuttingDown)
+    }),
+    ("granted an immediate shutdown", |text| {
+        broker(text, ShuttingDown)
     }),
     ("n the new epoch ", line::quorum_leader),
     ("Becoming the active controller", line::quorum_leader),
@@ -84,7 +93,7 @@ const EVENTS: &[(&str, Parser)] = &[
     ("failed to change state for", line::election_failed),
     ("initiated state change for", line::election_failed),
     ("ewly added brokers: ", line::sessions),
-    ("Shutting down broker ", |it| broker(it, ShuttingDown)),
+    ("Shutting down broker ", |text| broker(text, ShuttingDown)),
     ("Deletion of topic ", line::deletion),
     // A dump of the metadata log. `CreateTime` is the time of the records that follow.
     ("\"type\":\"PARTITION_", line::record),
@@ -138,11 +147,13 @@ const LEVEL_FIELDS: [&str; 3] = ["level\":\"", "level\": \"", "level="];
 enum Fragment {
     LogEvent(usize),
     Notable,
+    /// The bare name of a level.
     Level(usize),
+    /// The name of a level after one of [`LEVEL_FIELDS`].
     LevelField(usize),
 }
 
-/// Finds all fragments in one pass over a line.
+/// Finds all fragments in one pass over a line. The list gives the meaning of each pattern of the automaton.
 static SEARCHER: LazyLock<(AhoCorasick, Vec<Fragment>)> = LazyLock::new(|| {
     let mut all = Vec::new();
     for (index, (text, _)) in EVENTS.iter().enumerate() {
@@ -153,6 +164,7 @@ static SEARCHER: LazyLock<(AhoCorasick, Vec<Fragment>)> = LazyLock::new(|| {
             .iter()
             .map(|text| (text.to_string(), Fragment::Notable)),
     );
+
     for (index, level) in LEVELS.iter().enumerate() {
         all.push((level.to_string(), Fragment::Level(index)));
         for field in LEVEL_FIELDS {
@@ -160,6 +172,7 @@ static SEARCHER: LazyLock<(AhoCorasick, Vec<Fragment>)> = LazyLock::new(|| {
             all.extend([text.to_lowercase(), text].map(|text| (text, Fragment::LevelField(index))));
         }
     }
+
     let (texts, fragments): (Vec<_>, _) = all.into_iter().unzip();
     let searcher = AhoCorasick::builder()
         .kind(Some(AhoCorasickKind::DFA))
@@ -170,9 +183,9 @@ static SEARCHER: LazyLock<(AhoCorasick, Vec<Fragment>)> = LazyLock::new(|| {
 /// The fragments that one line has.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Matches {
-    /// The index in [`EVENTS`].
+    /// The index of the first matching row in [`EVENTS`].
     pub pattern: Option<usize>,
-    /// The index in [`LEVELS`].
+    /// The index of the line's level in [`LEVELS`].
     pub level: Option<usize>,
     /// Whether the line is a warning, an error or [`NOTABLE`].
     pub is_message: bool,
@@ -181,11 +194,14 @@ pub(crate) struct Matches {
 }
 
 impl Matches {
+    /// Searches a line for all known fragments.
     pub(crate) fn of(line: &[u8]) -> Self {
         let (searcher, fragments) = &*SEARCHER;
         let lowest = |old: Option<usize>, new: usize| Some(old.map_or(new, |old| old.min(new)));
         let is_in_name = |byte: &u8| byte.is_ascii_uppercase() || *byte == b'_';
-        let (mut matches, mut has_level) = (Matches::default(), false);
+
+        let mut matches = Matches::default();
+        let mut has_level = false;
         for found in searcher.find_overlapping_iter(line) {
             if !has_level {
                 matches.position = found.start();
@@ -203,14 +219,18 @@ impl Matches {
                 }
             }
         }
+
         matches.is_message |= matches.level.is_some_and(|level| level <= WARN);
         matches
     }
 
     /// Returns the events of the line; `None` if it is malformed.
     pub(crate) fn parse(self, text: &str) -> Option<Vec<LogEvent>> {
-        self.pattern
-            .map_or(Some(Vec::new()), |index| EVENTS[index].1(text))
+        let Some(index) = self.pattern else {
+            return Some(Vec::new());
+        };
+        let (_, parser) = EVENTS[index];
+        parser(text)
     }
 }
 

@@ -1,4 +1,7 @@
 //! Parsers for the parts of a log line: names, numbers, broker lists and times.
+//!
+//! A *mark* is the fixed text before a value, such as `offset=`. A parser returns `None` if the mark is missing, or if
+//! the value is malformed.
 
 use std::fmt;
 
@@ -41,11 +44,12 @@ pub struct Period {
 }
 
 impl Period {
-    /// Returns `None` if there is no time.
+    /// Returns the shortest period that has all `times`; `None` if there is no time.
     pub fn of(times: impl IntoIterator<Item = i64>) -> Option<Self> {
         times.into_iter().fold(None, Period::extend)
     }
 
+    /// Widens `period` so that it includes the time `at`.
     pub(super) fn extend(period: Option<Self>, at: i64) -> Option<Self> {
         Some(Period {
             first_ms: period.map_or(at, |period| period.first_ms.min(at)),
@@ -56,7 +60,11 @@ impl Period {
 
 /// The byte position of the first `mark`. `str::find` takes longer to prepare than to search one line.
 fn position(text: &str, mark: &str) -> Option<usize> {
-    let (bytes, wanted) = (text.as_bytes(), mark.as_bytes());
+    let bytes = text.as_bytes();
+    let wanted = mark.as_bytes();
+
+    // Spaces are frequent, so search for the first other byte. Skipping as many bytes of the text makes each hit the
+    // position at which the mark would start.
     let Some(skipped) = wanted.iter().position(|&byte| byte != b' ') else {
         return text.find(mark);
     };
@@ -106,6 +114,7 @@ pub(crate) fn partition(name: &str) -> Option<Name> {
 /// The broker list at the start of `text`, such as `1,2`, `[1, 2]` or `Set(1, 2)`, and the rest of the
 /// text. An empty list must have brackets.
 pub(crate) fn ids(text: &str) -> Option<(Ids, &str)> {
+    // Skip the name of a collection, such as `Set`. A name must be followed by a bracket.
     let inner = text.trim_start_matches(|c: char| c.is_ascii_alphabetic());
     let closing = match inner.chars().next()? {
         '[' => ']',
@@ -119,6 +128,7 @@ pub(crate) fn ids(text: &str) -> Option<(Ids, &str)> {
             return Some((parse_sorted_ids(list)?, &inner[list.len()..]));
         }
     };
+
     let (list, rest) = inner[1..].split_once(closing)?;
     if list.trim().is_empty() {
         Some((Ids::new(), rest))
@@ -152,29 +162,46 @@ pub(crate) fn has_shape(text: &[u8], shape: &[u8]) -> bool {
         })
 }
 
+/// A date with its time of day, in the notation of [`has_shape`].
+const DATE_SHAPE: &[u8] = b"dddd-dd-ddTdd:dd:dd";
+/// The position of the first colon in [`DATE_SHAPE`].
+const FIRST_COLON_AT: usize = 13;
+
+/// Finds the time as [`parse_time`] does, but accepts any year.
 fn any_time(line: &str, at: usize) -> Option<i64> {
     let bytes = line.as_bytes();
-    let is_date = |start: &usize| has_shape(&bytes[*start..], b"dddd-dd-ddTdd:dd:dd");
-    // The first colon of a date is its 14th byte.
-    let starts = || memchr_iter(b':', bytes.get(13..).unwrap_or_default());
-    let start =
-        (starts().rfind(|start| *start < at && is_date(start))).or_else(|| starts().find(is_date));
-    let Some(start) = start else {
-        // A dump of the metadata log, or a JSON layout of Log4j 2.
-        let field = |name| number_after(line, name);
-        return field("CreateTime: ")
-            .or_else(|| field("\"timeMillis\":"))
-            .or_else(|| {
-                let millis = field("\"epochSecond\":")?.checked_mul(1_000)?;
-                millis.checked_add(field("\"nanoOfSecond\":").unwrap_or(0) / 1_000_000)
-            });
-    };
-    let field = |from: usize, length: usize| {
-        number(&line[start + from..start + from + length]).map(|n| n as u32)
-    };
+    let is_date = |start: &usize| has_shape(&bytes[*start..], DATE_SHAPE);
+    // The position of a colon in the shortened line is where its date would start in the whole line.
+    let starts = || memchr_iter(b':', bytes.get(FIRST_COLON_AT..).unwrap_or_default());
+
+    let last_before = starts().rfind(|start| *start < at && is_date(start));
+    match last_before.or_else(|| starts().find(is_date)) {
+        Some(start) => parse_date(&line[start..]),
+        None => numeric_time(line),
+    }
+}
+
+/// Parses a time that is given as a number, in a dump of the metadata log or a JSON layout of Log4j 2.
+fn numeric_time(line: &str) -> Option<i64> {
+    let field = |name| number_after(line, name);
+    field("CreateTime: ")
+        .or_else(|| field("\"timeMillis\":"))
+        .or_else(|| {
+            let millis = field("\"epochSecond\":")?.checked_mul(1_000)?;
+            millis.checked_add(field("\"nanoOfSecond\":").unwrap_or(0) / 1_000_000)
+        })
+}
+
+/// Parses a text that starts with [`DATE_SHAPE`]. A fraction and a zone may follow: `2026-03-01T10:00:00.5+02:00`.
+fn parse_date(text: &str) -> Option<i64> {
+    let field =
+        |from: usize, length: usize| number(&text[from..from + length]).map(|value| value as u32);
     let day = NaiveDate::from_ymd_opt(field(0, 4)? as i32, field(5, 2)?, field(8, 2)?)?;
+    // A leap second counts as second 59.
     let time = day.and_hms_opt(field(11, 2)?, field(14, 2)?, field(17, 2)?.min(59))?;
-    let rest = &line[start + 19..];
+
+    // The fraction can have any number of digits. It is padded or cut to three.
+    let rest = &text[DATE_SHAPE.len()..];
     let fraction = rest.strip_prefix([',', '.']).unwrap_or("");
     let digits = fraction.bytes().take_while(u8::is_ascii_digit).count();
     let padded = fraction[..digits].bytes().chain(*b"000").take(3);
@@ -184,18 +211,24 @@ fn any_time(line: &str, at: usize) -> Option<i64> {
     } else {
         rest
     };
-    let zone_offset_minutes = match rest.as_bytes() {
+
+    let time = time.checked_sub_signed(TimeDelta::minutes(zone_offset_minutes(rest)?))?;
+    Some(time.and_utc().timestamp_millis() + millis)
+}
+
+/// Parses a zone such as `+02:00` or `-0530` at the start of `text`. Returns 0 if there is none.
+fn zone_offset_minutes(text: &str) -> Option<i64> {
+    match text.as_bytes() {
         [sign @ (b'+' | b'-'), tail @ ..] if tail.len() >= 4 && tail[0].is_ascii_digit() => {
-            let minutes = rest
+            let sign = if *sign == b'-' { -1 } else { 1 };
+            let hours = number(text.get(1..3)?)?;
+            let minutes = text
                 .get(3..)
                 .and_then(|rest| number(rest.trim_start_matches(':')));
-            let sign = if *sign == b'-' { -1 } else { 1 };
-            sign * (number(rest.get(1..3)?)? * 60 + minutes.unwrap_or(0) % 100)
+            Some(sign * (hours * 60 + minutes.unwrap_or(0) % 100))
         }
-        _ => 0,
-    };
-    let time = time.checked_sub_signed(TimeDelta::minutes(zone_offset_minutes))?;
-    Some(time.and_utc().timestamp_millis() + millis)
+        _ => Some(0),
+    }
 }
 
 /// Formats milliseconds since 1970 as `2016-12-18 15:15:55.046`.

@@ -1,4 +1,7 @@
 //! Finds log files in folders, and decompresses them.
+//!
+//! A small compressed file can expand to an enormous size. So a decoder has an *allowance* of bytes: its input raises
+//! the allowance, its output lowers it, and reading fails when none is left.
 
 use std::cell::Cell;
 use std::fs::File;
@@ -13,6 +16,7 @@ use super::Error;
 const BUFFER_BYTES: usize = 256 * 1024;
 /// A compressed file may expand to this multiple of its size, plus [`EXPANSION_BYTES_FREE`].
 const EXPANSION_MAX: u64 = 200;
+/// Any compressed file may expand to this size, so a small and repetitive log is not refused.
 const EXPANSION_BYTES_FREE: u64 = 64 * 1024 * 1024;
 /// The levels of subfolders that are searched.
 const DEPTH_MAX: usize = 8;
@@ -48,16 +52,20 @@ pub(crate) fn log_files(paths: &[PathBuf]) -> Result<Vec<PathBuf>, Error> {
     Ok(files)
 }
 
+/// Returns the logs in a folder and in `depth` levels of subfolders.
+///
 /// Skips pipes, which would block, and links to folders, which can form a cycle.
 fn logs_in(folder: &Path, depth: usize) -> Result<Vec<PathBuf>, Error> {
     let failed = |source| Error::Read {
         path: folder.to_owned(),
         source,
     };
+
     let mut files = Vec::new();
     for entry in folder.read_dir().map_err(failed)? {
         let entry = entry.map_err(failed)?;
-        let (path, name) = (entry.path(), entry.file_name());
+        let path = entry.path();
+        let name = entry.file_name();
         if entry.file_type().map_err(failed)?.is_dir() {
             // The root of a volume has this folder, and only the superuser may list it.
             if depth > 0 && name != "lost+found" {
@@ -91,23 +99,29 @@ pub(super) fn open(path: &Path) -> Result<Box<dyn BufRead>, Error> {
     } else {
         Box::new(File::open(path).map_err(failed)?)
     };
+
     let allowance = Rc::new(Cell::new(EXPANSION_BYTES_FREE));
     let mut file = BufReader::with_capacity(BUFFER_BYTES, file);
-    let compressed = |file| Compressed(file, allowance.clone());
+    let compressed = |file| Compressed {
+        file,
+        allowance: allowance.clone(),
+    };
     let decoder: Box<dyn Read> = match file.fill_buf().map_err(failed)? {
         [0x1f, 0x8b, ..] => Box::new(MultiGzDecoder::new(compressed(file))),
         // The second pattern is a skippable frame, with which `pzstd` starts a file.
         [0x28, 0xb5, 0x2f, 0xfd, ..] | [0x50..=0x5f, 0x2a, 0x4d, 0x18, ..] => {
             Box::new(zstd::Frames::new(BufReader::new(compressed(file))))
         }
+        // These are xz, bzip2 and zip.
         [0xfd, b'7', b'z', b'X', b'Z', ..] | [b'B', b'Z', b'h', ..] | [b'P', b'K', 3, 4, ..] => {
             return Err(Error::UnknownCompression(path.to_owned()));
         }
         _ => return Ok(Box::new(file)),
     };
+
     Ok(Box::new(BufReader::with_capacity(
         BUFFER_BYTES,
-        Expanded(decoder, allowance),
+        Expanded { decoder, allowance },
     )))
 }
 
@@ -115,28 +129,35 @@ pub(super) fn open(path: &Path) -> Result<Box<dyn BufRead>, Error> {
 type Allowance = Rc<Cell<u64>>;
 
 /// The input of a decoder. Each byte raises the allowance.
-struct Compressed<R>(R, Allowance);
+struct Compressed<R> {
+    file: R,
+    allowance: Allowance,
+}
 
 impl<R: Read> Read for Compressed<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let count = self.0.read(buffer)?;
-        self.1.update(|bytes| bytes + count as u64 * EXPANSION_MAX);
+        let count = self.file.read(buffer)?;
+        self.allowance
+            .update(|bytes| bytes + count as u64 * EXPANSION_MAX);
         Ok(count)
     }
 }
 
 /// The output of a decoder. It fails when the allowance is used up.
-struct Expanded<R>(R, Allowance);
+struct Expanded<R> {
+    decoder: R,
+    allowance: Allowance,
+}
 
 impl<R: Read> Read for Expanded<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let count = self.0.read(buffer)?;
-        let left = self.1.get().checked_sub(count as u64).ok_or_else(|| {
+        let count = self.decoder.read(buffer)?;
+        let left = self.allowance.get().checked_sub(count as u64).ok_or_else(|| {
             io::Error::other(format!(
                 "it expands to more than {EXPANSION_MAX} times its size; if you trust it, decompress it first"
             ))
         })?;
-        self.1.set(left);
+        self.allowance.set(left);
         Ok(count)
     }
 }
@@ -165,6 +186,7 @@ mod zstd {
             }
         }
 
+        /// Reads the header of the next frame. A skippable frame is discarded as a whole.
         fn start_frame(&mut self) -> io::Result<()> {
             match self.decoder.reset(&mut self.source) {
                 Err(FrameDecoderError::ReadFrameHeaderError(ReadFrameHeaderError::SkipFrame {

@@ -1,4 +1,7 @@
 //! Counts the ISR changes and elections of a [`History`].
+//!
+//! The unit of counting is a [`Row`]: one replica that leaves or joins. A change from the ISR 1,2,3 to 1 has two rows.
+//! The [`Summary`] groups the same rows by leader, by follower, by time and by replica.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -37,7 +40,7 @@ pub struct LeaderCounts {
     pub leader: Option<i32>,
     /// The node that made or proposed the changes.
     pub author: Author,
-    /// Summed over all partitions.
+    /// The totals of all partitions.
     pub counts: Counts,
 }
 
@@ -46,7 +49,7 @@ pub struct LeaderCounts {
 pub struct FollowerCounts {
     /// The id of the broker that left or joined.
     pub broker: i32,
-    /// Summed over all partitions.
+    /// The totals of all partitions.
     pub counts: Counts,
 }
 
@@ -57,7 +60,7 @@ pub struct Repeated {
     pub partition: Name,
     /// The id of the replica's broker.
     pub broker: i32,
-    /// From the first removal to the last.
+    /// The time from the first removal to the last.
     pub period: Option<Period>,
     /// All changes of this replica, including its returns.
     pub counts: Counts,
@@ -66,11 +69,11 @@ pub struct Repeated {
 /// Two or more removals, or additions, with at most a second between them. A proposal gives the time.
 #[derive(Serialize)]
 pub struct Burst {
-    /// From the first change to the last.
+    /// The time from the first change to the last.
     pub period: Option<Period>,
     /// Whether the replicas joined. Otherwise they left.
     pub is_expansion: bool,
-    /// `Confirmed` includes `Written`.
+    /// The outcome of all these changes. `Confirmed` includes `Written`.
     pub status: Status,
     /// The broker ids of the partitions' leaders; `None` stands for an unknown one.
     pub leaders: BTreeSet<Option<i32>>,
@@ -93,13 +96,15 @@ pub struct ElectionGroup {
     pub is_unclean: bool,
     /// The number of elections. A partition can have several.
     pub count: usize,
-    /// From the first election to the last; `None` if none has a time.
+    /// The time from the first election to the last; `None` if none has a time.
     pub period: Option<Period>,
     /// The partitions with at least one of these elections.
     pub partitions: BTreeSet<Name>,
 }
 
-/// Each list begins with its largest entry. Unclean elections come first, the others are in order of time.
+/// The counts of a history, grouped in several ways.
+///
+/// Each list of ISR changes begins with its largest entry. Unclean elections come first, and then the order is by time.
 #[derive(Serialize)]
 pub struct Summary {
     /// The totals of the whole cluster.
@@ -121,6 +126,7 @@ struct Row<'a> {
     change: &'a IsrChange,
     broker: i32,
     is_expansion: bool,
+    /// The time since the replica left, if it returns and both times are known.
     absence_ms: Option<i64>,
 }
 
@@ -139,73 +145,98 @@ impl Summary {
     /// Counts all changes, including proposals that had no effect.
     pub fn of(history: &History) -> Self {
         let rows = rows(history);
-        let name = |index: usize| history.partitions[index].name.clone();
-        let by_replica = group_by(&rows, |row| (row.change.partition, row.broker));
-        let left_repeatedly = by_replica.filter_map(|((partition, broker), rows)| {
-            let removals = rows.iter().filter(|row| !row.is_expansion);
-            let applied = removals
-                .clone()
-                .filter(|row| row.change.status.is_applied())
-                .count();
-            (applied > 1 || removals.clone().count() - applied > 1).then(|| Repeated {
-                partition: name(partition),
-                broker,
-                period: Period::of(removals.filter_map(|row| row.change.time_ms)),
-                counts: counts(&rows),
-            })
+        let by_leader = group_by(&rows, |row| {
+            (row.change.leader, row.change.author_of(row.is_expansion))
         });
-        let groups = group_by(&history.elections, |election| {
-            (election.from, election.to, election.is_unclean)
+        let by_leader = by_leader.map(|((leader, author), rows)| LeaderCounts {
+            leader,
+            author,
+            counts: counts(&rows),
         });
-        let mut elections = Vec::from_iter(groups.map(|((from, to, is_unclean), all)| {
-            ElectionGroup {
-                from,
-                to,
-                is_unclean,
-                count: all.len(),
-                period: Period::of(all.iter().filter_map(|election| election.time_ms)),
-                partitions: all
-                    .iter()
-                    .map(|election| name(election.partition))
-                    .collect(),
-            }
-        }));
-        elections.sort_by_key(|group| (!group.is_unclean, group.period));
+        let by_follower = group_by(&rows, |row| row.broker).map(|(broker, rows)| FollowerCounts {
+            broker,
+            counts: counts(&rows),
+        });
+
         Summary {
             isr_changes: counts(&Vec::from_iter(&rows)),
-            by_leader: group_by(&rows, |row| {
-                (row.change.leader, row.change.author_of(row.is_expansion))
-            })
-            .map(|((leader, author), rows)| LeaderCounts {
-                leader,
-                author,
-                counts: counts(&rows),
-            })
-            .collect(),
-            by_follower: group_by(&rows, |row| row.broker)
-                .map(|(broker, rows)| FollowerCounts {
-                    broker,
-                    counts: counts(&rows),
-                })
-                .collect(),
+            by_leader: by_leader.collect(),
+            by_follower: by_follower.collect(),
             together: bursts(&rows),
-            left_repeatedly: left_repeatedly.collect(),
-            elections,
+            left_repeatedly: left_repeatedly(history, &rows),
+            elections: election_groups(history),
         }
     }
 }
 
+/// Returns the replicas with several removals that took effect, or with several that did not.
+fn left_repeatedly(history: &History, rows: &[Row<'_>]) -> Vec<Repeated> {
+    let mut repeated = Vec::new();
+    for ((partition, broker), rows) in group_by(rows, |row| (row.change.partition, row.broker)) {
+        let removals = || rows.iter().filter(|row| !row.is_expansion);
+        let applied = removals()
+            .filter(|row| row.change.status.is_applied())
+            .count();
+        let without_effect = removals().count() - applied;
+
+        if applied > 1 || without_effect > 1 {
+            repeated.push(Repeated {
+                partition: history.partitions[partition].name.clone(),
+                broker,
+                period: Period::of(removals().filter_map(|row| row.change.time_ms)),
+                counts: counts(&rows),
+            });
+        }
+    }
+    repeated
+}
+
+/// Groups the elections by their old and new leader. The unclean ones come first.
+fn election_groups(history: &History) -> Vec<ElectionGroup> {
+    let name = |index: usize| history.partitions[index].name.clone();
+    let by_leaders = group_by(&history.elections, |election| {
+        (election.from, election.to, election.is_unclean)
+    });
+
+    let mut groups = Vec::new();
+    for ((from, to, is_unclean), elections) in by_leaders {
+        groups.push(ElectionGroup {
+            from,
+            to,
+            is_unclean,
+            count: elections.len(),
+            period: Period::of(elections.iter().filter_map(|election| election.time_ms)),
+            partitions: elections
+                .iter()
+                .map(|election| name(election.partition))
+                .collect(),
+        });
+    }
+
+    groups.sort_by_key(|group| (!group.is_unclean, group.period));
+    groups
+}
+
+/// Splits each ISR change into one row for each replica that leaves or joins.
 fn rows(history: &History) -> Vec<Row<'_>> {
-    let (mut rows, mut left_at) = (Vec::new(), BTreeMap::new());
+    let mut rows = Vec::new();
+    // The time at which each absent replica left; `None` if it is unknown.
+    let mut left_at: BTreeMap<_, Option<i64>> = BTreeMap::new();
     for change in &history.changes {
         for (broker, is_expansion) in change.replicas() {
-            let (replica, mut absence_ms) = ((change.partition, broker), None);
+            let replica = (change.partition, broker);
+            let mut absence_ms = None;
             if change.status.is_applied() && is_expansion {
-                let times = change.exact_time().zip(left_at.remove(&replica).flatten());
-                absence_ms = times.map(|(joined, left): (i64, i64)| joined - left);
+                let left_ms = left_at.remove(&replica).flatten();
+                if let Some(left_ms) = left_ms
+                    && let Some(joined_ms) = change.exact_time()
+                {
+                    absence_ms = Some(joined_ms - left_ms);
+                }
             } else if change.status.is_applied() {
                 left_at.insert(replica, change.exact_time());
             }
+
             rows.push(Row {
                 change,
                 broker,
@@ -226,27 +257,31 @@ fn counts(rows: &[&Row<'_>]) -> Counts {
             _ if row.is_expansion => counts.joined += 1,
             _ => counts.left += 1,
         }
-        counts.written += u64::from(row.change.status == Status::Written);
+        if row.change.status == Status::Written {
+            counts.written += 1;
+        }
         counts.absence_ms_max = counts.absence_ms_max.max(row.absence_ms);
     }
     counts
 }
 
+/// Returns the series of changes that have one direction and outcome, and came together. The largest comes first.
 fn bursts(rows: &[Row<'_>]) -> Vec<Burst> {
     let kind = |row: &Row<'_>| match row.change.status {
         Status::Written => (row.is_expansion, Status::Confirmed),
         status => (row.is_expansion, status),
     };
+
     let mut bursts = Vec::new();
     for ((is_expansion, status), rows) in group_by(rows, kind) {
         let dated = rows
             .iter()
             .filter_map(|row| Some((row.change.proposed_ms.or(row.change.exact_time())?, row)));
         let dated = Vec::from_iter(dated.sorted_by_key(|(at, _)| *at));
-        for burst in dated
-            .chunk_by(|a, b| b.0 - a.0 <= TOGETHER_MS)
-            .filter(|burst| burst.len() > 1)
-        {
+        let series =
+            dated.chunk_by(|(earlier_ms, _), (later_ms, _)| later_ms - earlier_ms <= TOGETHER_MS);
+
+        for burst in series.filter(|burst| burst.len() > 1) {
             let changes = || burst.iter().map(|(_, row)| row.change);
             let alone = changes().filter(|change| {
                 status.is_applied()
@@ -266,6 +301,7 @@ fn bursts(rows: &[Row<'_>]) -> Vec<Burst> {
             });
         }
     }
+
     bursts.sort_by_key(|burst| (Reverse(burst.replicas.values().sum::<u64>()), burst.period));
     bursts
 }

@@ -1,13 +1,18 @@
 //! Joins the lines about one truncation, and finds its size.
 //!
 //! Kafka logs only the new log end offset. The old one is in the line with which the broker became a follower.
+//! For example, a broker becomes a follower "from offset 120". Its fetcher and its log then each write a line about
+//! truncating to offset 100. The three lines give one [`Truncation`] of 20 records.
+//!
+//! The fetcher's line is *routine*: it also appears if nothing is removed. So it only counts if another line shows
+//! that the log was longer.
 
 use std::collections::{HashMap, HashSet};
 
 use serde::Serialize;
 
 use super::input::{Entry, Input};
-use super::line::LogEvent;
+use super::line::{LogEvent, Logged, State, TruncationLine};
 use super::scan::Name;
 
 /// The lines about one truncation are at most this many milliseconds apart.
@@ -41,7 +46,9 @@ pub struct Truncation {
 /// A truncation that may have removed nothing.
 struct Candidate<'a> {
     truncation: Truncation,
+    /// The lines about this truncation, in order of time.
     lines: Vec<&'a Entry>,
+    /// Whether no line has shown yet that records were removed.
     is_routine: bool,
 }
 
@@ -52,87 +59,142 @@ struct Follower {
     was_leader: Option<bool>,
 }
 
+/// The last known role of each replica. A key is a partition and a broker id.
+#[derive(Default)]
+struct Roles<'a> {
+    followers: HashMap<(&'a Name, i32), Follower>,
+    leaders: HashSet<(&'a Name, i32)>,
+}
+
+impl<'a> Roles<'a> {
+    /// Applies a line in which a broker becomes leader or follower. Ignores other states.
+    fn update(&mut self, name: &'a Name, state: &State, time_ms: i64) {
+        let Some(role) = state.role else {
+            return;
+        };
+        let replica = (name, role.broker);
+
+        let was_seen_leading = self.leaders.remove(&replica);
+        let was_leader = match state.old_leader {
+            Some(old_leader) => Some(old_leader == role.broker),
+            None if was_seen_leading => Some(true),
+            None => None,
+        };
+
+        if state.leader == Some(role.broker) {
+            self.followers.remove(&replica);
+            self.leaders.insert(replica);
+        } else {
+            let follower = Follower {
+                since_ms: time_ms,
+                leo: role.leo,
+                was_leader,
+            };
+            self.followers.insert(replica, follower);
+        }
+    }
+}
+
+impl<'a> Candidate<'a> {
+    fn new(name: &Name, line: &TruncationLine, entry: &Entry) -> Self {
+        Candidate {
+            truncation: Truncation {
+                time_ms: entry.time(),
+                partition: name.clone(),
+                new_leo: line.to,
+                ..Truncation::default()
+            },
+            lines: Vec::new(),
+            is_routine: true,
+        }
+    }
+
+    /// Whether a line can be about this truncation. It must not name another broker, or repeat a wording.
+    fn accepts(&self, line: &TruncationLine, entry: &Entry) -> bool {
+        let may_be_same_broker = match (line.broker, self.truncation.broker) {
+            (Some(broker), Some(known)) => broker == known,
+            _ => true,
+        };
+        may_be_same_broker
+            && self
+                .lines
+                .iter()
+                .all(|other| other.pattern != entry.pattern)
+    }
+
+    /// Takes the old log end offset from the broker's state, if that is known, recent and above the new one.
+    fn take_old_leo(&mut self, follower: Option<&mut Follower>, time_ms: i64) {
+        let truncation = &mut self.truncation;
+        if let Some(follower) = follower
+            && time_ms - follower.since_ms <= LEO_AGE_MS_MAX
+            && follower.leo > truncation.new_leo
+        {
+            truncation.was_leader = follower.was_leader;
+            truncation.old_leo = Some(follower.leo);
+            // A further truncation starts where this one ends.
+            follower.leo = truncation.new_leo;
+        } else {
+            truncation.was_leader = None;
+            truncation.old_leo = None;
+        }
+    }
+
+    /// Adds a line. The offsets that it states replace those that were known.
+    fn add(&mut self, line: &TruncationLine, entry: &'a Entry) {
+        self.lines.push(entry);
+
+        let truncation = &mut self.truncation;
+        truncation.old_leo = line.from.or(truncation.old_leo);
+        truncation.records = truncation.old_leo.map(|old| old - line.to);
+        truncation.high_watermark = line.high_watermark.or(truncation.high_watermark);
+        if line.logged == Logged::OnRemoval || truncation.records.is_some() {
+            self.is_routine = false;
+        }
+    }
+}
+
+/// Returns the truncations that removed records, in order of time.
 pub(crate) fn truncations(input: &Input) -> Vec<Truncation> {
-    let (mut followers, mut leaders) = (HashMap::new(), HashSet::new());
+    let mut roles = Roles::default();
     let mut candidates: Vec<Candidate<'_>> = Vec::new();
     // The indexes of the recent candidates, by file, partition and new log end offset.
     let mut recent: HashMap<_, Vec<usize>> = HashMap::new();
+
     for entry in &input.entries {
-        if let LogEvent::State(name, state) = &entry.event
-            && let Some((broker, leo)) = state.role
-        {
-            let was_leader = state
-                .old_leader
-                .map(|old| old == broker)
-                .or(leaders.take(&(name, broker)).map(|_| true));
-            if state.leader == Some(broker) {
-                followers.remove(&(name, broker));
-                leaders.insert((name, broker));
-            } else {
-                followers.insert(
-                    (name, broker),
-                    Follower {
-                        since_ms: entry.time_ms,
-                        leo,
-                        was_leader,
-                    },
-                );
-            }
+        if let LogEvent::State(name, state) = &entry.event {
+            roles.update(name, state, entry.time_ms);
         }
         let LogEvent::Truncation(name, line) = &entry.event else {
             continue;
         };
+
         let recent = recent.entry((entry.file, name, line.to)).or_default();
         recent.retain(|&index| {
             entry.time_ms - candidates[index].lines[0].time_ms <= SAME_TRUNCATION_MS
         });
         recent.drain(..recent.len().saturating_sub(REPLICAS_MAX));
-        let same = recent.iter().rfind(|&&index| {
-            let Candidate {
-                truncation, lines, ..
-            } = &candidates[index];
-            line.broker
-                .is_none_or(|broker| truncation.broker.is_none_or(|known| known == broker))
-                && lines.iter().all(|other| other.pattern != entry.pattern)
-        });
-        let index = same.copied().unwrap_or(candidates.len());
-        if index == candidates.len() {
-            let truncation = Truncation {
-                time_ms: entry.time(),
-                partition: name.clone(),
-                new_leo: line.to,
-                ..Truncation::default()
-            };
-            candidates.push(Candidate {
-                truncation,
-                lines: Vec::new(),
-                is_routine: true,
-            });
+
+        let same = recent
+            .iter()
+            .copied()
+            .rfind(|&index| candidates[index].accepts(line, entry));
+        let index = same.unwrap_or(candidates.len());
+        if same.is_none() {
+            candidates.push(Candidate::new(name, line, entry));
             recent.push(index);
         }
-        let Candidate {
-            truncation,
-            lines,
-            is_routine,
-        } = &mut candidates[index];
-        lines.push(entry);
-        if truncation.broker.is_none() {
-            truncation.broker = line.broker.or(input.only_writer(entry.file));
-            let follower = truncation
-                .broker
-                .and_then(|broker| followers.get_mut(&(name, broker)))
-                .filter(|follower| {
-                    entry.time_ms - follower.since_ms <= LEO_AGE_MS_MAX && follower.leo > line.to
-                });
-            truncation.was_leader = follower.as_ref().and_then(|follower| follower.was_leader);
-            truncation.old_leo =
-                follower.map(|follower| std::mem::replace(&mut follower.leo, line.to));
+
+        // Not every line names its broker, so try each one until the broker is known.
+        let candidate = &mut candidates[index];
+        if candidate.truncation.broker.is_none() {
+            let broker = line.broker.or(input.only_writer(entry.file));
+            let follower = broker.and_then(|broker| roles.followers.get_mut(&(name, broker)));
+            candidate.truncation.broker = broker;
+            candidate.take_old_leo(follower, entry.time_ms);
         }
-        truncation.old_leo = line.from.or(truncation.old_leo);
-        truncation.records = truncation.old_leo.map(|old| old - line.to);
-        truncation.high_watermark = line.high_watermark.or(truncation.high_watermark);
-        *is_routine &= line.is_routine && truncation.records.is_none();
+        candidate.add(line, entry);
     }
+
     candidates.retain(|candidate| !candidate.is_routine);
     candidates
         .into_iter()

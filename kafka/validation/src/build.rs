@@ -1,4 +1,10 @@
 //! Finds the jars, the patches and the version that a user names.
+//!
+//! A [`Build`] is the Kafka that real brokers run. Three options describe it:
+//!
+//! - `--kafka` names a release, or a folder of jars.
+//! - `--classpath` names *patches*: the user's classes or jars, which take precedence over Kafka's.
+//! - `--fixed` names *fixes*: our own changes to Kafka's classes, each for one known defect.
 
 use std::path::{Path, PathBuf};
 
@@ -16,17 +22,17 @@ const FIXES: [Defect; 5] = [
     Defect::StaleFetchOffset,
     Defect::StuckReassignment,
 ];
-/// The release that they are written for.
+/// The release that the [`FIXES`] are written for.
 const FIXED_RELEASE: &str = "4.4.0";
 
 /// A version of Kafka, and the profile that simulates it.
 #[derive(Clone)]
 pub struct Version {
-    /// For example `4.0.2` or `4.5.0-SNAPSHOT`.
+    /// The full version, such as `4.0.2` or `4.5.0-SNAPSHOT`.
     pub name: String,
-    /// It also selects KRaft or ZooKeeper.
+    /// The profile that simulates this version. It also selects KRaft or ZooKeeper.
     pub profile: Profile,
-    /// Such as `[4, 0, 2]`. An unknown version has those of its profile.
+    /// The parts of the version, such as `[4, 0, 2]`. An unknown version has those of its profile.
     numbers: Vec<u32>,
 }
 
@@ -39,6 +45,7 @@ impl std::str::FromStr for Version {
 }
 
 impl Version {
+    /// Uses the `given` profile, or else the one that covers the version. Fails if the version cannot run with it.
     fn new(name: &str, given: Option<Profile>) -> Result<Version> {
         let release = name.split('-').next().unwrap_or(name);
         let known = Profile::covering(&format!("kafka-{release}"));
@@ -48,14 +55,20 @@ impl Version {
                 "unknown Kafka version {name}; say how to configure it, such as --profile {latest}"
             ));
         };
+
         let series = profile.name().trim_start_matches("kafka-");
         let series = numbers(series.trim_end_matches("-zk"));
-        let numbers = known.map_or(series.clone(), |_| numbers(release));
+        let numbers = if known.is_some() {
+            numbers(release)
+        } else {
+            series.clone()
+        };
         let version = Version {
             name: name.to_owned(),
             profile,
             numbers,
         };
+
         let has_controller = if version.profile.controller.has_zookeeper() {
             version.is_at_least(0, 10) && !version.is_at_least(4, 0)
         } else {
@@ -84,9 +97,9 @@ fn numbers(text: &str) -> Vec<u32> {
 
 /// A release or a folder of jars, with the patches that come before it.
 pub struct Build {
-    /// That of a folder is in the name of the broker's jar.
+    /// The version of Kafka. For a folder, it comes from the name of the broker's jar.
     pub version: Version,
-    /// Empty for a release.
+    /// The jars of a folder; empty for a release.
     pub(crate) jars: Vec<PathBuf>,
     /// Folders of classes, and jars.
     pub(crate) patches: Vec<PathBuf>,
@@ -100,15 +113,20 @@ impl Build {
     /// # Errors
     /// If a path has no usable classes, or the version has no profile.
     pub fn find(kafka: &str, classpath: &[PathBuf], profile: Option<Profile>) -> Result<Build> {
+        // A release has four numbers before Kafka 1.0, and three since. Any other text is a folder.
         let (name, jars) = match numbers(kafka)[..] {
             [0, _, _, _] | [1..=u32::MAX, _, _] => (kafka.to_owned(), Vec::new()),
             _ => distribution(kafka)?,
         };
+
         let entries = classpath.iter().flat_map(std::env::split_paths);
         Ok(Build {
             version: Version::new(&name, profile)?,
             jars,
-            patches: entries.map(|it| patch(&it)).flatten_ok().try_collect()?,
+            patches: entries
+                .map(|entry| patch(&entry))
+                .flatten_ok()
+                .try_collect()?,
             fixes: Vec::new(),
         })
     }
@@ -120,7 +138,7 @@ impl Build {
     pub fn with_fixes(mut self, names: &[String]) -> Result<Build> {
         let known = FIXES.map(Defect::name);
         for name in names.iter().sorted().dedup() {
-            let Some(fix) = known.iter().find(|it| *it == name) else {
+            let Some(fix) = known.iter().find(|fix| *fix == name) else {
                 return invalid(format!(
                     "--fixed {name}: no such fix for real brokers; accepted are {}",
                     known.join(", ")
@@ -141,7 +159,7 @@ impl Build {
 /// Returns the version and the jars of a folder.
 fn distribution(folder: &str) -> Result<(String, Vec<PathBuf>)> {
     let root = std::fs::canonicalize(folder).ok();
-    let jars = root.and_then(|it| files(&it.join("libs")).or_else(|_| files(&it)).ok());
+    let jars = root.and_then(|path| files(&path.join("libs")).or_else(|_| files(&path)).ok());
     let mut jars = jars.unwrap_or_default();
     let is_extra = |jar: &Path| {
         ["-sources.jar", "doc.jar", "-test.jar", "-fixtures.jar"]
@@ -149,19 +167,23 @@ fn distribution(folder: &str) -> Result<(String, Vec<PathBuf>)> {
             .any(|end| name(jar).ends_with(end))
     };
     jars.retain(|jar| is_jar(jar) && !is_extra(jar));
+
     // Java would take the first of two versions, which may be left from an older build.
     let artifact = |jar| name(jar).split(|c: char| c.is_ascii_digit()).next();
     let mut pairs = jars.array_windows();
-    if let Some(pair) = pairs
+    if let Some([one, other]) = pairs
         .find(|[one, other]| name(one).starts_with("kafka") && artifact(one) == artifact(other))
     {
-        let [one, other] = pair.each_ref().map(|jar| name(jar));
+        let one = name(one);
+        let other = name(other);
         return invalid(format!(
             "--kafka {folder} has both {one} and {other}; keep one"
         ));
     }
+
+    // The name of the broker's jar has Scala's version and then Kafka's: `kafka_2.13-4.4.0.jar`.
     let broker = jars.iter().find_map(|jar| name(jar).strip_prefix("kafka_"));
-    match broker.and_then(|it| it.split_once('-')) {
+    match broker.and_then(|versions| versions.split_once('-')) {
         Some((_, version)) => Ok((version.replace(".jar", ""), jars)),
         None => invalid(format!(
             "--kafka {folder}: expected a release such as 4.4.0 or 0.10.1.1, or a folder that has \
@@ -178,14 +200,18 @@ fn patch(given: &Path) -> Result<Vec<PathBuf>> {
             given.display()
         ))
     };
-    let root = given.canonicalize().map_err(|it| refuse(&it.to_string()))?;
+
+    let root = given
+        .canonicalize()
+        .map_err(|error| refuse(&error.to_string()))?;
     let mut entries = Vec::new();
     // Java silently ignores a damaged jar, and a class that is not at the path of its package.
     for file in all_files(&root)? {
         let bytes = std::fs::read(&file).map_err(Error::file(&file))?;
-        let has = |part: &[u8]| bytes.windows(part.len()).rev().any(|it| it == part);
+        let has = |part: &[u8]| bytes.windows(part.len()).rev().any(|window| window == part);
         let inner = file.strip_prefix(&root).unwrap_or(&file).to_string_lossy();
         if let Some(class) = inner.strip_suffix(".class") {
+            // A class file contains its own name, after two bytes with the length.
             let constant = [&(class.len() as u16).to_be_bytes(), class.as_bytes()].concat();
             if !has(&constant) && !class.starts_with("META-INF") {
                 return Err(refuse(&format!(
@@ -199,6 +225,7 @@ fn patch(given: &Path) -> Result<Vec<PathBuf>> {
             entries.push(file);
         }
     }
+
     entries.dedup();
     if entries.is_empty() {
         return Err(refuse("no classes"));
@@ -217,14 +244,21 @@ fn is_jar(path: &Path) -> bool {
     name(path).ends_with(".jar")
 }
 
+/// Returns the last part of a path; empty if there is none, or if it is not UTF-8.
 pub(crate) fn name(path: &Path) -> &str {
-    path.file_name().and_then(|it| it.to_str()).unwrap_or("")
+    path.file_name()
+        .and_then(|name| name.to_str())
+        .unwrap_or("")
 }
 
 /// Returns the entries of a folder, sorted.
 pub(crate) fn files(folder: &Path) -> Result<Vec<PathBuf>> {
     let entries = std::fs::read_dir(folder).map_err(Error::file(folder))?;
-    Ok(entries.flatten().map(|it| it.path()).sorted().collect())
+    Ok(entries
+        .flatten()
+        .map(|entry| entry.path())
+        .sorted()
+        .collect())
 }
 
 /// Returns a regular file, or those at any depth of a folder.
@@ -234,7 +268,7 @@ pub(crate) fn all_files(path: &Path) -> Result<Vec<PathBuf>> {
     }
     files(path)?
         .iter()
-        .map(|it| all_files(it))
+        .map(|entry| all_files(entry))
         .flatten_ok()
         .collect()
 }

@@ -1,7 +1,10 @@
-//! Gives each node a network card of its own, and uses `tc` to limit it or to drop packets. It needs Linux, but no privileges.
+//! Gives each node a network card of its own, and uses `tc` to limit it or to drop packets.
 //!
-//! Each broker and the controller have a network namespace. The clients and Kafka's tools share another one. Virtual cables
-//! connect them to a bridge in one more namespace, the switch. All belong to one new user namespace.
+//! Each broker and the controller have a network namespace. The clients and Kafka's tools share another one. Virtual
+//! cables connect them to a bridge in one more namespace, the *switch*. All belong to one new user namespace, so this
+//! needs Linux, but no privileges.
+//!
+//! The cable of node 1 is the device `card` in the node's namespace, and the device `to1` in the switch.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Read;
@@ -12,6 +15,7 @@ use crate::{Error, Result};
 
 /// Stands for the machine of the clients, where the id of a node is expected.
 pub(crate) const CLIENTS: i32 = -1;
+/// The nodes get the addresses that follow this one.
 const NETWORK: Ipv4Addr = Ipv4Addr::new(10, 0, 0, 0);
 /// The rate of a card without a limit, in bytes per second.
 const UNLIMITED: u64 = 5_000_000_000;
@@ -20,7 +24,7 @@ const TOKEN_BUCKET: &str = "burst 32kb latency 50ms";
 
 /// A network namespace. It ends with the last process in it.
 struct Namespace {
-    /// It waits for the end of its standard input, so it cannot outlive this process.
+    /// The process that keeps the namespace alive. It waits for the end of its standard input, so it cannot outlive us.
     holder: Child,
 }
 
@@ -30,6 +34,8 @@ impl Namespace {
         unshare.args(["sh", "-c", "echo && exec cat"]);
         let pipes = unshare.stdin(Stdio::piped()).stdout(Stdio::piped());
         let mut holder = pipes.stderr(Stdio::piped()).spawn().map_err(unavailable)?;
+
+        // The holder prints an empty line when it runs inside the new namespace.
         let stdout = holder.stdout.as_mut().expect("stdout is piped");
         if stdout.read_exact(&mut [0]).is_ok() {
             return Ok(Namespace { holder });
@@ -38,6 +44,7 @@ impl Namespace {
         Err(unavailable(String::from_utf8_lossy(&output.stderr)))
     }
 
+    /// Returns a command that runs its further arguments in this namespace.
     fn command(&self) -> Command {
         let mut nsenter = Command::new("nsenter");
         nsenter.args(["--user", "--net", "--preserve-credentials", "--target"]);
@@ -45,6 +52,7 @@ impl Namespace {
         nsenter
     }
 
+    /// Runs a shell script in this namespace. The first failed command ends it.
     fn run(&self, script: &str) -> Result<()> {
         let script = format!("PATH=$PATH:/usr/sbin:/sbin\n{script}");
         let output = self.command().args(["sh", "-ec", &script]).output();
@@ -71,17 +79,18 @@ fn unavailable(reason: impl ToString) -> Error {
     ))
 }
 
+/// The connection of one node to the switch.
 struct Card {
     namespace: Namespace,
     address: Ipv4Addr,
-    /// The current inbound and outbound limit.
+    /// The current inbound and outbound limit, in bytes per second.
     limits: [Option<u64>; 2],
 }
 
 /// The network of a cluster with limited cards or dropped packets.
 pub(crate) struct Cards {
     switch: Namespace,
-    /// By node id.
+    /// The card of each node, by its id.
     cards: BTreeMap<i32, Card>,
     /// The sender and the receiver of the packets that the switch drops now.
     dropped: BTreeSet<(i32, i32)>,
@@ -95,6 +104,7 @@ impl Cards {
             "ip link set lo up
              ip link add name switch up type bridge",
         )?;
+
         let mut cards = BTreeMap::new();
         for (number, id) in (1..).zip(nodes.chain([CLIENTS])) {
             let namespace = Namespace::new(switch.command().args(["unshare", "--net"]))?;
@@ -108,6 +118,7 @@ impl Cards {
                  ip link set card up
                  ip address add {address}/8 dev card"
             ))?;
+
             let card = Card {
                 namespace,
                 address,
@@ -115,6 +126,7 @@ impl Cards {
             };
             cards.insert(id, card);
         }
+
         Ok(Cards {
             switch,
             cards,
@@ -122,7 +134,7 @@ impl Cards {
         })
     }
 
-    /// The worker of a mirror runs beside the clients.
+    /// Returns the card of a node. The worker of a mirror has none, and uses that of the clients.
     fn card(&self, id: i32) -> &Card {
         self.cards.get(&id).unwrap_or(&self.cards[&CLIENTS])
     }
@@ -147,8 +159,11 @@ impl Cards {
         if pairs == self.dropped {
             return Ok(());
         }
+
         let commands = pairs.symmetric_difference(&self.dropped).map(|pair| {
-            let (sender, address) = (pair.0, self.address(pair.1));
+            let &(sender, receiver) = pair;
+            let address = self.address(receiver);
+            // The last byte of the receiver's address identifies the filter, so that it can be deleted later.
             let filter = format!("dev to{sender} ingress pref {}", address.octets()[3]);
             if !pairs.contains(pair) {
                 return format!("filter delete {filter}\n");
@@ -159,6 +174,7 @@ impl Cards {
                  filter add {filter} protocol ip u32 match ip dst {address} action mirred egress redirect dev lo\n"
             )
         });
+
         let script = format!("echo '{}' | tc -batch -", String::from_iter(commands));
         self.dropped = pairs;
         self.switch.run(&script)
@@ -167,9 +183,11 @@ impl Cards {
     /// Sets what a broker's card receives and sends, in bytes per second. Does nothing if it has these limits.
     pub(crate) fn limit(&mut self, id: i32, limits: [Option<u64>; 2]) -> Result<()> {
         let card = self.cards.get_mut(&id).expect("each broker has a card");
-        if std::mem::replace(&mut card.limits, limits) == limits {
+        if card.limits == limits {
             return Ok(());
         }
+        card.limits = limits;
+
         // `tc` limits what a device sends, so the inbound limit is on the switch's end of the cable.
         let shape = |device: &str, limit: Option<u64>| {
             let bits = 8 * limit.unwrap_or(UNLIMITED).min(UNLIMITED);

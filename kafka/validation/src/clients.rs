@@ -1,4 +1,7 @@
 //! Runs Kafka's own producer and consumers, through the programs in the `java` folder.
+//!
+//! All clients share one Java process. It reads its settings from `.properties` files, and commands from its standard
+//! input. It prints `ready` after its start, `done` at its end, and one line for each [`ClientEvent`].
 
 use std::io::{BufRead, BufReader, Write};
 use std::path::PathBuf;
@@ -13,11 +16,11 @@ use crate::{Cluster, Error, Result, write};
 /// `Clients.java` makes a key from the producer's index, followed by this many bits that count its records.
 const RECORD_NUMBER_BITS: u32 = 40;
 
-/// One line of the clients' output.
+/// One line of the clients' output. It has these fields in this order, separated by spaces.
 pub(crate) struct ClientEvent<'a> {
-    /// For example `ack` or `lag`. The programs in the `java` folder describe the kinds that they print.
+    /// The kind of event, such as `ack` or `lag`. The programs in the `java` folder describe the kinds that they print.
     pub kind: &'a str,
-    /// Counted across all topics.
+    /// The index of the partition, counted across all topics.
     pub partition: usize,
     /// The key of a record, an offset, or a number of records.
     pub number: i64,
@@ -38,6 +41,7 @@ impl ClientEvent<'_> {
 pub(crate) struct ClientOutput(pub Vec<String>);
 
 impl ClientOutput {
+    /// Parses the lines of one kind, and skips malformed ones.
     pub(crate) fn events(&self, kind: &'static str) -> impl Iterator<Item = ClientEvent<'_>> {
         let lines = self.0.iter().filter(move |line| line.starts_with(kind));
         let events = lines.filter_map(|line| {
@@ -69,22 +73,24 @@ impl Clients {
     /// # Errors
     /// If the clients cannot be started, exit, or are not ready within 120 s.
     pub fn start(cluster: &mut Cluster<'_>) -> Result<Clients> {
-        let (plan, servers) = (cluster.plan, cluster.servers());
+        let plan = cluster.plan;
+        let servers = cluster.servers();
         for (name, settings) in &plan.client_properties {
             let mut text = format!("bootstrap.servers={servers}\n{settings}");
             if name == "load" {
                 // The operator bypasses the controller's proxy.
-                let (host, port) = (
-                    cluster.host(plan.controller),
-                    cluster.controller_port(plan.controller),
-                );
+                let host = cluster.host(plan.controller);
+                let port = cluster.controller_port(plan.controller);
                 text += &format!("controller.host={host}\ncontroller.port={port}\n");
             }
             write(&cluster.folder.join(format!("{name}.properties")), &text)?;
         }
+
         let mut java = cluster.java(CLIENTS, plan.main_class(), "clients");
         redirect(java.arg("."), &cluster.folder.join("clients.out"))?;
         let mut process = Process::spawn(java.stdin(Stdio::piped()).stdout(Stdio::piped()))?;
+
+        // A thread reads the output, so that a full pipe never blocks the clients.
         let output = BufReader::new(process.child.stdout.take().expect("stdout is piped"));
         let (sender, stdout) = channel();
         std::thread::spawn(move || {
@@ -93,6 +99,7 @@ impl Clients {
                 .map_while(Result::ok)
                 .try_for_each(|line| sender.send(line))
         });
+
         let mut clients = Clients {
             process,
             stdout,
@@ -125,11 +132,13 @@ impl Clients {
                 match self.stdout.try_recv() {
                     Ok(line) if line == expected => is_found = true,
                     Ok(line) => self.lines.push(line),
+                    // Without a new line, keep waiting unless the process has closed its output.
                     Err(error) => return error == TryRecvError::Disconnected,
                 }
             }
             true
         })?;
+
         if is_found {
             Ok(())
         } else {

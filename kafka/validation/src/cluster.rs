@@ -1,6 +1,10 @@
-//! A cluster of Kafka brokers on this machine.
+//! A cluster of Kafka brokers on this machine: their ports, settings files and processes.
 //!
-//! A node is a broker, the controller, the ZooKeeper server or the Connect worker of a mirror. An `id` is the id of a node.
+//! A *node* is a broker, the controller, the ZooKeeper server or the Connect worker of a mirror. An `id` is the id of a
+//! node. A KRaft cluster has either one *dedicated* controller, or several *combined* nodes, which are both broker and
+//! controller. The controllers are the *voters*, and they elect the active one.
+//!
+//! The files of node 1 are `1.properties`, `1.log`, `1.out` (its standard output and error) and the folder `1.data`.
 
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, TcpListener};
@@ -18,7 +22,7 @@ use crate::faults::drops_packets;
 use crate::limits::card_limits;
 use crate::metadata::active_controller;
 use crate::network::dropped_pairs;
-use crate::process::{Process, redirect};
+use crate::process::{Process, Signal, redirect};
 use crate::proxy::{Gate, Proxy};
 use crate::recording::Startup;
 use crate::segments::FinalLog;
@@ -28,6 +32,7 @@ use crate::{Action, Error, Kafka, Plan, Result, read, write};
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(120);
 /// An idle controller writes three records in this time (`metadata.max.idle.interval.ms`).
 const HEAD_START: Duration = Duration::from_millis(1_500);
+/// The time that a signal gets to reach its process.
 const SIGNAL_TIME: Duration = Duration::from_millis(100);
 /// The time that a combined node gets after a pause in the setup.
 const REJOIN_TIME: Duration = Duration::from_secs(3);
@@ -44,8 +49,9 @@ pub struct Cluster<'a> {
     pub(crate) plan: &'a Plan,
     /// Holds the settings, data and logs of all nodes, and is their working directory.
     pub folder: PathBuf,
-    /// [`start`](Self::start) measures it.
+    /// The times that nodes need to start. [`start`](Self::start) measures them.
     pub(crate) startup: Startup,
+    /// The port on which each node listens.
     ports: BTreeMap<i32, u16>,
     /// The second port of each combined node, on which its controller listens.
     voter_ports: BTreeMap<i32, u16>,
@@ -90,12 +96,14 @@ impl<'a> Cluster<'a> {
         Ok(cluster)
     }
 
+    /// Reserves a port for each node and each voter, and starts the proxies.
     fn choose_ports(&mut self, gate: Option<Gate>) -> std::io::Result<()> {
         let bind = |port: u16| TcpListener::bind(("127.0.0.1", port)).ok();
         let mut free = PORTS.step_by(2).filter_map(|port| {
             let lock = bind(port + 1)?;
             bind(port).map(|_| (port, lock))
         });
+
         for id in self.plan.nodes() {
             let (port, lock) = free.next().ok_or(std::io::ErrorKind::AddrInUse)?;
             self.ports.insert(id, port);
@@ -105,7 +113,9 @@ impl<'a> Cluster<'a> {
                 self.voter_ports.insert(id, port);
                 self.port_locks.push(lock);
             }
-            if let Some(gate) = gate.clone().filter(|_| !self.is_zookeeper(id)) {
+            if let Some(gate) = gate.clone()
+                && !self.is_zookeeper(id)
+            {
                 self.proxies
                     .insert(id, Proxy::start(id, self.ports[&id], gate)?);
             }
@@ -113,7 +123,9 @@ impl<'a> Cluster<'a> {
         Ok(())
     }
 
-    /// Starts the controller and the brokers, and creates the topics. `overrides` returns extra lines for a node's properties file.
+    /// Starts the controller and the brokers, and creates the topics.
+    ///
+    /// `overrides` returns extra lines for a node's properties file.
     ///
     /// # Errors
     /// If a broker does not start, or one of Kafka's tools fails.
@@ -122,17 +134,20 @@ impl<'a> Cluster<'a> {
             write(&self.properties(id), &(self.settings(id) + &overrides(id)))?;
             self.format(id)?;
         }
+
         match self.plan.dedicated_controller() {
             Some(id) if self.is_zookeeper(id) => self.launch(id)?,
             Some(id) => self.startup.controller_ms = self.start_nodes(&[id])?,
             None => {}
         }
-        // One broker starts alone, as it does after a fault.
+
+        // One broker starts alone, as it does after a fault. That gives the start-up time for the simulation.
         let mut brokers = Vec::from_iter(self.plan.brokers());
         brokers.sort_by_key(|id| *id != self.plan.controller);
         let (others, last) = brokers.split_at(brokers.len() - 1);
         self.start_nodes(others)?;
         self.startup.broker_ms = self.start_nodes(last)?;
+
         self.elect_controller()?;
         let mut topics = std::iter::zip(&self.plan.spec.topics, &self.plan.topic_properties);
         topics.try_for_each(|(topic, settings)| self.create_topic(topic, settings))
@@ -148,33 +163,36 @@ impl<'a> Cluster<'a> {
 
     /// Pauses each other active controller until the voters elect the planned one. Kafka has no command for that.
     fn elect_controller(&mut self) -> Result<()> {
-        let (start, planned) = (Instant::now(), self.plan.controller);
+        let start = Instant::now();
+        let planned = self.plan.controller;
         let active = |cluster: &Self| cluster.read_logs().map(|logs| active_controller(&logs));
+
         while let Some(other) = active(self)?.filter(|id| *id != planned) {
             // The remaining voters first miss some records, so that the planned one has the longest log.
             let mut rivals = self.plan.combined.clone();
             rivals.retain(|id| ![planned, other].contains(id));
-            rivals
-                .iter()
-                .try_for_each(|&id| self.act(Action::Pause, id))?;
-            self.wait(HEAD_START, || false)?;
+            for &id in &rivals {
+                self.act(Action::Pause, id)?;
+            }
+            self.sleep(HEAD_START)?;
+
             self.act(Action::Pause, other)?;
             // Signals are sent in the background, and no rival may fetch before this one has arrived.
-            self.wait(SIGNAL_TIME, || false)?;
-            rivals
-                .iter()
-                .try_for_each(|&id| self.act(Action::Resume, id))?;
+            self.sleep(SIGNAL_TIME)?;
+            for &id in &rivals {
+                self.act(Action::Resume, id)?;
+            }
+
             let rest = TIMEOUT.saturating_sub(start.elapsed());
-            if !self
-                .kafka
-                .monitor
-                .wait(rest, || Ok(active(self)? != Some(other)))?
-            {
+            let monitor = self.kafka.monitor;
+            let is_replaced = monitor.wait(rest, || Ok(active(self)? != Some(other)))?;
+            if !is_replaced {
                 return Err(self.failure(planned, "did not become the active controller"));
             }
+
             self.act(Action::Resume, other)?;
             // It must catch up before the next election, and renew its session before the topics are created.
-            self.wait(REJOIN_TIME, || false)?;
+            self.sleep(REJOIN_TIME)?;
         }
         Ok(())
     }
@@ -187,6 +205,7 @@ impl<'a> Cluster<'a> {
         if !self.plan.is_controller(id) || !self.processes.is_empty() {
             return format_log_dir(&self.data(id), id);
         }
+
         let mut format = self.tool("kafka.tools.StorageTool");
         format.args([
             "format",
@@ -195,7 +214,12 @@ impl<'a> Cluster<'a> {
             "-c",
             &format!("{id}.properties"),
         ]);
-        format.args(self.plan.feature.iter().flat_map(|it| ["--feature", it]));
+        format.args(
+            self.plan
+                .feature
+                .iter()
+                .flat_map(|feature| ["--feature", feature]),
+        );
         self.run("formatting the controller", &mut format)
     }
 
@@ -212,8 +236,11 @@ impl<'a> Cluster<'a> {
         self.wait_for(id, " topic-partitions source->target")
     }
 
+    /// Creates a topic with the scenario's replicas. `settings` are `key=value` lines.
     fn create_topic(&mut self, topic: &TopicSpec, settings: &str) -> Result<()> {
-        let (name, replicas) = (&topic.name, &replica_assignment(topic));
+        let name = &topic.name;
+        let replicas = &replica_assignment(topic);
+
         let mut create = self.tool("CreateTopic");
         if self.kafka.version.is_at_least(3, 0) {
             create.args([&self.servers(), name, replicas]);
@@ -236,11 +263,12 @@ impl<'a> Cluster<'a> {
         self.java(CLIENTS, class, "tools")
     }
 
+    /// Runs a tool to its end. Fails early if a node exits unexpectedly.
     fn run(&mut self, name: &str, tool: &mut Command) -> Result<()> {
         self.kafka.monitor.run(name, tool, || self.check_nodes())
     }
 
-    /// Like [`Kafka::java`], on the machine of a node or of the [`CLIENTS`].
+    /// Returns the command of [`Kafka::java`], for the machine of a node or of the [`CLIENTS`].
     pub(crate) fn java(&self, id: i32, class: &str, name: &str) -> Command {
         let mut java = self.kafka.java(class, name);
         if let Some(cards) = &self.cards {
@@ -252,7 +280,8 @@ impl<'a> Cluster<'a> {
 
     /// Applies the limits of the cards and the dropped packets of this time of the scenario.
     pub(crate) fn update_network(&mut self, now: SimTime) -> Result<()> {
-        let (Some(cards), spec) = (&mut self.cards, &self.plan.spec) else {
+        let spec = &self.plan.spec;
+        let Some(cards) = &mut self.cards else {
             return Ok(());
         };
         cards.drop_packets(dropped_pairs(spec, self.plan.dedicated_controller(), now))?;
@@ -287,10 +316,20 @@ impl<'a> Cluster<'a> {
         monitor.wait(timeout, || self.check_nodes().map(|()| is_done()))
     }
 
+    /// Waits for the whole `duration`. Fails if a node exits unexpectedly.
+    pub(crate) fn sleep(&mut self, duration: Duration) -> Result<()> {
+        self.wait(duration, || false)?;
+        Ok(())
+    }
+
+    /// Fails if a node has exited although nobody stopped it.
     fn check_nodes(&mut self) -> Result<()> {
-        let mut running = self.processes.iter_mut().filter(|it| !it.1.is_ending);
-        let exited = running.find_map(|(id, process)| process.has_exited().then_some(*id));
-        exited.map_or(Ok(()), |id| Err(self.failure(id, "exited unexpectedly")))
+        for (&id, process) in &mut self.processes {
+            if !process.is_ending && process.has_exited() {
+                return Err(self.failure(id, "exited unexpectedly"));
+            }
+        }
+        Ok(())
     }
 
     fn failure(&self, id: i32, problem: &str) -> Error {
@@ -378,13 +417,16 @@ impl<'a> Cluster<'a> {
             .expect("a plan names nodes that exist")
     }
 
+    /// Returns the content of a node's properties file.
     fn settings(&self, id: i32) -> String {
-        let (host, port, controller) = (self.host(id), self.ports[&id], self.plan.controller);
+        let host = self.host(id);
+        let port = self.ports[&id];
         if self.is_zookeeper(id) {
             return format!(
                 "dataDir={id}.data\nclientPort={port}\nclientPortAddress={host}\nadmin.enableServer=false\n"
             );
         }
+
         let is_dedicated = Some(id) == self.plan.dedicated_controller();
         let (mut role, name) = if is_dedicated {
             ("controller", "CONTROLLER")
@@ -400,7 +442,8 @@ impl<'a> Cluster<'a> {
         if !is_dedicated || self.kafka.version.is_at_least(3, 9) {
             listeners += &format!("advertised.listeners={name}://{}\n", self.address(id));
         }
-        let address = self.address(controller);
+
+        let address = self.address(self.plan.controller);
         let mut membership = if self.plan.has_zookeeper() {
             format!("broker.id={id}\nzookeeper.connect={address}\n")
         } else {
@@ -410,11 +453,14 @@ impl<'a> Cluster<'a> {
                 self.voters()
             )
         };
-        let broker = self.plan.spec.brokers.iter().find(|broker| broker.id == id);
-        if let Some(rack) = broker.and_then(|broker| broker.rack.as_ref()) {
-            membership += &format!("broker.rack={rack}\n");
+
+        if let Some(broker) = self.plan.spec.brokers.iter().find(|broker| broker.id == id) {
+            if let Some(rack) = &broker.rack {
+                membership += &format!("broker.rack={rack}\n");
+            }
+            membership += &format!("num.io.threads={}\n", broker.io_threads);
         }
-        membership.extend(broker.map(|it| format!("num.io.threads={}\n", it.io_threads)));
+
         let common = include_str!("../server.properties");
         format!(
             "{common}{}{membership}listeners={listeners}log.dirs={id}.data\n",
@@ -422,8 +468,9 @@ impl<'a> Cluster<'a> {
         )
     }
 
+    /// Starts the process of a node, and does not wait until it is ready.
     fn launch(&mut self, id: i32) -> Result<()> {
-        let (class, files) = if self.plan.mirror == Some(id) {
+        let (class, file_count) = if self.plan.mirror == Some(id) {
             // The worker and its connector each take a file.
             ("org.apache.kafka.connect.cli.ConnectStandalone", 2)
         } else if self.is_zookeeper(id) {
@@ -432,7 +479,7 @@ impl<'a> Cluster<'a> {
             ("kafka.Kafka", 1)
         };
         let mut java = self.java(id, class, &id.to_string());
-        java.args(vec![format!("{id}.properties"); files]);
+        java.args(vec![format!("{id}.properties"); file_count]);
         redirect(&mut java, &self.log(id).with_extension("out"))?;
         self.processes.insert(id, Process::spawn(&mut java)?);
         Ok(())
@@ -446,21 +493,24 @@ impl<'a> Cluster<'a> {
     /// # Panics
     /// If no node with this id has been started.
     pub fn act(&mut self, action: Action, id: i32) -> Result<()> {
-        let (monitor, process) = (self.kafka.monitor, self.process(id));
+        let monitor = self.kafka.monitor;
+        let process = self.process(id);
         if matches!(action, Action::Start | Action::LoseDisk) {
             monitor.wait(TIMEOUT, || Ok(process.has_exited()))?;
         }
-        let sent = process.signal(match action {
-            Action::Pause => "STOP",
-            Action::Resume => "CONT",
-            Action::Kill => "KILL",
-            Action::Terminate => "TERM",
+
+        let signal = match action {
+            Action::Pause => Signal::Stop,
+            Action::Resume => Signal::Cont,
+            Action::Kill => Signal::Kill,
+            Action::Terminate => Signal::Term,
             Action::Start => return self.launch(id),
             Action::LoseDisk => {
                 std::fs::remove_dir_all(self.data(id)).map_err(Error::file(&self.data(id)))?;
                 return self.format(id);
             }
-        });
+        };
+        let sent = process.signal(signal);
         sent.map_err(|error| self.failure(id, &format!("got no signal ({error})")))
     }
 }
@@ -477,7 +527,9 @@ pub fn format_log_dir(folder: &Path, id: i32) -> Result<()> {
 /// Returns the value for `--replica-assignment`, such as `1:2:3,2:3:1`.
 fn replica_assignment(topic: &TopicSpec) -> String {
     let partitions = topic.partitions.iter();
-    partitions.map(|it| it.replicas.iter().join(":")).join(",")
+    partitions
+        .map(|partition| partition.replicas.iter().join(":"))
+        .join(",")
 }
 
 impl Drop for Cluster<'_> {

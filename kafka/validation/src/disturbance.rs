@@ -1,4 +1,7 @@
 //! Finds the signs that the machine was too slow for a run. Times are milliseconds since the start of the scenario.
+//!
+//! A busy machine causes faults that the scenario does not have, such as a fenced broker. Each such *disturbance* makes
+//! the run incomplete. The limits below are judgements: lower ones reject sound runs, and higher ones miss delays.
 
 use isrlab_sim::history::Findings;
 use isrlab_sim::spec::{BrokerFault, Effect, LinkSet, Node, Stop};
@@ -13,7 +16,7 @@ const SIGNAL_DELAY_MAX_MS: u64 = 500;
 const RESPONSE_DELAY_MAX_MS: i64 = 1_000;
 /// Before the first fault, a record may wait this much longer than twice the simulated time.
 const EXTRA_WAIT_MAX_MS: u64 = 5_000;
-/// A fault explains a fencing for this many session timeouts after its end, because heartbeats back off before Kafka 4.0.
+/// A fault explains a fencing for this many session timeouts after its end. Heartbeats back off before Kafka 4.0.
 const SESSIONS_AFTER_FAULT: u64 = 2;
 
 /// Returns one message for each sign. `responses` has the index of each admin action, and the time of its response.
@@ -31,11 +34,13 @@ pub(crate) fn find(
             applied.longest_gap_ms
         ));
     }
+
     let wait_ms = early_wait_ms(findings, &plan.fault_starts);
     // With limited cards, such a wait is the result that the run should measure.
     if wait_ms > 2 * plan.early_wait_ms + EXTRA_WAIT_MAX_MS && !plan.spec.has_shared_limits() {
         found.push(format!("records waited for {wait_ms} ms without a fault"));
     }
+
     for &(index, at_ms) in responses {
         let fault = &plan.fault_starts[index];
         let delay_ms = at_ms - fault.at_ms as i64;
@@ -43,6 +48,7 @@ pub(crate) fn find(
             found.push(format!("{} took {delay_ms} ms", fault.name));
         }
     }
+
     for (at_ms, event) in events {
         match *event {
             RecordedEvent::Fenced(broker)
@@ -58,10 +64,12 @@ pub(crate) fn find(
             _ => {}
         }
     }
+
     found.dedup();
     found
 }
 
+/// Whether some fault of the scenario can explain that `broker` was fenced at this time.
 fn is_fencing_planned(plan: &Plan, applied: &Applied, broker: i32, at_ms: u64) -> bool {
     let session_ms = plan.spec.replication.broker_session_timeout.as_millis();
     plan.spec.faults.iter().enumerate().any(|(index, fault)| {
@@ -69,26 +77,27 @@ fn is_fencing_planned(plan: &Plan, applied: &Applied, broker: i32, at_ms: u64) -
         let start = fault.schedule.at.as_millis();
         let end =
             start + fault.effect.active_time().as_millis() + SESSIONS_AFTER_FAULT * session_ms;
+        let has_started = start <= at_ms;
+        let is_recent = (start..end).contains(&at_ms);
+
         match &fault.effect {
             // A fault of a voter can delay the heartbeats and the fencing of any broker.
             Effect::Brokers(_, BrokerFault::Stop(..)) | Effect::Restarts(..)
                 if !plan.combined.is_empty() =>
             {
-                start <= at_ms
+                has_started
             }
-            _ if !plan.combined.is_empty() => (start..end).contains(&at_ms),
+            _ if !plan.combined.is_empty() => is_recent,
             // A shutdown lasts until the broker reaches the controller.
             Effect::Brokers(_, BrokerFault::Stop(Stop::Shutdown, _)) | Effect::Restarts(..) => {
-                is_target && start <= at_ms
+                is_target && has_started
             }
-            Effect::Controller(..) => (start..end).contains(&at_ms),
+            Effect::Controller(..) => is_recent,
             Effect::Links(LinkSet::Between { from, to, .. }, ..) => {
                 let is_member = |node| from.contains(&node) || to.contains(&node);
-                is_member(Node::Controller)
-                    && is_member(Node::Broker(broker))
-                    && (start..end).contains(&at_ms)
+                is_member(Node::Controller) && is_member(Node::Broker(broker)) && is_recent
             }
-            _ => is_target && (start..end).contains(&at_ms),
+            _ => is_target && is_recent,
         }
     })
 }
@@ -108,6 +117,7 @@ mod tests {
                     fault = [{ name = 'cut', kind = 'partition', from = 2, to = 'controller', at = '10s', for = '10s' }]";
         let scenario = isrlab_scenarios::Scenario::parse(text, "t").unwrap();
         let plan = Plan::new(&scenario, &"4.4.0".parse().unwrap()).unwrap();
+
         let count = |broker, at_ms, longest_gap_ms, response_ms, stalled_at_ms| {
             let mut findings = Findings::default();
             findings.outages.observed = Timelines::new(1);
@@ -127,6 +137,7 @@ mod tests {
             };
             find(&plan, &findings, &applied, &[(0, response_ms)], &events).len()
         };
+
         assert_eq!(count(2, 19_000, 20, 10_100, 9_900), 0);
         assert_eq!(count(1, 19_000, 20, 10_100, 9_900), 1);
         assert_eq!(count(2, 60_000, 900, 12_000, 1_000), 4);

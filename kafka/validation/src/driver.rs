@@ -1,4 +1,7 @@
-//! Applies the faults of a plan in real time, except those that the proxies apply. Times are milliseconds since the start.
+//! Applies the faults of a plan in real time, except those that the proxies apply.
+//!
+//! The driver is a loop. Each round updates the network, resumes or restarts the nodes that are due, and starts the
+//! faults whose time has come. Times are milliseconds since the start. An `index` is that of a fault in the plan.
 //!
 //! Faults can overlap. As in the simulator, a fault has no effect on a broker without a process, and an operator's
 //! request has none while the controller is down.
@@ -18,13 +21,15 @@ use crate::metadata::PartitionMetadata;
 use crate::recording::{RecordedAction, Startup};
 use crate::{Action, Cluster, Phase, Result};
 
+/// The sleep between two rounds. A shorter one makes faults more punctual, and uses more of the processor.
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// The record of what the driver did.
 #[derive(Default)]
 pub(crate) struct Applied {
-    /// The times with which it planned.
+    /// The start-up times of nodes that the driver assumed.
     pub startup: Startup,
+    /// The operations on processes, in order of time.
     pub actions: Vec<RecordedAction>,
     /// The broker that each fault affected, by the index of the fault.
     pub brokers: BTreeMap<usize, i32>,
@@ -36,23 +41,25 @@ pub(crate) struct Applied {
     pub longest_gap_ms: u64,
 }
 
+/// The state of a node's process. A pause does not change it.
 #[derive(Clone, Copy, Default, PartialEq)]
 enum State {
     #[default]
     Running,
-    /// It has received SIGTERM. `restart_after` counts from its exit.
+    /// The process has received SIGTERM. `restart_after` counts from its exit.
     Stopping {
         restart_after: Option<u64>,
     },
     Stopped,
 }
 
+/// The state of a node, and the steps that are scheduled for it.
 #[derive(Clone, Copy, Default)]
 struct Node {
     state: State,
     paused_until: Option<u64>,
     starts_at: Option<u64>,
-    /// Its next start is with an empty disk.
+    /// Whether the node gets an empty disk before its next start.
     is_replaced: bool,
 }
 
@@ -64,13 +71,14 @@ struct Driver<'a, 'b> {
     applied: Applied,
 }
 
-/// Returns when the scenario ends.
+/// Applies each fault at its time after `started`. Returns when the scenario ends.
 pub(crate) fn apply_faults(
     cluster: &mut Cluster<'_>,
     clients: &mut Clients,
     started: Instant,
 ) -> Result<Applied> {
-    let (plan, monitor) = (cluster.plan, cluster.kafka.monitor);
+    let plan = cluster.plan;
+    let monitor = cluster.kafka.monitor;
     let ids = Vec::from_iter(plan.nodes().chain(plan.mirror));
     let mut driver = Driver {
         applied: Applied {
@@ -82,6 +90,7 @@ pub(crate) fn apply_faults(
         started,
         nodes: ids.iter().map(|&id| (id, Node::default())).collect(),
     };
+
     let mut faults = plan.spec.faults.iter().enumerate().peekable();
     let mut now = 0;
     while now < plan.spec.duration.as_millis() {
@@ -93,14 +102,22 @@ pub(crate) fn apply_faults(
         {
             driver.apply(index, fault)?;
         }
+
         sleep(POLL_INTERVAL);
-        let before = std::mem::replace(&mut now, driver.now());
+        let before = now;
+        now = driver.now();
         driver.applied.longest_gap_ms = driver.applied.longest_gap_ms.max(now - before);
-        if before == 0 || now / 1_000 > before / 1_000 {
+        let is_new_second = now / 1_000 > before / 1_000;
+        if before == 0 || is_new_second {
             (monitor.progress)(Phase::Running { elapsed_ms: now });
         }
     }
-    driver.applied.skipped.extend(faults.map(|it| it.0));
+
+    // The scenario has ended before the remaining faults.
+    driver
+        .applied
+        .skipped
+        .extend(faults.map(|(index, _)| index));
     Ok(driver.applied)
 }
 
@@ -115,11 +132,13 @@ impl Driver<'_, '_> {
             .expect("a plan names nodes that exist")
     }
 
+    /// Records that a fault had no effect.
     fn skip(&mut self, index: usize) -> Result<()> {
         self.applied.skipped.insert(index);
         Ok(())
     }
 
+    /// Records an operation on a node's process, and performs it.
     fn act(&mut self, action: Action, id: i32) -> Result<()> {
         self.applied.actions.push(RecordedAction {
             at_ms: self.now() as i64,
@@ -138,22 +157,26 @@ impl Driver<'_, '_> {
                 node.starts_at = node.starts_at.or(restart_after.map(|after| now + after));
             } else {
                 self.applied.exited.insert(id);
+                // The exit is a result of the run, so later waits must not fail because of it.
                 self.cluster.process(id).is_ending = true;
             }
             node.state = State::Stopped;
         }
+
         let is_stopped = node.state == State::Stopped;
-        if node.paused_until.take_if(|end| *end <= now).is_some() && !is_stopped {
-            self.act(Action::Resume, id)?;
+        if node.paused_until.is_some_and(|end| end <= now) {
+            node.paused_until = None;
+            if !is_stopped {
+                self.act(Action::Resume, id)?;
+            }
         }
+
         let may_start = is_stopped && node.paused_until.is_none();
-        if node
-            .starts_at
-            .take_if(|at| may_start && *at <= now)
-            .is_some()
-        {
+        if may_start && node.starts_at.is_some_and(|at| at <= now) {
+            node.starts_at = None;
             node.state = State::Running;
-            if std::mem::take(&mut node.is_replaced) {
+            if node.is_replaced {
+                node.is_replaced = false;
                 self.act(Action::LoseDisk, id)?;
             }
             self.act(Action::Start, id)?;
@@ -162,9 +185,12 @@ impl Driver<'_, '_> {
         Ok(())
     }
 
+    /// Starts a fault, and schedules its end for [`Self::poll`].
     fn apply(&mut self, index: usize, fault: &FaultSpec) -> Result<()> {
-        let (plan, at) = (self.cluster.plan, fault.schedule.at.as_millis());
+        let plan = self.cluster.plan;
+        let at = fault.schedule.at.as_millis();
         let end = at + fault.effect.active_time().as_millis();
+
         match fault.effect {
             Effect::Admin(ref command) => self.administer(index, command),
             Effect::Controller(how, _) => {
@@ -203,6 +229,7 @@ impl Driver<'_, '_> {
         }
     }
 
+    /// Pauses or stops a broker until `end`. A stop without a restart time is final.
     fn apply_to_broker(
         &mut self,
         index: usize,
@@ -221,6 +248,7 @@ impl Driver<'_, '_> {
         if state == State::Stopped {
             return self.skip(index);
         }
+
         self.applied.brokers.insert(index, id);
         match fault {
             BrokerFault::Pause(_) => self.pause(id, end),
@@ -250,6 +278,7 @@ impl Driver<'_, '_> {
         Ok(())
     }
 
+    /// Pauses a node until `end`, or prolongs its current pause.
     fn pause(&mut self, id: i32, end: u64) -> Result<()> {
         let earlier = self.node(id).paused_until;
         self.node(id).paused_until = earlier.max(Some(end));
@@ -271,8 +300,10 @@ impl Driver<'_, '_> {
         self.act(Action::Terminate, id)
     }
 
+    /// Reads the current leader and replicas of a partition from the nodes' logs.
     fn metadata(&self, target: PartitionRef) -> Result<PartitionMetadata> {
-        let (plan, logs) = (self.cluster.plan, self.cluster.read_logs()?);
+        let plan = self.cluster.plan;
+        let logs = self.cluster.read_logs()?;
         let partition = plan.partitions.iter().position(|other| *other == target);
         let partition = partition.expect("a fault names a partition that exists");
         Ok(PartitionMetadata::from_kraft(
@@ -290,11 +321,13 @@ impl Driver<'_, '_> {
         if controller.state == State::Stopped || controller.paused_until.is_some() {
             return self.skip(index);
         }
+
         let command = |action: &str, (topic, partition): PartitionRef, numbers: &[i32]| {
             let numbers = String::from_iter(numbers.iter().map(|number| format!(" {number}")));
             let topic = &plan.spec.topics[topic].name;
             format!("{index} {action} {topic} {partition}{numbers}")
         };
+
         let line = match *request {
             Command::Reassign(ref moves) => {
                 for (&partition, replicas) in &moves.targets {

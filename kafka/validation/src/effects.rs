@@ -1,16 +1,21 @@
 //! Finds what became of each fault on the real cluster.
+//!
+//! A fault with `after` waits for an event, its *trigger*. The broker that the event is about is its *subject*. The
+//! harness does not wait: it starts the fault at the time that a simulation gave. So this module checks afterwards that
+//! the real cluster had the same event by then.
 
-use isrlab_kafka::logs::{Logs, number_after, parse_time};
+use isrlab_kafka::logs::{Author, Logs, number_after, parse_time};
 use isrlab_sim::spec::FaultTrigger;
 
 use crate::Plan;
 use crate::driver::Applied;
 use crate::history::Observations;
+use crate::metadata::PartitionState;
 
 /// One occurrence of a fault, or a fault that never started.
 #[derive(Clone, Debug)]
 pub struct FaultResult {
-    /// Its name in the scenario.
+    /// The name of the fault in the scenario.
     pub name: String,
     /// The time of the scenario; `None` if it never started.
     pub at_ms: Option<u64>,
@@ -21,10 +26,10 @@ pub struct FaultResult {
 /// The effect of a fault.
 #[derive(Clone, Debug, PartialEq, Eq, strum::Display)]
 pub enum FaultStatus {
-    /// It took effect, after its trigger if it has one.
+    /// The fault took effect, after its trigger if it has one.
     #[strum(to_string = "applied")]
     Applied,
-    /// Its target was down, or the scenario ended first.
+    /// The fault's target was down, or the scenario ended first.
     #[strum(to_string = "no effect")]
     NoEffect,
     /// The controller's errors for an admin action.
@@ -53,16 +58,20 @@ pub(crate) fn results(
         let events = fault
             .schedule
             .after
-            .map(|it| events(it.event, seen, logs, controller_log));
-        let (count, starts) = (results.len(), plan.fault_starts.iter().enumerate());
+            .map(|trigger| events(trigger.event, seen, logs, controller_log));
+
+        let count_before = results.len();
+        let starts = plan.fault_starts.iter().enumerate();
         for (index, start) in starts.filter(|(_, start)| start.name == fault.name) {
             let waiting = fault.schedule.at.as_millis() as i64..=start.at_ms as i64;
-            let is_trigger = |&(at, subject): &(i64, i32)| {
-                waiting.contains(&(at - seen.window.start))
-                    && start.subject.is_none_or(|id| id == subject)
+            let is_trigger = |event: &TriggerEvent| {
+                waiting.contains(&(event.time_ms - seen.window.start))
+                    && start.subject.is_none_or(|id| id == event.subject)
             };
             let mut responses = seen.clients.events("admin");
-            let error = responses.find(|it| it.number == index as i64 && !it.detail.is_empty());
+            let error = responses
+                .find(|response| response.number == index as i64 && !response.detail.is_empty());
+
             let status = match (&events, error) {
                 (Some(events), _) if !events.iter().any(is_trigger) => FaultStatus::NotTriggered,
                 (_, Some(error)) => FaultStatus::Refused(error.detail.to_owned()),
@@ -71,28 +80,46 @@ pub(crate) fn results(
             };
             results.push(result(Some(start.at_ms), status));
         }
-        if results.len() == count {
-            let status = events.map_or(FaultStatus::NoEffect, |_| FaultStatus::NotTriggered);
+
+        let has_started = results.len() > count_before;
+        if !has_started {
+            let status = if events.is_some() {
+                FaultStatus::NotTriggered
+            } else {
+                FaultStatus::NoEffect
+            };
             results.push(result(None, status));
         }
     }
     results
 }
 
-/// Returns each event of a kind, as its time in milliseconds since 1970 and its subject.
+/// An event on the real cluster that can trigger a fault.
+struct TriggerEvent {
+    /// Milliseconds since 1970.
+    time_ms: i64,
+    /// The id of the broker that the event is about.
+    subject: i32,
+}
+
+/// Returns each event of a kind. Events without a known time or subject are left out.
 fn events(
     kind: FaultTrigger,
     seen: &Observations<'_>,
     logs: &Logs,
     controller_log: &str,
-) -> Vec<(i64, i32)> {
+) -> Vec<TriggerEvent> {
     use FaultTrigger::*;
+
+    let event = |time_ms: i64, subject: i32| TriggerEvent { time_ms, subject };
     let logged = |pattern: &str| {
-        let lines = controller_log.lines();
-        let event = |line| Some((parse_time(line, 0)?, number_after(line, "broker ")? as i32));
-        Vec::from_iter(lines.filter(|it| it.contains(pattern)).filter_map(event))
+        let lines = controller_log.lines().filter(|line| line.contains(pattern));
+        Vec::from_iter(lines.filter_map(|line| {
+            let time_ms = parse_time(line, 0)?;
+            Some(event(time_ms, number_after(line, "broker ")? as i32))
+        }))
     };
-    let only_in = |one: &[i32], other: &[i32]| one.iter().copied().find(|id| !other.contains(id));
+
     let partitions = seen.metadata.iter();
     match kind {
         BrokerFenced => logged(", fenced=1,"),
@@ -102,40 +129,56 @@ fn events(
             .history
             .changes
             .iter()
-            .filter(|it| it.author != isrlab_kafka::logs::Author::Controller)
-            .filter_map(|it| Some((it.proposed_ms.or(it.time_ms)?, it.replicas().next()?.0)))
+            .filter(|change| change.author != Author::Controller)
+            .filter_map(|change| {
+                let time_ms = change.proposed_ms.or(change.time_ms)?;
+                let (broker, _) = change.replicas().next()?;
+                Some(event(time_ms, broker))
+            })
             .collect(),
         Truncation => logs
             .truncations
             .iter()
-            .filter_map(|it| it.time_ms.zip(it.broker))
+            .filter_map(|truncation| Some(event(truncation.time_ms?, truncation.broker?)))
             .collect(),
-        BecomeLeader => (partitions.flat_map(|it| &it.leader_starts))
-            .map(|it| (it.time_ms, it.broker))
+        BecomeLeader => partitions
+            .flat_map(|partition| &partition.leader_starts)
+            .map(|start| event(start.time_ms, start.broker))
             .collect(),
         // Brokers do not log appends. An acknowledgement proves one.
         Append => Vec::from_iter(seen.clients.events("ack").filter_map(|ack| {
             let mut starts = seen.metadata[ack.partition].leader_starts.iter();
-            Some((
-                ack.time_ms,
-                starts.rfind(|it| it.time_ms <= ack.time_ms)?.broker,
-            ))
+            let leader = starts.rfind(|start| start.time_ms <= ack.time_ms)?;
+            Some(event(ack.time_ms, leader.broker))
         })),
         IsrShrink | IsrExpand | Election | ReassignmentCompleted => {
-            let changes = partitions.flat_map(|it| it.states.array_windows());
+            let changes = partitions.flat_map(|partition| partition.states.array_windows());
             Vec::from_iter(changes.filter_map(|[old, new]| {
-                let subject = match kind {
-                    IsrShrink => only_in(&old.isr, &new.isr),
-                    IsrExpand => only_in(&new.isr, &old.isr),
-                    Election => new.leader.filter(|_| new.leader != old.leader),
-                    _ => match only_in(&old.adding, &new.adding) {
-                        Some(added) => new.replicas.contains(&added).then_some(added),
-                        None => only_in(&old.replicas, &new.replicas),
-                    },
-                };
-                Some((new.time_ms, subject?))
+                let subject = subject_of_change(kind, old, new)?;
+                Some(event(new.time_ms, subject))
             }))
         }
+    }
+}
+
+/// Returns the subject of a partition's change; `None` if the change is no event of this kind.
+fn subject_of_change(
+    kind: FaultTrigger,
+    old: &PartitionState,
+    new: &PartitionState,
+) -> Option<i32> {
+    let only_in = |one: &[i32], other: &[i32]| one.iter().copied().find(|id| !other.contains(id));
+    match kind {
+        FaultTrigger::IsrShrink => only_in(&old.isr, &new.isr),
+        FaultTrigger::IsrExpand => only_in(&new.isr, &old.isr),
+        FaultTrigger::Election => new.elected_since(old),
+        FaultTrigger::ReassignmentCompleted => match only_in(&old.adding, &new.adding) {
+            Some(added) if new.replicas.contains(&added) => Some(added),
+            // The new replica is gone, so the reassignment was cancelled.
+            Some(_) => None,
+            None => only_in(&old.replicas, &new.replicas),
+        },
+        _ => None,
     }
 }
 

@@ -1,4 +1,4 @@
-//! The errors of this crate.
+//! The errors of this crate, and their exit codes. The error of a failed process quotes a part of its output.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -7,6 +7,13 @@ use isrlab_runner::{ExitCode, RunError};
 use isrlab_scenarios::LoadError;
 use isrlab_sim::SelfCheckFailure;
 use isrlab_sim::spec::SpecError;
+
+/// An error quotes this many lines of each file. More would give more context, but bury the problem.
+const QUOTED_LINES: usize = 6;
+/// A quoted line is cut after this many characters.
+const QUOTED_CHARS_MAX: usize = 400;
+/// A line with one of these texts reports an error.
+const ERROR_MARKS: [&str; 4] = ["ERROR", "FATAL", "error: ", "Exception in"];
 
 /// A result whose error is that of this crate by default.
 pub type Result<T, E = Error> = std::result::Result<T, E>;
@@ -52,6 +59,7 @@ pub enum Error {
 }
 
 impl Error {
+    /// Returns a function for `map_err` that adds `path` to an I/O error.
     pub(crate) fn file(path: &Path) -> impl FnOnce(io::Error) -> Error {
         move |source| Error::File {
             path: path.to_owned(),
@@ -61,24 +69,20 @@ impl Error {
 
     /// Adds a part of each file to `problem`: its first error, or else its end.
     pub(crate) fn process(mut problem: String, files: &[impl AsRef<Path>]) -> Error {
-        const LINES: usize = 6;
         for file in files {
             let text = crate::read(file.as_ref()).unwrap_or_default();
             // Maven resets the colour even in batch mode.
             let text = text.replace("\x1b[0m", "");
             let is_noise = |line: &str| line.starts_with("SLF4J") || line.starts_with("\t");
             let lines = Vec::from_iter(text.lines().filter(|line| !is_noise(line)));
-            let words = ["ERROR", "FATAL", "error: ", "Exception in"];
-            let first = lines
+
+            let first_error = lines
                 .iter()
-                .position(|it| words.iter().any(|word| it.contains(word)));
-            let start = first.unwrap_or(lines.len().saturating_sub(LINES));
-            problem.extend(
-                lines[start..]
-                    .iter()
-                    .take(LINES)
-                    .map(|it| format!("\n  {it:.400}")),
-            );
+                .position(|line| ERROR_MARKS.iter().any(|mark| line.contains(mark)));
+            let start = first_error.unwrap_or(lines.len().saturating_sub(QUOTED_LINES));
+            for line in lines[start..].iter().take(QUOTED_LINES) {
+                problem += &format!("\n  {line:.QUOTED_CHARS_MAX$}");
+            }
         }
         Error::Process(problem)
     }

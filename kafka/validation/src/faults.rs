@@ -1,4 +1,7 @@
-//! Queries about the faults of a scenario.
+//! Queries about the faults of a scenario: whether the harness can apply one, by which means, and when.
+//!
+//! The *proxies* (`proxy.rs`) delay messages, and the *switch* (`cards.rs`) drops packets. `driver.rs` sends signals
+//! and admin requests. All need faults that happen once at a known time, which [`at_fixed_times`] provides.
 
 use isrlab_scenarios::file::FaultKind;
 use isrlab_sim::engine::SimTime;
@@ -81,12 +84,15 @@ pub(crate) fn at_fixed_times(
         let fault = faults.iter().find(|fault| fault.name == start.name);
         let unknown = || Error::Invalid(format!("the scenario has no fault {}", start.name));
         let fault = fault.ok_or_else(unknown)?;
+
+        // The role `subject` becomes the broker that had it in the simulation.
         let mut effect = fault.effect.clone();
         if let Some(id) = start.subject
             && let Effect::Brokers(target, _) | Effect::Restarts(target, _) = &mut effect
         {
             *target = id.into();
         }
+
         Ok(FaultSpec {
             name: format!("{}-{index}", fault.name),
             schedule: Schedule::once(SimTime::from_millis(start.at_ms)),

@@ -1,4 +1,7 @@
 //! Makes a build of Kafka ready to run. Only downloads are cached, so nothing can hide a patch or a rebuilt jar.
+//!
+//! [`Kafka::open`] builds Java's class path. In order, it has the classes with our fixes, the user's patches, Kafka's
+//! jars, and the programs of the `java` folder. Those are compiled for each run, against the jars of that build.
 
 use std::env;
 use std::ffi::OsString;
@@ -16,6 +19,10 @@ use crate::cards::{CLIENTS, Cards};
 use crate::faults::drops_packets;
 use crate::{Build, Error, Monitor, Phase, Plan, Result, Version, write};
 
+/// The oldest version of Java that the harness accepts. The clients are compiled for it.
+const JAVA_VERSION_MIN: i64 = 17;
+
+/// The name and the source of each class that runs clients or creates topics.
 const SOURCES: [(&str, &str); 5] = [
     ("Clients", include_str!("../java/Clients.java")),
     ("CreateTopic", include_str!("../java/CreateTopic.java")),
@@ -27,7 +34,7 @@ const SOURCES: [(&str, &str); 5] = [
     ("ShareClients", include_str!("../java/ShareClients.java")),
 ];
 
-/// The first five save memory and processor time.
+/// The options of the Java processes. The first five save memory and processor time.
 const JAVA_OPTIONS: [&str; 7] = [
     "-Xmx256m",
     "-XX:+UseSerialGC",
@@ -45,25 +52,29 @@ pub struct Kafka<'a> {
     /// The settings of Log4j 2. [`record`](crate::record) needs the initial levels.
     pub log_config: &'static str,
     classpath: OsString,
+    /// The folder with the compiled clients and the fixed classes.
     clients: TempDir,
     pub(crate) version: Version,
     pub(crate) monitor: Monitor<'a>,
 }
 
 impl<'a> Kafka<'a> {
-    /// Checks that this machine can run `plan`, downloads missing jars, applies the fixes, and compiles the plan's clients.
+    /// Checks that this machine can run `plan`, downloads missing jars, applies the fixes, and compiles the clients.
     ///
     /// # Errors
     /// If a program or a jar is missing, a fix does not fit, or Maven or `javac` fails.
     pub fn open(build: &Build, plan: &Plan, monitor: Monitor<'a>) -> Result<Kafka<'a>> {
         let checked = check_machine(plan);
+        // An interruption can make the check fail, so it takes precedence.
         monitor.check().and(checked)?;
+
         let mut entries = [build.patches.clone(), jars(build, plan, monitor)?].concat();
         (monitor.progress)(Phase::Preparing);
         let clients = TempDir::new().map_err(Error::file(&env::temp_dir()))?;
         if !build.fixes.is_empty() {
             entries.insert(0, apply_fixes(build, &entries, clients.path(), monitor)?);
         }
+
         let mut hashes = Vec::new();
         for entry in &entries {
             monitor.check()?;
@@ -73,6 +84,7 @@ impl<'a> Kafka<'a> {
                 hashes.push((shown, format!("{:x}", Sha256::digest(bytes))));
             }
         }
+
         entries.push(clients.path().to_owned());
         let kafka = Kafka {
             hashes,
@@ -86,17 +98,21 @@ impl<'a> Kafka<'a> {
         Ok(kafka)
     }
 
+    /// Compiles a main class of [`SOURCES`], and the classes that it uses.
     fn compile(&self, class: &str) -> Result<()> {
         for (class, text) in SOURCES {
             write(&self.clients.path().join(format!("{class}.java")), text)?;
         }
+
         let mut javac = Command::new("javac");
         javac
             .current_dir(&self.clients)
             .args(["-J-XX:TieredStopAtLevel=1", "-proc:none", "--release=17"])
             .args(["-sourcepath", ".", &format!("{class}.java"), "-cp"])
-            .arg(&self.classpath)
-            .args(self.version.is_at_least(3, 0).then_some("CreateTopic.java"));
+            .arg(&self.classpath);
+        if self.version.is_at_least(3, 0) {
+            javac.arg("CreateTopic.java");
+        }
         self.monitor
             .run("compiling the clients", &mut javac, || Ok(()))
     }
@@ -126,7 +142,9 @@ fn apply_fixes(
             "--kafka: the folder lacks javassist-VERSION.jar, which --fixed needs".to_owned(),
         ));
     }
-    let (source, classes) = (work.join("Fixes.java"), work.join("fixed"));
+
+    let source = work.join("Fixes.java");
+    let classes = work.join("fixed");
     write(&source, include_str!("../java/Fixes.java"))?;
     let mut java = Command::new("java");
     java.args(JAVA_OPTIONS).arg("-cp").arg(classpath(entries)?);
@@ -137,21 +155,25 @@ fn apply_fixes(
     }
 }
 
+/// Fails if this machine lacks Java, or a network feature that the plan needs.
 fn check_machine(plan: &Plan) -> Result<()> {
     if !cfg!(unix) {
         return Err(Error::Invalid(
             "real brokers need Linux or macOS; on Windows, use WSL".to_owned(),
         ));
     }
+
     for program in ["java", "javac"] {
         let output = Command::new(program).arg("--version").output();
-        let text = output.map(|it| it.stdout).unwrap_or_default();
-        if number_after(&String::from_utf8_lossy(&text), " ") < Some(17) {
+        let text = output.map(|output| output.stdout).unwrap_or_default();
+        if number_after(&String::from_utf8_lossy(&text), " ") < Some(JAVA_VERSION_MIN) {
             return Err(Error::Invalid(format!(
                 "`{program}` is not on the PATH, or too old; install a Java Development Kit 17 or later"
             )));
         }
     }
+
+    // Try each feature on a throwaway network with one node.
     if plan.spec.has_shared_limits() {
         Cards::new(1..2)?.limit(1, [Some(1_000_000); 2])?;
     }
@@ -161,10 +183,15 @@ fn check_machine(plan: &Plan) -> Result<()> {
     Ok(())
 }
 
+/// Returns Kafka's jars. A release is downloaded, and a folder is checked for the jars that the plan needs.
 fn jars(build: &Build, plan: &Plan, monitor: Monitor<'_>) -> Result<Vec<PathBuf>> {
     let version = &build.version.name;
     // A repository may have a release without MirrorMaker 2.
-    let tools = plan.mirror.map_or("kafka-tools", |_| "connect-mirror");
+    let tools = if plan.mirror.is_some() {
+        "connect-mirror"
+    } else {
+        "kafka-tools"
+    };
     if build.jars.is_empty() {
         let is_recent = build.version.is_at_least(2, 4);
         let broker = if is_recent {
@@ -175,14 +202,20 @@ fn jars(build: &Build, plan: &Plan, monitor: Monitor<'_>) -> Result<Vec<PathBuf>
         let properties = format!("-Dkafka={version} -Dbroker={broker} -Dtools={tools}");
         return download(&format!("kafka-{version}"), &properties, monitor);
     }
+
     let has = |start: &str| build.jars.iter().any(|jar| name(jar).starts_with(start));
-    let tools = crate::limits::has_share_group_or_mirror(&plan.spec).then_some(tools);
-    let mut needed = ["kafka-clients", "scala-library"].into_iter().chain(tools);
-    if let Some(jar) = needed.find(|jar| !(0..10).any(|digit| has(&format!("{jar}-{digit}")))) {
+    let has_versioned = |jar: &str| (0..10).any(|digit| has(&format!("{jar}-{digit}")));
+    let mut needed = vec!["kafka-clients", "scala-library"];
+    if crate::limits::has_share_group_or_mirror(&plan.spec) {
+        needed.push(tools);
+    }
+    if let Some(jar) = needed.into_iter().find(|jar| !has_versioned(jar)) {
         return Err(Error::Invalid(format!(
             "--kafka: the folder lacks {jar}-VERSION.jar, which this scenario needs"
         )));
     }
+
+    // The harness configures logging through Log4j 2, which a folder may lack.
     if ["log4j-api", "log4j-core", "log4j-slf4j"]
         .into_iter()
         .all(has)
@@ -192,31 +225,42 @@ fn jars(build: &Build, plan: &Plan, monitor: Monitor<'_>) -> Result<Vec<PathBuf>
     Ok([download("log4j2", "", monitor)?, build.jars.clone()].concat())
 }
 
-/// Returns the jars of `pom.xml` from the user's cache. A folder gets its final name only when it is complete.
-fn download(name: &str, properties: &str, monitor: Monitor<'_>) -> Result<Vec<PathBuf>> {
-    let root = env::var_os("XDG_CACHE_HOME").map(PathBuf::from);
-    let root = (root.filter(|it| it.is_absolute()))
+/// Returns isrlab's folder in the user's cache.
+fn cache_folder() -> Result<PathBuf> {
+    let configured = env::var_os("XDG_CACHE_HOME").map(PathBuf::from);
+    let root = configured
+        .filter(|path| path.is_absolute())
         .or_else(|| Some(env::home_dir()?.join(".cache")))
         .ok_or_else(|| Error::Invalid("no folder for downloads; set XDG_CACHE_HOME".to_owned()))?;
-    let (cache, pom) = (root.join("isrlab"), include_str!("../pom.xml"));
+    Ok(root.join("isrlab"))
+}
+
+/// Returns the jars of `pom.xml` from the user's cache. A folder gets its final name only when it is complete.
+fn download(name: &str, properties: &str, monitor: Monitor<'_>) -> Result<Vec<PathBuf>> {
+    let cache = cache_folder()?;
+    let pom = include_str!("../pom.xml");
     let key = Sha256::digest([pom, properties].concat());
     let folder = cache.join(format!("{name}-{key:.8x}"));
     if folder.exists() {
         return files(&folder);
     }
-    if !env::split_paths(&env::var_os("PATH").unwrap_or_default())
-        .any(|it| it.join("mvn").is_file())
-    {
+
+    let search_path = env::var_os("PATH").unwrap_or_default();
+    let has_maven = env::split_paths(&search_path).any(|path| path.join("mvn").is_file());
+    if !has_maven {
         return Err(Error::Invalid(format!(
             "`mvn` is not on the PATH; install Maven to download {name}, or give --kafka a distribution of 4.0 or later"
         )));
     }
+
     (monitor.progress)(Phase::Downloading);
     let lock = std::fs::create_dir_all(&cache).and_then(|()| File::create(cache.join("lock")));
     let lock = lock.map_err(Error::file(&cache))?;
     monitor.wait(Duration::MAX, || {
         Ok(!matches!(lock.try_lock(), Err(TryLockError::WouldBlock)))
     })?;
+
+    // Another process may have downloaded the jars while this one waited for the lock.
     if !folder.exists() {
         let work = TempDir::new_in(&cache).map_err(Error::file(&cache))?;
         write(&work.path().join("pom.xml"), pom)?;
@@ -230,6 +274,7 @@ fn download(name: &str, properties: &str, monitor: Monitor<'_>) -> Result<Vec<Pa
             }
             other => other,
         })?;
+
         let jars = work.path().join("target/dependency");
         std::fs::rename(&jars, &folder).map_err(Error::file(&jars))?;
     }

@@ -3,6 +3,9 @@
 //! [`Build`] finds the jars. [`Plan`] translates a scenario into Kafka's settings, a load and a schedule of faults.
 //! [`Kafka`] prepares both. [`record`] runs the plan on a local [`Cluster`], and passes what happened to the
 //! simulator's history checker. [`compare`] needs no Java.
+//!
+//! The code that runs real brokers is called the *harness*. Before the scenario starts, its clients send records that
+//! do not count: the *warm-up*. Afterwards, [`Trigger`] judges whether the run has tested its scenario.
 
 mod build;
 mod cards;

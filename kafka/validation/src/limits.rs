@@ -1,4 +1,7 @@
 //! Queries about the network cards, throttles, stored data and readers of a scenario.
+//!
+//! The plan, the cluster and the comparison share them. *Stored* records are those that a topic has before the scenario
+//! starts. A *throttle* is Kafka's limit on the rate of replication. All rates are in bytes per second.
 
 use std::time::Duration;
 
@@ -44,7 +47,7 @@ pub(crate) fn card_limits(
         }
         _ => None,
     });
-    [broker.machine.inbound, broker.machine.outbound].map(|own| slowed.clone().chain(own).min())
+    [broker.machine.inbound, broker.machine.outbound].map(|usual| slowed.clone().chain(usual).min())
 }
 
 /// Returns the rates of the throttles as `key=value`. Kafka takes them only as dynamic settings.
@@ -61,8 +64,9 @@ pub(crate) fn throttled_replicas(spec: &ClusterSpec, topic: usize) -> String {
     let line = |side| {
         let entries = spec.brokers.iter().flat_map(|broker| {
             let replicas = broker.throttled_replicas.iter();
-            let replicas = replicas.filter(|one| (one.side, one.topic) == (side, topic));
-            replicas.map(|one| match one.partition {
+            let replicas =
+                replicas.filter(|replica| replica.side == side && replica.topic == topic);
+            replicas.map(|replica| match replica.partition {
                 Some(partition) => format!("{partition}:{}", broker.id),
                 None => "*".to_owned(),
             })
@@ -90,8 +94,10 @@ pub(crate) fn starts_late(spec: &ClusterSpec, consumer: &ConsumerSpec) -> bool {
 pub(crate) fn stored_records_to_read(spec: &ClusterSpec) -> u64 {
     let of_consumer = |consumer: &ConsumerSpec| {
         let topic = &spec.topics[consumer.topic];
-        let only = consumer.partition;
-        only.map_or(topic.storage.records, |it| topic.stored_records(it) as u64)
+        match consumer.partition {
+            Some(partition) => topic.stored_records(partition) as u64,
+            None => topic.storage.records,
+        }
     };
     spec.consumers.iter().map(of_consumer).sum()
 }
@@ -115,7 +121,8 @@ mod tests {
         );
         let limits =
             |(index, ms)| card_limits(&spec, &spec.brokers[index], SimTime::from_millis(ms));
-        let (usual, slowed) = ([Some(100), None], [Some(100), Some(500)]);
+        let usual = [Some(100), None];
+        let slowed = [Some(100), Some(500)];
         assert_eq!(
             [(1, 999), (1, 1_000), (1, 2_000), (0, 1_000)].map(limits),
             [usual, slowed, usual, usual]

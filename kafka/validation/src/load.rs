@@ -1,4 +1,8 @@
 //! The files from which `Clients.java` builds the producers and consumers of a scenario.
+//!
+//! Each client has one properties file. Keys that start with `isrlab.` are for `Clients.java`, and the others are
+//! Kafka's settings. A list is a flat sequence of words. For example, `isrlab.arrivals= 1000 0 5` means: at 1000 ns,
+//! send 5 records to partition 0.
 
 use std::ops::Range;
 
@@ -31,28 +35,37 @@ impl Plan {
                 self.producer(index, &settings, arrivals),
             )
         });
-        let consumers = self.spec.consumers.iter().enumerate().map(|(index, it)| {
-            (
-                format!("consumer-{index}"),
-                self.consumer(index) + &file.properties_of("consumer", &it.name),
-            )
-        });
+
+        let consumers = self
+            .spec
+            .consumers
+            .iter()
+            .enumerate()
+            .map(|(index, consumer)| {
+                (
+                    format!("consumer-{index}"),
+                    self.consumer(index) + &file.properties_of("consumer", &consumer.name),
+                )
+            });
         producers.chain(consumers).collect()
     }
 
-    /// Returns the lines of `load.properties` with the numbers of clients, the stored records and the rates of throttles.
+    /// Returns the lines of `load.properties`: the numbers of clients, the stored records and the rates of throttles.
     pub(crate) fn load(&self) -> String {
         let stored = self.partitions.iter().filter_map(|&(topic, number)| {
             let topic = &self.spec.topics[topic];
-            let (records, bytes) = (topic.stored_records(number), topic.storage.record_bytes);
+            let records = topic.stored_records(number);
+            let bytes = topic.storage.record_bytes;
             (records > 0).then(|| format!(" {} {number} {records} {bytes}", topic.name))
         });
+
         let rates = throttle_rates(&self.spec);
         let settings = self
             .spec
             .brokers
             .iter()
             .flat_map(|broker| rates.iter().map(|rate| format!(" {} {rate}", broker.id)));
+
         format!(
             "producers={}\nconsumers={}\ntopic={}\nstored={}\nbroker.settings={}\n",
             self.spec.producers.len(),
@@ -63,22 +76,31 @@ impl Plan {
         )
     }
 
+    /// Returns the file of a producer. `settings` are its Kafka settings, and `arrivals` those of all producers.
     fn producer(&self, index: usize, settings: &str, arrivals: &[Arrival]) -> String {
         let producer = &self.spec.producers[index];
         let partitions = self.checker.producers[index].partitions.clone();
-        let numbers = partitions.map(|partition| self.partitions[partition as usize].1);
-        let own = arrivals.iter().filter(|it| it.producer == index);
+        let number_in_topic = |partition: usize| {
+            let (_, number) = self.partitions[partition];
+            number
+        };
+        let numbers = partitions.map(|partition| number_in_topic(partition as usize));
+
+        let own = arrivals.iter().filter(|arrival| arrival.producer == index);
         let gap_ns = self.spec.duration.as_nanos() / own.clone().count().max(1) as u64;
-        let arrivals = String::from_iter(own.map(|it| {
-            let number = self.partitions[it.partition].1;
-            format!(" {} {number} {}", it.at.as_nanos(), it.records)
+        let arrivals = String::from_iter(own.map(|arrival| {
+            let number = number_in_topic(arrival.partition);
+            format!(" {} {number} {}", arrival.at.as_nanos(), arrival.records)
         }));
-        // A request has one batch per partition. A batch of size 0 takes one record, and a large one waits for a flush.
+
+        // The scenario may ask that each arrival is one request, which has one batch per partition.
+        // A batch of size 0 takes one record, and a large one waits for a flush.
         let batching = match producer.records_per_arrival {
             _ if !producer.settings.arrival_is_request => "",
             1 => "batch.size=0\n",
             _ => "batch.size=1048576\nlinger.ms=10000\nisrlab.flush=true\n",
         };
+
         format!(
             "{}{settings}{batching}isrlab.record.bytes={}\nisrlab.clock.offset.ns={}\nisrlab.clock.drift.ppm={}\n\
              isrlab.warm.up.gap.ns={}\nisrlab.arrivals={arrivals}\n",
@@ -90,6 +112,7 @@ impl Plan {
         )
     }
 
+    /// Returns the file of a consumer, without the scenario's Kafka settings.
     fn consumer(&self, index: usize) -> String {
         let consumer = &self.spec.consumers[index];
         let all = 0..self.spec.topics[consumer.topic].partitions.len();

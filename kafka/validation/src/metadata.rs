@@ -1,4 +1,8 @@
 //! The leaders, replicas and ISRs of a real cluster, from the logs of its nodes. Times are milliseconds since 1970.
+//!
+//! With KRaft, the controller logs each change with the fields that differ, as in `isr: [1, 2] -> [1]`. Applying these
+//! lines to the initial state gives every [`PartitionState`]. The brokers' own lines show when they began to lead.
+//! With ZooKeeper, both come from the history that [`Logs`] has rebuilt.
 
 use std::collections::BTreeMap;
 
@@ -8,10 +12,11 @@ use itertools::Itertools;
 
 use crate::Plan;
 
+/// The start of the logger's name in each line of a KRaft controller.
 const CONTROLLER_LOGGERS: &str = "(org.apache.kafka.controller.";
 /// `QuorumController` logs this when it becomes the leader of the metadata log.
 pub(crate) const BECOMES_ACTIVE: &str = "Becoming the active controller";
-/// After these lines it only replays records: those of other voters, or all earlier ones.
+/// After these lines a controller only replays records: those of other voters, or all earlier ones.
 const BECOMES_STANDBY: [&str; 2] = ["Renouncing the leadership", "Creating new QuorumController"];
 
 /// The controller's state of one partition, from `time_ms` on.
@@ -26,7 +31,19 @@ pub(crate) struct PartitionState {
     /// The replicas that a reassignment removes.
     pub removing: Vec<i32>,
     pub isr: Vec<i32>,
+    /// The eligible leader replicas: those outside the ISR that the controller may still elect.
     pub elr: Vec<i32>,
+}
+
+impl PartitionState {
+    /// Returns the leader, if there is one and it did not lead in the `old` state.
+    pub(crate) fn elected_since(&self, old: &PartitionState) -> Option<i32> {
+        if self.leader == old.leader {
+            None
+        } else {
+            self.leader
+        }
+    }
 }
 
 /// A broker began to lead a partition in a new epoch.
@@ -35,7 +52,7 @@ pub(crate) struct LeaderStart {
     pub time_ms: i64,
     pub broker: i32,
     pub epoch: i32,
-    /// Its log end offset; `Offset::MAX` if it is unknown.
+    /// The broker's log end offset at that time; `Offset::MAX` if it is unknown.
     pub offset: Offset,
 }
 
@@ -47,6 +64,7 @@ pub(crate) struct PartitionMetadata {
 }
 
 impl PartitionMetadata {
+    /// Returns a newly created partition. All replicas are in the ISR, and the first one leads.
     pub(crate) fn new(replicas: &[i32]) -> Self {
         PartitionMetadata {
             states: vec![PartitionState {
@@ -71,8 +89,8 @@ impl PartitionMetadata {
         logs: &[(i32, String)],
         until: i64,
     ) -> Self {
-        let (name, replicas) = (plan.partition_name(partition), plan.replicas(partition));
-        let mut metadata = PartitionMetadata::new(replicas);
+        let name = plan.partition_name(partition);
+        let mut metadata = PartitionMetadata::new(plan.replicas(partition));
         metadata.add_controller_log(&name, &controller_log(logs));
         for (node, log) in logs {
             metadata.add_broker_log(&name, *node, log);
@@ -83,21 +101,26 @@ impl PartitionMetadata {
 
     /// Takes the changes before `until` from the logs of a cluster with ZooKeeper.
     pub(crate) fn from_zookeeper(plan: &Plan, partition: usize, logs: &Logs, until: i64) -> Self {
-        let (history, name) = (&logs.history, plan.partition_name(partition));
+        let history = &logs.history;
+        let name = plan.partition_name(partition);
         let is_ours = |index: usize| history.partitions[index].name.to_string() == name;
         let changes = history
             .changes
             .iter()
-            .filter(|one| is_ours(one.partition) && one.status.is_applied());
+            .filter(|change| is_ours(change.partition) && change.status.is_applied());
         let elections = history
             .elections
             .iter()
-            .filter(|one| is_ours(one.partition) && one.to.is_some());
+            .filter(|election| is_ours(election.partition) && election.to.is_some());
+
         // The last line of each millisecond counts.
-        let changes = BTreeMap::from_iter(changes.map(|it| (it.time_ms, it)));
-        let elections = BTreeMap::from_iter(elections.map(|it| (it.time_ms, it)));
+        let changes = BTreeMap::from_iter(changes.map(|change| (change.time_ms, change)));
+        let elections = BTreeMap::from_iter(elections.map(|election| (election.time_ms, election)));
+
         let mut metadata = PartitionMetadata::new(plan.replicas(partition));
-        for &time_ms in changes.keys().merge(elections.keys()).dedup().flatten() {
+        // An ISR change and an election in the same millisecond give one state.
+        let times = changes.keys().merge(elections.keys()).dedup().flatten();
+        for &time_ms in times {
             let mut state = PartitionState {
                 time_ms,
                 ..metadata.state().clone()
@@ -121,6 +144,7 @@ impl PartitionMetadata {
         metadata.cut(until)
     }
 
+    /// Drops the changes from `until` on.
     fn cut(mut self, until: i64) -> Self {
         self.states.retain(|state| state.time_ms < until);
         self.leader_starts.retain(|start| start.time_ms < until);
@@ -138,6 +162,7 @@ impl PartitionMetadata {
         *latest.expect("there is a first leader")
     }
 
+    /// Adds a state for each change of the partition `name` in the log of a KRaft controller.
     pub(crate) fn add_controller_log(&mut self, name: &str, log: &str) {
         let pattern = format!("partition change for {name} with topic ID ");
         let mut partition_epoch = 0;
@@ -145,10 +170,14 @@ impl PartitionMetadata {
             let number = |field| new_value(line, field).and_then(|text| number_after(text, " "));
             // A new controller can repeat a change.
             let epoch = number("partitionEpoch").filter(|epoch| *epoch > partition_epoch);
-            let (Some(epoch), Some(time_ms)) = (epoch, parse_time(line, 0)) else {
+            let Some(epoch) = epoch else {
+                continue;
+            };
+            let Some(time_ms) = parse_time(line, 0) else {
                 continue;
             };
             partition_epoch = epoch;
+
             let old = self.state();
             let list = |field, old: &[i32]| new_value(line, field).map_or(old.to_vec(), parse_ids);
             self.states.push(PartitionState {
@@ -164,6 +193,7 @@ impl PartitionMetadata {
         }
     }
 
+    /// Adds each time at which `broker` began to lead the partition `name`. The caller must sort the starts.
     pub(crate) fn add_broker_log(&mut self, name: &str, broker: i32, log: &str) {
         let pattern = format!("] Leader {name} ");
         let lines = log.lines().filter(|line| line.contains(&pattern));
@@ -181,7 +211,8 @@ impl PartitionMetadata {
 /// Returns the text after the arrow in `field: old -> new`.
 fn new_value<'a>(line: &'a str, field: &str) -> Option<&'a str> {
     let (_, change) = line.split_once(&format!(" {field}: "))?;
-    Some(change.split_once(" ->")?.1)
+    let (_, new) = change.split_once(" ->")?;
+    Some(new)
 }
 
 /// Parses the list at the start of a text, such as ` [1, 2], …`.
@@ -201,6 +232,15 @@ pub(crate) fn active_controller(logs: &[(i32, String)]) -> Option<i32> {
     epochs.max().map(|(_, node)| node)
 }
 
+/// A line that a KRaft controller logged while it was active.
+struct ActiveLine<'a> {
+    time_ms: Option<i64>,
+    node: i32,
+    /// The part of `line` that is the same on every voter.
+    message: &'a str,
+    line: &'a str,
+}
+
 /// Returns the lines that KRaft controllers logged while they were active, in order of time.
 ///
 /// An active controller logs a record before it is committed, and may have lost its quorum. So among several voters,
@@ -211,22 +251,37 @@ pub(crate) fn controller_log(logs: &[(i32, String)]) -> String {
     let mut voters = BTreeMap::<i32, BTreeMap<&str, Option<i64>>>::new();
     for (node, log) in logs {
         let mut is_active = false;
-        for line in log.lines().filter(|it| it.contains(CONTROLLER_LOGGERS)) {
+        for line in log.lines().filter(|line| line.contains(CONTROLLER_LOGGERS)) {
             // The time and the id of the node come first.
             let message = line.splitn(3, "] ").last().unwrap_or(line);
-            is_active |= message.starts_with(BECOMES_ACTIVE);
-            is_active &= !BECOMES_STANDBY.iter().any(|it| message.starts_with(it));
+            if BECOMES_STANDBY.iter().any(|mark| message.starts_with(mark)) {
+                is_active = false;
+            } else if message.starts_with(BECOMES_ACTIVE) {
+                is_active = true;
+            }
+
             let time_ms = parse_time(line, 0);
             voters.entry(*node).or_default().insert(message, time_ms);
-            active_lines.extend(is_active.then_some((time_ms, node, message, line)));
+            if is_active {
+                active_lines.push(ActiveLine {
+                    time_ms,
+                    node: *node,
+                    message,
+                    line,
+                });
+            }
         }
     }
-    active_lines.retain(|(time_ms, node, message, _)| {
-        let mut others = voters.iter().filter(|(other, _)| other != node);
-        voters.len() == 1 || others.any(|(_, times)| times.get(message) >= Some(time_ms))
-    });
-    active_lines.sort_by_key(|(time_ms, ..)| *time_ms);
-    active_lines.iter().map(|(.., line)| line).join("\n")
+
+    if voters.len() > 1 {
+        active_lines.retain(|active| {
+            let mut others = voters.iter().filter(|(voter, _)| **voter != active.node);
+            others.any(|(_, times)| times.get(active.message) >= Some(&active.time_ms))
+        });
+    }
+
+    active_lines.sort_by_key(|active| active.time_ms);
+    active_lines.iter().map(|active| active.line).join("\n")
 }
 
 #[cfg(test)]

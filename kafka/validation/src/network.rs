@@ -1,4 +1,12 @@
 //! Applies a scenario's link latencies and network faults as delays in the proxies, or as dropped packets.
+//!
+//! A run uses at most one of two means:
+//!
+//! - A *proxy* in front of each node (`proxy.rs`) passes each message to the [`gate`], which sleeps until it is due.
+//! - The *switch* between network namespaces (`cards.rs`) drops the IP packets of the [`dropped_pairs`].
+//!
+//! If a scenario needs both, the proxies hold the packets until the fault ends. [`adapt_to_harness`] makes the same
+//! change to the simulation, so that the two stay comparable.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, OnceLock};
@@ -11,33 +19,40 @@ use itertools::{Itertools, iproduct};
 use crate::cards::CLIENTS;
 use crate::faults::{drops_packets, is_network_fault, period};
 use crate::limits::has_share_group_or_mirror;
-use crate::proxy::{Gate, Message};
+use crate::proxy::{Direction, Gate, Message};
+
+/// The latency of a link to a broker, if the scenario sets none.
+const BROKER_LATENCY: SimDuration = SimDuration::from_micros(500);
+/// The latency of a link to the controller, if the scenario sets none.
+const CONTROLLER_LATENCY: SimDuration = SimDuration::from_micros(1_000);
+/// Held messages pass this long after the scenario's end. The final logs are read from the disks, so none may pass
+/// before the brokers are killed.
+const RELEASE_DELAY: SimDuration = SimDuration::from_secs(2);
 
 /// Returns the links that differ from the defaults, with their names. Default links get no extra delay.
 pub(crate) fn custom_links(spec: &ClusterSpec) -> Vec<(&str, &LinkSpec)> {
-    let defaults = [
-        ("follower", &spec.links.follower, 500),
-        ("producer", &spec.links.producer, 500),
-        ("controller", &spec.controller_link, 1_000),
-    ];
-    let changed = defaults.into_iter().filter(|(_, link, latency_us)| {
-        **link != LinkSpec::constant(SimDuration::from_micros(*latency_us))
-    });
-    let overrides = spec
-        .links
-        .overrides
-        .iter()
-        .map(|other| (other.name.as_str(), &other.link));
-    changed
-        .map(|(name, link, _)| (name, link))
-        .chain(overrides)
-        .collect()
+    let mut links = Vec::new();
+    if spec.links.follower != LinkSpec::constant(BROKER_LATENCY) {
+        links.push(("follower", &spec.links.follower));
+    }
+    if spec.links.producer != LinkSpec::constant(BROKER_LATENCY) {
+        links.push(("producer", &spec.links.producer));
+    }
+    if spec.controller_link != LinkSpec::constant(CONTROLLER_LATENCY) {
+        links.push(("controller", &spec.controller_link));
+    }
+
+    for custom in &spec.links.overrides {
+        links.push((custom.name.as_str(), &custom.link));
+    }
+    links
 }
 
 /// Whether the scenario has latencies or network faults that only proxies can apply.
 pub(crate) fn needs_proxies(spec: &ClusterSpec) -> bool {
     let mut faults = spec.faults.iter();
-    !custom_links(spec).is_empty() || faults.any(|it| is_network_fault(it) && !drops_packets(it))
+    !custom_links(spec).is_empty()
+        || faults.any(|fault| is_network_fault(fault) && !drops_packets(fault))
 }
 
 /// Changes a cluster to the one that the harness sets up. Every simulation of a real run needs this.
@@ -62,9 +77,10 @@ pub(crate) fn obstacle_to_dropping(spec: &ClusterSpec) -> Option<&'static str> {
         let Effect::Links(LinkSet::Between { from, to, .. }, ..) = &fault.effect else {
             return false;
         };
-        let mut sides = clients(spec).map(|it| (from.contains(&it), to.contains(&it)));
+        let mut sides = clients(spec).map(|client| (from.contains(&client), to.contains(&client)));
         !sides.all_equal()
     });
+
     if !spec.faults.iter().any(drops_packets) {
         None
     } else if needs_proxies(spec) {
@@ -80,7 +96,7 @@ pub(crate) fn obstacle_to_dropping(spec: &ClusterSpec) -> Option<&'static str> {
 }
 
 fn clients(spec: &ClusterSpec) -> impl Iterator<Item = Node> {
-    let producers = spec.producers.iter().map(|it| &it.name);
+    let producers = spec.producers.iter().map(|producer| &producer.name);
     producers
         .chain(spec.reader_names())
         .cloned()
@@ -98,27 +114,34 @@ pub(crate) fn dropped_pairs(
         Node::Client(_) => Some(CLIENTS),
         _ => controller,
     };
+
     let mut pairs = BTreeSet::new();
     for fault in &spec.faults {
-        if let Effect::Links(
-            LinkSet::Between {
-                from,
-                to,
-                both_ways,
-            },
-            ..,
-        ) = &fault.effect
-            && drops_packets(fault)
-            && period(fault).contains(&now)
-        {
-            for (sender, receiver) in
-                iproduct!(from.iter().filter_map(id), to.iter().filter_map(id))
-            {
-                pairs.insert((sender, receiver));
-                pairs.extend(both_ways.then_some((receiver, sender)));
+        let Effect::Links(links, ..) = &fault.effect else {
+            continue;
+        };
+        let LinkSet::Between {
+            from,
+            to,
+            both_ways,
+        } = links
+        else {
+            continue;
+        };
+        if !drops_packets(fault) || !period(fault).contains(&now) {
+            continue;
+        }
+
+        let senders = from.iter().filter_map(id);
+        let receivers = to.iter().filter_map(id);
+        for (sender, receiver) in iproduct!(senders, receivers) {
+            pairs.insert((sender, receiver));
+            if *both_ways {
+                pairs.insert((receiver, sender));
             }
         }
     }
+
     // The operator runs beside the clients, and always reaches the controller.
     if let Some(id) = controller {
         pairs.retain(|pair| ![(CLIENTS, id), (id, CLIENTS)].contains(pair));
@@ -133,10 +156,13 @@ fn hide_socket_buffers(spec: &mut ClusterSpec) {
     if !needs_proxies(spec) {
         return;
     }
-    let (settings, largest) = (&mut spec.replication, i32::MAX as u64);
+
+    let largest = i32::MAX as u64;
+    let settings = &mut spec.replication;
     settings.socket_send_buffer = largest;
     settings.socket_receive_buffer = largest;
     settings.replica_socket_receive_buffer = largest;
+
     for producer in &mut spec.producers {
         producer.settings.send_buffer = largest;
     }
@@ -154,7 +180,8 @@ fn mirror_client(spec: &ClusterSpec, id: &str) -> Option<String> {
         Some(task) => (task, "producer"),
         None => (id.strip_suffix("|replication-consumer")?, "consumer"),
     };
-    let (mirror, number) = (spec.lag.mirrors.first()?, &task[task.rfind('-')?..]);
+    let mirror = spec.lag.mirrors.first()?;
+    let number = &task[task.rfind('-')?..];
     let suffix = if mirror.tasks > 1 { number } else { "" };
     Some(format!("{}.{role}{suffix}", mirror.name))
 }
@@ -168,11 +195,14 @@ pub(crate) fn gate(
     if !needs_proxies(&spec) {
         return None;
     }
-    // The final logs are read from the disks, so no message may pass before the brokers are killed.
-    let released = spec.end_of_load() + SimDuration::from_secs(2);
+
+    let released = spec.end_of_load() + RELEASE_DELAY;
     let random = Mutex::new(Streams::new(0).stream("proxies", "latency"));
     Some(Arc::new(move |message: &Message| {
+        // Nothing is delayed during the warm-up.
         let Some(&start) = start.get() else { return };
+
+        // Only the client id shows who opened the connection.
         let (broker, server) = if Some(message.server) == controller {
             (message.controller_client(), Node::Controller)
         } else {
@@ -180,6 +210,7 @@ pub(crate) fn gate(
         };
         let name = mirror_client(&spec, &message.client).unwrap_or_else(|| message.client.clone());
         let client = broker.map_or(Node::Client(name), Node::Broker);
+
         let sent =
             SimTime::from_nanos(message.sent.saturating_duration_since(start).as_nanos() as u64);
         let arrives = {
@@ -187,11 +218,12 @@ pub(crate) fn gate(
             arrival(
                 &spec,
                 [&client, &server],
-                message.is_response,
+                message.direction,
                 sent,
                 &mut random,
             )
         };
+
         // A broker fetches metadata on a connection of its own.
         let delays = spec.faults.iter().filter(|fault| {
             let Effect::Brokers(target, BrokerFault::MetadataDelay(_)) = &fault.effect else {
@@ -201,7 +233,10 @@ pub(crate) fn gate(
                 && fault.schedule.at <= sent
                 && message.client.starts_with("raft-client-")
         });
-        let arrives = delays.map(|it| period(it).end).fold(arrives, Ord::max);
+        let arrives = delays
+            .map(|fault| period(fault).end)
+            .fold(arrives, Ord::max);
+
         let arrives = Duration::from_nanos(arrives.min(released).as_nanos());
         std::thread::sleep(arrives.saturating_sub(start.elapsed()));
     }))
@@ -211,22 +246,29 @@ pub(crate) fn gate(
 fn arrival(
     spec: &ClusterSpec,
     ends: [&Node; 2],
-    is_response: bool,
+    direction: Direction,
     sent: SimTime,
     random: &mut Stream,
 ) -> SimTime {
     let link = link_between(spec, ends);
-    let latency = if is_response {
-        link.response_latency
-    } else {
-        link.request_latency
+    let latency = match direction {
+        Direction::Request => link.request_latency,
+        Direction::Response => link.response_latency,
     };
     let mut latency = latency.sample(random);
+
+    let is_affected = |links: &LinkSet| {
+        let [requests, responses] = links.directions(ends);
+        match direction {
+            Direction::Request => requests,
+            Direction::Response => responses,
+        }
+    };
     let mut held_until = sent;
     for fault in &spec.faults {
         if let Effect::Links(links, how, _) = &fault.effect
             && period(fault).contains(&sent)
-            && links.directions(ends)[usize::from(is_response)]
+            && is_affected(links)
         {
             match *how {
                 Impairment::Stall => held_until = held_until.max(period(fault).end),
@@ -240,15 +282,19 @@ fn arrival(
     held_until.max(sent + latency)
 }
 
-fn link_between<'a>(spec: &'a ClusterSpec, ends: [&Node; 2]) -> &'a LinkSpec {
-    let other = spec.links.overrides.iter().find(|other| {
-        other.client == *ends[0]
-            && matches!(*ends[1], Node::Broker(id) if other.broker.is_none_or(|it| it == id))
-    });
-    match (other, ends) {
-        (Some(other), _) => &other.link,
-        (_, [_, Node::Controller]) => &spec.controller_link,
-        (_, [Node::Broker(_), _]) => &spec.links.follower,
+/// Returns the link of a connection: the first override that matches, or else the link for its kind.
+fn link_between<'a>(spec: &'a ClusterSpec, [client, server]: [&Node; 2]) -> &'a LinkSpec {
+    if let Node::Broker(id) = *server {
+        for custom in &spec.links.overrides {
+            if custom.client == *client && custom.broker.is_none_or(|broker| broker == id) {
+                return &custom.link;
+            }
+        }
+    }
+
+    match (client, server) {
+        (_, Node::Controller) => &spec.controller_link,
+        (Node::Broker(_), _) => &spec.links.follower,
         _ => &spec.links.producer,
     }
 }
@@ -290,20 +336,20 @@ mod tests {
                     fault = [{ name = 'f', kind = 'link-stall', 'client.broker' = 3, at = '1s', for = '1s' }]";
         let scenario = isrlab_scenarios::Scenario::parse(text, "stall").unwrap();
         let spec = scenario.cluster_spec(&scenario.profiles()[0]).unwrap();
-        let arrives = |follower, is_response, ms| {
+        let arrives = |follower, direction, ms| {
             arrival(
                 &spec,
                 [&Node::Broker(follower), &Node::Broker(1)],
-                is_response,
+                direction,
                 SimTime::from_millis(ms),
                 &mut Streams::new(0).stream("test", "latency"),
             )
             .as_millis()
         };
         assert_eq!(
-            [500, 1_500, 2_500].map(|ms| arrives(3, false, ms)),
+            [500, 1_500, 2_500].map(|ms| arrives(3, Direction::Request, ms)),
             [501, 2_000, 2_501]
         );
-        assert_eq!(arrives(2, true, 1_500), 1_507);
+        assert_eq!(arrives(2, Direction::Response, 1_500), 1_507);
     }
 }

@@ -1,4 +1,10 @@
 //! Translates a scenario for a real cluster, and rejects the features that cannot be applied there.
+//!
+//! The harness follows a fixed schedule. So [`Plan::new`] simulates the scenario once, and takes from that run when
+//! each record is sent and each fault starts. It also renders the settings of the brokers, topics and clients.
+//!
+//! Most of this file is checks. Each passes a table to [`reject`]. A row has the words for a feature in the error, and
+//! whether the scenario uses it. A key that real brokers merely ignore gets a *note* in place of an error.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +17,7 @@ use isrlab_sim::protocol::client::OffsetReset;
 use isrlab_sim::spec::clock::TimestampUnit;
 use isrlab_sim::spec::{
     BrokerFault, BrokerRef, BrokerSpec, ClusterSpec, Effect, FaultSpec, FaultTrigger, LinkSet,
-    Node, PartitionRef, PartitionStart, Retention, Target, TimerPhases,
+    Node, PartitionRef, PartitionStart, Retention, Target, TimerPhases, TopicSpec,
 };
 use isrlab_sim::{RunOptions, Simulation};
 use itertools::Itertools;
@@ -31,8 +37,10 @@ const ELR_FEATURE: &str = "eligible.leader.replicas.version";
 /// The most that all topics together may store at the start. The harness writes and checks every record.
 const STORED_BYTES_MAX: u128 = 1_000_000_000;
 const STORED_RECORDS_MAX: u128 = 1_000_000;
-/// Each broker is a JVM.
+/// The most brokers in a real cluster. Each is a JVM on this machine.
 const BROKERS_MAX: usize = 20;
+/// The fewest voters of which a majority remains while one is paused.
+const VOTERS_MIN: usize = 3;
 /// Up to these times, a scenario describes an ordinary broker. Longer ones would have to be staged.
 const DELAY_MAX: SimDuration = SimDuration::from_millis(10);
 const STARTUP_MAX: SimDuration = SimDuration::from_secs(8);
@@ -47,7 +55,7 @@ pub struct Plan {
     pub(crate) combined: Vec<i32>,
     /// The node id of the Connect worker that runs the mirror.
     pub(crate) mirror: Option<i32>,
-    /// Each of its faults happens once, at a fixed time. They are sorted by time.
+    /// The cluster as the harness sets it up. Each fault happens once, and the faults are sorted by time.
     pub(crate) spec: ClusterSpec,
     /// The name in the scenario and the time of each fault in `spec`.
     pub(crate) fault_starts: Vec<FaultStart>,
@@ -76,7 +84,7 @@ pub struct Plan {
 pub(crate) struct Arrival {
     pub at: SimTime,
     pub producer: usize,
-    /// Counted across all topics.
+    /// The index of the partition, counted across all topics.
     pub partition: usize,
     pub records: u32,
 }
@@ -89,6 +97,22 @@ struct Schedule {
     faults: Vec<(usize, SimTime)>,
     /// The broker that each fault last affected, by the index of the fault.
     brokers: BTreeMap<usize, i32>,
+}
+
+impl Schedule {
+    /// Returns each start of one of the `faults`, in order of time.
+    fn fault_starts(&self, faults: &[FaultSpec]) -> Vec<FaultStart> {
+        let starts = self.faults.iter().map(|&(index, at)| {
+            let fault = &faults[index];
+            let targets_subject = fault.effect.target() == Some(Target::One(BrokerRef::Subject));
+            FaultStart {
+                name: fault.name.clone(),
+                at_ms: at.as_millis(),
+                subject: targets_subject.then(|| self.brokers[&index]),
+            }
+        });
+        starts.collect()
+    }
 }
 
 impl Observer for Schedule {
@@ -139,6 +163,7 @@ impl Plan {
         check_faults(scenario, &spec)?;
         check_capacity(scenario, &spec)?;
         let combined = combined_nodes(&spec)?;
+
         // The real brokers and clients start just before the run.
         spec.timer_phases = TimerPhases::Fixed;
         let mut simulation = Simulation::new(&spec, scenario.seed())?;
@@ -147,55 +172,54 @@ impl Plan {
             spec.producers.truncate(mirror.producer as usize);
             spec.consumers.truncate(mirror.consumer as usize);
         }
+
         check_cluster(scenario, &spec, version)?;
         check_clients(scenario, &spec)?;
         check_links(&spec)?;
         let (server_properties, feature) = server_settings(scenario, version)?;
-        let (share_load, share_settings) = share_group(scenario, &spec, version)?;
-        let (for_brokers, for_members): (String, String) =
-            (share_settings.split_inclusive('\n')).partition(|line| line.starts_with("group."));
-        let (mirror_load, mirror_properties) = mirror_task(scenario, &spec, version)?;
+        let share = share_group(scenario, &spec, version)?;
+        let mirror = mirror_task(scenario, &spec, version)?;
 
-        let (checker, mut schedule) = (simulation.checker_config(), Schedule::default());
+        let checker = simulation.checker_config();
+        let mut schedule = Schedule::default();
         let result = simulation.run(&RunOptions::default(), &mut schedule, &mut |_| true);
         let (_, summary) = result.map_err(Error::SelfCheck)?;
-        let fault_starts = Vec::from_iter(schedule.faults.iter().map(|&(index, at)| {
-            FaultStart {
-                name: spec.faults[index].name.clone(),
-                at_ms: at.as_millis(),
-                subject: (spec.faults[index].effect.target()
-                    == Some(Target::One(BrokerRef::Subject)))
-                .then(|| schedule.brokers[&index]),
-            }
-        }));
+        let fault_starts = schedule.fault_starts(&spec.faults);
         let written_faults = spec.faults.clone();
         spec.faults = at_fixed_times(&spec.faults, &fault_starts)?;
 
-        let topics = spec.topics.iter().enumerate();
-        let partitions = topics.flat_map(|(index, topic)| {
-            (0..topic.partitions.len()).map(move |number| (index, number))
-        });
+        // A dedicated controller and a mirror get the first ids that no broker has.
         let mut free_ids = (1..).filter(|id| spec.brokers.iter().all(|broker| broker.id != *id));
-        let active = spec.quorum.first_active.and_then(|it| combined.get(it));
+        let controller_id = free_ids.next().expect("a free id");
+        let mirror_id = if spec.lag.mirrors.is_empty() {
+            None
+        } else {
+            free_ids.next()
+        };
+        let active = spec
+            .quorum
+            .first_active
+            .and_then(|voter| combined.get(voter));
+
         let mut plan = Plan {
             name: scenario.name().to_owned(),
-            controller: active.copied().or(free_ids.next()).expect("a free id"),
+            controller: active.copied().unwrap_or(controller_id),
             combined,
-            mirror: free_ids.next().filter(|_| !spec.lag.mirrors.is_empty()),
+            mirror: mirror_id,
             early_wait_ms: early_wait_ms(&summary.history, &fault_starts),
             fault_starts,
             written_faults,
             notes: [adaptations, notes(scenario, &spec)].concat(),
-            partitions: partitions.collect(),
+            partitions: all_partitions(&spec),
             checker,
             feature,
-            server_properties: server_properties + &for_brokers,
+            server_properties: server_properties + &share.brokers,
             topic_properties: Vec::from_iter(
                 (0..spec.topics.len()).map(|topic| topic_settings(scenario, &spec, topic)),
             ),
-            mirror_properties,
+            mirror_properties: mirror.worker,
             client_properties: vec![
-                ("member".to_owned(), for_members),
+                ("member".to_owned(), share.members),
                 (
                     "observer".to_owned(),
                     "enable.auto.commit=false\n".to_owned(),
@@ -203,8 +227,9 @@ impl Plan {
             ],
             spec,
         };
+
         let mut files = plan.client_files(scenario, &schedule.arrivals);
-        files.push(("load".to_owned(), plan.load() + &share_load + &mirror_load));
+        files.push(("load".to_owned(), plan.load() + &share.load + &mirror.load));
         plan.client_properties.extend(files);
         Ok(plan)
     }
@@ -259,7 +284,7 @@ impl Plan {
             .chain(self.brokers())
     }
 
-    /// Returns `None` if the controllers run in brokers.
+    /// Returns the id of the controller or ZooKeeper server; `None` if the controllers run in brokers.
     pub(crate) fn dedicated_controller(&self) -> Option<i32> {
         self.combined.is_empty().then_some(self.controller)
     }
@@ -271,6 +296,15 @@ impl Plan {
     pub(crate) fn has_zookeeper(&self) -> bool {
         self.spec.profile.controller.has_zookeeper()
     }
+}
+
+/// Returns the index of the topic and the number of each partition.
+fn all_partitions(spec: &ClusterSpec) -> Vec<PartitionRef> {
+    let mut partitions = Vec::new();
+    for (index, topic) in spec.topics.iter().enumerate() {
+        partitions.extend((0..topic.partitions.len()).map(|number| (index, number)));
+    }
+    partitions
 }
 
 /// Returns the longest wait of a delayed record before the first fault.
@@ -285,10 +319,10 @@ pub(crate) fn early_wait_ms(findings: &Findings, faults: &[FaultStart]) -> u64 {
 
 /// Fails with the first feature that is marked as used. The error names it with `prefix` in front.
 fn reject(prefix: &str, features: &[(&str, bool)]) -> Result<()> {
-    let used = features.iter().find(|(_, is_used)| *is_used);
-    used.map_or(Ok(()), |(feature, _)| {
-        unsupported(format!("{prefix}{feature}"))
-    })
+    match features.iter().find(|(_, is_used)| *is_used) {
+        Some((feature, _)) => unsupported(format!("{prefix}{feature}")),
+        None => Ok(()),
+    }
 }
 
 /// Fails if a table of the scenario has one of these keys.
@@ -327,17 +361,20 @@ fn combined_nodes(spec: &ClusterSpec) -> Result<Vec<i32>> {
     if voters.is_empty() {
         return Ok(ids);
     }
+
     let has_fault = |is_kind: fn(&FaultSpec) -> bool| spec.faults.iter().any(is_kind);
     reject(
         "controller.voters ",
         &[
             (
                 "other than three or more brokers",
-                ids.len() < voters.len().max(3),
+                ids.len() < voters.len().max(VOTERS_MIN),
             ),
             (
                 "with link.controller",
-                custom_links(spec).iter().any(|it| it.0 == "controller"),
+                custom_links(spec)
+                    .iter()
+                    .any(|(name, _)| *name == "controller"),
             ),
             (
                 "with a fault of the controller alone",
@@ -345,13 +382,13 @@ fn combined_nodes(spec: &ClusterSpec) -> Result<Vec<i32>> {
             ),
             (
                 "with an admin action",
-                has_fault(|it| matches!(it.effect, Effect::Admin(_))),
+                has_fault(|fault| matches!(fault.effect, Effect::Admin(_))),
             ),
             (
                 "with a partition that needs proxies (for held packets, a latency, another fault of a link, or separated clients)",
-                has_fault(|it| {
-                    matches!(it.effect, Effect::Links(LinkSet::Between { .. }, ..))
-                        && !drops_packets(it)
+                has_fault(|fault| {
+                    matches!(fault.effect, Effect::Links(LinkSet::Between { .. }, ..))
+                        && !drops_packets(fault)
                 }),
             ),
         ],
@@ -363,16 +400,18 @@ fn affects_controller(fault: &FaultSpec) -> bool {
     match &fault.effect {
         Effect::Controller(..) | Effect::Brokers(_, BrokerFault::MetadataDelay(_)) => true,
         Effect::Links(LinkSet::Between { from, to, .. }, ..) => {
-            from.iter().chain(to).any(|it| *it == Node::Controller)
+            from.iter().chain(to).any(|node| *node == Node::Controller)
         }
         _ => false,
     }
 }
 
+/// Returns a sentence for each key that real brokers ignore, and for each fault whose time the simulation decides.
 fn notes(scenario: &Scenario, spec: &ClusterSpec) -> Vec<String> {
     let file = scenario.file();
     let invariants = file.invariants.iter();
-    let mut keys = Vec::from_iter(invariants.map(|it| format!("invariant.{}", it.name)));
+    let mut keys =
+        Vec::from_iter(invariants.map(|invariant| format!("invariant.{}", invariant.name)));
     let times = [
         "service.time",
         "startup.time",
@@ -380,45 +419,54 @@ fn notes(scenario: &Scenario, spec: &ClusterSpec) -> Vec<String> {
         "isr.check.first",
         "heartbeat.phase",
     ];
-    let is_set = |key: &&str| file.brokers.iter().any(|it| Settings::of(it).has(key));
-    keys.extend(
-        times
-            .into_iter()
-            .filter(is_set)
-            .map(|key| format!("a broker's {key}")),
-    );
+    for key in times {
+        if file
+            .brokers
+            .iter()
+            .any(|broker| Settings::of(broker).has(key))
+        {
+            keys.push(format!("a broker's {key}"));
+        }
+    }
+
     // A proxy accepts every connection.
     let setup = kafka_settings(scenario).find(|(key, _)| key.contains("connection.setup"));
-    keys.extend(setup.filter(|_| needs_proxies(spec)).map(|it| it.0));
-    let triggered = file.faults.iter().filter(|it| it.after.is_some());
-    let triggered = triggered.map(|it| {
-        format!(
+    if let Some((key, _)) = setup
+        && needs_proxies(spec)
+    {
+        keys.push(key);
+    }
+
+    let mut notes = Vec::new();
+    for key in keys {
+        notes.push(format!("{key} has no effect on real brokers"));
+    }
+    for fault in file.faults.iter().filter(|fault| fault.after.is_some()) {
+        notes.push(format!(
             "fault.{} starts at its simulated time; raise its `delay` if the real event comes later",
-            it.name
-        )
-    });
-    let unused = keys
-        .iter()
-        .map(|key| format!("{key} has no effect on real brokers"));
-    unused.chain(triggered).collect()
+            fault.name
+        ));
+    }
+    notes
 }
 
 /// Returns the settings of the brokers, the topics and all clients.
 fn kafka_settings(scenario: &Scenario) -> impl Iterator<Item = (String, String)> {
     let file = scenario.file();
-    (file.producers.iter().map(|it| &it.settings))
-        .chain(file.consumers.iter().map(|it| &it.settings))
-        .chain(file.mirrors.iter().map(|it| &it.settings))
-        .chain(file.share_groups.iter().map(|it| &it.settings))
+    (file.producers.iter().map(|producer| &producer.settings))
+        .chain(file.consumers.iter().map(|consumer| &consumer.settings))
+        .chain(file.mirrors.iter().map(|mirror| &mirror.settings))
+        .chain(file.share_groups.iter().map(|group| &group.settings))
         .chain(&file.settings)
         .flat_map(Settings::to_properties)
         .chain(
             file.topics
                 .iter()
-                .flat_map(|it| Settings::of(it).to_properties()),
+                .flat_map(|topic| Settings::of(topic).to_properties()),
         )
 }
 
+/// Rejects the unsupported features of the whole cluster, then of each broker, and then of each topic.
 fn check_cluster(scenario: &Scenario, spec: &ClusterSpec, version: &Version) -> Result<()> {
     // The records consist of zeros, and the final logs are read without a codec.
     let is_compressed = |(key, codec): (String, String)| {
@@ -451,67 +499,80 @@ fn check_cluster(scenario: &Scenario, spec: &ClusterSpec, version: &Version) -> 
             ),
         ],
     )?;
+
     for broker in &spec.brokers {
-        let usual = BrokerSpec::new(broker.id);
-        reject(
-            &format!("broker.{}.", broker.id),
-            &[
-                ("service.time", broker.service_time.likely_max() > DELAY_MAX),
-                (
-                    "startup.time",
-                    broker.startup_time.likely_max() > STARTUP_MAX,
-                ),
-                (
-                    "first.fetch",
-                    broker.first_fetch > SimTime::ZERO + DELAY_MAX,
-                ),
-                ("fetches", broker.fetch_arrivals.is_some()),
-                ("clock", broker.clock != usual.clock),
-                ("recovery.time", broker.recovery_time != usual.recovery_time),
-                ("handover.time", broker.handover_time.is_some()),
-                ("shutdown.time", broker.shutdown_time != usual.shutdown_time),
-                ("disk.throughput", broker.machine.disk.is_some()),
-                (
-                    "page.cache",
-                    broker.machine.page_cache != usual.machine.page_cache,
-                ),
-            ],
-        )?;
+        check_broker(broker)?;
     }
-    spec.topics.iter().try_for_each(|topic| {
-        let mut partitions = topic.partitions.iter();
-        let timestamps = topic.timestamps.as_ref();
-        reject(
-            &format!("topic.{}.", topic.name),
-            &[
-                (
-                    "start",
-                    partitions.any(|partition| partition.start != PartitionStart::Established),
-                ),
-                (
-                    "retention.bytes, retention.ms or a segment limit",
-                    topic
-                        .storage
-                        .retention
-                        .is_some_and(|it| it != Retention::DEFAULT),
-                ),
-                (
-                    "timestamp.rules of another version",
-                    timestamps.is_some_and(|policy| {
-                        Some(policy.rules) != version.profile.timestamp_rules
-                    }),
-                ),
-            ],
-        )
-    })
+    for topic in &spec.topics {
+        check_topic(topic, version)?;
+    }
+    Ok(())
 }
 
+/// Rejects the times and the hardware that the harness cannot give to a broker.
+fn check_broker(broker: &BrokerSpec) -> Result<()> {
+    let usual = BrokerSpec::new(broker.id);
+    reject(
+        &format!("broker.{}.", broker.id),
+        &[
+            ("service.time", broker.service_time.likely_max() > DELAY_MAX),
+            (
+                "startup.time",
+                broker.startup_time.likely_max() > STARTUP_MAX,
+            ),
+            (
+                "first.fetch",
+                broker.first_fetch > SimTime::ZERO + DELAY_MAX,
+            ),
+            ("fetches", broker.fetch_arrivals.is_some()),
+            ("clock", broker.clock != usual.clock),
+            ("recovery.time", broker.recovery_time != usual.recovery_time),
+            ("handover.time", broker.handover_time.is_some()),
+            ("shutdown.time", broker.shutdown_time != usual.shutdown_time),
+            ("disk.throughput", broker.machine.disk.is_some()),
+            (
+                "page.cache",
+                broker.machine.page_cache != usual.machine.page_cache,
+            ),
+        ],
+    )
+}
+
+/// Rejects a topic that does not start in a steady state, or has its own retention or timestamp rules.
+fn check_topic(topic: &TopicSpec, version: &Version) -> Result<()> {
+    let mut partitions = topic.partitions.iter();
+    let timestamps = topic.timestamps.as_ref();
+    reject(
+        &format!("topic.{}.", topic.name),
+        &[
+            (
+                "start",
+                partitions.any(|partition| partition.start != PartitionStart::Established),
+            ),
+            (
+                "retention.bytes, retention.ms or a segment limit",
+                topic
+                    .storage
+                    .retention
+                    .is_some_and(|retention| retention != Retention::DEFAULT),
+            ),
+            (
+                "timestamp.rules of another version",
+                timestamps
+                    .is_some_and(|policy| Some(policy.rules) != version.profile.timestamp_rules),
+            ),
+        ],
+    )
+}
+
+/// Rejects the keys of consumers and producers that `Clients.java` cannot apply.
 fn check_clients(scenario: &Scenario, spec: &ClusterSpec) -> Result<()> {
     let file = scenario.file();
     for table in &file.consumers {
         let keys = ["rate", "network.bandwidth", "client.version"];
         reject_keys(&format!("consumer.{}", table.name), table, &keys)?;
     }
+
     for consumer in &spec.consumers {
         let reads_all = consumer.client.consumer.auto_offset_reset == OffsetReset::Earliest;
         let keys = [(
@@ -520,6 +581,7 @@ fn check_clients(scenario: &Scenario, spec: &ClusterSpec) -> Result<()> {
         )];
         reject(&format!("consumer.{}: ", consumer.name), &keys)?;
     }
+
     for table in &file.producers {
         let name = format!("producer.{}", table.name);
         reject_keys(&name, table, &["client.version", "network.bandwidth"])?;
@@ -527,6 +589,7 @@ fn check_clients(scenario: &Scenario, spec: &ClusterSpec) -> Result<()> {
             return unsupported(name + ".client.library");
         }
     }
+
     spec.producers.iter().try_for_each(|producer| {
         let has_several_partitions = spec.topics[producer.topic].partitions.len() > 1;
         reject(
@@ -553,11 +616,14 @@ fn check_clients(scenario: &Scenario, spec: &ClusterSpec) -> Result<()> {
     })
 }
 
+/// Rejects all faults of unsupported kinds in one error, and then checks each fault.
 fn check_faults(scenario: &Scenario, spec: &ClusterSpec) -> Result<()> {
     let tables = scenario.file().faults.iter();
     let refused = tables.filter(|table| !FAULT_KINDS.contains(&table.kind));
     let refused = String::from_iter(refused.map(|table| {
-        let (name, kind, advice) = (&table.name, table.kind.name(), advice(table.kind));
+        let name = &table.name;
+        let kind = table.kind.name();
+        let advice = advice(table.kind);
         format!("fault.{name}: the kind {kind:?} cannot be applied to a real cluster; {advice}\n")
     }));
     if !refused.is_empty() {
@@ -567,57 +633,65 @@ fn check_faults(scenario: &Scenario, spec: &ClusterSpec) -> Result<()> {
              help: after `fuzz`, try the minimised file, whose name lacks `.found`; after `check`, also move the steps seconds apart"
         )));
     }
+
+    for fault in &spec.faults {
+        check_fault(fault, spec)?;
+    }
+    Ok(())
+}
+
+/// Rejects a fault whose target, trigger or options are not supported in this cluster.
+fn check_fault(fault: &FaultSpec, spec: &ClusterSpec) -> Result<()> {
     let has_zookeeper = spec.profile.controller.has_zookeeper();
-    spec.faults.iter().try_for_each(|fault| {
-        let target = fault.effect.target();
-        let has_role = matches!(target, Some(Target::One(BrokerRef::LeaderOf { .. })));
-        let has_id = matches!(target, Some(Target::One(BrokerRef::Id(_))));
-        let needs_id = fault.effect.device().is_some()
-            || matches!(fault.effect, Effect::Restarts(..))
-            || has_role && is_network_fault(fault);
-        let awaits_session = fault.schedule.after.is_some_and(|after| {
-            use FaultTrigger::*;
-            matches!(
-                after.event,
-                BrokerFenced | BrokerUnfenced | BrokerRegistered
-            )
-        });
-        let moves = fault.effect.reassignment();
-        let is_admin = matches!(fault.effect, Effect::Admin(_));
-        reject(
-            &format!("fault.{}", fault.name),
-            &[
-                (
-                    ": a fault of a controller with ZooKeeper",
-                    affects_controller(fault) && has_zookeeper,
-                ),
-                (
-                    ": a fault on a rack or a list of brokers",
-                    matches!(target, Some(Target::List(_))),
-                ),
-                (
-                    ".concurrency",
-                    moves.is_some_and(|it| {
-                        it.concurrency.is_some_and(|most| most < it.targets.len())
-                    }),
-                ),
-                (".broker: a role in place of an id", needs_id && !has_id),
-                (
-                    ".after: this event with ZooKeeper",
-                    awaits_session && has_zookeeper,
-                ),
-                (".broker: a role with ZooKeeper", has_role && has_zookeeper),
-                (
-                    ": an admin action with ZooKeeper",
-                    is_admin && has_zookeeper,
-                ),
-                (
-                    ": an admin action beside a [[share-group]] or a [[mirror]]",
-                    is_admin && has_share_group_or_mirror(spec),
-                ),
-            ],
+    let target = fault.effect.target();
+    let has_role = matches!(target, Some(Target::One(BrokerRef::LeaderOf { .. })));
+    let has_id = matches!(target, Some(Target::One(BrokerRef::Id(_))));
+    let needs_id = fault.effect.device().is_some()
+        || matches!(fault.effect, Effect::Restarts(..))
+        || (has_role && is_network_fault(fault));
+
+    let awaits_session = fault.schedule.after.is_some_and(|after| {
+        use FaultTrigger::*;
+        matches!(
+            after.event,
+            BrokerFenced | BrokerUnfenced | BrokerRegistered
         )
-    })
+    });
+    let limits_concurrency = fault.effect.reassignment().is_some_and(|moves| {
+        moves
+            .concurrency
+            .is_some_and(|most| most < moves.targets.len())
+    });
+    let is_admin = matches!(fault.effect, Effect::Admin(_));
+
+    reject(
+        &format!("fault.{}", fault.name),
+        &[
+            (
+                ": a fault of a controller with ZooKeeper",
+                affects_controller(fault) && has_zookeeper,
+            ),
+            (
+                ": a fault on a rack or a list of brokers",
+                matches!(target, Some(Target::List(_))),
+            ),
+            (".concurrency", limits_concurrency),
+            (".broker: a role in place of an id", needs_id && !has_id),
+            (
+                ".after: this event with ZooKeeper",
+                awaits_session && has_zookeeper,
+            ),
+            (".broker: a role with ZooKeeper", has_role && has_zookeeper),
+            (
+                ": an admin action with ZooKeeper",
+                is_admin && has_zookeeper,
+            ),
+            (
+                ": an admin action beside a [[share-group]] or a [[mirror]]",
+                is_admin && has_share_group_or_mirror(spec),
+            ),
+        ],
+    )
 }
 
 /// Checks what limits the throughput: cards, racks, socket buffers, throttles and stored records.
@@ -625,8 +699,10 @@ fn check_capacity(scenario: &Scenario, spec: &ClusterSpec) -> Result<()> {
     let mut settings = kafka_settings(scenario);
     let sets_buffer = settings.any(|(key, size)| key.ends_with(".buffer.bytes") && size != "-1");
     let stored = spec.topics.iter().map(|topic| topic.storage);
-    let records = stored.clone().map(|it| u128::from(it.records));
-    let bytes = stored.map(|it| u128::from(it.records) * u128::from(it.record_bytes));
+    let records = stored.clone().map(|storage| u128::from(storage.records));
+    let bytes =
+        stored.map(|storage| u128::from(storage.records) * u128::from(storage.record_bytes));
+
     reject(
         "",
         &[
@@ -669,9 +745,12 @@ fn topic_settings(scenario: &Scenario, spec: &ClusterSpec, topic: usize) -> Stri
 /// Returns the lines for `server.properties`, and the feature level that the scenario sets.
 fn server_settings(scenario: &Scenario, version: &Version) -> Result<(String, Option<String>)> {
     let level = scenario.file().setting::<u32>(ELR_FEATURE);
-    let feature = level
-        .filter(|_| version.is_at_least(4, 0))
-        .map(|level| format!("{ELR_FEATURE}={level}"));
+    let feature = match level {
+        Some(level) if version.is_at_least(4, 0) => Some(format!("{ELR_FEATURE}={level}")),
+        _ => None,
+    };
+
+    // Each key that is no broker setting has become a comment which says so. Only the feature level may be one.
     let properties = scenario.file().server_properties();
     let mut others = properties
         .lines()
@@ -682,6 +761,7 @@ fn server_settings(scenario: &Scenario, version: &Version) -> Result<(String, Op
     }
 }
 
+/// Rejects the properties of links that the proxies cannot apply.
 fn check_links(spec: &ClusterSpec) -> Result<()> {
     custom_links(spec).into_iter().try_for_each(|(name, link)| {
         reject(
@@ -697,29 +777,43 @@ fn check_links(spec: &ClusterSpec) -> Result<()> {
     })
 }
 
-/// Returns the properties for `ShareClients.java`, and the settings of the brokers (`group.*`) and the members.
+/// The settings of a share group, as `key=value` lines. All are empty if the scenario has none.
+#[derive(Default)]
+struct ShareProperties {
+    /// The lines for `ShareClients.java`.
+    load: String,
+    /// The settings `group.*`, which the brokers take.
+    brokers: String,
+    /// The settings of the group's consumers.
+    members: String,
+}
+
+/// Translates the scenario's share group, and rejects its unsupported features.
 ///
 /// Settings that the scenario omits have Kafka's own defaults.
 fn share_group(
     scenario: &Scenario,
     spec: &ClusterSpec,
     version: &Version,
-) -> Result<(String, String)> {
+) -> Result<ShareProperties> {
     let Some(group) = spec.lag.share_groups.first() else {
         return Ok(Default::default());
     };
+
     let table = &scenario.file().share_groups[0];
     // Brokers and members both have settings such as `fetch.max.bytes`.
     let common = scenario.file().server_properties();
     let common = common.split_inclusive('\n');
     let settings = String::from_iter(common.filter(|line| line.starts_with("share.")))
         + &scenario.file().properties_of("share-group", &group.name);
+
     // The harness does not change the configuration of a group.
     let is_group_setting =
         |line: &&str| line.starts_with("share.") && !line.starts_with("share.acquire.mode=");
     if let Some(line) = settings.lines().find(is_group_setting) {
         return unsupported(format!("the group's setting {line}"));
     }
+
     let name = format!("share-group.{}", group.name);
     let keys = [
         "defect",
@@ -747,6 +841,7 @@ fn share_group(
             (".state.version", group.written_before_upgrade),
         ],
     )?;
+
     let times = group.process_times.iter().zip(&group.record_process_times);
     let members = times.map(|(poll, record)| format!("{}:{} ", poll.as_nanos(), record.as_nanos()));
     let load = format!(
@@ -760,20 +855,40 @@ fn share_group(
         group.fetch_interval.as_nanos(),
         group.describe_interval.as_nanos(),
     );
-    Ok((load, settings))
+
+    let lines = settings.split_inclusive('\n');
+    let (brokers, members): (String, String) = lines.partition(|line| line.starts_with("group."));
+    Ok(ShareProperties {
+        load,
+        brokers,
+        members,
+    })
 }
 
-/// Returns the properties for `MirrorClients.java`, and those for MirrorMaker 2.
+/// The settings of a mirror, as `key=value` lines. Both are empty if the scenario has none.
+#[derive(Default)]
+struct MirrorProperties {
+    /// The lines for `MirrorClients.java`.
+    load: String,
+    /// The settings of the Connect worker that runs MirrorMaker 2.
+    worker: String,
+}
+
+/// Translates the scenario's mirror, and rejects its unsupported features.
 fn mirror_task(
     scenario: &Scenario,
     spec: &ClusterSpec,
     version: &Version,
-) -> Result<(String, String)> {
+) -> Result<MirrorProperties> {
     let Some(mirror) = spec.lag.mirrors.first() else {
         return Ok(Default::default());
     };
-    let (name, count) = (&mirror.name, spec.topics[0].partitions.len());
+
+    let name = &mirror.name;
+    let count = spec.topics[0].partitions.len();
+    // Each partition of topic 0 is copied to the same partition of topic 1.
     let whole_topic = Vec::from_iter((0..count).map(|number| ((0, number), (1, number))));
+
     reject(
         &format!("mirror.{name}"),
         &[
@@ -804,7 +919,9 @@ fn mirror_task(
             ),
         ],
     )?;
-    let [source, target] = [0, 1].map(|topic| &spec.topics[topic].name);
+
+    let source = &spec.topics[0].name;
+    let target = &spec.topics[1].name;
     let mut settings =
         format!("name={name}\ntopics={source}\ntransforms.rename.replacement={target}\n");
     for (key, value) in Settings::of(&scenario.file().mirrors[0]).to_properties() {
@@ -819,5 +936,9 @@ fn mirror_task(
             _ => return unsupported(format!("mirror.{name}.{key}")),
         }
     }
-    Ok((format!("target={target}\npartitions={count}\n"), settings))
+
+    Ok(MirrorProperties {
+        load: format!("target={target}\npartitions={count}\n"),
+        worker: settings,
+    })
 }

@@ -1,4 +1,7 @@
 //! Child processes that cannot outlive this one, and waits that can be interrupted.
+//!
+//! Each child shares a new process group with a *guard*: a shell that reads from a pipe to this program. The pipe
+//! closes even if this program is killed, and the guard then kills the group. It also sends the signals of faults.
 
 use std::fs::File;
 use std::io::{self, Write};
@@ -9,6 +12,7 @@ use std::time::{Duration, Instant};
 
 use crate::{Error, Result};
 
+/// A wait checks its condition this often. A shorter time reacts sooner, and uses more of the processor.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// Passes each line to `kill`. Its input ends with this program at the latest, and it then kills its process group.
 const GUARD: &str = "trap '' HUP INT TERM; while read line; do kill $line; done; kill -KILL 0";
@@ -28,7 +32,7 @@ pub enum Phase {
     /// The clients send records that do not count.
     #[strum(to_string = "warming up")]
     WarmingUp,
-    /// Reported once a second.
+    /// The load and the faults are applied. This is reported once a second.
     #[strum(to_string = "running the scenario")]
     Running {
         /// The time of the scenario.
@@ -44,11 +48,12 @@ pub enum Phase {
 pub struct Monitor<'a> {
     /// Ends every wait with [`Error::Interrupted`].
     pub stop: &'a AtomicBool,
-    /// It must return quickly, because faults wait for it.
+    /// Receives each phase. The callback must return quickly, because faults wait for it.
     pub progress: &'a dyn Fn(Phase),
 }
 
 impl Monitor<'_> {
+    /// Fails with [`Error::Interrupted`] if the caller has stopped the run.
     pub(crate) fn check(self) -> Result<()> {
         if self.stop.load(Ordering::Relaxed) {
             return Err(Error::Interrupted);
@@ -98,11 +103,22 @@ pub(crate) fn redirect<'a>(command: &'a mut Command, path: &Path) -> Result<&'a 
     Ok(command.stdin(Stdio::null()))
 }
 
+/// A Unix signal. Its text is the name that `kill` takes.
+#[derive(Clone, Copy, strum::Display)]
+#[strum(serialize_all = "UPPERCASE")]
+pub(crate) enum Signal {
+    Stop,
+    Cont,
+    Kill,
+    Term,
+}
+
 /// A child in a process group of its own, which Ctrl-C does not reach. Dropping this kills the group.
 pub(crate) struct Process {
     pub child: Child,
+    /// The shell that runs [`GUARD`].
     guard: Child,
-    /// It has received SIGKILL or SIGTERM.
+    /// Whether the exit of the child is expected, usually because it has received SIGKILL or SIGTERM.
     pub is_ending: bool,
 }
 
@@ -122,14 +138,14 @@ impl Process {
         !matches!(self.child.try_wait(), Ok(None))
     }
 
-    /// Sends a signal such as `STOP`, unless the process has exited.
-    pub(crate) fn signal(&mut self, name: &str) -> io::Result<()> {
-        self.is_ending |= matches!(name, "KILL" | "TERM");
+    /// Sends a signal, unless the process has exited. The guard delivers it in the background.
+    pub(crate) fn signal(&mut self, signal: Signal) -> io::Result<()> {
+        self.is_ending |= matches!(signal, Signal::Kill | Signal::Term);
         if self.has_exited() {
             return Ok(());
         }
         let input = self.guard.stdin.as_mut().expect("stdin is piped");
-        writeln!(input, "-{name} {}", self.child.id())
+        writeln!(input, "-{signal} {}", self.child.id())
     }
 }
 
@@ -142,7 +158,7 @@ impl Drop for Process {
     }
 }
 
-/// The group 0 is a new one.
+/// Starts a command in a process group. The group 0 is a new one.
 #[cfg_attr(not(unix), expect(unused_variables))]
 fn spawn_in_group(command: &mut Command, group: u32) -> Result<Child> {
     #[cfg(unix)]

@@ -1,4 +1,8 @@
 //! Makes the recording of a run from the logs and the clients' output.
+//!
+//! A [`Recording`] keeps what a comparison with the simulator needs: the changes of the metadata, and the clients'
+//! [`Measurements`]. The inputs count milliseconds since 1970, and the recording counts from the start of the scenario.
+//! The programs in the `java` folder describe the kinds of client events, such as `ack` and `copy`.
 
 use std::collections::BTreeSet;
 
@@ -6,6 +10,7 @@ use isrlab_kafka::logs::{Author, Logs, NO_LEADER, number_after, parse_time};
 use isrlab_sim::history::Findings;
 use itertools::Itertools;
 
+use crate::clients::ClientEvent;
 use crate::compare::measurements::{Delivery, Measurements, Progress, Rejection};
 use crate::driver::Applied;
 use crate::history::Observations;
@@ -13,31 +18,37 @@ use crate::metadata::{BECOMES_ACTIVE, controller_log};
 use crate::recording::{Action, Observed, RecordedAction, RecordedEvent, Recording, Setup};
 use crate::{Plan, disturbance};
 
-/// `texts` has each node and its log, in the order of the files of `logs`.
+/// The logs that a run has left.
+pub(crate) struct RunLogs<'a> {
+    /// The events in the logs of the nodes.
+    pub parsed: &'a Logs,
+    /// The id and the log of each node, in the order of the files of `parsed`.
+    pub nodes: &'a [(i32, String)],
+    /// The log of Kafka's client library.
+    pub clients: &'a str,
+}
+
+/// Returns the recording of a run on the version `kafka`.
 pub(crate) fn recording(
     plan: &Plan,
     kafka: &str,
     run: &Observations<'_>,
     findings: &Findings,
     applied: &Applied,
-    (logs, texts): (&Logs, &[(i32, String)]),
-    client_log: &str,
+    logs: &RunLogs<'_>,
 ) -> Recording {
-    let mut events = partition_events(plan, run, logs);
-    let controller_log = controller_log(texts);
+    let mut events = partition_events(plan, run, logs.parsed);
+    let controller_log = controller_log(logs.nodes);
     events.extend(broker_events(run, &controller_log));
     events.sort_by_key(|(at_ms, _)| *at_ms);
+
     let responses = run.clients.events("admin");
-    let responses =
-        Vec::from_iter(responses.map(|it| (it.number as usize, it.time_ms - run.window.start)));
-    let files = Vec::from_iter(texts.iter().map(|(_, text)| Vec::from_iter(text.lines())));
-    let places = logs
-        .input
-        .event_lines()
-        .filter(|(at, ..)| *at < run.window.end);
-    let mut log =
-        Vec::from_iter(places.map(|(_, file, line)| files[file][line as usize - 1].to_owned()));
-    log.dedup();
+    let responses = Vec::from_iter(responses.map(|response| {
+        (
+            response.number as usize,
+            response.time_ms - run.window.start,
+        )
+    }));
 
     let mut actions = applied.actions.clone();
     if let Some(id) = plan.dedicated_controller()
@@ -62,14 +73,35 @@ pub(crate) fn recording(
         disturbances: disturbance::find(plan, findings, applied, &responses, &events),
         observed: Observed {
             events: Some(events),
-            values: measure(run, applied, client_log).values(&plan.spec, findings),
+            values: measure(run, applied, logs.clients).values(&plan.spec, findings),
             unrecorded: Vec::new(),
         },
-        log,
+        log: event_lines(logs, run.window.end),
     }
 }
 
-/// Sets [`RecordedAction::inactive_until_ms`] for each start of `controller`. It became active at the times in `active_ms`.
+/// Returns the nodes' lines that have an event before `end_ms`, in order of time.
+fn event_lines(logs: &RunLogs<'_>, end_ms: i64) -> Vec<String> {
+    let files = Vec::from_iter(
+        logs.nodes
+            .iter()
+            .map(|(_, text)| Vec::from_iter(text.lines())),
+    );
+    let mut lines = Vec::new();
+    for line in logs.parsed.input.event_lines() {
+        if line.time_ms < end_ms {
+            lines.push(files[line.file][line.number as usize - 1].to_owned());
+        }
+    }
+
+    // One line can have several events.
+    lines.dedup();
+    lines
+}
+
+/// Sets [`RecordedAction::inactive_until_ms`] for each start of `controller`.
+///
+/// The controller became active at the times in `active_ms`.
 fn measure_starts(
     actions: &mut [RecordedAction],
     controller: &str,
@@ -77,6 +109,7 @@ fn measure_starts(
     end_ms: i64,
 ) {
     let own = actions.iter_mut().filter(|step| step.target == controller);
+    // Going backwards, this is the time of the controller's next action.
     let mut next_ms = end_ms;
     for step in own.rev() {
         if step.action == Action::Start {
@@ -95,34 +128,44 @@ fn lines<'a>(run: &Observations<'_>, log: &'a str) -> impl Iterator<Item = (i64,
     })
 }
 
+/// Returns the changes of replicas, ISRs and leaders, one partition after another.
 fn partition_events(plan: &Plan, run: &Observations<'_>, logs: &Logs) -> Vec<(i64, RecordedEvent)> {
-    let (mut events, history) = (Vec::new(), &logs.history);
+    let history = &logs.history;
+    let mut events = Vec::new();
     let set = |ids: &[i32]| BTreeSet::from_iter(ids.iter().copied());
+
     for (partition, metadata) in run.metadata.iter().enumerate() {
         let name = plan.partition_name(partition);
         let index = history
             .partitions
             .iter()
-            .position(|it| it.name.to_string() == name);
+            .position(|logged| logged.name.to_string() == name);
         for [old, new] in metadata.states.array_windows() {
             let mut add = |event| events.push((new.time_ms - run.window.start, event));
             if new.replicas != old.replicas {
                 let to = set(&new.replicas);
                 add(RecordedEvent::Replicas { partition, to });
             }
+
             let to = set(&new.isr);
             if to != set(&old.isr) {
-                let logged = history.changes.iter().filter(|it| {
-                    Some(it.partition) == index && it.status.is_applied() && set(&it.new_isr) == to
+                // A state does not say who changed it. The nearest logged change to the same ISR does.
+                let logged = history.changes.iter().filter(|change| {
+                    Some(change.partition) == index
+                        && change.status.is_applied()
+                        && set(&change.new_isr) == to
                 });
-                let nearest = logged.min_by_key(|it| it.time_ms.unwrap_or(0).abs_diff(new.time_ms));
-                let by_leader = nearest.is_some_and(|it| it.author_of(false) == Author::Leader);
+                let nearest =
+                    logged.min_by_key(|change| change.time_ms.unwrap_or(0).abs_diff(new.time_ms));
+                let by_leader =
+                    nearest.is_some_and(|change| change.author_of(false) == Author::Leader);
                 add(RecordedEvent::Isr {
                     partition,
                     to,
                     by_leader,
                 });
             }
+
             if new.leader != old.leader {
                 add(RecordedEvent::Leader {
                     partition,
@@ -135,6 +178,7 @@ fn partition_events(plan: &Plan, run: &Observations<'_>, logs: &Logs) -> Vec<(i6
     events
 }
 
+/// Returns each fencing and unfencing in the log of the KRaft controller.
 fn broker_events(run: &Observations<'_>, log: &str) -> impl Iterator<Item = (i64, RecordedEvent)> {
     lines(run, log).filter_map(|(at_ms, line)| {
         let broker = number_after(line, "broker ")? as i32;
@@ -146,65 +190,53 @@ fn broker_events(run: &Observations<'_>, log: &str) -> impl Iterator<Item = (i64
     })
 }
 
+/// Collects what the clients have printed and logged.
 fn measure(run: &Observations<'_>, applied: &Applied, client_log: &str) -> Measurements {
     let all = |kind| run.clients.events(kind);
-    let during = |kind| all(kind).filter(|it| run.window.contains(&it.time_ms));
-    let numbers = |kind| during(kind).map(|it| it.number);
-    // Records of the warm-up and stored records have negative keys.
-    let deliveries = |kind, key_min| {
-        Vec::from_iter(
-            during(kind)
-                .filter(|it| it.number >= key_min)
-                .map(|it| Delivery {
-                    at_ms: it.time_ms - run.window.start,
-                    partition: it.partition,
-                    records: 1,
-                }),
-        )
+    let during = |kind| all(kind).filter(|event| run.window.contains(&event.time_ms));
+    let numbers = |kind| during(kind).map(|event| event.number);
+
+    // Records of the warm-up and stored records have negative keys. Their reads count, but nothing else does.
+    let delivery = |event: ClientEvent<'_>| Delivery {
+        at_ms: event.time_ms - run.window.start,
+        partition: event.partition,
+        records: 1,
     };
+    let acks = during("ack").filter(|ack| ack.number >= 0);
+
+    // A mirror's originals and copies are pairs of a key and a timestamp.
     let records = |kind| {
         all(kind)
-            .filter(|it| it.number >= 0)
-            .map(|it| (it.number, it.detail))
+            .filter(|event| event.number >= 0)
+            .map(|event| (event.number, event.detail))
     };
     let originals = BTreeSet::from_iter(records("original"));
     let copies = records("copy").count();
     let distinct = records("copy").unique_by(|(key, _)| *key).count();
-    let unchanged = records("copy").filter(|it| originals.contains(it)).count();
-    let first_offset = all("first").next().map_or(0, |it| it.number);
-    let errors = lines(run, client_log).filter_map(|(_, line)| {
-        let (_, rest) = line.split_once("Got error produce response")?;
-        Some(
-            rest.split("Error: ")
-                .nth(1)?
-                .split(['.', ' '])
-                .next()?
-                .to_owned(),
-        )
+    let unchanged = records("copy")
+        .filter(|copy| originals.contains(copy))
+        .count();
+
+    // The simulation has no warm-up, so offsets count from the first record after it.
+    let first_offset = all("first").next().map_or(0, |event| event.number);
+    let errors = lines(run, client_log).filter_map(|(_, line)| retried_error(line));
+    let rejections = during("failed").filter_map(|failure| rejection(failure.detail));
+    let progress = all("progress").filter_map(|event| {
+        let processed = event.number;
+        let lag = event.detail.parse().ok()?;
+        Some((event.partition, Progress { processed, lag }))
     });
-    // Kafka's error message gives the timestamp, and the allowed range by the broker's clock.
-    let rejections = during("failed").filter_map(|it| {
-        let after = |prefix| number_after(it.detail, prefix);
-        Some(Rejection {
-            timestamp_ms: after("Timestamp ")?,
-            earliest_ms: after("within [")?,
-            latest_ms: after(", ")?,
-        })
-    });
-    let progress = all("progress").filter_map(|it| {
-        let (processed, lag) = (it.number, it.detail.parse().ok()?);
-        Some((it.partition, Progress { processed, lag }))
-    });
+
     Measurements {
         warm_up_ms: 0,
-        acks: deliveries("ack", 0),
-        reads: deliveries("read", i64::MIN),
+        acks: acks.map(delivery).collect(),
+        reads: during("read").map(delivery).collect(),
         errors: errors.collect(),
         exited: applied.exited.clone(),
         lags: numbers("lag").chain(numbers("flushed")).collect(),
         start_offsets: numbers("start")
-            .map(|it| it - first_offset)
-            .filter(|it| *it >= 0)
+            .map(|offset| offset - first_offset)
+            .filter(|offset| *offset >= 0)
             .collect(),
         polls: numbers("delivery").collect(),
         progress: progress.collect(),
@@ -213,6 +245,22 @@ fn measure(run: &Observations<'_>, applied: &Applied, client_log: &str) -> Measu
         copies_with_timestamp: unchanged as u64,
         rejections: rejections.collect(),
     }
+}
+
+/// Returns Kafka's name of the error, if a producer logs in this line that it retries.
+fn retried_error(line: &str) -> Option<String> {
+    let (_, rest) = line.split_once("Got error produce response")?;
+    let error = rest.split("Error: ").nth(1)?;
+    error.split(['.', ' ']).next().map(str::to_owned)
+}
+
+/// Parses Kafka's error for an invalid timestamp. It gives the timestamp, and the allowed range by the broker's clock.
+fn rejection(error: &str) -> Option<Rejection> {
+    Some(Rejection {
+        timestamp_ms: number_after(error, "Timestamp ")?,
+        earliest_ms: number_after(error, "within [")?,
+        latest_ms: number_after(error, ", ")?,
+    })
 }
 
 #[cfg(test)]

@@ -1,4 +1,7 @@
 //! The JSON format of a recorded run. Times are milliseconds since the start of the scenario.
+//!
+//! A [`Recording`] separates the [`Setup`], which was known before the run, from what was [`Observed`]. The simulator
+//! predicts the second from the first, so a stored recording can test it without any real broker.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,7 +18,7 @@ pub struct Recording {
     pub name: String,
     /// The Kafka version, such as `4.4.0`.
     pub kafka: String,
-    /// The only part that the simulator gets.
+    /// The conditions of the run. This is the only part that the simulator gets.
     pub setup: Setup,
     /// The operations on processes that caused the faults.
     pub actions: Vec<RecordedAction>,
@@ -28,7 +31,7 @@ pub struct Recording {
 }
 
 impl Recording {
-    /// Returns the content of its file.
+    /// Returns the recording as indented JSON, with a final line break.
     pub fn to_json(&self) -> String {
         format!("{:#}\n", serde_json::json!(self))
     }
@@ -63,7 +66,7 @@ pub struct Setup {
     pub faults: Option<Vec<FaultStart>>,
     /// The start of the measurements, if the scenario includes the warm-up.
     pub warm_up_ms: i64,
-    /// `None` if it was not measured. The simulation then has its default.
+    /// The start-up times of nodes; `None` if they were not measured. The simulation then has its default.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub startup: Option<Startup>,
 }
@@ -72,9 +75,9 @@ pub struct Setup {
 #[derive(Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Startup {
-    /// From the start of a broker's process until it serves requests.
+    /// The time from the start of a broker's process until it serves requests.
     pub broker_ms: u64,
-    /// The same for a dedicated KRaft controller; 0 if there is none.
+    /// The time until a dedicated KRaft controller serves requests; 0 if there is none.
     pub controller_ms: u64,
 }
 
@@ -82,7 +85,7 @@ pub struct Startup {
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Observed {
-    /// Sorted by time. `None` if they were not recorded.
+    /// The changes of the metadata with their times, in order; `None` if they were not recorded.
     pub events: Option<Vec<(i64, RecordedEvent)>>,
     /// The results that do not follow from `events`.
     pub values: Values,
@@ -114,7 +117,7 @@ pub enum RecordedEvent {
     Leader {
         /// The index of the partition.
         partition: usize,
-        /// -1 for none.
+        /// The id of the new leader, or -1 for none.
         to: i32,
         /// The leader epoch after the change.
         epoch: i32,
@@ -123,7 +126,7 @@ pub enum RecordedEvent {
     Replicas {
         /// The index of the partition.
         partition: usize,
-        /// Includes those that a reassignment is adding or removing.
+        /// The replicas, including those that a reassignment is adding or removing.
         to: BTreeSet<i32>,
     },
 }
@@ -169,7 +172,7 @@ pub struct RecordedAction {
     pub at_ms: i64,
     /// The operation on the process of `target`.
     pub action: Action,
-    /// `controller`, `mirror`, or `broker` and an id.
+    /// The affected node: `controller`, `mirror`, or `broker` and an id.
     pub target: String,
     /// For the start of a dedicated KRaft controller: when it became active, unless its next fault or the end
     /// of the scenario came first. Older recordings lack it.
@@ -178,7 +181,7 @@ pub struct RecordedAction {
 }
 
 impl RecordedAction {
-    /// Returns `None` if the target is not a broker.
+    /// Returns the id of the affected broker; `None` if the target is not a broker.
     pub fn broker(&self) -> Option<i32> {
         self.target.strip_prefix("broker ")?.parse().ok()
     }

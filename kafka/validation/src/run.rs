@@ -1,4 +1,7 @@
 //! Runs a plan on a real cluster, and records what happened.
+//!
+//! [`record`] goes through these [`Phase`]s: it starts the nodes, lets the clients warm up, and applies the faults in
+//! real time. It then kills all processes, and checks the clients' output against the logs and the disks.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -36,7 +39,7 @@ pub struct RealRun {
     pub start_ms: i64,
     /// The nodes whose process ended without a fault.
     pub exited: BTreeSet<i32>,
-    /// In the order of the scenario.
+    /// The effect of each fault, in the order of the scenario.
     pub faults: Vec<FaultResult>,
 }
 
@@ -51,19 +54,23 @@ pub fn record(kafka: &Kafka<'_>, plan: &Plan, folder: &Path) -> Result<RealRun> 
 }
 
 fn run(kafka: &Kafka<'_>, plan: &Plan, folder: &Path) -> Result<RealRun> {
-    let (monitor, started) = (kafka.monitor, Arc::new(OnceLock::new()));
+    let monitor = kafka.monitor;
+    // The proxies delay nothing until this is set.
+    let started = Arc::new(OnceLock::new());
     let gate = network::gate(
         plan.spec.clone(),
         plan.dedicated_controller(),
         started.clone(),
     );
+
     (monitor.progress)(Phase::Starting);
     let mut cluster = Cluster::new(kafka, plan, folder, gate)?;
     cluster.start(|_| String::new())?;
+
     (monitor.progress)(Phase::WarmingUp);
     let mut clients = Clients::start(&mut cluster)?;
     let warm_up = WARM_UP.max(limits::settling_time(&plan.spec));
-    cluster.wait(warm_up, || false)?;
+    cluster.sleep(warm_up)?;
     if let Some(id) = plan.mirror {
         cluster.start_mirror(id)?;
         clients.wait_for(&mut cluster, "copying")?;
@@ -72,10 +79,13 @@ fn run(kafka: &Kafka<'_>, plan: &Plan, folder: &Path) -> Result<RealRun> {
         let problem = "the active controller changed during the warm-up; the machine is too busy";
         return Err(crate::Error::Process(problem.to_owned()));
     }
+
     cluster.update_network(SimTime::ZERO)?;
-    let (started, start_ms) = (*started.get_or_init(Instant::now), unix_ms());
+    let started = *started.get_or_init(Instant::now);
+    let start_ms = unix_ms();
     clients.command("start")?;
     let applied = apply_faults(&mut cluster, &mut clients, started)?;
+
     (monitor.progress)(Phase::Checking);
     finish(cluster, clients, start_ms, applied)
 }
@@ -87,11 +97,14 @@ fn finish(
     start_ms: i64,
     applied: Applied,
 ) -> Result<RealRun> {
-    let (plan, window) = (cluster.plan, start_ms..unix_ms());
+    let plan = cluster.plan;
+    let window = start_ms..unix_ms();
     let clients = clients.finish(&mut cluster)?;
     cluster.kill_all();
+
     let paths = Vec::from_iter(plan.nodes().map(|id| cluster.log(id)));
-    let (logs, texts) = (Logs::read(&paths)?, cluster.read_logs()?);
+    let logs = Logs::read(&paths)?;
+    let texts = cluster.read_logs()?;
     let partitions = 0..plan.partitions.len();
     let metadata = Vec::from_iter(partitions.clone().map(|partition| {
         if plan.has_zookeeper() {
@@ -100,11 +113,17 @@ fn finish(
             PartitionMetadata::from_kraft(plan, partition, &texts, window.end)
         }
     }));
-    // Without these lines, the log of a former leader would count as the final one, and show a loss.
-    if !plan.has_zookeeper() && metadata.iter().any(|it| it.leader_starts.len() == 1) {
+
+    // The first start of a leader is assumed, and the others come from the brokers' lines. Without those, the log of a
+    // former leader would count as the final one, and show a loss.
+    let lacks_leader_lines = metadata
+        .iter()
+        .any(|partition| partition.leader_starts.len() == 1);
+    if !plan.has_zookeeper() && lacks_leader_lines {
         let problem = "this build does not log `Leader … starts at leader epoch`, so its history cannot be checked";
         return Err(crate::Error::Process(problem.to_owned()));
     }
+
     let final_logs = partitions.map(|partition| cluster.final_logs(partition));
     let observations = Observations {
         window,
@@ -114,8 +133,14 @@ fn finish(
         final_logs: &final_logs.collect::<Result<Vec<_>>>()?,
     };
     let findings = history::check(plan, &observations);
+
     let version = &cluster.kafka.version.name;
     let client_log = read(&cluster.folder.join("clients.log"))?;
+    let run_logs = recorder::RunLogs {
+        parsed: &logs,
+        nodes: &texts,
+        clients: &client_log,
+    };
     Ok(RealRun {
         recording: recorder::recording(
             plan,
@@ -123,8 +148,7 @@ fn finish(
             &observations,
             &findings,
             &applied,
-            (&logs, &texts),
-            &client_log,
+            &run_logs,
         ),
         faults: effects::results(
             plan,
@@ -143,5 +167,7 @@ fn finish(
 }
 
 fn unix_ms() -> i64 {
-    UNIX_EPOCH.elapsed().map_or(0, |it| it.as_millis() as i64)
+    UNIX_EPOCH
+        .elapsed()
+        .map_or(0, |elapsed| elapsed.as_millis() as i64)
 }

@@ -1,4 +1,8 @@
 //! Reads the log of a replica from a stopped broker's disk.
+//!
+//! A log is a folder of *segment* files, and a segment is a sequence of batches. Only the offset and the key of each
+//! record are read, because the harness gives every record a unique key of 8 bytes. Kafka calls the format version of
+//! a batch its *magic*. In formats 0 and 1, an uncompressed batch is a single record.
 
 use std::path::Path;
 
@@ -11,6 +15,10 @@ use crate::{Error, Result, read};
 const MAGIC_AT: usize = 4;
 /// The position of the first record in a batch of format 2.
 const RECORDS_AT: usize = 49;
+/// The position of the key in format 0. The checksum, the format, the attributes and the key's length come first.
+const KEY_AT_FORMAT_0: usize = 10;
+/// The position of the key in format 1, which adds a timestamp of 8 bytes.
+const KEY_AT_FORMAT_1: usize = 18;
 
 /// The content of one replica at the end of a run.
 #[derive(Clone, Debug, Default)]
@@ -22,18 +30,20 @@ pub(crate) struct FinalLog {
 }
 
 impl FinalLog {
-    /// `data` is the broker's log directory. The log is empty if the broker has no such replica.
+    /// Reads a replica from the log directory `data`. The log is empty if the broker has no such replica.
     pub(crate) fn read(data: &Path, topic: &str, partition: usize) -> Result<FinalLog> {
         let folder = data.join(format!("{topic}-{partition}"));
         if !folder.exists() {
             return Ok(FinalLog::default());
         }
+
         let mut segments = files(&folder)?;
         segments.retain(|path| path.extension().is_some_and(|end| end == "log"));
         let mut records = Vec::new();
         for path in &segments {
             records.extend(parse(&std::fs::read(path).map_err(Error::file(path))?));
         }
+
         let checkpoints = read(&data.join("replication-offset-checkpoint")).unwrap_or_default();
         let prefix = format!("{topic} {partition} ");
         let high_watermark = checkpoints
@@ -54,18 +64,27 @@ fn parse(mut segment: &[u8]) -> Vec<(Offset, i64)> {
         .collect()
 }
 
+/// Removes one batch from the start of `bytes`, and returns its offsets and keys; `None` if it is incomplete.
+///
 /// Follows the section "Message Format" of Kafka's documentation.
 fn parse_batch(bytes: &mut &[u8]) -> Option<Vec<(Offset, i64)>> {
     let base = i64::from_be_bytes(take(bytes)?);
     let length = u32::from_be_bytes(take(bytes)?);
     let batch = bytes.split_off(..length as usize)?;
+
     let magic = *batch.get(MAGIC_AT)?;
     if magic < 2 {
-        // One record: checksum, format, attributes, in format 1 a timestamp, and the key's length.
-        let mut key = batch.get(10 + 8 * usize::from(magic)..)?;
+        let key_at = if magic == 0 {
+            KEY_AT_FORMAT_0
+        } else {
+            KEY_AT_FORMAT_1
+        };
+        let mut key = batch.get(key_at..)?;
         return Some(vec![(base, i64::from_be_bytes(take(&mut key)?))]);
     }
-    let (mut rest, mut records) = (batch.get(RECORDS_AT..)?, Vec::new());
+
+    let mut rest = batch.get(RECORDS_AT..)?;
+    let mut records = Vec::new();
     while let Some(length) = varint(&mut rest) {
         let mut record = rest.split_off(..usize::try_from(length).ok()?)?;
         let _attributes: [u8; 1] = take(&mut record)?;
@@ -77,11 +96,14 @@ fn parse_batch(bytes: &mut &[u8]) -> Option<Vec<(Offset, i64)>> {
     Some(records)
 }
 
+/// Removes and returns the first `N` bytes.
 fn take<const N: usize>(bytes: &mut &[u8]) -> Option<[u8; N]> {
     bytes.split_off(..N)?.try_into().ok()
 }
 
 /// Reads a signed number in the zigzag encoding of Protocol Buffers.
+///
+/// Each byte has 7 bits of the value, and a high bit if more follow. The values 0, 1, 2, 3 stand for 0, -1, 1, -2.
 fn varint(bytes: &mut &[u8]) -> Option<i64> {
     let mut value = 0u64;
     for shift in (0..64).step_by(7) {

@@ -1,4 +1,10 @@
 //! Judges a real run: its checks, and whether it could have shown the violation that the simulation predicts.
+//!
+//! A real run without a violation proves little if it never got into the dangerous situation. The [`Trigger`] describes
+//! that situation: the faults, and the *steps* (ISR changes and elections) that come before the simulated violation.
+//!
+//! For example, every simulation elects broker 2 before it loses records. If the real cluster loses nothing but never
+//! elects broker 2, the run has not passed. It gets a check that is "not tested", which names the missing step.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,54 +24,75 @@ use crate::{FaultStatus, RealRun};
 const SEEDS: u64 = 10;
 /// A real step may come this long after the simulated violation, because real brokers start more slowly.
 const STEP_DELAY_MAX_MS: i64 = 10_000;
+/// A simulation with the fix may take a step this long after the violation, because the fix can move it by a moment.
+const FIXED_STEP_DELAY_MAX_MS: i64 = 1_000;
 /// A slow machine does not explain a partition that is stuck while all brokers have been live for this long.
 const SETTLED_MS: i64 = 30_000;
 
 /// A change that the controller makes to a partition, for one broker.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Step {
+    /// The broker left the ISR.
     Left(i32),
+    /// The broker joined the ISR.
     Joined(i32),
+    /// The broker became the leader.
     Elected(i32),
 }
 
-/// Each step with its partition, and its time in milliseconds since the start.
+/// One occurrence of a step.
+#[derive(Clone, Copy)]
+struct TimedStep {
+    partition: PartitionIndex,
+    /// Milliseconds since the start of the scenario.
+    at_ms: i64,
+    step: Step,
+}
+
+/// The steps of a real or a simulated run. Those of one partition are in order of time.
 #[derive(Default)]
-struct Steps(Vec<(PartitionIndex, i64, Step)>);
+struct Steps {
+    all: Vec<TimedStep>,
+}
 
 impl Steps {
     fn of(run: &RealRun) -> Steps {
         let mut steps = Steps::default();
         for (partition, [old, new]) in changes(run) {
             let at_ms = new.time_ms - run.start_ms;
-            let elected = new.leader.filter(|_| new.leader != old.leader);
-            steps.add(partition, at_ms, [&old.isr, &new.isr], elected);
+            steps.add_isr_change(partition, at_ms, &old.isr, &new.isr);
+            if let Some(leader) = new.elected_since(old) {
+                steps.add(partition, at_ms, Step::Elected(leader));
+            }
         }
         steps
     }
 
-    fn add(
-        &mut self,
-        partition: PartitionIndex,
-        at_ms: i64,
-        [old, new]: [&[i32]; 2],
-        elected: Option<i32>,
-    ) {
-        let left = old.iter().copied().filter(|id| !new.contains(id));
-        let joined = new.iter().copied().filter(|id| !old.contains(id));
-        let steps = left.map(Step::Left).chain(joined.map(Step::Joined));
-        let steps = steps.chain(elected.map(Step::Elected));
-        self.0.extend(steps.map(|step| (partition, at_ms, step)));
+    fn add(&mut self, partition: PartitionIndex, at_ms: i64, step: Step) {
+        self.all.push(TimedStep {
+            partition,
+            at_ms,
+            step,
+        });
+    }
+
+    fn add_isr_change(&mut self, partition: PartitionIndex, at_ms: i64, old: &[i32], new: &[i32]) {
+        for &id in old.iter().filter(|id| !new.contains(id)) {
+            self.add(partition, at_ms, Step::Left(id));
+        }
+        for &id in new.iter().filter(|id| !old.contains(id)) {
+            self.add(partition, at_ms, Step::Joined(id));
+        }
     }
 
     /// Counts the steps in the partition of `violation`, until `delay_ms` after it.
     fn before(&self, violation: &Violation, delay_ms: i64) -> BTreeMap<Step, usize> {
         let mut counts = BTreeMap::new();
-        for &(partition, at_ms, step) in &self.0 {
-            if partition == violation.partition
-                && at_ms <= violation.at.as_millis() as i64 + delay_ms
+        for timed in &self.all {
+            if timed.partition == violation.partition
+                && timed.at_ms <= violation.at.as_millis() as i64 + delay_ms
             {
-                *counts.entry(step).or_default() += 1;
+                *counts.entry(timed.step).or_default() += 1;
             }
         }
         counts
@@ -76,10 +103,14 @@ impl Observer for Steps {
     fn event(&mut self, at: SimTime, event: &Event<'_>) {
         let at_ms = at.as_millis() as i64;
         match event {
-            Event::Change(Change::Isr(it)) => {
-                self.add(it.partition, at_ms, [&it.old_isr, &it.new_isr], None)
+            Event::Change(Change::Isr(change)) => {
+                self.add_isr_change(change.partition, at_ms, &change.old_isr, &change.new_isr)
             }
-            Event::Change(Change::Election(it)) => self.add(it.partition, at_ms, [&[]; 2], it.to),
+            Event::Change(Change::Election(election)) => {
+                if let Some(leader) = election.to {
+                    self.add(election.partition, at_ms, Step::Elected(leader));
+                }
+            }
             _ => {}
         }
     }
@@ -90,56 +121,61 @@ pub struct Trigger<'a> {
     cell: &'a Cell,
     /// The simulation with the scenario's seed.
     simulated: RunSummary,
-    /// Its most serious violation of a guarantee.
+    /// The most serious violation of a guarantee in the simulation with the scenario's seed.
     pub violation: Option<Violation>,
-    /// The steps that lead to that violation, and that remain if the defect is fixed.
+    /// The steps that lead to `violation` and that remain if the defect is fixed, and how often each must occur.
     steps: BTreeMap<Step, usize>,
 }
 
 impl<'a> Trigger<'a> {
-    /// Simulates the scenario.
+    /// Simulates the scenario. If it has a violation, further seeds show which steps always come before that.
     ///
     /// # Errors
     /// If it cannot be simulated, or `is_stopped` returns `true`.
     pub fn new(cell: &'a Cell, is_stopped: fn() -> bool) -> Result<Self, RunError> {
-        let run = |spec: &ClusterSpec, number| {
-            let (seed, mut steps) = (cell.scenario.seed().wrapping_add(number), Steps::default());
+        let run = |spec: &ClusterSpec, number: u64| -> Result<(RunSummary, Steps), RunError> {
+            let seed = cell.scenario.seed().wrapping_add(number);
+            let mut steps = Steps::default();
             let summary = simulate(spec, seed, None, &mut steps, &mut |_| !is_stopped())?;
-            summary.zip(Some(steps)).ok_or(RunError::Interrupted)
+            Ok((summary.ok_or(RunError::Interrupted)?, steps))
         };
+
         let mut spec = cell.spec.clone();
         adapt_to_harness(&mut spec);
-        // As in `Plan::new`.
+        // The real brokers and clients start just before the run, as in `Plan::new`.
         spec.timer_phases = TimerPhases::Fixed;
-        let ((simulated, first), mut steps) = (run(&spec, 0)?, BTreeMap::new());
-        let violation = predicted(&simulated).copied().min_by_key(|it| it.property);
+        let (simulated, first_steps) = run(&spec, 0)?;
+        let violation = predicted(&simulated)
+            .copied()
+            .min_by_key(|violation| violation.property);
+
+        let mut steps = BTreeMap::new();
         if let Some(violation) = &violation {
             let mut fixed = spec.clone();
             if let Cause::Defect(defect) = violation.cause {
                 fixed.profile = spec.profile.with_defects(&[], &[defect]);
             }
-            steps = first.before(violation, 0);
-            let key = |it: &Violation| (it.partition, it.property);
+
+            // Keep the steps that every seed with this violation has, both without and with the fix.
+            steps = first_steps.before(violation, 0);
+            let is_same = |other: &&Violation| {
+                other.partition == violation.partition && other.property == violation.property
+            };
             for number in 0..SEEDS {
-                let (summary, unfixed) = run(&spec, number)?;
-                let Some(same) = summary
-                    .history
-                    .forbidden()
-                    .find(|it| key(it) == key(violation))
-                else {
+                let (summary, unfixed_steps) = run(&spec, number)?;
+                let Some(same) = summary.history.forbidden().find(is_same) else {
                     continue;
                 };
-                // The fix can move a step by a moment.
-                for counts in [
-                    unfixed.before(same, 0),
-                    run(&fixed, number)?.1.before(same, 1_000),
-                ] {
-                    for (step, count) in &mut steps {
-                        *count = counts.get(step).map_or(0, |other| *other.min(count));
-                    }
-                }
+                keep_common(&mut steps, &unfixed_steps.before(same, 0));
+
+                let (_, fixed_steps) = run(&fixed, number)?;
+                keep_common(
+                    &mut steps,
+                    &fixed_steps.before(same, FIXED_STEP_DELAY_MAX_MS),
+                );
             }
         }
+
         Ok(Trigger {
             cell,
             simulated,
@@ -151,28 +187,29 @@ impl<'a> Trigger<'a> {
     /// Returns the metrics and the checks of a run.
     pub fn judge(&self, run: &RealRun) -> RunRecord {
         let steps = Steps::of(run);
-        let (summary, mut missed) = (self.summarise(run, &steps), self.missed_faults(run));
+        let summary = self.summarise(run, &steps);
+        let mut missed = self.missed_faults(run);
         let disturbances = &run.recording.disturbances;
-        let is_disturbed = !(disturbances.is_empty() && run.exited.is_empty() && missed.is_empty());
+        let is_disturbed = !disturbances.is_empty() || !run.exited.is_empty() || !missed.is_empty();
         if summary.records_acked == 0 && self.simulated.records_acked > 0 {
             missed.push("no record was acknowledged".to_owned());
         }
+
         let is_clean = summary.history.forbidden().next().is_none();
         let mut record = RunRecord::real(self.cell, summary);
-        let checks = record.checks.iter_mut();
-        for check in checks.filter(|it| is_disturbed && it.status == Status::Violated) {
-            // Nothing excuses a lost or duplicated record.
-            if check.kind == CheckKind::Expectation
-                || (check.is(Property::Recovers) && !self.is_stuck(run))
-            {
-                check.status = Status::NotTested;
-            }
+        if is_disturbed {
+            self.excuse_failures(run, &mut record);
         }
+
+        // Only a run without a violation must show that it could have had one.
         let mut untested = Vec::new();
         if is_clean {
             missed.extend(self.missed_steps(&steps));
             untested = self.untested_predictions(&record);
-            let expects_violation = record.checks.iter().any(|it| it.kind == CheckKind::Probe);
+            let expects_violation = record
+                .checks
+                .iter()
+                .any(|check| check.kind == CheckKind::Probe);
             if expects_violation
                 && untested.is_empty()
                 && self.simulated.history.violations.is_empty()
@@ -180,6 +217,7 @@ impl<'a> Trigger<'a> {
                 missed.push("not even the simulation reaches the expected violation".to_owned());
             }
         }
+
         let exited = run
             .exited
             .iter()
@@ -199,9 +237,24 @@ impl<'a> Trigger<'a> {
         record
     }
 
+    /// Marks the failures that a disturbance can cause as not tested. Nothing excuses a lost or duplicated record.
+    fn excuse_failures(&self, run: &RealRun, record: &mut RunRecord) {
+        let checks = record.checks.iter_mut();
+        for check in checks.filter(|check| check.status == Status::Violated) {
+            if check.kind == CheckKind::Expectation
+                || (check.is(Property::Recovers) && !self.is_stuck(run))
+            {
+                check.status = Status::NotTested;
+            }
+        }
+    }
+
+    /// Gives a real run the summary of a simulated one, so that the same checks apply.
+    ///
     /// The simulation supplies only reasons for which a check is not tested.
     fn summarise(&self, run: &RealRun, steps: &Steps) -> RunSummary {
-        let (simulated, records) = (&self.simulated, run.findings.records);
+        let simulated = &self.simulated;
+        let records = run.findings.records;
         let acknowledged = (records.kept + records.lost).saturating_sub(records.stored);
         let mut summary = RunSummary {
             history: run.findings.clone(),
@@ -219,30 +272,21 @@ impl<'a> Trigger<'a> {
         summary.exercised.faults = faults
             .map(|(name, _)| (name.clone(), applied(run, name)))
             .collect();
+
         // The logs do not show that a follower is still catching up. That needs a leader.
         let history = &mut summary.history;
         if let reason @ (Recovery::CatchingUp | Recovery::AtCapacity) = simulated.history.recovery
             && history.recovery == Recovery::Violated
-            && run.metadata.iter().all(|it| it.state().leader.is_some())
+            && run
+                .metadata
+                .iter()
+                .all(|metadata| metadata.state().leader.is_some())
             && !self.is_stuck(run)
         {
             history.excuse_recovery(reason);
         }
-        let elections = changes(run).filter(|(_, [old, new])| old.leader != new.leader);
-        summary.leader_changes = elections.count() as u64;
-        let mut outside = BTreeSet::new();
-        for &(partition, _, step) in &steps.0 {
-            match step {
-                Step::Left(id) => summary.isr_shrinks += u64::from(outside.insert((partition, id))),
-                Step::Joined(id) => {
-                    summary.isr_expands += 1;
-                    summary.flaps += u64::from(outside.remove(&(partition, id)));
-                }
-                Step::Elected(_) => {}
-            }
-        }
-        outside.retain(|(partition, id)| run.metadata[*partition].state().replicas.contains(id));
-        summary.replicas_stayed_out = outside.len() as u64;
+
+        count_changes(&mut summary, run, steps);
         summary
     }
 
@@ -255,19 +299,24 @@ impl<'a> Trigger<'a> {
             .history
             .brokers
             .iter()
-            .filter(|it| matches!(it.kind, Fenced | Unfenced));
-        let last = BTreeMap::from_iter(changes.map(|it| (it.broker, it)));
-        let is_live = |id| {
+            .filter(|change| matches!(change.kind, Fenced | Unfenced));
+        let last = BTreeMap::from_iter(changes.map(|change| (change.broker, change)));
+        let is_live = |id: &i32| {
             last.get(id)
-                .is_some_and(|it| it.kind == Unfenced && it.time_ms < Some(settled))
+                .is_some_and(|change| change.kind == Unfenced && change.time_ms < Some(settled))
         };
-        run.exited.is_empty()
-            && run.metadata.iter().map(PartitionMetadata::state).any(|it| {
-                let could_complete = !it.adding.is_empty() && it.isr.len() == it.replicas.len();
-                (it.leader.is_none() || could_complete) && it.replicas.iter().all(is_live)
-            })
+
+        let waits_for_controller = |state: &PartitionState| {
+            let could_complete =
+                !state.adding.is_empty() && state.isr.len() == state.replicas.len();
+            (state.leader.is_none() || could_complete) && state.replicas.iter().all(is_live)
+        };
+        let mut states = run.metadata.iter().map(PartitionMetadata::state);
+        run.exited.is_empty() && states.any(waits_for_controller)
     }
 
+    /// Returns a sentence for each fault that did not happen as planned.
+    ///
     /// A fault may be refused or have no effect as often as in the simulation.
     fn missed_faults(&self, run: &RealRun) -> Vec<String> {
         let faults = self.simulated.exercised.faults.iter();
@@ -275,16 +324,17 @@ impl<'a> Trigger<'a> {
             let mut failed = run
                 .faults
                 .iter()
-                .filter(|it| it.name == *name && it.status != FaultStatus::Applied);
-            let missed = failed.find(|it| {
-                it.at_ms.is_none()
-                    || it.status == FaultStatus::NotTriggered
+                .filter(|result| result.name == *name && result.status != FaultStatus::Applied);
+            let missed = failed.find(|result| {
+                result.at_ms.is_none()
+                    || result.status == FaultStatus::NotTriggered
                     || applied(run, name) < *simulated
             })?;
             Some(format!("fault {name}: {}", missed.status))
         }))
     }
 
+    /// Describes the first step of the trigger that the real run took too rarely.
     fn missed_steps(&self, real: &Steps) -> Option<String> {
         let violation = self.violation.as_ref()?;
         let real = real.before(violation, STEP_DELAY_MAX_MS);
@@ -292,6 +342,7 @@ impl<'a> Trigger<'a> {
             .steps
             .iter()
             .find(|(step, count)| real.get(step).unwrap_or(&0) < count)?;
+
         let (id, verb) = match step {
             Step::Left(id) => (id, "leave the ISR"),
             Step::Joined(id) => (id, "join the ISR"),
@@ -309,18 +360,61 @@ impl<'a> Trigger<'a> {
             .simulated
             .invariants
             .iter()
-            .filter(|it| it.violation.is_some());
-        let mut names = BTreeSet::from_iter(invariants.map(|it| it.name.as_str()));
-        names.extend(predicted(&self.simulated).map(|it| it.property.name()));
+            .filter(|invariant| invariant.violation.is_some());
+        let mut names = BTreeSet::from_iter(invariants.map(|invariant| invariant.name.as_str()));
+        names.extend(predicted(&self.simulated).map(|violation| violation.property.name()));
+
         let checks = record
             .checks
             .iter()
-            .filter(|it| names.contains(it.name.as_str()));
-        let reasons = checks.map(|it| {
-            (it.status == Status::NotTested).then(|| format!("{}: {}", it.name, it.evidence))
-        });
-        reasons.collect::<Option<_>>().unwrap_or_default()
+            .filter(|check| names.contains(check.name.as_str()));
+        let mut reasons = Vec::new();
+        for check in checks {
+            if check.status != Status::NotTested {
+                return Vec::new();
+            }
+            reasons.push(format!("{}: {}", check.name, check.evidence));
+        }
+        reasons
     }
+}
+
+/// Lowers the count of each step to its count in `other`.
+fn keep_common(steps: &mut BTreeMap<Step, usize>, other: &BTreeMap<Step, usize>) {
+    for (step, count) in steps {
+        let other_count = other.get(step).copied().unwrap_or(0);
+        *count = other_count.min(*count);
+    }
+}
+
+/// Fills the metrics about elections and ISR changes. A *flap* is the return of a replica that had left.
+fn count_changes(summary: &mut RunSummary, run: &RealRun, steps: &Steps) {
+    let elections = changes(run).filter(|(_, [old, new])| old.leader != new.leader);
+    summary.leader_changes = elections.count() as u64;
+
+    let mut outside = BTreeSet::new();
+    for timed in &steps.all {
+        match timed.step {
+            Step::Left(id) => {
+                let was_inside = outside.insert((timed.partition, id));
+                if was_inside {
+                    summary.isr_shrinks += 1;
+                }
+            }
+            Step::Joined(id) => {
+                summary.isr_expands += 1;
+                let had_left = outside.remove(&(timed.partition, id));
+                if had_left {
+                    summary.flaps += 1;
+                }
+            }
+            Step::Elected(_) => {}
+        }
+    }
+
+    // A replica that a reassignment removed is not expected back.
+    outside.retain(|(partition, id)| run.metadata[*partition].state().replicas.contains(id));
+    summary.replicas_stayed_out = outside.len() as u64;
 }
 
 /// Returns the simulated violations that a real run must be able to show.
@@ -342,14 +436,15 @@ fn predicted(simulated: &RunSummary) -> impl Iterator<Item = &Violation> {
 /// Returns each change after the warm-up, as its partition and the states before and after.
 fn changes(run: &RealRun) -> impl Iterator<Item = (PartitionIndex, &[PartitionState; 2])> {
     PartitionIndex::enumerate(&run.metadata)
-        .flat_map(|(index, it)| std::iter::repeat(index).zip(it.states.array_windows()))
+        .flat_map(|(index, metadata)| std::iter::repeat(index).zip(metadata.states.array_windows()))
         .filter(|(_, [_, new])| new.time_ms >= run.start_ms)
 }
 
+/// Counts how often the fault with this name took effect.
 fn applied(run: &RealRun, fault: &str) -> u64 {
     let faults = run.faults.iter();
     faults
-        .filter(|it| it.name == fault && it.status == FaultStatus::Applied)
+        .filter(|result| result.name == fault && result.status == FaultStatus::Applied)
         .count() as u64
 }
 
@@ -391,6 +486,7 @@ mod tests {
             .prepare(0)
             .unwrap();
         let trigger = Trigger::new(&cell, || false).unwrap();
+
         let mut metadata = PartitionMetadata::new(&[1, 2, 3]);
         for (at, isr) in [
             (11_000, vec![1]),
@@ -398,11 +494,14 @@ mod tests {
             (38_000, vec![2, 3]),
         ] {
             let mut state = metadata.state().clone();
-            (state.time_ms, state.leader, state.isr) = (at, Some(isr[0]), isr);
+            state.time_ms = at;
+            state.leader = Some(isr[0]);
+            state.isr = isr;
             metadata.states.push(state);
         }
-        let faults = cell.spec.faults.iter().map(|it| FaultResult {
-            name: it.name.clone(),
+
+        let faults = cell.spec.faults.iter().map(|fault| FaultResult {
+            name: fault.name.clone(),
             at_ms: Some(0),
             status: FaultStatus::Applied,
         });
@@ -414,6 +513,7 @@ mod tests {
             producer.records.offered = 500;
             producer.acknowledged = 500;
         }
+
         change(&mut run, trigger.violation.unwrap());
         trigger.judge(&run).outcome(strict).exit_code() as u8
     }
@@ -458,7 +558,10 @@ mod tests {
             Property::StaysInIsr
         );
         let record = trigger.judge(&clean_run(PartitionMetadata::new(&[1, 2, 3]), Vec::new()));
-        let check = record.checks.iter().find(|it| it.name == "stays-in-isr");
+        let check = record
+            .checks
+            .iter()
+            .find(|check| check.name == "stays-in-isr");
         assert_eq!(check.unwrap().status, Status::NotTested);
         assert_eq!(record.outcome(false).exit_code() as u8, 0);
     }

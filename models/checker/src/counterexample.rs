@@ -1,4 +1,7 @@
 //! Builds a [`Trace`] from the states on a violating path, and the reverse.
+//!
+//! A *path* has the model's own states and actions. A *trace* has only their descriptions, so it does not depend on the
+//! model's types. [`retrace`] recovers the path by looking for the steps that have those descriptions.
 
 use crate::Describe;
 use crate::trace::{Change, Message, PathStep, PropertyValue, Step, Trace, ViolatedProperty};
@@ -9,35 +12,45 @@ pub fn retrace<M: Describe>(
     trace: &Trace,
 ) -> Option<Vec<PathStep<M::State, M::Action>>> {
     let (first, steps) = trace.steps.split_first()?;
-    model
-        .init_states()
-        .into_iter()
-        .filter(|state| model.variables(state) == first.state)
-        .find_map(|state| {
-            let mut path = vec![PathStep {
-                action: None,
-                state,
-            }];
-            for step in steps {
-                let from = &path[path.len() - 1].state;
-                let (action, state) =
-                    model.next_steps(from).into_iter().find(|(action, next)| {
-                        model.action_label(from, action) == step.action
-                            && model.variables(next) == step.state
-                    })?;
-                path.push(PathStep {
-                    action: Some(action),
-                    state,
-                });
-            }
-            let property = model
-                .property_info()
-                .iter()
-                .position(|property| property.name == trace.violated.name)?;
-            let violated =
-                model.evaluate(&path[path.len() - 1].state).violated >> property & 1 == 1;
-            violated.then_some(path)
-        })
+    let violated = model
+        .property_info()
+        .iter()
+        .position(|property| property.name == trace.violated.name)?;
+
+    // Several initial states can have the same description, so try each.
+    for start in model.init_states() {
+        if model.variables(&start) == first.state
+            && let Some(path) = follow(model, start, steps)
+            && let Some(last) = path.last()
+            && model.evaluate(&last.state).is_violated(violated)
+        {
+            return Some(path);
+        }
+    }
+    None
+}
+
+/// Takes the first action that matches each of the `steps`. Returns `None` if a step has no such action.
+fn follow<M: Describe>(
+    model: &M,
+    start: M::State,
+    steps: &[Step],
+) -> Option<Vec<PathStep<M::State, M::Action>>> {
+    let mut path = vec![PathStep {
+        action: None,
+        state: start,
+    }];
+    for step in steps {
+        let from = &path[path.len() - 1].state;
+        let (action, state) = model.next_steps(from).into_iter().find(|(action, next)| {
+            model.action_label(from, action) == step.action && model.variables(next) == step.state
+        })?;
+        path.push(PathStep {
+            action: Some(action),
+            state,
+        });
+    }
+    Some(path)
 }
 
 /// Describes a path whose last state violates the property with index `property`.
@@ -47,42 +60,43 @@ pub(crate) fn trace<M: Describe>(
     path: &[PathStep<M::State, M::Action>],
 ) -> Trace {
     let properties = model.property_info();
-    let (participants, kinds) = (model.participants(), model.action_kinds());
+    let participants = model.participants();
+    let kinds = model.action_kinds();
+
     let mut steps: Vec<Step> = Vec::with_capacity(path.len());
     for (number, step) in path.iter().enumerate() {
         let state = model.variables(&step.state);
         let changed = steps
             .last()
             .map_or(Vec::new(), |before| Change::between(&before.state, &state));
-        let (action, kind, message) = match (&step.action, number.checked_sub(1)) {
-            (Some(action), Some(before)) => {
-                let from = &path[before].state;
-                let label = model.action_label(from, action);
-                let message = model.message(action).map(|(from, to)| Message {
-                    from: participants[from].clone(),
-                    to: participants[to].clone(),
-                    text: label.clone(),
-                });
-                (
-                    label,
-                    Some(kinds[model.action_kind(action)].clone()),
-                    message,
-                )
-            }
-            _ => (model.start(&step.state), None, None),
+
+        // The first step has no action, and describes the start instead.
+        let action = step.action.as_ref();
+        let label = match action {
+            Some(action) => model.action_label(&path[number - 1].state, action),
+            None => model.start(&step.state),
         };
+        let route = action.and_then(|action| model.message(action));
+        let message = route.map(|(from, to)| Message {
+            from: participants[from].clone(),
+            to: participants[to].clone(),
+            text: label.clone(),
+        });
+        let kind = action.map(|action| kinds[model.action_kind(action)].clone());
+
         let results = model.evaluate(&step.state);
         let values = properties
             .iter()
             .enumerate()
-            .map(|(i, property)| PropertyValue {
+            .map(|(index, property)| PropertyValue {
                 name: property.name,
-                premise: results.premises >> i & 1 == 1,
-                holds: results.violated >> i & 1 == 0,
+                premise: results.premise_holds(index),
+                holds: !results.is_violated(index),
             });
+
         steps.push(Step {
             number,
-            action,
+            action: label,
             kind,
             message,
             changed,
@@ -90,6 +104,7 @@ pub(crate) fn trace<M: Describe>(
             state,
         });
     }
+
     let violated = &properties[property];
     Trace {
         model: model.title(),

@@ -1,5 +1,8 @@
 //! Optional additions to [`Model`]: descriptions for reports.
 //!
+//! stateright's trait says how a model behaves. [`Describe`] adds words for its states, actions and properties, from
+//! which a search builds its report and its counterexamples.
+//!
 //! The premise of a property is the condition under which a state really tests it. See
 //! [`PropertyInfo::premise`].
 
@@ -116,18 +119,28 @@ pub fn variant_names<A: strum::VariantNames>() -> Vec<String> {
 /// # Panics
 /// If the model describes more than [`MAX_PROPERTIES`](crate::MAX_PROPERTIES) properties.
 pub fn indexed_properties<M: Describe>(model: &M) -> Vec<Property<M>> {
+    // Property n has two conditions: its premise at index 2n, and the property itself at 2n + 1.
     #[inline(never)]
     fn condition<M: Describe>(model: &M, index: usize, state: &M::State) -> bool {
         let results = model.evaluate(state);
-        [results.premises, !results.violated][index % 2] >> (index / 2) & 1 == 1
+        let property = index / 2;
+        if index.is_multiple_of(2) {
+            results.premise_holds(property)
+        } else {
+            !results.is_violated(property)
+        }
     }
     let conditions: &[Condition<M>] = conditions!(condition);
-    let infos = (0..).step_by(2).zip(model.property_info());
-    let pairs = infos.flat_map(|(at, info)| {
-        [
-            Property::always(info.name, conditions[at + 1]),
-            Property::sometimes(info.premise, conditions[at]),
-        ]
-    });
-    pairs.unique_by(|it| it.name).collect()
+
+    let mut properties = Vec::new();
+    for (index, info) in model.property_info().into_iter().enumerate() {
+        properties.push(Property::always(info.name, conditions[2 * index + 1]));
+        properties.push(Property::sometimes(info.premise, conditions[2 * index]));
+    }
+
+    // Several properties can have the same premise.
+    properties
+        .into_iter()
+        .unique_by(|property| property.name)
+        .collect()
 }

@@ -5,7 +5,7 @@ use crate::MAX_PROPERTIES;
 /// The reason why a search cannot start.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// It has this many properties, which is more than [`MAX_PROPERTIES`].
+    /// The model has this many properties, which is more than [`MAX_PROPERTIES`].
     #[error("the model has {0} properties; accepted are up to {MAX_PROPERTIES}")]
     TooManyProperties(usize),
     /// The property with this name is an `eventually` property.

@@ -1,4 +1,8 @@
 //! Adapts a model to stateright's Explorer, with readable labels and states.
+//!
+//! The Explorer is a web page on which the user steps through a model. It prints states and actions with `Debug`.
+//! [`StateTable`] replaces the states of any model by numbers. [`ExplorerModel`] pairs each number with a text from
+//! [`Describe`], which is all that the Explorer prints.
 
 use std::collections::HashMap;
 use std::fmt;
@@ -22,6 +26,7 @@ trait Numbered: Send + Sync {
     fn text(&self, state: usize) -> String;
     /// See [`ExplorerModel::path`].
     fn path(&self, trace: &Trace) -> Option<Vec<usize>>;
+    /// Returns the kind and the name of each property.
     fn properties(&self) -> Vec<(Expectation, &'static str)>;
     /// Evaluates the property with this index in `properties`.
     fn condition(&self, index: usize, state: usize) -> bool;
@@ -45,6 +50,7 @@ impl<M: Describe> StateTable<M> {
         number
     }
 
+    /// Returns the state that [`Self::number`] has stored under this number.
     fn state(&self, number: usize) -> M::State {
         self.states.lock().unwrap_or_else(PoisonError::into_inner)[&number].clone()
     }
@@ -85,10 +91,19 @@ impl<M: Describe> Numbered for StateTable<M> {
             .into_iter()
             .map(|step| self.number(step.state));
         let mut state = path.next()?;
-        let mut indices = vec![self.init_states().iter().position(|&it| it == state)?];
+        let mut indices = vec![
+            self.init_states()
+                .iter()
+                .position(|&initial| initial == state)?,
+        ];
+
         for (next, step) in path.zip(&trace.steps[1..]) {
             let taken = (step.action.clone(), next);
-            indices.push(self.steps(state).iter().position(|it| *it == taken)?);
+            indices.push(
+                self.steps(state)
+                    .iter()
+                    .position(|enabled| *enabled == taken)?,
+            );
             state = next;
         }
         Some(indices)
@@ -121,32 +136,37 @@ impl fmt::Debug for Labeled {
 }
 
 /// A model for [`stateright::CheckerBuilder::serve`]. It shows the labels and variables of [`Describe`].
-pub struct ExplorerModel(Arc<dyn Numbered>);
+pub struct ExplorerModel {
+    model: Arc<dyn Numbered>,
+}
 
 impl ExplorerModel {
     pub(crate) fn new<M: Describe>(model: M) -> Self {
-        Self(Arc::new(StateTable {
+        let table = StateTable {
             properties: model.properties(),
             model,
             states: Mutex::default(),
-        }))
+        };
+        Self {
+            model: Arc::new(table),
+        }
     }
 
     /// Returns a counterexample as the Explorer addresses it: the index of the initial state, and that of each action.
     /// `None` if the counterexample is not from this model.
     pub fn path(&self, trace: &Trace) -> Option<Vec<usize>> {
-        self.0.path(trace)
+        self.model.path(trace)
     }
 
     fn describe(&self, state: usize) -> Labeled {
         Labeled {
-            text: self.0.text(state),
+            text: self.model.text(state),
             state,
         }
     }
 
     fn condition(&self, index: usize, state: &Labeled) -> bool {
-        self.0.condition(index, state.state)
+        self.model.condition(index, state.state)
     }
 }
 
@@ -155,7 +175,7 @@ impl Model for ExplorerModel {
     type Action = Labeled;
 
     fn init_states(&self) -> Vec<Labeled> {
-        self.0
+        self.model
             .init_states()
             .into_iter()
             .map(|state| self.describe(state))
@@ -163,7 +183,7 @@ impl Model for ExplorerModel {
     }
 
     fn actions(&self, state: &Labeled, actions: &mut Vec<Labeled>) {
-        let steps = self.0.steps(state.state).into_iter();
+        let steps = self.model.steps(state.state).into_iter();
         actions.extend(steps.map(|(text, state)| Labeled { text, state }));
     }
 
@@ -178,7 +198,7 @@ impl Model for ExplorerModel {
             name,
             condition: conditions[index],
         };
-        self.0
+        self.model
             .properties()
             .into_iter()
             .enumerate()

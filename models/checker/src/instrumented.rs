@@ -1,4 +1,8 @@
 //! Wraps a model for stateright's search: it adds counters and a way to stop.
+//!
+//! stateright evaluates the properties of each new state in their order. The wrapper puts a property of its own first,
+//! [`Instrumented::visit`], which evaluates the model and updates the [`Counters`]. The other properties only read that
+//! result.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -40,6 +44,7 @@ fn increment(counter: &AtomicU64) -> u64 {
 /// of a breadth-first search on one thread is a shortest one.
 pub(super) struct Instrumented<M: Describe> {
     pub model: M,
+    /// The search stops after this many distinct states.
     pub max_states: u64,
     /// The indexes of the properties for which [`Describe::MAX_STATES_IF_VIOLATED`] applies.
     pub decisive: Vec<usize>,
@@ -49,44 +54,70 @@ pub(super) struct Instrumented<M: Describe> {
 }
 
 impl<M: Describe> Instrumented<M> {
+    /// Whether some state so far has violated the property at `index`.
+    #[inline]
+    fn has_violation(&self, index: usize) -> bool {
+        self.counters.violated[index].load(Relaxed) > 0
+    }
+
     /// Whether each of the `wanted` properties has a violation.
     pub(super) fn has_found_wanted(&self) -> bool {
-        let is_violated = |&index: &usize| self.counters.violated[index].load(Relaxed) > 0;
         self.wanted
             .as_ref()
-            .is_some_and(|it| it.iter().all(is_violated))
+            .is_some_and(|wanted| wanted.iter().all(|&index| self.has_violation(index)))
+    }
+
+    /// Whether the search has reached a limit on states, or has found the wanted violations.
+    #[inline]
+    fn should_stop(&self) -> bool {
+        let states = self.counters.states.load(Relaxed);
+        let has_failed = || self.decisive.iter().any(|&index| self.has_violation(index));
+        states >= self.max_states
+            || self.has_found_wanted()
+            || (states >= M::MAX_STATES_IF_VIOLATED && has_failed())
     }
 
     /// Counts and evaluates a state. As a property that always holds, it also keeps the search going.
     fn visit(&self, state: &M::State) -> bool {
         let counters = &*self.counters;
-        let mut first_violations = 0;
-        let states = counters.states.load(Relaxed);
-        let is_violated = |&index: &usize| counters.violated[index].load(Relaxed) > 0;
-        if states >= self.max_states
-            || self.has_found_wanted()
-            || (states >= M::MAX_STATES_IF_VIOLATED && self.decisive.iter().any(is_violated))
-        {
+        if self.should_stop() {
             counters.stop.store(true, Relaxed);
         }
-        if !counters.stop.load(Relaxed) {
-            increment(&counters.states);
-            let results = self.model.evaluate(state);
-            for index in
-                0..(u32::BITS - (results.premises | results.violated).leading_zeros()) as usize
-            {
-                if results.premises >> index & 1 == 1 {
-                    increment(&counters.premises[index]);
-                }
-                if results.violated >> index & 1 == 1 && increment(&counters.violated[index]) == 0 {
-                    first_violations |= 1 << index;
-                }
-            }
-        }
+
+        let first_violations = if counters.stop.load(Relaxed) {
+            0
+        } else {
+            self.count_state(state)
+        };
         counters.first_violations.store(first_violations, Relaxed);
         true
     }
 
+    /// Adds a state to the counters. Returns a bit for each property that this state is the first to violate.
+    #[inline]
+    fn count_state(&self, state: &M::State) -> u32 {
+        let counters = &*self.counters;
+        increment(&counters.states);
+        let results = self.model.evaluate(state);
+
+        // The properties above the highest set bit have nothing to count.
+        let used_bits = u32::BITS - (results.premises | results.violated).leading_zeros();
+        let mut first_violations = 0;
+        for index in 0..used_bits as usize {
+            if results.premise_holds(index) {
+                increment(&counters.premises[index]);
+            }
+            if results.is_violated(index) {
+                let earlier_violations = increment(&counters.violated[index]);
+                if earlier_violations == 0 {
+                    first_violations |= 1 << index;
+                }
+            }
+        }
+        first_violations
+    }
+
+    /// Returns false only if the state that was just visited is the first to violate the property at `index`.
     fn condition(&self, index: usize, _: &M::State) -> bool {
         self.counters.first_violations.load(Relaxed) >> index & 1 == 0
     }

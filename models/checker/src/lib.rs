@@ -3,6 +3,8 @@
 //! stateright counts a search that was cut short as passed, and its paths are not always the shortest. A [`Checker`]
 //! runs stateright's search and returns a [`Report`] that avoids both problems.
 //!
+//! Wrap a model with [`Checker::new`], and call [`Checker::run`]. The report has a [`Verdict`] for each property. It
+//! also shows the *coverage*: how often each kind of action was taken, and how many states tested each property.
 //! The optional trait [`Describe`] improves the texts.
 //!
 //! This crate knows nothing about Kafka.
@@ -33,9 +35,11 @@ pub use report::{ActionCount, PropertyReport, Report, Verdict};
 pub use search::{OnProgress, Paths, check, check_with_paths};
 
 /// The maximum number of properties of a model, `always` and `sometimes` together.
+///
+/// [`PropertyResults`] has one bit of a `u32` for each.
 pub const MAX_PROPERTIES: usize = 32;
 
-/// The maximum number of action kinds of a model.
+/// The maximum number of action kinds of a model. A search counts them in an array of this size.
 const MAX_ACTION_KINDS: usize = 32;
 
 /// A model of any type, ready to be searched.
@@ -59,11 +63,13 @@ impl Checker {
         if properties.len() > MAX_PROPERTIES {
             return Err(Error::TooManyProperties(properties.len()));
         }
+
         // The search has a property of its own, with an empty name.
         let names = properties.iter().map(|property| property.name).chain([""]);
         if let Some(name) = names.duplicates().next() {
             return Err(Error::AmbiguousName(name));
         }
+
         match properties
             .iter()
             .find(|property| property.expectation == stateright::Expectation::Eventually)

@@ -1,4 +1,7 @@
 //! Limits on the states, time and memory of a search.
+//!
+//! A search that reaches one of its [`Limits`] still returns a report, with a [`StopReason`]. Its violations count, and
+//! the other properties are inconclusive.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
@@ -32,32 +35,30 @@ impl Limits {
     /// Returns these limits with the time that is left of a timeout that began at `started`.
     pub fn remaining(&self, started: Instant) -> Self {
         Limits {
-            timeout: self.timeout.map(|it| it.saturating_sub(started.elapsed())),
+            timeout: self
+                .timeout
+                .map(|timeout| timeout.saturating_sub(started.elapsed())),
             ..self.clone()
         }
     }
 
     /// Returns the limit that a search has reached, other than `max_states` and `until_violated`.
     pub fn reached(&self, started: Instant) -> Option<StopReason> {
-        if self
-            .interrupt
-            .as_ref()
-            .is_some_and(|flag| flag.load(Relaxed))
+        if let Some(flag) = &self.interrupt
+            && flag.load(Relaxed)
         {
             return Some(StopReason::Interrupt);
         }
-        if self
-            .timeout
-            .is_some_and(|timeout| started.elapsed() >= timeout)
+        if let Some(timeout) = self.timeout
+            && started.elapsed() >= timeout
         {
             return Some(StopReason::Timeout);
         }
-        let limit = self
-            .max_memory
-            .into_iter()
-            .chain(memory::free_memory())
-            .min()?;
-        (memory::resident_memory()? > limit).then_some(StopReason::Memory)
+
+        let memory_limits = [self.max_memory, memory::free_memory()];
+        let lowest_limit = memory_limits.into_iter().flatten().min()?;
+        let used = memory::resident_memory()?;
+        (used > lowest_limit).then_some(StopReason::Memory)
     }
 }
 

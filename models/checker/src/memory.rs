@@ -1,23 +1,50 @@
 //! Measures the memory of this process. All sizes are in bytes, and unknown outside Linux.
+//!
+//! A search uses these numbers to stop before it runs out of memory. They come from Linux's files in `/proc`, and from
+//! those of *control groups*, which limit the memory of a container or a service.
 
 use std::path::Path;
 
+/// The unit of the sizes in `/proc/meminfo` and `/proc/self/status`.
+const KIBIBYTE: u64 = 1_024;
+
 /// glibc reserves this much address space whenever the heap of a thread grows.
 const HEAP_RESERVATION: u64 = 128 << 20;
+
+/// The places where one version of control groups reports memory.
+struct ControlGroupFiles {
+    /// The text before the group's path in `/proc/self/cgroup`.
+    hierarchy: &'static str,
+    /// The folder of the root group.
+    mount: &'static str,
+    /// The file with a group's limit.
+    limit_file: &'static str,
+    /// The start of the line in a group's `memory.stat` that has the used memory.
+    used_prefix: &'static str,
+}
+
+const CONTROL_GROUPS_V2: ControlGroupFiles = ControlGroupFiles {
+    hierarchy: "0::/",
+    mount: "/sys/fs/cgroup",
+    limit_file: "memory.max",
+    used_prefix: "anon ",
+};
+
+const CONTROL_GROUPS_V1: ControlGroupFiles = ControlGroupFiles {
+    hierarchy: ":memory:/",
+    mount: "/sys/fs/cgroup/memory",
+    limit_file: "memory.limit_in_bytes",
+    used_prefix: "total_rss ",
+};
 
 /// Returns the bytes that this process can still allocate, or `None` outside Linux.
 ///
 /// It respects the machine, control groups, `ulimit -v` and `ulimit -d`.
 pub fn free_memory() -> Option<u64> {
     let free = [
-        read_number("/proc/meminfo", "MemAvailable:").map(|kibibytes| kibibytes << 10),
-        free_in_control_groups("0::/", "/sys/fs/cgroup", "memory.max", "anon "),
-        free_in_control_groups(
-            ":memory:/",
-            "/sys/fs/cgroup/memory",
-            "memory.limit_in_bytes",
-            "total_rss ",
-        ),
+        read_number("/proc/meminfo", "MemAvailable:").map(|kibibytes| kibibytes * KIBIBYTE),
+        free_in_control_groups(&CONTROL_GROUPS_V2),
+        free_in_control_groups(&CONTROL_GROUPS_V1),
         free_under_ulimit("Max address space", "VmSize:"),
         free_under_ulimit("Max data size", "VmData:"),
     ];
@@ -34,41 +61,50 @@ pub fn release_memory() {
     {
         use std::ffi::c_int;
         const M_TRIM_THRESHOLD: c_int = -1;
+        // glibc's initial value. Setting it explicitly keeps it fixed.
+        const TRIM_THRESHOLD_BYTES: c_int = 128 << 10;
+
         // SAFETY: these are glibc's signatures. The functions lock the heap and have no preconditions.
         unsafe extern "C" {
             safe fn malloc_trim(pad: usize) -> c_int;
             safe fn mallopt(parameter: c_int, value: c_int) -> c_int;
         }
-        mallopt(M_TRIM_THRESHOLD, 128 << 10);
+        mallopt(M_TRIM_THRESHOLD, TRIM_THRESHOLD_BYTES);
         malloc_trim(0);
     }
 }
 
+/// Returns the bytes of physical memory that this process uses.
 pub(crate) fn resident_memory() -> Option<u64> {
     process_size("VmRSS:")
 }
 
+/// Returns the size with this name in `/proc/self/status`, in bytes.
 fn process_size(name: &str) -> Option<u64> {
-    Some(read_number("/proc/self/status", name)? << 10)
+    Some(read_number("/proc/self/status", name)? * KIBIBYTE)
 }
 
+/// Returns the bytes by which the process's `size` can grow until it reaches `limit`; `None` if it is unlimited.
 fn free_under_ulimit(limit: &str, size: &str) -> Option<u64> {
     let limit = read_number("/proc/self/limits", limit)?;
     Some(limit.saturating_sub(process_size(size)? + HEAP_RESERVATION))
 }
 
-/// Returns the least free memory in the control group of this process and its parents. `limit` names a file of
-/// a group, and `used` a line of its `memory.stat`.
+/// Returns the least free memory in the control group of this process and its parents.
 ///
 /// The page cache counts as free, because the kernel can drop it.
-fn free_in_control_groups(hierarchy: &str, mount: &str, limit: &str, used: &str) -> Option<u64> {
+fn free_in_control_groups(files: &ControlGroupFiles) -> Option<u64> {
     let free = |group: &Path| {
-        let limit = read_number(group.join(limit), "")?;
-        Some(limit.saturating_sub(read_number(group.join("memory.stat"), used)?))
+        let limit = read_number(group.join(files.limit_file), "")?;
+        let used = read_number(group.join("memory.stat"), files.used_prefix)?;
+        Some(limit.saturating_sub(used))
     };
+
     let groups = std::fs::read_to_string("/proc/self/cgroup").ok()?;
-    let (_, group) = groups.lines().find_map(|line| line.split_once(hierarchy))?;
-    Path::new(mount)
+    let (_, group) = groups
+        .lines()
+        .find_map(|line| line.split_once(files.hierarchy))?;
+    Path::new(files.mount)
         .join(group)
         .ancestors()
         .filter_map(free)

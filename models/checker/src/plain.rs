@@ -1,4 +1,7 @@
 //! The default description, for a model that only implements [`Model`].
+//!
+//! A search needs [`Describe`], so [`Plain`] derives it. The title is the name of the model's type. Each property is a
+//! guarantee, and each enum variant of the actions is one kind of action.
 
 use std::mem::{Discriminant, discriminant};
 use std::sync::{Arc, Mutex};
@@ -8,7 +11,10 @@ use stateright::{Expectation, Model, Property};
 use crate::property::{Condition, conditions};
 use crate::{Describe, MAX_ACTION_KINDS, PropertyInfo, PropertyResults, Searchable};
 
-pub(super) struct Plain<M: Model>(Arc<Inner<M>>);
+/// Wraps a model, and forwards [`Model`] to it. Clones share the model, so it need not implement [`Clone`].
+pub(super) struct Plain<M: Model> {
+    inner: Arc<Inner<M>>,
+}
 
 struct Inner<M: Model> {
     model: M,
@@ -19,21 +25,25 @@ struct Inner<M: Model> {
 
 impl<M: Model> Plain<M> {
     pub(crate) fn new(model: M) -> Self {
-        Self(Arc::new(Inner {
+        let inner = Arc::new(Inner {
             properties: model.properties(),
             model,
             kinds: Mutex::default(),
-        }))
+        });
+        Self { inner }
     }
 
+    /// Evaluates the wrapped model's property at `index`.
     fn condition(&self, index: usize, state: &M::State) -> bool {
-        (self.0.properties[index].condition)(&self.0.model, state)
+        (self.inner.properties[index].condition)(&self.inner.model, state)
     }
 }
 
 impl<M: Model> Clone for Plain<M> {
     fn clone(&self) -> Self {
-        Self(Arc::clone(&self.0))
+        Self {
+            inner: Arc::clone(&self.inner),
+        }
     }
 }
 
@@ -42,19 +52,19 @@ impl<M: Model> Model for Plain<M> {
     type Action = M::Action;
 
     fn init_states(&self) -> Vec<M::State> {
-        self.0.model.init_states()
+        self.inner.model.init_states()
     }
 
     fn actions(&self, state: &M::State, actions: &mut Vec<M::Action>) {
-        self.0.model.actions(state, actions);
+        self.inner.model.actions(state, actions);
     }
 
     fn next_state(&self, state: &M::State, action: M::Action) -> Option<M::State> {
-        self.0.model.next_state(state, action)
+        self.inner.model.next_state(state, action)
     }
 
     fn within_boundary(&self, state: &M::State) -> bool {
-        self.0.model.within_boundary(state)
+        self.inner.model.within_boundary(state)
     }
 
     fn properties(&self) -> Vec<Property<Self>> {
@@ -64,7 +74,12 @@ impl<M: Model> Model for Plain<M> {
             name: property.name,
             condition: conditions[index],
         };
-        self.0.properties.iter().enumerate().map(forward).collect()
+        self.inner
+            .properties
+            .iter()
+            .enumerate()
+            .map(forward)
+            .collect()
     }
 }
 
@@ -75,24 +90,28 @@ impl<M: Searchable> Describe for Plain<M> {
 
     /// A `sometimes` property is its own premise, so it is "not tested" if it is never true.
     fn property_info(&self) -> Vec<PropertyInfo> {
-        Vec::from_iter(self.0.properties.iter().map(|it| match it.expectation {
-            Expectation::Sometimes => PropertyInfo::guarantee(it.name, it.name, it.name),
-            _ => PropertyInfo::guarantee(it.name, it.name, ""),
-        }))
+        let describe = |property: &Property<M>| {
+            let premise = match property.expectation {
+                Expectation::Sometimes => property.name,
+                _ => "",
+            };
+            PropertyInfo::guarantee(property.name, property.name, premise)
+        };
+        self.inner.properties.iter().map(describe).collect()
     }
 
     fn evaluate(&self, state: &M::State) -> PropertyResults {
-        PropertyResults::of(self.0.properties.iter().map(|it| {
-            let is_true = (it.condition)(&self.0.model, state);
-            match it.expectation {
-                Expectation::Sometimes => (is_true, false),
-                _ => (true, !is_true),
-            }
+        PropertyResults::of(self.inner.properties.iter().map(|property| {
+            let is_true = (property.condition)(&self.inner.model, state);
+            let is_sometimes = property.expectation == Expectation::Sometimes;
+            let premise = !is_sometimes || is_true;
+            let violated = !is_sometimes && !is_true;
+            (premise, violated)
         }))
     }
 
     fn action_kinds(&self) -> Vec<String> {
-        self.0
+        self.inner
             .kinds
             .lock()
             .expect("no panic with this lock")
@@ -101,23 +120,28 @@ impl<M: Searchable> Describe for Plain<M> {
             .collect()
     }
 
+    /// Numbers the variants in the order in which the search first takes them.
     fn action_kind(&self, action: &M::Action) -> usize {
-        let mut kinds = self.0.kinds.lock().expect("no panic with this lock");
-        let index = kinds
-            .iter()
-            .position(|(kind, _)| *kind == discriminant(action))
-            .unwrap_or_else(|| {
+        let mut kinds = self.inner.kinds.lock().expect("no panic with this lock");
+        let variant = discriminant(action);
+        let index = match kinds.iter().position(|(kind, _)| *kind == variant) {
+            Some(index) => index,
+            None => {
+                // A derived `Debug` text starts with the name of the variant.
                 let name: String = format!("{action:?}")
                     .chars()
-                    .take_while(|c| c.is_alphabetic())
+                    .take_while(|letter| letter.is_alphabetic())
                     .collect();
-                kinds.push((discriminant(action), name));
+                kinds.push((variant, name));
                 kinds.len() - 1
-            });
+            }
+        };
+
+        // Any further kinds share the last counter.
         index.min(MAX_ACTION_KINDS - 1)
     }
 
     fn action_label(&self, _: &M::State, action: &M::Action) -> String {
-        self.0.model.format_action(action)
+        self.inner.model.format_action(action)
     }
 }

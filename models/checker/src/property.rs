@@ -2,6 +2,9 @@
 //!
 //! A premise is the condition under which a state really tests a property. If the premise is true
 //! in no state, the property holds only vacuously and is reported as not tested.
+//!
+//! For example, "a full queue rejects writes" has the premise "the queue is full". stateright gets the first as an
+//! `always` property, which every state must satisfy, and the second as a `sometimes` property, which some state must.
 
 use serde::Serialize;
 use stateright::Model;
@@ -10,11 +13,11 @@ use stateright::Model;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum PropertyKind {
-    /// It should hold, and a violation fails the check.
+    /// The property should hold, and a violation fails the check.
     Guarantee,
     /// A violation is a loss that the settings allow. With `--strict` it is a guarantee.
     AllowedLoss,
-    /// It tests a hypothesis, such as a tighter bound. A violation is only reported.
+    /// The property tests a hypothesis, such as a tighter bound. A violation is only reported.
     Probe,
 }
 
@@ -65,6 +68,9 @@ impl PropertyInfo {
 pub(crate) type Condition<M> = fn(&M, &<M as Model>::State) -> bool;
 
 /// Turns `fn(model, index, state)` into one [`Condition`] for each index. stateright only takes function pointers.
+///
+/// A function pointer cannot capture its index, so the macro writes one closure for each literal. There are two indices
+/// for each property, because its premise needs a condition too.
 macro_rules! conditions {
     ($function:expr) => {
         conditions!($function;
@@ -73,6 +79,7 @@ macro_rules! conditions {
         )
     };
     ($function:expr; $($index:literal)*) => {{
+        // The build fails if the list above has the wrong length or order.
         const INDEXES: [usize; 2 * $crate::MAX_PROPERTIES] = [$($index),*];
         const _: () = assert!($(INDEXES[$index] == $index)&&*);
         &[$(|model, state| $function(model, $index, state)),*]
@@ -98,5 +105,17 @@ impl PropertyResults {
             results.violated |= u32::from(violated) << bit;
         }
         results
+    }
+
+    /// Whether the premise of the property at `index` is true.
+    #[inline]
+    pub(crate) fn premise_holds(self, index: usize) -> bool {
+        (self.premises >> index) & 1 == 1
+    }
+
+    /// Whether the property at `index` is false. `index` must be below [`MAX_PROPERTIES`](crate::MAX_PROPERTIES).
+    #[inline]
+    pub fn is_violated(self, index: usize) -> bool {
+        (self.violated >> index) & 1 == 1
     }
 }

@@ -1,4 +1,4 @@
-//! The result of a search.
+//! The result of a search: a [`Verdict`] for each property, and counts that show how much the search has tested.
 //!
 //! The premise of a property is the condition under which a state really tests it.
 
@@ -40,22 +40,22 @@ impl Verdict {
 pub struct ActionCount {
     /// One of [`Describe::action_kinds`].
     pub kind: String,
-    /// Includes transitions to states that were already known.
+    /// The number of transitions, including those to states that were already known.
     pub taken: u64,
 }
 
 /// The result for one property. It starts with the fields of [`PropertyInfo`](crate::PropertyInfo).
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct PropertyReport {
-    /// Unique in its report.
+    /// The name of the property, which is unique in its report.
     pub name: String,
     /// The property as a sentence, without a full stop.
     pub statement: String,
     /// Describes the states that test it; empty if all do.
     pub premise: &'static str,
-    /// As the model declares it.
+    /// The meaning of a violation, as the model declares it.
     pub kind: PropertyKind,
-    /// Valid only within [`Report::bound`].
+    /// The result, which is valid only within [`Report::bound`].
     pub verdict: Verdict,
     /// Distinct states visited in which the premise was true.
     pub premise_states: u64,
@@ -85,14 +85,14 @@ pub struct Report {
     pub transitions: u64,
     /// States on the longest of the shortest paths, the initial one included. `None` if unknown.
     pub depth: Option<u32>,
-    /// `None` if the search is complete.
+    /// The limit that ended the search early; `None` if the search is complete.
     pub stopped: Option<StopReason>,
     /// An upper bound on the probability that two of the n states had the same 64-bit
     /// fingerprint: n² / 2⁶⁵.
     pub collision_chance: f64,
     /// The transitions by kind of action.
     pub actions: Vec<ActionCount>,
-    /// In the order in which the model lists them.
+    /// The result for each property, in the order in which the model lists them.
     pub properties: Vec<PropertyReport>,
 }
 
@@ -104,37 +104,44 @@ impl Report {
         stopped: Option<StopReason>,
     ) -> Report {
         let states = counters.states.load(Relaxed);
-        let [taken, mut premises, violated] =
-            [&counters.taken, &counters.premises, &counters.violated]
-                .map(|counts| counts.each_ref().map(|count| count.load(Relaxed)));
+        let taken = counters.taken.each_ref().map(|count| count.load(Relaxed));
         let actions = model
             .action_kinds()
             .into_iter()
             .zip(taken)
             .filter(|(kind, _)| model.has_kind(kind))
             .map(|(kind, taken)| ActionCount { kind, taken });
-        let properties = model.property_info();
-        for index in (0..properties.len()).filter(|&it| !model.was_checked(it)) {
-            premises[index] = 0;
-        }
-        let properties = properties
-            .into_iter()
-            .enumerate()
-            .map(|(i, property)| PropertyReport {
+
+        let mut properties = Vec::new();
+        for (index, property) in model.property_info().into_iter().enumerate() {
+            let violating_states = counters.violated[index].load(Relaxed);
+            let premise_states = if model.was_checked(index) {
+                counters.premises[index].load(Relaxed)
+            } else {
+                0
+            };
+
+            let verdict = if violating_states > 0 {
+                Verdict::Violated
+            } else if stopped.is_some() {
+                Verdict::Inconclusive
+            } else if premise_states == 0 {
+                Verdict::NotTested
+            } else {
+                Verdict::Holds
+            };
+            properties.push(PropertyReport {
                 name: property.name.to_owned(),
                 statement: property.statement.to_owned(),
                 premise: property.premise,
                 kind: property.kind,
-                verdict: match (violated[i], stopped) {
-                    (1.., _) => Verdict::Violated,
-                    (0, None) if premises[i] == 0 => Verdict::NotTested,
-                    (0, None) => Verdict::Holds,
-                    (0, Some(_)) => Verdict::Inconclusive,
-                },
-                premise_states: premises[i],
-                violating_states: violated[i],
+                verdict,
+                premise_states,
+                violating_states,
                 counterexample: None,
             });
+        }
+
         Report {
             model: model.title(),
             bound: model.bound(),
@@ -144,7 +151,7 @@ impl Report {
             stopped,
             collision_chance: (states as f64).powi(2) / 2f64.powi(65),
             actions: actions.collect(),
-            properties: properties.collect(),
+            properties,
         }
     }
 
@@ -153,7 +160,7 @@ impl Report {
         self.stopped.is_none()
     }
 
-    /// Returns `None` if the model has no property with this name.
+    /// Returns the result for the property with this name; `None` if the model has none.
     pub fn property(&self, name: &str) -> Option<&PropertyReport> {
         self.properties
             .iter()

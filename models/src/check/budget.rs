@@ -1,4 +1,7 @@
 //! The limits and the progress that all phases of one search share.
+//!
+//! A search can have several *phases*. For example, `check isr` builds a graph, analyses it, and then runs stateright.
+//! Each long loop calls [`Budget::poll`], which fails after a timeout or an interrupt, or if memory runs out.
 
 use std::cell::Cell;
 use std::sync::atomic::AtomicU64;
@@ -7,7 +10,7 @@ use std::time::Instant;
 
 use isrlab_checker::{Describe, Limits, Paths, Report, StopReason, check_with_paths};
 
-/// The number of steps between two readings of the clock.
+/// The number of steps between two readings of the clock. A larger one costs less, but notices a limit later.
 const POLL_EVERY: usize = 4_096;
 
 /// The limits of one search, and the time that it has used.
@@ -37,11 +40,16 @@ impl<'a> Budget<'a> {
     }
 
     /// Checks the limits in step 0 of the first loop, and then about every [`Limits::POLL_INTERVAL`].
+    ///
+    /// `step` counts the iterations of the caller's loop. The error is the limit that the search has reached.
     pub(crate) fn poll(&self, step: usize) -> Result<(), StopReason> {
         if !step.is_multiple_of(POLL_EVERY) || Instant::now() < self.next_poll.get() {
             return Ok(());
         }
-        self.limits.reached(self.started).map_or(Ok(()), Err)?;
+
+        if let Some(reason) = self.limits.reached(self.started) {
+            return Err(reason);
+        }
         self.next_poll.set(Instant::now() + Limits::POLL_INTERVAL);
         Ok(())
     }
@@ -79,6 +87,7 @@ impl<'a> Budget<'a> {
         self.visited.map_or(0, |visited| visited.load(Relaxed))
     }
 
+    /// Publishes the progress of a phase. The number never falls when a later phase starts again from 0.
     fn report(&self, states: u64) {
         if let Some(visited) = self.visited {
             visited.fetch_max(states, Relaxed);

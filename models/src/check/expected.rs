@@ -56,13 +56,14 @@ impl Comparison {
     }
 }
 
-isrlab_sim::protocol::serialize_as! { Comparison: |it| it.to_string(); }
+isrlab_sim::protocol::serialize_as! { Comparison: |comparison| comparison.to_string(); }
 
 /// Returns the rows of all tables.
 pub fn table() -> Vec<ExpectedResult> {
     TABLES.into_iter().flat_map(rows).collect()
 }
 
+/// Parses a built-in CSV table. Panics if a row is invalid.
 pub(crate) fn rows<T: DeserializeOwned>(table: &str) -> Vec<T> {
     let rows = csv::Reader::from_reader(table.as_bytes()).into_deserialize();
     rows.try_collect().expect("invalid row in models/expected")
@@ -82,25 +83,33 @@ pub(super) fn violated_in(table: &[ExpectedResult], model: &str) -> Vec<String> 
 pub(crate) fn is_documented(table: &[ExpectedResult], model: &str, property: &str) -> bool {
     let own = features(model).collect_vec();
     // A shared budget allows each kind of fault that the name does not exclude.
-    let is_shared = own.iter().any(|it| it == "fault in all");
+    let has_shared_budget = own.iter().any(|feature| feature == "fault in all");
     let allows = |feature: String| {
         feature.starts_with("no ")
             || own.contains(&feature)
-            || (is_shared && !own.contains(&format!("no {feature}")))
+            || (has_shared_budget && !own.contains(&format!("no {feature}")))
     };
+
     table
         .iter()
         .filter(|row| row.property == property && row.verdict == Verdict::Violated)
         .map(|row| features(&row.model))
-        .any(|mut documented| documented.next().as_ref() == own.first() && documented.all(allows))
+        .any(|mut documented| {
+            let profile = documented.next();
+            profile.as_ref() == own.first() && documented.all(allows)
+        })
 }
 
 /// Splits the name of a model into its profile and its other parts, without numbers and plural endings.
+///
+/// For example, the parts `1 crash` and `2 crashes` both become `crash`.
 fn features(model: &str) -> impl Iterator<Item = String> {
     model.split(", ").map(|part| {
         let part = part.replace("every order", "delay");
         let words = part.split(' ').filter(|word| word.parse::<u32>().is_err());
-        words.map(|it| it.trim_end_matches(['e', 's'])).join(" ")
+        words
+            .map(|word| word.trim_end_matches(['e', 's']))
+            .join(" ")
     })
 }
 
@@ -112,6 +121,7 @@ pub fn compare(table: &[ExpectedResult], report: &Report, property: &PropertyRep
     let Some(expected) = expected else {
         return Comparison::NotInTable;
     };
+
     let mut differences = Vec::new();
     let mut record_if_different = |what: &str, expected: String, actual: String| {
         if expected != actual {
@@ -119,7 +129,9 @@ pub fn compare(table: &[ExpectedResult], report: &Report, property: &PropertyRep
         }
     };
     let length =
-        |states: Option<usize>| states.map_or("none".to_owned(), |n| format!("{n} states"));
+        |states: Option<usize>| states.map_or("none".to_owned(), |count| format!("{count} states"));
+
+    // A violation is final even if the search ended early. All other results need a complete search.
     if report.is_complete() || property.verdict == Verdict::Violated {
         record_if_different(
             "verdict",
@@ -135,6 +147,7 @@ pub fn compare(table: &[ExpectedResult], report: &Report, property: &PropertyRep
             );
         }
     }
+
     if report.is_complete() {
         let actual = report.distinct_states.to_string();
         record_if_different(
@@ -146,6 +159,7 @@ pub fn compare(table: &[ExpectedResult], report: &Report, property: &PropertyRep
             record_if_different("depth", expected.depth.to_string(), depth.to_string());
         }
     }
+
     match (differences.is_empty(), report.is_complete()) {
         (false, _) => Comparison::Changed(differences.join("; ")),
         (true, true) => Comparison::AsExpected,

@@ -1,7 +1,10 @@
 //! The pipeline that all checks share.
 //!
-//! [`ModelCheck::run`] builds the models that a [`Request`] describes, searches each, compares the results with the tables
-//! in `models/expected`, and returns [`Results`].
+//! A *check* is one subcommand of `isrlab check`. [`ModelCheck::run`] builds the models that a [`Request`] describes,
+//! searches each, compares the results with the tables in `models/expected`, and returns [`Results`].
+//!
+//! A *profile* is a version of the protocol, and a *condition* is a named set of faults. A violated *guarantee* fails
+//! the check, and a *probe* only answers a question. The user changes that with the *gate*: `--require` and `--allow`.
 
 pub(crate) mod budget;
 pub(crate) mod expected;
@@ -35,7 +38,7 @@ pub struct ModelCheck {
     pub alias: Option<&'static str>,
     /// The help text.
     pub about: &'static str,
-    /// The first parameter selects the profiles.
+    /// The options of the subcommand. The first one selects the profiles.
     pub parameters: &'static [Parameter],
     /// Sets [`Results::summary`]. It may also reword the other texts.
     pub(crate) summarize: fn(&mut Results),
@@ -56,7 +59,7 @@ pub(crate) enum Models {
 pub struct Request {
     /// The values of [`ModelCheck::parameters`].
     pub values: Values,
-    /// `None` uses all cores. No result depends on it.
+    /// The maximum number of parallel searches; `None` uses all cores. No result depends on it.
     pub threads: Option<usize>,
     /// The limit on states applies to each search, and the others to all together.
     pub limits: Limits,
@@ -72,8 +75,8 @@ pub struct Request {
 }
 
 impl Request {
-    /// Checks its names. `searched` are the properties of the selected models. The gate may also name `others`, which
-    /// the check has only under other profiles or conditions.
+    /// Checks the request's property names. `searched` are the properties of the selected models. The gate may also
+    /// name `others`, which the check has only under other profiles or conditions.
     pub(crate) fn validate<'a>(
         &self,
         searched: Vec<&'a str>,
@@ -82,20 +85,21 @@ impl Request {
         if let Some(name) = self
             .properties
             .iter()
-            .find(|it| !searched.contains(&it.as_str()))
+            .find(|name| !searched.contains(&name.as_str()))
         {
             return Err(CheckError::Invalid(format!(
                 "--property {name}: the selected models have no such property; accepted are {}",
                 searched.join(", ")
             )));
         }
+
         let names = CheckNames::of_model(searched.into_iter().chain(others));
         self.gate
             .validate(&names)
             .map_err(|error| CheckError::Invalid(error.to_string()))
     }
 
-    /// Checks its names against the properties of `spaces`, and those that `table` has for this `check`.
+    /// Checks the request's names against the properties of `spaces`, and those that `table` has for this `check`.
     pub(crate) fn validate_for(
         &self,
         check: &str,
@@ -130,7 +134,8 @@ impl Request {
 
     /// Returns the kind that a property has under this request.
     pub(crate) fn kind_of(&self, property: &str, kind: PropertyKind) -> PropertyKind {
-        if self.gate.requires(property) || self.strict && kind == PropertyKind::AllowedLoss {
+        let is_forbidden_loss = self.strict && kind == PropertyKind::AllowedLoss;
+        if self.gate.requires(property) || is_forbidden_loss {
             PropertyKind::Guarantee
         } else {
             kind
@@ -159,6 +164,7 @@ impl ModelCheck {
             gate: request.gate.clone(),
             ..Results::default()
         };
+
         match self.models {
             Models::Derived(derive_and_search) => derive_and_search(search, &mut results)?,
             Models::Listed(models) => {
@@ -169,29 +175,34 @@ impl ModelCheck {
                 results.sentences = summary::sentences(&results);
             }
         }
+
         search.finish(&results.reports);
         results.finish(request);
         if !request.stops_at_counterexample {
-            let warnings = results.summary.clone();
-            (self.summarize)(&mut results);
-            summary::lead_with_unexpected(&mut results);
-            if !request.properties.is_empty() {
-                results.summary = [
-                    summary::of_properties(&results, &request.properties),
-                    warnings,
-                ]
-                .concat();
-            }
-            results.terms.retain(|it| !results.summary.contains(it));
+            self.write_summary(request, &mut results);
         }
         Ok(results)
+    }
+
+    /// Completes [`Results::summary`], which so far has only the warnings of the searches.
+    fn write_summary(&self, request: &Request, results: &mut Results) {
+        let warnings = results.summary.clone();
+        (self.summarize)(results);
+        summary::lead_with_unexpected(results);
+
+        // A user who names properties gets a summary of those instead.
+        if !request.properties.is_empty() {
+            results.summary = summary::of_properties(results, &request.properties);
+            results.summary.extend(warnings);
+        }
+        results.terms.retain(|term| !results.summary.contains(term));
     }
 }
 
 /// One model of a check, with the labels of its results.
 pub(crate) struct StateSpace {
     pub(crate) checker: Arc<Checker>,
-    /// Such as `kip-320`; in the survey of `check cluster`, the name of the search.
+    /// The name of the profile, such as `kip-320`; in the survey of `check cluster`, the name of the search.
     pub(crate) profile: String,
     /// The profile in a summary, with the user's changes to it.
     pub(crate) subject: String,
@@ -203,11 +214,12 @@ pub(crate) struct StateSpace {
     pub(crate) when: String,
     /// Whether the search stops once it has found all its violations in `models/expected`. Without any, it is complete.
     pub(crate) stops_at_documented: bool,
+    /// Converts a counterexample into a scenario for the simulator.
     pub(crate) replay: Arc<Replay>,
 }
 
 impl StateSpace {
-    /// Returns one whose counterexamples cannot be replayed.
+    /// Returns a state space whose counterexamples cannot be replayed.
     pub(crate) fn new(profile: &str, model: impl Describe) -> Self {
         const NO_REPLAY: &str = "the simulator cannot replay this model; use --out DIR to write its counterexamples as text";
         Self {
@@ -222,7 +234,7 @@ impl StateSpace {
         }
     }
 
-    /// Returns one for each condition and profile. `build` gets the profile and the condition's faults.
+    /// Returns a state space for each condition and profile. `build` gets the profile and the condition's faults.
     pub(crate) fn matrix<P: Copy, C: Copy>(
         conditions: &[Condition<C>],
         profiles: &[P],
@@ -245,7 +257,7 @@ impl StateSpace {
 #[derive(Clone, Copy)]
 pub(crate) struct Condition<Constants> {
     pub name: &'static str,
-    /// Its phrase in the summary, such as "after a restart".
+    /// The condition as a phrase for the summary, such as "after a restart".
     pub when: &'static str,
     /// The model's constants, apart from its size.
     pub faults: Constants,

@@ -3,9 +3,12 @@
 //! A *cell* is the result for one property of one model. A *profile* is a version of the protocol, and
 //! a *condition* is a named set of faults or other parameters. A *guarantee* is a property that
 //! must hold.
+//!
+//! [`Results::matrix`] has all cells. A [`Sentence`] is one row of the table that the user sees: a property, with its
+//! worst cell under each profile and condition. [`Results::checks`] turns cells into the checks that decide the exit
+//! code. The *gate* applies `--require` and `--allow` to them.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::convert::identity;
 use std::sync::Arc;
 
 use isrlab_checker::trace::Trace;
@@ -62,13 +65,13 @@ pub struct Results {
     pub matrix: Vec<Cell>,
     /// The indices in `matrix` for [`Request::properties`], or all if that is empty. The most important comes first.
     pub selected: Vec<usize>,
-    /// One for each state space that was searched.
+    /// The report of each search.
     pub reports: Vec<Report>,
     /// Actions that were never taken and premises that were never true, one sentence each.
     pub unexercised: Vec<String>,
     /// The properties, actions and comparisons of the user's rules that no search has tested.
     pub untested: Vec<String>,
-    /// See [`Request::gate`].
+    /// The user's `--require` and `--allow`.
     #[serde(skip)]
     pub gate: Gate,
 }
@@ -88,9 +91,9 @@ pub struct Glossary {
 /// The result for one property of one model.
 #[derive(Serialize)]
 pub struct Cell {
-    /// Such as `kip-320`; in the survey of `check cluster`, the name of the search.
+    /// The name of the profile, such as `kip-320`; in the survey of `check cluster`, the name of the search.
     pub profile: String,
-    /// `None` if the check has no `--condition`.
+    /// The name of the condition; `None` if the check has no `--condition`.
     pub condition: Option<String>,
     /// [`Report::model`] of its search.
     pub model: String,
@@ -180,7 +183,7 @@ pub struct Sentence {
     /// What a violation means, as a clause such as "the leader can stop commits forever".
     #[serde(skip)]
     pub(crate) violation: Option<String>,
-    /// One for each profile and condition, in display order.
+    /// The worst result for each profile and condition, in display order.
     pub results: Vec<ProfileResult>,
 }
 
@@ -191,9 +194,9 @@ pub struct ProfileResult {
     pub profile: String,
     /// See [`Cell::condition`].
     pub condition: Option<String>,
-    /// Its index in [`Results::matrix`]; `None` if no model has the property.
+    /// The index of the worst cell in [`Results::matrix`]; `None` if no model has the property.
     pub cell: Option<usize>,
-    /// [`Verdict::NotTested`] if no model has the property.
+    /// The verdict of the worst cell; [`Verdict::NotTested`] if no model has the property.
     pub verdict: Verdict,
     /// A few words beside the mark, such as the exact bound. May be empty.
     pub detail: String,
@@ -204,20 +207,12 @@ pub struct ProfileResult {
 }
 
 impl Sentence {
-    /// Whether it was not tested under any profile. A guarantee must be tested under each.
-    /// A survey need not demand that: its table says which searches test what, and any difference fails.
-    pub(super) fn is_untested(&self, is_survey: bool) -> bool {
-        let mut is_untested = self.results.iter().map(|result| {
-            let mut of_profile = self
-                .results
-                .iter()
-                .filter(|it| it.profile == result.profile);
-            of_profile.all(|it| it.verdict == Verdict::NotTested)
-        });
-        match self.kind {
-            PropertyKind::Guarantee if !self.allowed && !is_survey => is_untested.any(identity),
-            _ => is_untested.all(identity),
-        }
+    /// Whether no search of this profile has tested the property, under any condition.
+    fn is_untested_under(&self, profile: &str) -> bool {
+        self.results
+            .iter()
+            .filter(|result| result.profile == profile)
+            .all(|result| result.verdict == Verdict::NotTested)
     }
 
     /// As [`Sentence::profiles_with`], without the profiles that are older than the guarantee.
@@ -244,6 +239,21 @@ impl Sentence {
 }
 
 impl Results {
+    /// Whether a property counts as untested. A guarantee must be tested under each profile, and any other property
+    /// under at least one.
+    ///
+    /// In a survey, one profile is always enough: its table says which searches test what, and any difference fails.
+    pub(super) fn is_untested(&self, sentence: &Sentence) -> bool {
+        let needs_each_profile =
+            sentence.kind == PropertyKind::Guarantee && !sentence.allowed && !self.survey;
+        let mut profiles = sentence.results.iter().map(|result| &result.profile);
+        if needs_each_profile {
+            profiles.any(|profile| sentence.is_untested_under(profile))
+        } else {
+            profiles.all(|profile| sentence.is_untested_under(profile))
+        }
+    }
+
     /// Adds a glossary of names and their meanings, unless there are none.
     pub(crate) fn define(
         &mut self,
@@ -274,6 +284,7 @@ impl Results {
                 if !seen.insert((&space.profile, report.bound.clone(), property.name.clone())) {
                     continue;
                 }
+
                 let is_documented = is_documented(&table, &report.model, &property.name);
                 let replay = Arc::clone(&space.replay);
                 let scenario: ToScenario = Box::new(move |trace| trace.map(&*replay).transpose());
@@ -292,11 +303,13 @@ impl Results {
                     )
                 });
             }
+
             self.subjects
                 .insert(space.profile.clone(), space.subject.clone());
             self.reports.push(report);
         }
-        let definition = |it: &StateSpace| Some((it.profile.clone(), it.about.clone()?));
+
+        let definition = |space: &StateSpace| Some((space.profile.clone(), space.about.clone()?));
         self.profiles = spaces.iter().filter_map(definition).unique().collect();
         self.searched = self
             .reports
@@ -315,11 +328,13 @@ impl Results {
             self.matrix[index].fails =
                 self.check_of(&self.matrix[index]).status == Status::Violated;
         }
+
         for sentence in &mut self.sentences {
             sentence.kind = request.kind_of(&sentence.property, sentence.kind);
             sentence.allowed = sentence.kind == PropertyKind::AllowedLoss
-                || sentence.kind == PropertyKind::Guarantee && request.allows(&sentence.property);
+                || (sentence.kind == PropertyKind::Guarantee && request.allows(&sentence.property));
         }
+
         self.selected = self.select(&request.properties);
         self.untested.splice(..0, self.untested());
         for report in &self.reports {
@@ -334,30 +349,39 @@ impl Results {
 
     /// Returns the checks that decide the exit code. `story` renders the counterexample of a failure.
     pub fn checks(&self, strict: bool, story: impl Fn(&Trace) -> String) -> Vec<CheckTotal> {
-        let results = self.matrix.iter().map(|cell| {
+        let mut totals = Vec::new();
+        for cell in &self.matrix {
             let mut check = self.check_of(cell);
-            if let Some(trace) = self.trace(cell).filter(|_| cell.fails) {
+            if let Some(trace) = self.trace(cell)
+                && cell.fails
+            {
                 check.evidence += &format!("\n{}", story(trace));
             }
-            CheckTotal {
+            totals.push(CheckTotal {
                 profile: cell.profile.clone(),
                 settings: cell.model.clone(),
                 ..CheckTotal::new(check, strict)
-            }
-        });
-        let stopped = self.reached_limit().map(|reason| {
-            Check::new(
-                Fact::SearchesComplete,
-                Status::NotTested,
-                format!("stopped by {reason}"),
-            )
-        });
-        let gaps = self.untested.iter().filter(|_| !self.matrix.is_empty());
-        let gaps = gaps.map(|name| Check {
-            kind: CheckKind::Premise,
-            ..Check::not_tested(CheckId::Model(name.clone()), "never tested")
-        });
-        let unconfirmed = self.unconfirmed().map(|cell| {
+            });
+        }
+
+        totals.extend(self.untested_requirements());
+        for check in self.open_questions(story) {
+            totals.push(CheckTotal::new(check, strict));
+        }
+        totals
+    }
+
+    /// Returns checks for what the searches leave open: untested parts, unconfirmed violations, and an early stop.
+    fn open_questions(&self, story: impl Fn(&Trace) -> String) -> Vec<Check> {
+        let mut checks = Vec::new();
+        if !self.matrix.is_empty() {
+            checks.extend(self.untested.iter().map(|name| Check {
+                kind: CheckKind::Premise,
+                ..Check::not_tested(CheckId::Model(name.clone()), "never tested")
+            }));
+        }
+
+        for cell in self.unconfirmed() {
             let id = CheckId::Unconfirmed(cell.property.clone(), cell.profile.clone());
             let steps = self.trace(cell).map_or(UNCONFIRMED.to_owned(), &story);
             let is_allowed = self
@@ -369,16 +393,18 @@ impl Results {
             } else {
                 Status::NotTested
             };
-            Check::new(id, status, steps)
-        });
-        results
-            .chain(self.untested_requirements())
-            .chain(
-                gaps.chain(unconfirmed)
-                    .chain(stopped)
-                    .map(|check| CheckTotal::new(check, strict)),
-            )
-            .collect()
+            checks.push(Check::new(id, status, steps));
+        }
+
+        if let Some(reason) = self.reached_limit() {
+            let evidence = format!("stopped by {reason}");
+            checks.push(Check::new(
+                Fact::SearchesComplete,
+                Status::NotTested,
+                evidence,
+            ));
+        }
+        checks
     }
 
     /// Returns the unconfirmed violations of guarantees: one for each guarantee and profile.
@@ -416,6 +442,7 @@ impl Results {
                 .clone()
                 .filter(|cell| cell.is_unconfirmed || !is_doubted(&cell.property));
             let checks = deciding.map(|cell| self.check_of(cell)).collect_vec();
+
             for check in self.gate.untested(checks.iter()) {
                 totals.push(CheckTotal {
                     profile: profile.clone(),
@@ -434,12 +461,13 @@ impl Results {
             let evidence = cell.comparison.to_string();
             return Check::new(id, Status::Violated, evidence);
         }
+
         let kind = match cell.kind {
             PropertyKind::Guarantee => CheckKind::Guarantee,
             PropertyKind::AllowedLoss => CheckKind::AllowedLoss,
             PropertyKind::Probe => CheckKind::Probe,
         };
-        let is_known = cell.is_excused || self.expects_documented && cell.is_documented;
+        let is_known = cell.is_excused || (self.expects_documented && cell.is_documented);
         let is_expected = is_known && !is_changed;
         let statement = self.property(cell).statement.as_str();
         let (status, evidence) = match cell.verdict {
@@ -452,6 +480,7 @@ impl Results {
             Verdict::Inconclusive if cell.is_unconfirmed => (Status::NotTested, UNCONFIRMED),
             Verdict::Inconclusive => (Status::NotTested, "the search ended early"),
         };
+
         let mut check = Check {
             kind,
             ..Check::new(id, status, evidence)
@@ -496,18 +525,19 @@ impl Results {
         (cell.scenario)(self.trace(cell))
     }
 
+    /// Returns the indices of the cells of these properties, or of all if none is named, most important first.
     fn select(&self, properties: &[String]) -> Vec<usize> {
+        // Of equally important cells, those that the table shows come first.
         let worst = self
             .sentences
             .iter()
-            .flat_map(|it| &it.results)
-            .filter_map(|it| it.cell);
+            .flat_map(|sentence| &sentence.results)
+            .filter_map(|result| result.cell);
         let indices = worst.chain(0..self.matrix.len()).unique().filter(|&index| {
-            properties.is_empty()
-                || properties
-                    .iter()
-                    .any(|name| *name == self.matrix[index].property)
+            properties.is_empty() || properties.contains(&self.matrix[index].property)
         });
+
+        // `false` sorts first. So the order is: failures, unconfirmed guarantees, other violations, other guarantees.
         Vec::from_iter(indices.sorted_by_key(|&index| {
             let cell = &self.matrix[index];
             (
@@ -524,16 +554,19 @@ impl Results {
         self.selected.iter().map(|&index| &self.matrix[index])
     }
 
+    /// Names the untested properties, and the kinds of action that no search has taken.
     fn untested(&self) -> Vec<String> {
         let properties = self
             .sentences
             .iter()
-            .filter(|it| it.is_untested(self.survey))
-            .map(|it| &*it.property);
+            .filter(|sentence| self.is_untested(sentence))
+            .map(|sentence| &*sentence.property);
+
         let counts = || self.reports.iter().flat_map(|report| &report.actions);
         let actions = counts().map(|count| &count.kind).unique();
         let actions =
             actions.filter(|kind| counts().all(|count| count.kind != **kind || count.taken == 0));
+
         let properties = properties.map(|name| format!("property \"{name}\""));
         properties
             .chain(actions.map(|kind| format!("action \"{kind}\"")))

@@ -1,4 +1,7 @@
 //! Runs the searches of a check, with its limits and progress.
+//!
+//! Each search uses one thread, and several searches run side by side. The calling thread only waits and reports
+//! [`Progress`]. All searches share one timeout and the memory of the process.
 
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicU64, AtomicUsize};
@@ -14,12 +17,15 @@ use super::{Request, StateSpace};
 /// The free bytes that each parallel search needs. Its threads reserve address space for their heaps.
 const MEMORY_PER_SEARCH: u64 = 512 << 20;
 
+/// The time between two progress reports. A longer one also delays noticing that the searches have ended.
+const PROGRESS_INTERVAL: Duration = Duration::from_millis(10);
+
 /// The counters of a running check. They are reported many times a second.
 #[derive(Clone, Copy, Debug)]
 pub struct Progress {
     /// The number of `searches` that have ended. Only the last report counts all of them.
     pub finished: usize,
-    /// The number that is known so far. The result of one search can call for another.
+    /// The number of searches that are known so far. The result of one search can call for another.
     pub searches: usize,
     /// Distinct states, summed over the searches.
     pub states: u64,
@@ -81,12 +87,13 @@ impl<'a> Search<'a> {
                 .run(&limits, &mut |visited| states.store(visited, Relaxed))
         };
 
-        // The searches for the user's formulas matter most, but do not come first.
-        if !request.stops_at_counterexample || !request.values.definitions.formulas.is_empty() {
+        // The searches for the user's formulas matter most, but do not come first. So with formulas, none is skipped.
+        let has_formulas = !request.values.definitions.formulas.is_empty();
+        if !request.stops_at_counterexample || has_formulas {
             return self.in_parallel(spaces, search, |report| Some(report));
         }
 
-        let is_last = |report: &Report| {
+        let has_wanted_counterexample = |report: &Report| {
             let mut violated = report
                 .properties
                 .iter()
@@ -102,26 +109,28 @@ impl<'a> Search<'a> {
             )
         });
         reports
-            .take_while_inclusive(|report| !is_last(report))
+            .take_while_inclusive(|report| !has_wanted_counterexample(report))
             .collect()
     }
 
     /// Calls `search` for each item on one of several threads, and returns the results in the order of the items.
     /// `search` reports progress by storing its number of visited states in the `AtomicU64`.
+    /// `report_of` finds the report in a result, if it has one.
     ///
     /// Parallel searches share the memory. So those that run out of it are repeated, one at a time.
     pub(crate) fn in_parallel<T: Sync, R: Send>(
         &mut self,
         items: &[T],
         search: impl Fn(&T, &Limits, &AtomicU64) -> R + Sync,
-        report: fn(&R) -> Option<&Report>,
+        report_of: fn(&R) -> Option<&Report>,
     ) -> Vec<R> {
         if items.is_empty() {
             return Vec::new();
         }
 
-        let is_out_of_memory =
-            |result: &R| report(result).is_some_and(|it| it.stopped == Some(StopReason::Memory));
+        let is_out_of_memory = |result: &R| {
+            report_of(result).is_some_and(|report| report.stopped == Some(StopReason::Memory))
+        };
         let limits = &self.request.limits;
         let started = self.started;
         let search = |index: usize, states: &AtomicU64| {
@@ -140,15 +149,17 @@ impl<'a> Search<'a> {
             let others = results.iter().filter(|result| !is_out_of_memory(result));
             self.finished.extend(
                 others
-                    .filter_map(report)
+                    .filter_map(report_of)
                     .map(|report| report.distinct_states),
             );
-            let extent = |result: &R| {
-                report(result).map_or((true, u64::MAX), |report| {
-                    (report.is_complete(), report.distinct_states)
-                })
+
+            // Orders attempts by how far they got. A result without a report ranks highest, so that no error is lost.
+            let extent = |result: &R| match report_of(result) {
+                Some(report) => (report.is_complete(), report.distinct_states),
+                None => (true, u64::MAX),
             };
-            for (&index, repeated) in indices.iter().zip(self.on_threads(1, &indices, &search)) {
+            let second_attempts = self.on_threads(1, &indices, &search);
+            for (&index, repeated) in indices.iter().zip(second_attempts) {
                 // The timeout can stop the second attempt before the violations of the first.
                 if extent(&repeated) >= extent(&results[index]) {
                     results[index] = repeated;
@@ -163,6 +174,7 @@ impl<'a> Search<'a> {
         Budget::new(&self.request.limits.remaining(self.started), None)
     }
 
+    /// Returns the number of searches to run side by side: as requested, but no more than fit into the free memory.
     fn threads(&self) -> usize {
         let fitting = free_memory().map_or(usize::MAX, |free| (free / MEMORY_PER_SEARCH) as usize);
         self.request
@@ -186,6 +198,7 @@ impl<'a> Search<'a> {
             finished.fetch_add(1, Relaxed);
             Ok(Some(result))
         };
+
         let progress = || {
             let current = states.iter().map(|count| count.load(Relaxed));
             Progress {
@@ -199,7 +212,7 @@ impl<'a> Search<'a> {
         let results = std::thread::scope(|scope| {
             let pool = scope.spawn(|| isrlab_runner::parallel(threads, indices.len(), task));
             while !pool.is_finished() {
-                std::thread::sleep(Duration::from_millis(10));
+                std::thread::sleep(PROGRESS_INTERVAL);
                 let progress = progress();
                 if progress.finished < progress.searches {
                     (self.on_progress)(progress);

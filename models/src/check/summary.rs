@@ -1,4 +1,8 @@
 //! Summarises the results of a check in sentences.
+//!
+//! A *cell* is the result for one property in one search. [`sentences`] combines the cells into the rows of the table:
+//! one [`Sentence`] for each property. The other functions write the summary from those rows, such as "No guarantee is
+//! violated under …". The first line of a summary is its *headline*.
 
 use isrlab_checker::{PropertyKind, Verdict};
 use isrlab_sim::properties::Property;
@@ -14,7 +18,7 @@ pub(crate) const NO_FAULTS: &str = "without faults";
 pub(crate) const ISR: &str = "The ISR (in-sync replicas) is the leader and the followers that it waits for. \
     A record is committed once they all have it. The high watermark is the offset at which the committed records end.";
 
-/// The name of the property that a summary lists first.
+/// The names of the properties that the table lists first.
 const MONOTONE: [&str; 2] = [
     Property::LagMonotone.name(),
     Property::LogAppendTimeMonotonic.name(),
@@ -22,50 +26,55 @@ const MONOTONE: [&str; 2] = [
 
 /// Returns a sentence for each property, with lag monotonicity first.
 pub(crate) fn sentences(results: &Results) -> Vec<Sentence> {
-    let result = |first: &Cell| {
-        let cells = results.matrix.iter().enumerate().filter(|(_, cell)| {
-            (&cell.property, &cell.profile, &cell.condition)
-                == (&first.property, &first.profile, &first.condition)
-        });
-        let (index, worst) = cells
-            .rev()
-            .max_by_key(|(_, cell)| cell.verdict)
-            .expect("`first` is one");
-        ProfileResult {
-            profile: first.profile.clone(),
-            condition: first.condition.clone(),
-            cell: Some(index),
-            verdict: worst.verdict,
-            detail: String::new(),
-            covers: None,
-            known_bug: None,
-        }
-    };
-    let sentence = |first: &Cell| {
-        let cells = results
-            .matrix
-            .iter()
-            .filter(|cell| cell.property == first.property);
-        Sentence {
-            sentence: capitalize(&results.property(first).statement) + ".",
-            property: first.property.clone(),
-            kind: first.kind,
-            allowed: false,
-            violation: None,
-            results: cells
-                .unique_by(|cell| (&cell.profile, &cell.condition))
-                .map(result)
-                .collect(),
-        }
-    };
-    let cells = results
+    results
         .matrix
         .iter()
-        .unique_by(|cell| cell.property.as_str());
-    cells
+        .unique_by(|cell| cell.property.as_str())
         .sorted_by_key(|cell| !MONOTONE.contains(&cell.property.as_str()))
-        .map(sentence)
+        .map(|cell| sentence_of(results, cell))
         .collect()
+}
+
+/// Returns the row for the property of the cell `first`, with a result for each profile and condition.
+fn sentence_of(results: &Results, first: &Cell) -> Sentence {
+    let worst_results = results
+        .matrix
+        .iter()
+        .filter(|cell| cell.property == first.property)
+        .unique_by(|cell| (&cell.profile, &cell.condition))
+        .map(|cell| worst_result(results, cell));
+    Sentence {
+        sentence: capitalize(&results.property(first).statement) + ".",
+        property: first.property.clone(),
+        kind: first.kind,
+        allowed: false,
+        violation: None,
+        results: worst_results.collect(),
+    }
+}
+
+/// Returns the worst result among the cells with the same property, profile and condition as `first`.
+fn worst_result(results: &Results, first: &Cell) -> ProfileResult {
+    let cells = results.matrix.iter().enumerate().filter(|(_, cell)| {
+        cell.property == first.property
+            && cell.profile == first.profile
+            && cell.condition == first.condition
+    });
+    // Without `rev`, `max_by_key` would return the last of equally bad cells.
+    let (index, worst) = cells
+        .rev()
+        .max_by_key(|(_, cell)| cell.verdict)
+        .expect("`first` is one");
+
+    ProfileResult {
+        profile: first.profile.clone(),
+        condition: first.condition.clone(),
+        cell: Some(index),
+        verdict: worst.verdict,
+        detail: String::new(),
+        covers: None,
+        known_bug: None,
+    }
 }
 
 /// Returns the guarantees that are not allowed to fail.
@@ -73,7 +82,7 @@ pub(crate) fn enforced(results: &Results) -> impl Iterator<Item = &Sentence> {
     results
         .sentences
         .iter()
-        .filter(|it| it.kind == PropertyKind::Guarantee && !it.allowed)
+        .filter(|sentence| sentence.kind == PropertyKind::Guarantee && !sentence.allowed)
 }
 
 /// Returns the profiles under which an [`enforced`] guarantee has this verdict.
@@ -97,22 +106,28 @@ fn subjects(results: &Results, profiles: &[&str], conjunction: &str) -> String {
 
 /// Says which profiles keep all [`enforced`] guarantees, and which violations are allowed.
 pub(crate) fn passing(results: &Results) -> Option<String> {
-    let others = [Verdict::Violated, Verdict::Inconclusive]
-        .map(|it| profiles_with(results, it))
-        .concat();
+    let violating = profiles_with(results, Verdict::Violated);
+    let undecided = profiles_with(results, Verdict::Inconclusive);
     let mut profiles = profiles_with(results, Verdict::Holds);
-    profiles.retain(|profile| !others.contains(profile));
+    profiles.retain(|profile| !violating.contains(profile) && !undecided.contains(profile));
+
+    // A profile can pass despite a known bug, so the summary must name that violation too.
     let allowed = results.sentences.iter().filter(|sentence| {
         let mut violations = sentence
             .results
             .iter()
             .filter(|result| result.verdict == Verdict::Violated);
         violations.any(|result| {
-            sentence.allowed || result.known_bug.is_some() && profiles.contains(&&*result.profile)
+            sentence.allowed
+                || (result.known_bug.is_some() && profiles.contains(&result.profile.as_str()))
         })
     });
-    let allowed = listed(&allowed.map(|it| &*it.property).collect_vec(), "and");
-    let tested = if enforced(results).any(|it| it.is_untested(results.survey)) {
+    let allowed = listed(
+        &allowed.map(|sentence| &*sentence.property).collect_vec(),
+        "and",
+    );
+
+    let tested = if enforced(results).any(|sentence| results.is_untested(sentence)) {
         "tested "
     } else {
         ""
@@ -129,47 +144,50 @@ pub(crate) fn passing(results: &Results) -> Option<String> {
     }
 }
 
+/// Says under which profiles one property is violated, and under which it holds.
+fn of_property(results: &Results, sentence: &Sentence) -> Vec<String> {
+    let name = &sentence.property;
+    let violating = sentence.profiles_with(Verdict::Violated);
+    let undecided = sentence.profiles_with(Verdict::Inconclusive);
+    let mut holding = sentence.profiles_with(Verdict::Holds);
+    holding.retain(|profile| !violating.contains(profile) && !undecided.contains(profile));
+
+    let mut lines = Vec::new();
+    if !violating.is_empty() {
+        let profiles = subjects(results, &violating, "and");
+        lines.push(match &sentence.violation {
+            Some(violation) => format!("Under {profiles}, {violation}."),
+            None => format!("Under {profiles}, the property {name} can be violated."),
+        });
+    }
+    if !holding.is_empty() {
+        let profiles = subjects(results, &holding, "and");
+        lines.push(format!(
+            "Under {profiles}, the property {name} holds in every run of the model."
+        ));
+    }
+    if lines.is_empty() {
+        lines.push(format!("The search has not decided the property {name}."));
+    }
+    lines
+}
+
 /// Returns a summary of the properties that the user has named. It names others only if they fail the check.
 pub(super) fn of_properties(results: &Results, names: &[String]) -> Vec<String> {
     let mut lines = Vec::new();
-    for sentence in results
-        .sentences
-        .iter()
-        .filter(|it| names.contains(&it.property))
-    {
-        let name = &sentence.property;
-        let [violating, open, mut holding] =
-            [Verdict::Violated, Verdict::Inconclusive, Verdict::Holds]
-                .map(|it| sentence.profiles_with(it));
-        holding.retain(|it| !violating.contains(it) && !open.contains(it));
-        if violating.is_empty() && holding.is_empty() {
-            lines.push(format!("The search has not decided the property {name}."));
-        }
-        let violation = sentence
-            .violation
-            .clone()
-            .unwrap_or_else(|| format!("the property {name} can be violated"));
-        for (profiles, clause) in [
-            (violating, violation),
-            (
-                holding,
-                format!("the property {name} holds in every run of the model"),
-            ),
-        ] {
-            if !profiles.is_empty() {
-                lines.push(format!(
-                    "Under {}, {clause}.",
-                    subjects(results, &profiles, "and")
-                ));
-            }
+    for sentence in &results.sentences {
+        if names.contains(&sentence.property) {
+            lines.extend(of_property(results, sentence));
         }
     }
+
     let failures = results
         .matrix
         .iter()
-        .filter(|it| it.fails)
-        .map(|it| it.property.clone());
-    let (named, others): (Vec<_>, Vec<_>) = failures.unique().partition(|it| names.contains(it));
+        .filter(|cell| cell.fails)
+        .map(|cell| cell.property.clone());
+    let (named, others): (Vec<_>, Vec<_>) =
+        failures.unique().partition(|name| names.contains(name));
     if !others.is_empty() {
         let others = listed(&others, "and");
         if named.is_empty() {
@@ -191,6 +209,7 @@ pub(super) fn lead_with_unexpected(results: &mut Results) {
             .filter(|cell| results.expects_documented && cell.fails)
             .filter(|cell| !(results.survey && cell.comparison.is_changed()))
     };
+
     let lines = failures()
         .map(|cell| &*cell.property)
         .unique()
@@ -211,9 +230,9 @@ pub(crate) fn guarantees(results: &mut Results) {
     let violating = match &profiles_with(results, Verdict::Violated)[..] {
         [] => None,
         [profile] => {
-            let violated =
-                enforced(results).filter(|it| !it.profiles_with(Verdict::Violated).is_empty());
-            let names = violated.map(|it| &*it.property).collect_vec();
+            let violated = enforced(results)
+                .filter(|sentence| !sentence.profiles_with(Verdict::Violated).is_empty());
+            let names = violated.map(|sentence| &*sentence.property).collect_vec();
             let profile = subjects(results, &[profile], "and");
             Some(format!("{profile} violates {}.", listed(&names, "and")))
         }
@@ -232,13 +251,14 @@ pub(crate) fn set_summary(results: &mut Results, summary: Vec<String>) {
     if !results.expects_documented || summary.is_empty() {
         guarantees(results);
     }
+
     // The headline of a failed check must name the failure.
-    let at = if results.fails() {
+    let position = if results.fails() {
         results.summary.len()
     } else {
         0
     };
-    results.summary.splice(at..at, summary);
+    results.summary.splice(position..position, summary);
     set_common_limits(results);
 }
 

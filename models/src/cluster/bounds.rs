@@ -1,4 +1,10 @@
-//! The version of Kafka, the size of the cluster, and how often each fault may happen.
+//! The options of one search: the version of Kafka, the size of the cluster, and how often each fault may happen.
+//!
+//! [`Bounds`] reads and validates the options, and writes them again as a title or a command.
+//! A *switch* is a known bug that `--defect` adds to the profile, or that `--fixed` removes.
+//!
+//! The [`Budget`] limits each kind of fault, and all faults together. `--faults 2` allows any two faults, so the
+//! kinds *share* that limit. `--crashes 1 --fencings 1` allows one of each, and no other kind.
 
 use std::fmt;
 
@@ -10,20 +16,42 @@ use crate::error::CheckError;
 use crate::parameter::{Values, in_range};
 use crate::text::counted;
 
+/// The largest cluster that `--brokers` accepts.
 pub(crate) const BROKERS_MAX: usize = 4;
 /// The limit on all faults together if no option names a fault.
 const DEFAULT_FAULTS: u8 = 2;
+/// The largest number of records, delays or faults that an option accepts.
 const COUNT_MAX: u32 = 9;
 
-/// The messages that can be delayed. Offset queries count as fetches.
-pub(crate) const MESSAGE_KINDS: [&str; 6] = [
-    "alter-partition",
-    "alter-partition-response",
-    "metadata-fetch",
-    "metadata",
-    "fetch",
-    "fetch-response",
-];
+/// The kind of the messages in one direction of a connection. Offset queries count as fetches.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::IntoStaticStr)]
+#[strum(serialize_all = "kebab-case")]
+pub(crate) enum LaneKind {
+    AlterPartition,
+    AlterPartitionResponse,
+    MetadataFetch,
+    Metadata,
+    Fetch,
+    FetchResponse,
+    Heartbeat,
+}
+
+impl LaneKind {
+    /// The kinds that the search can delay: all but heartbeats.
+    pub(crate) const DELAYABLE: [Self; 6] = [
+        Self::AlterPartition,
+        Self::AlterPartitionResponse,
+        Self::MetadataFetch,
+        Self::Metadata,
+        Self::Fetch,
+        Self::FetchResponse,
+    ];
+
+    /// Returns the name in `--late` and `--steps`, such as `fetch-response`.
+    pub(crate) fn name(self) -> &'static str {
+        self.into()
+    }
+}
 
 /// A kind of fault with its own limit. It is an index into [`FAULTS`].
 #[derive(Clone, Copy)]
@@ -55,11 +83,19 @@ const FAULTS: [(&str, &str); 9] = [
     ("proposal-timeouts", "proposal timeout"),
 ];
 
-/// What may still happen in a run.
+/// The limit on one kind of fault, with that kind's row of [`FAULTS`].
+struct FaultLimit {
+    option: &'static str,
+    noun: &'static str,
+    count: u8,
+}
+
+/// The faults and delays that may still happen in a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Budget {
-    /// Indexed by [`Fault`]. None is above `faults`.
+    /// The remaining faults of each kind, indexed by [`Fault`]. No entry is above `faults`.
     by_kind: [u8; FAULTS.len()],
+    /// The remaining faults of all kinds together.
     pub faults: u8,
     /// The messages that may be delayed; `None` for all.
     pub delays: Option<u8>,
@@ -72,24 +108,35 @@ impl Budget {
         delays: Some(0),
     };
 
+    /// Reads the limits from the options. Fails if a number is out of range.
     fn new(values: &Values) -> Result<Self, CheckError> {
         let count = |name| {
             let value = values.optional::<u8>(name);
             in_range(name, value.unwrap_or(0), 0..=COUNT_MAX).map(|()| value)
         };
+
         let names_a_kind = FAULTS.iter().any(|(name, _)| values.is_given(name));
-        let total = count("faults")?.or((!names_a_kind).then_some(DEFAULT_FAULTS));
+        let mut total = count("faults")?;
+        if total.is_none() && !names_a_kind {
+            total = Some(DEFAULT_FAULTS);
+        }
+
+        // The total is both the default and the upper limit of each kind.
         let mut by_kind = [total.unwrap_or(0); FAULTS.len()];
         by_kind[FIRST_OPT_IN..].fill(0);
         for (limit, (name, _)) in by_kind.iter_mut().zip(FAULTS) {
-            *limit = count(name)?.unwrap_or(*limit).min(total.unwrap_or(u8::MAX));
+            let requested = count(name)?.unwrap_or(*limit);
+            *limit = requested.min(total.unwrap_or(u8::MAX));
         }
+
+        // The later option wins, so `--delays` can override the `--every-order` of a built-in search.
+        let delays = count("delays")?;
+        let is_every_order =
+            values.is_given("every-order") && !values.is_given_after("delays", "every-order");
         Ok(Budget {
             by_kind,
             faults: total.unwrap_or(by_kind.iter().sum()),
-            delays: count("delays")?.filter(|_| {
-                values.is_given_after("delays", "every-order") || !values.is_given("every-order")
-            }),
+            delays: if is_every_order { None } else { delays },
         })
     }
 
@@ -97,6 +144,7 @@ impl Budget {
         self.by_kind[fault as usize] > 0
     }
 
+    /// Uses up one fault, which the budget must allow.
     pub(crate) fn spend(&mut self, fault: Fault) {
         self.by_kind[fault as usize] -= 1;
         self.faults -= 1;
@@ -108,91 +156,85 @@ impl Budget {
         self.faults < self.by_kind.iter().sum::<u8>()
     }
 
-    /// Returns the option, the noun and the limit of each kind whose limit is not the default.
-    fn own_limits(&self) -> impl Iterator<Item = (&str, &str, u8)> {
-        FAULTS
-            .into_iter()
-            .enumerate()
-            .filter_map(|(index, (option, noun))| {
-                let is_included = self.is_shared() && index < FIRST_OPT_IN;
-                let limit = self.by_kind[index];
-                (limit != if is_included { self.faults } else { 0 })
-                    .then_some((option, noun, limit))
-            })
+    /// Returns the limits that a title or command must state, because they differ from their defaults.
+    fn own_limits(&self) -> Vec<FaultLimit> {
+        let mut limits = Vec::new();
+        for (index, (option, noun)) in FAULTS.into_iter().enumerate() {
+            let shares_total = self.is_shared() && index < FIRST_OPT_IN;
+            let default = if shares_total { self.faults } else { 0 };
+            let count = self.by_kind[index];
+            if count != default {
+                limits.push(FaultLimit {
+                    option,
+                    noun,
+                    count,
+                });
+            }
+        }
+        limits
     }
 }
 
 /// Everything that selects one model.
 #[derive(Clone, Debug)]
 pub(crate) struct Bounds {
-    /// With the two lists below applied.
+    /// The Kafka version, with `defects` and `fixed` applied.
     pub profile: Profile,
+    /// The known bugs that `--defect` adds.
     pub defects: Vec<Defect>,
+    /// The known bugs that `--fixed` removes.
     pub fixed: Vec<Defect>,
-    /// The switches in these lists that change nothing in the profile.
+    /// The members of `defects` and `fixed` that change nothing in the profile.
     redundant: Vec<Defect>,
     pub brokers: u8,
-    /// The first brokers have a replica at the start.
+    /// The number of replicas at the start. They are on the first brokers.
     pub replicas: u8,
+    /// The number of records that producers may write.
     pub records: u8,
+    /// `min.insync.replicas` at the start.
     pub min_isr: u8,
     pub budget: Budget,
-    /// Those of [`MESSAGE_KINDS`] that may be delayed.
-    pub late: Vec<&'static str>,
+    /// The kinds of message that may be delayed.
+    pub late: Vec<LaneKind>,
 }
 
 impl Bounds {
-    /// Fails if a number is out of range, or if the profile or the model cannot have one of the defects.
+    /// Reads the options. Fails if a number is out of range, or if the profile or the model cannot have a defect.
     pub(crate) fn new(profile: Profile, values: &Values) -> Result<Self, CheckError> {
-        let [defects, fixed] = ["defect", "fixed"].map(|option| {
-            let names = values.names(option);
-            Vec::from_iter(
-                Defect::ALL
-                    .into_iter()
-                    .filter(|it| names.contains(&it.name())),
-            )
-        });
-        if let Some(defect) = defects.iter().find(|it| !it.occurs_in(&profile)) {
-            let what = format!(
-                "{defect} under {}; choose another --profile",
-                profile.name()
-            );
-            return Err(CheckError::Unrepresentable(what));
-        }
-        for defect in &defects {
-            let what = match missing_feature(*defect) {
-                _ if fixed.contains(defect) => {
-                    "as both added and fixed; leave out --defect, --fixed or the --search that has it"
-                        .to_owned()
-                }
-                Some(feature) => format!("because it has no {feature}; use `fuzz` or `replay`"),
-                None => continue,
-            };
-            return Err(CheckError::Unrepresentable(format!("{defect} {what}")));
-        }
-        let [brokers, records, min_isr] =
-            ["brokers", "records", "min-isr"].map(|name| values.number::<u8>(name));
+        let defects = named_defects(values, "defect");
+        let fixed = named_defects(values, "fixed");
+        validate_switches(&profile, &defects, &fixed)?;
+
+        let brokers: u8 = values.number("brokers");
+        let records: u8 = values.number("records");
+        let min_isr: u8 = values.number("min-isr");
         let replicas = values.optional("replicas").unwrap_or(brokers);
         in_range("brokers", brokers, 2..=BROKERS_MAX as u32)?;
         in_range("replicas", replicas, 1..=brokers.into())?;
         in_range("min-isr", min_isr, 1..=brokers.into())?;
         in_range("records", records, 0..=COUNT_MAX)?;
+
         let switched = profile.with_defects(&defects, &fixed);
-        let is_redundant =
-            |&it: &Defect| profile.defects.contains(it) == switched.defects.contains(it);
+        let is_redundant = |&defect: &Defect| {
+            profile.defects.contains(defect) == switched.defects.contains(defect)
+        };
+
         let budget = Budget::new(values)?;
         if budget.allows(Fault::ProposalTimeout) && budget.delays == Some(0) {
             return Err(CheckError::Invalid(
-                "--proposal-timeouts: only a late request or response can time out; add --delays N or --every-order".to_owned(),
+                "--proposal-timeouts: only a late request or response can time out; add --delays \
+                 N or --every-order"
+                    .to_owned(),
             ));
         }
+        let late = match budget.delays {
+            Some(0) => LaneKind::DELAYABLE.to_vec(),
+            _ => values.chosen("late", &LaneKind::DELAYABLE, LaneKind::name),
+        };
+
+        let switches = defects.iter().chain(&fixed).copied();
         Ok(Bounds {
-            redundant: defects
-                .iter()
-                .chain(&fixed)
-                .copied()
-                .filter(is_redundant)
-                .collect(),
+            redundant: switches.filter(is_redundant).collect(),
             profile: switched,
             defects,
             fixed,
@@ -200,10 +242,7 @@ impl Bounds {
             replicas,
             records,
             min_isr,
-            late: match budget.delays {
-                Some(0) => MESSAGE_KINDS.to_vec(),
-                _ => values.chosen("late", &MESSAGE_KINDS, |it| it),
-            },
+            late,
             budget,
         })
     }
@@ -211,6 +250,7 @@ impl Bounds {
     /// Whether faults can destroy as many copies of a record as Kafka promises.
     pub(crate) fn can_destroy_promised_copies(&self) -> bool {
         let budget = &self.budget;
+        // Lowering the promised copies takes one fault, and losing a disk takes another.
         let can_lower = budget.faults > 1
             && (budget.allows(Fault::MinIsrChange) || budget.allows(Fault::Reassignment));
         let copies = if can_lower {
@@ -223,15 +263,14 @@ impl Bounds {
 
     /// Returns the profile and its switches, such as `kafka-4.4 without cleared-elr`.
     pub(crate) fn version(&self) -> String {
-        let lists = [("with", &self.defects), ("without", &self.fixed)];
-        let lists = lists.iter().filter(|(_, list)| !list.is_empty());
-        let switches = lists.map(|(word, list)| {
-            format!(
-                " {word} {}",
-                list.iter().map(|&it| self.switch(it)).format(", ")
-            )
-        });
-        self.profile.name().to_owned() + &String::from_iter(switches)
+        let mut version = self.profile.name().to_owned();
+        for (word, defects) in [("with", &self.defects), ("without", &self.fixed)] {
+            if !defects.is_empty() {
+                let switches = defects.iter().map(|&defect| self.switch(defect)).join(", ");
+                version += &format!(" {word} {switches}");
+            }
+        }
+        version
     }
 
     /// Names a switch, and says so if it cannot matter.
@@ -247,42 +286,82 @@ impl Bounds {
 
     /// Returns the command that searches this model.
     pub(crate) fn command(&self) -> String {
-        let budget = &self.budget;
-        let numbers = [
-            ("brokers", Some(self.brokers)),
-            (
-                "replicas",
-                Some(self.replicas).filter(|&it| it != self.brokers),
-            ),
-            ("records", Some(self.records)),
-            ("min-isr", Some(self.min_isr)),
-            ("delays", budget.delays),
-            ("faults", budget.is_shared().then_some(budget.faults)),
-        ];
         let mut words = vec![format!(
             "isrlab check cluster --profile {}",
             self.profile.name()
         )];
-        words.extend(self.defects.iter().map(|it| format!("--defect {it}")));
-        words.extend(self.fixed.iter().map(|it| format!("--fixed {it}")));
-        words.extend(
-            numbers
-                .iter()
-                .filter_map(|&(name, it)| Some(format!("--{name} {}", it?))),
-        );
-        words.extend(
-            budget
-                .own_limits()
-                .map(|(name, _, it)| format!("--{name} {it}")),
-        );
+        for defect in &self.defects {
+            words.push(format!("--defect {defect}"));
+        }
+        for defect in &self.fixed {
+            words.push(format!("--fixed {defect}"));
+        }
+
+        words.push(format!("--brokers {}", self.brokers));
+        if self.replicas != self.brokers {
+            words.push(format!("--replicas {}", self.replicas));
+        }
+        words.push(format!("--records {}", self.records));
+        words.push(format!("--min-isr {}", self.min_isr));
+
+        let budget = &self.budget;
+        if let Some(delays) = budget.delays {
+            words.push(format!("--delays {delays}"));
+        }
+        if budget.is_shared() {
+            words.push(format!("--faults {}", budget.faults));
+        }
+        for limit in budget.own_limits() {
+            words.push(format!("--{} {}", limit.option, limit.count));
+        }
+
         if budget.delays.is_none() {
             words.push("--every-order".to_owned());
         }
-        if self.late != MESSAGE_KINDS {
-            words.extend(self.late.iter().map(|it| format!("--late {it}")));
+        if self.late != LaneKind::DELAYABLE {
+            for kind in &self.late {
+                words.push(format!("--late {}", kind.name()));
+            }
         }
         words.join(" ")
     }
+}
+
+/// Returns the defects that an option names, in the order of [`Defect::ALL`].
+fn named_defects(values: &Values, option: &str) -> Vec<Defect> {
+    let names = values.names(option);
+    Defect::ALL
+        .into_iter()
+        .filter(|defect| names.contains(&defect.name()))
+        .collect()
+}
+
+/// Fails if a search could never show one of the `added` defects.
+fn validate_switches(
+    profile: &Profile,
+    added: &[Defect],
+    fixed: &[Defect],
+) -> Result<(), CheckError> {
+    if let Some(defect) = added.iter().find(|defect| !defect.occurs_in(profile)) {
+        let what = format!(
+            "{defect} under {}; choose another --profile",
+            profile.name()
+        );
+        return Err(CheckError::Unrepresentable(what));
+    }
+
+    for defect in added {
+        let reason = if fixed.contains(defect) {
+            "as both added and fixed; leave out --defect, --fixed or the --search that has it"
+                .to_owned()
+        } else if let Some(feature) = missing_feature(*defect) {
+            format!("because it has no {feature}; use `fuzz` or `replay`")
+        } else {
+            continue;
+        };
+        return Err(CheckError::Unrepresentable(format!("{defect} {reason}")));
+    }
+    Ok(())
 }
 
 /// Returns what a defect needs to violate a property, if the model leaves that out.
@@ -303,6 +382,7 @@ fn missing_feature(defect: Defect) -> Option<&'static str> {
     })
 }
 
+/// Writes the limits, as in `2 brokers, 1 record, min.insync.replicas 2, 1 crash, no delay`.
 impl fmt::Display for Bounds {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let count = |count: u8, noun: &str| match count {
@@ -310,30 +390,31 @@ impl fmt::Display for Bounds {
             _ => counted(count, noun),
         };
         let budget = &self.budget;
+
         let mut parts = vec![count(self.brokers, "broker")];
         if self.replicas != self.brokers {
             parts.push(count(self.replicas, "replica"));
         }
         parts.push(count(self.records, "record"));
         parts.push(format!("min.insync.replicas {}", self.min_isr));
+
         if budget.is_shared() {
             parts.push(count(budget.faults, "fault") + " in all");
             if !budget.allows(Fault::DiskLoss) {
                 parts.push(count(0, "disk loss"));
             }
         }
-        parts.extend(
-            budget
-                .own_limits()
-                .map(|(_, noun, limit)| count(limit, noun)),
-        );
-        parts.push(
-            budget
-                .delays
-                .map_or("every order".to_owned(), |it| count(it, "delay")),
-        );
-        if self.late != MESSAGE_KINDS {
-            parts.push(format!("only of {}", self.late.join(" or ")));
+        for limit in budget.own_limits() {
+            parts.push(count(limit.count, limit.noun));
+        }
+
+        parts.push(match budget.delays {
+            Some(delays) => count(delays, "delay"),
+            None => "every order".to_owned(),
+        });
+        if self.late != LaneKind::DELAYABLE {
+            let kinds = self.late.iter().map(|kind| kind.name()).join(" or ");
+            parts.push(format!("only of {kinds}"));
         }
         f.write_str(&parts.join(", "))
     }

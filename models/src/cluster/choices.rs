@@ -1,12 +1,26 @@
 //! Enumerates the outcomes of a computation that makes choices, by repeating it.
+//!
+//! The computation calls [`Choices::choose`] wherever it can go several ways. The first run always gets 0.
+//! Each later run advances the last choice that has an alternative left, like an odometer.
+//!
+//! For example, a step either delivers a request (0) or delays it (1). A delivered request causes a response,
+//! with the same two alternatives. The three runs then choose `0 0`, `0 1` and `1`.
 
 use smallvec::SmallVec;
 
-/// The choices of one run. Those beyond the stored ones are 0.
+/// One point at which a run can go several ways.
+#[derive(Clone, Copy, Debug, PartialEq)]
+struct Choice {
+    /// The alternative that this run takes, from 0.
+    taken: u8,
+    alternatives: u8,
+}
+
+/// The choices of one run. The run first repeats the stored choices, and then always chooses 0.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Choices {
-    /// Each choice, and its number of alternatives.
-    made: SmallVec<[(u8, u8); 12]>,
+    made: SmallVec<[Choice; 12]>,
+    /// The index in `made` of the run's next choice.
     next: usize,
 }
 
@@ -16,15 +30,15 @@ impl Choices {
         let mut choices = Choices::default();
         loop {
             run(&mut choices);
-            let Some(last) = choices
-                .made
-                .iter()
-                .rposition(|&(choice, count)| choice + 1 < count)
-            else {
+
+            let can_advance = |choice: &Choice| choice.taken + 1 < choice.alternatives;
+            let Some(last) = choices.made.iter().rposition(can_advance) else {
                 return;
             };
+
+            // Another alternative can lead to other choices, so the later ones no longer apply.
             choices.made.truncate(last + 1);
-            choices.made[last].0 += 1;
+            choices.made[last].taken += 1;
             choices.next = 0;
         }
     }
@@ -34,12 +48,16 @@ impl Choices {
         if count == 1 {
             return 0;
         }
+
         if self.next == self.made.len() {
-            self.made
-                .push((0, count.try_into().expect("a race has few outcomes")));
+            self.made.push(Choice {
+                taken: 0,
+                alternatives: count.try_into().expect("a race has few outcomes"),
+            });
         }
+        let choice = self.made[self.next];
         self.next += 1;
-        self.made[self.next - 1].0.into()
+        choice.taken.into()
     }
 
     /// Returns a copy that makes the same choices again.
@@ -52,7 +70,7 @@ impl Choices {
 
     /// Returns a digit for each choice, without trailing zeros.
     pub(crate) fn digits(&self) -> String {
-        let digits = String::from_iter(self.made.iter().map(|(choice, _)| choice.to_string()));
+        let digits = String::from_iter(self.made.iter().map(|choice| choice.taken.to_string()));
         digits.trim_end_matches('0').to_owned()
     }
 }

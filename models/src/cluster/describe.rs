@@ -1,4 +1,7 @@
-//! Titles, variables and conclusions of counterexamples.
+//! Presents the cluster model to the checker: its title, its properties, and the parts of a counterexample.
+//!
+//! A counterexample shows a label and the *variables* for each step. The labels come from [`story`].
+//! The *conclusion* follows the last step. It says what is wrong, and gives the command that repeats the steps.
 
 use isrlab_checker::trace::{COMMAND_MARK, PathStep, Value, Variable};
 use isrlab_checker::{Describe, PropertyInfo, PropertyResults, variant_names};
@@ -10,6 +13,7 @@ use strum::IntoDiscriminant;
 
 use super::bounds::Fault;
 use super::effects::Effect;
+use super::ledger::Record;
 use super::model::{Action, Cluster};
 use super::nodes::REPLICA;
 use super::step::{Step, follower_of, number};
@@ -19,6 +23,11 @@ use crate::text::capitalize;
 
 /// A livelock has no last step, so a story has only this many steps of a failed recovery.
 const RECOVERY_STEPS_MAX: usize = 12;
+
+// The indexes of the participants, which are the columns of a sequence diagram.
+const CLIENT_COLUMN: usize = 0;
+const CONTROLLER_COLUMN: usize = 1;
+const FIRST_BROKER_COLUMN: usize = 2;
 
 impl Describe for Cluster {
     const MAX_STATES_IF_VIOLATED: u64 = 400_000;
@@ -37,7 +46,10 @@ impl Describe for Cluster {
     }
 
     fn property_info(&self) -> Vec<PropertyInfo> {
-        self.guarantees.iter().map(|it| it.info).collect()
+        self.guarantees
+            .iter()
+            .map(|guarantee| guarantee.info)
+            .collect()
     }
 
     fn evaluate(&self, state: &State) -> PropertyResults {
@@ -45,18 +57,21 @@ impl Describe for Cluster {
             let premise = (guarantee.premise)(&self.bounds, state);
             let is_violated = match guarantee.violation {
                 Violation::Stuck => premise && self.failed_recovery(state, None).is_some(),
-                _ => state.violated >> bit & 1 == 1,
+                _ => state.violates(bit),
             };
             (premise, is_violated)
         }))
     }
 
-    fn was_checked(&self, property: usize) -> bool {
+    /// Returns false for a guarantee that stands for checks within the nodes, if no node has run such a check.
+    fn was_checked(&self, guarantee: usize) -> bool {
         let checked = *self.checked.lock().expect("no holder panics");
-        !matches!(self.guarantees[property].violation, Violation::Reported(_))
-            || checked
+        match self.guarantees[guarantee].violation {
+            Violation::Reported(_) => checked
                 .iter()
-                .any(|it| bit_of_node_check(&self.guarantees, it) == 1 << property)
+                .any(|property| bit_of_node_check(&self.guarantees, property) == 1 << guarantee),
+            _ => true,
+        }
     }
 
     fn action_kinds(&self) -> Vec<String> {
@@ -69,22 +84,25 @@ impl Describe for Cluster {
 
     /// Selects the kinds that the bounds ask for. The others only follow from them.
     fn has_kind(&self, kind: &str) -> bool {
+        if self.script.is_some() {
+            return false;
+        }
+
         let budget = &self.bounds.budget;
-        self.script.is_none()
-            && match kind {
-                "produce" => self.bounds.records > 0,
-                "deliver" => budget.delays != Some(0),
-                "fence" => budget.allows(Fault::Fencing),
-                "crash" => budget.allows(Fault::Crash),
-                "lose-disk" => budget.allows(Fault::DiskLoss),
-                "shut-down" => budget.allows(Fault::Shutdown),
-                "lag-timeout" => budget.allows(Fault::LagTimeout),
-                "proposal-timeout" => budget.allows(Fault::ProposalTimeout),
-                "elect" => budget.allows(Fault::Election),
-                "reassign" => budget.allows(Fault::Reassignment),
-                "min-isr" => budget.allows(Fault::MinIsrChange),
-                _ => false,
-            }
+        match kind {
+            "produce" => self.bounds.records > 0,
+            "deliver" => budget.delays != Some(0),
+            "fence" => budget.allows(Fault::Fencing),
+            "crash" => budget.allows(Fault::Crash),
+            "lose-disk" => budget.allows(Fault::DiskLoss),
+            "shut-down" => budget.allows(Fault::Shutdown),
+            "lag-timeout" => budget.allows(Fault::LagTimeout),
+            "proposal-timeout" => budget.allows(Fault::ProposalTimeout),
+            "elect" => budget.allows(Fault::Election),
+            "reassign" => budget.allows(Fault::Reassignment),
+            "min-isr" => budget.allows(Fault::MinIsrChange),
+            _ => false,
+        }
     }
 
     fn start(&self, state: &State) -> String {
@@ -108,7 +126,9 @@ impl Describe for Cluster {
     }
 
     fn message(&self, action: &Action) -> Option<(usize, usize)> {
-        let column = |node: Option<BrokerIndex>| node.map_or(1, |id| id.index() + 2);
+        let column = |node: Option<BrokerIndex>| {
+            node.map_or(CONTROLLER_COLUMN, |id| FIRST_BROKER_COLUMN + id.index())
+        };
         let node = column(action.step.node());
         Some(match action.step {
             Step::Deliver(lane) => lane.ends().map(column).into(),
@@ -116,10 +136,10 @@ impl Describe for Cluster {
             | Step::Elect(_)
             | Step::Reassign(_)
             | Step::Cancel
-            | Step::MinIsr(_) => (0, node),
+            | Step::MinIsr(_) => (CLIENT_COLUMN, node),
             Step::Timer(_, FetchExpires(link, _)) => (node, column(Some(follower_of(link)))),
             Step::Timer(_, Fetch(..)) => (node, node),
-            Step::Timer(..) | Step::Start(_) | Step::ShutDown(_) => (node, column(None)),
+            Step::Timer(..) | Step::Start(_) | Step::ShutDown(_) => (node, CONTROLLER_COLUMN),
             _ => (node, node),
         })
     }
@@ -128,8 +148,9 @@ impl Describe for Cluster {
         let nodes = &state.nodes;
         let records = (1u32..).zip(&state.ledger.records);
         let acknowledged = records
-            .filter(|(_, it)| it.is_acknowledged)
+            .filter(|(_, record)| record.is_acknowledged)
             .map(|(number, _)| number);
+
         let mut variables = vec![
             Variable::new("partition", story::leadership(nodes.partition())),
             Variable::new("replicas", story::assignment(nodes.partition())),
@@ -142,22 +163,22 @@ impl Describe for Cluster {
     }
 
     fn conclusion(&self, property: usize, path: &[PathStep<State, Action>]) -> Vec<String> {
-        let [
-            ..,
-            before,
-            PathStep {
-                action: Some(action),
-                state,
-            },
-        ] = path
-        else {
+        let [.., before, last] = path else {
             return Vec::new();
         };
+        let Some(action) = &last.action else {
+            return Vec::new();
+        };
+
         let mut sentences = match self.guarantees[property].violation {
-            Violation::Stuck => self.recovery_sentences(state),
+            Violation::Stuck => self.recovery_sentences(&last.state),
             _ => self.violation_sentences(property, &before.state, action),
         };
-        let steps = path.iter().filter_map(|it| it.action.as_ref()).join(",");
+
+        let steps = path
+            .iter()
+            .filter_map(|step| step.action.as_ref())
+            .join(",");
         sentences.push(format!(
             "{COMMAND_MARK}{} --steps {steps}",
             self.bounds.command()
@@ -171,12 +192,13 @@ impl Cluster {
     fn violation_sentences(&self, property: usize, from: &State, action: &Action) -> Vec<String> {
         let moments = self.moments(from, action);
         let first = moments.iter().find_map(|moment| match moment {
-            Moment::Handled { state, effects, .. } if state.violated >> property & 1 == 1 => {
+            Moment::Handled { state, effects, .. } if state.violates(property) => {
                 Some((&**state, &effects[..]))
             }
             _ => None,
         });
         let (state, effects) = first.unwrap_or((&action.next, &[]));
+
         let reported = effects.iter().filter_map(|effect| match effect {
             Effect::Violated(property) => {
                 Some(format!("A node's check of {} fails.", property.name()))
@@ -185,10 +207,14 @@ impl Cluster {
         });
         let mut sentences = Vec::from_iter(missing_record(self.guarantees[property], state));
         sentences.extend(reported.dedup());
-        let [then, last] = [state, &action.next].map(partition_and_logs);
-        let mut later = last.iter().filter(|it| !then.contains(it));
-        let later = later.join(", and ");
-        sentences.extend(then.map(|it| capitalize(&it) + "."));
+
+        let at_violation = partition_and_logs(state);
+        let at_end = partition_and_logs(&action.next);
+        let later = at_end
+            .iter()
+            .filter(|clause| !at_violation.contains(clause))
+            .join(", and ");
+        sentences.extend(at_violation.map(|clause| capitalize(&clause) + "."));
         if !later.is_empty() {
             sentences.push(format!(
                 "That is a moment within the last step. At its end, {later}."
@@ -202,6 +228,8 @@ impl Cluster {
         let mut sentences = Vec::new();
         let mut trail = Vec::new();
         let last = self.failed_recovery(state, Some(&mut trail));
+
+        // A timer that changes no variable would only lengthen the story.
         for (from, action) in &trail {
             if matches!(action.step, Step::Start(_) | Step::Expire(_))
                 || self.variables(from) != self.variables(&action.next)
@@ -209,10 +237,12 @@ impl Cluster {
                 sentences.push(format!("Then {}.", self.action_label(from, action)));
             }
         }
+
         if sentences.len() > RECOVERY_STEPS_MAX {
             let more = sentences.split_off(RECOVERY_STEPS_MAX - 1).len();
             sentences.push(format!("{more} more steps follow."));
         }
+
         let last = last.as_ref().unwrap_or(state);
         let [partition, logs] = partition_and_logs(last);
         sentences.push(format!(
@@ -247,17 +277,19 @@ fn partition_and_logs(state: &State) -> [String; 2] {
     ]
 }
 
+/// Returns a word for the state of a broker's process.
 fn process(state: &State, id: BrokerIndex) -> &'static str {
     match &state.nodes.brokers[id.index()] {
         _ if state.nodes.is_up(id) => "up",
         _ if state.halted.contains(id.index()) => "halted",
-        it if !it.is_running() => "down",
-        it if it.is_stopping() => "stopping",
-        it if it.is_serving() => "fenced",
+        node if !node.is_running() => "down",
+        node if node.is_stopping() => "stopping",
+        node if node.is_serving() => "fenced",
         _ => "starting",
     }
 }
 
+/// Returns the variables that a counterexample shows for one broker.
 fn broker_variables(state: &State, id: BrokerIndex) -> [Variable; 4] {
     let replica = state.nodes.brokers[id.index()].replica(REPLICA);
     let leader = replica.state();
@@ -269,6 +301,7 @@ fn broker_variables(state: &State, id: BrokerIndex) -> [Variable; 4] {
         epoch if replica.is_following() => format!("follows epoch {epoch}"),
         _ => "none".to_owned(),
     };
+
     [
         ("process", process(state, id).into()),
         ("role", role.into()),
@@ -280,37 +313,48 @@ fn broker_variables(state: &State, id: BrokerIndex) -> [Variable; 4] {
 
 /// Names the record that violates a guarantee, if that is about single records.
 fn missing_record(guarantee: Guarantee, state: &State) -> Option<String> {
-    let view = state.nodes.view();
-    let records = (1..).zip(&state.ledger.records);
-    records
-        .filter(|(_, it)| it.is_committed)
-        .find_map(|(number, record)| {
-            let problem = match guarantee.violation {
-                _ if guarantee.info.name == CandidatesComplete.name() && record.is_guaranteed() => {
-                    let id = BrokerIndex(view.incomplete_candidate(record.id)? as u16);
-                    let condition = if state.nodes.partition().replicas.contains(&id) {
-                        ""
-                    } else {
-                        " once a reassignment adds that broker again"
-                    };
-                    format!("{} can be elected without it{condition}", broker(id))
-                }
-                Violation::Loss(covers) if covers(record) && view.is_lost(record.id) => {
-                    let is_stored = (0..view.replicas.len()).any(|slot| view.has(slot, record.id));
-                    (if is_stored {
-                        "the leader lacks it"
-                    } else {
-                        "no broker has it"
-                    })
-                    .to_owned()
-                }
-                _ => return None,
-            };
+    for (index, record) in state.ledger.records.iter().enumerate() {
+        if record.is_committed
+            && let Some(problem) = problem_of(record, guarantee, state)
+        {
             let status = if record.is_acknowledged {
                 "acknowledged"
             } else {
                 "readable"
             };
-            Some(format!("Record {number} was {status}, but {problem}."))
-        })
+            return Some(format!("Record {} was {status}, but {problem}.", index + 1));
+        }
+    }
+    None
+}
+
+/// Says how a committed record violates a guarantee. `None` if it does not.
+fn problem_of(record: &Record, guarantee: Guarantee, state: &State) -> Option<String> {
+    let view = state.nodes.view();
+    if guarantee.info.name == CandidatesComplete.name() && record.is_guaranteed() {
+        let candidate = BrokerIndex(view.incomplete_candidate(record.id)? as u16);
+        let condition = if state.nodes.partition().replicas.contains(&candidate) {
+            ""
+        } else {
+            " once a reassignment adds that broker again"
+        };
+        return Some(format!(
+            "{} can be elected without it{condition}",
+            broker(candidate)
+        ));
+    }
+
+    if let Violation::Loss(covers) = guarantee.violation
+        && covers(record)
+        && view.is_lost(record.id)
+    {
+        let is_stored = (0..view.replicas.len()).any(|slot| view.has(slot, record.id));
+        let problem = if is_stored {
+            "the leader lacks it"
+        } else {
+            "no broker has it"
+        };
+        return Some(problem.to_owned());
+    }
+    None
 }

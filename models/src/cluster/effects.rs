@@ -1,4 +1,7 @@
-//! Collects the effects of one handler. The clock stands still, and nothing takes time.
+//! Collects the effects of one *handler*: the code that a node runs for a message, a timer or a fault.
+//!
+//! A node acts on the world only through [`Effects`]. The [`Recorder`] implements that trait with a list, so the
+//! search can cache the result and apply it to many states. The clock stands still, and nothing takes time.
 
 use std::collections::VecDeque;
 
@@ -17,8 +20,9 @@ use isrlab_sim::protocol::{Offset, ProduceError, TimeMs};
 
 use super::choices::Choices;
 use super::shared::Shared;
-use super::step::{FIRST_PRODUCER_LINK, Lane};
+use super::step::{Direction, FIRST_PRODUCER_LINK, Lane};
 
+/// The time of every step.
 pub(crate) const NOW: SimTime = SimTime::ZERO;
 
 /// An effect of a handler outside its node.
@@ -29,17 +33,24 @@ pub(crate) enum Effect {
     Appended(RecordId, u8),
     /// A leader has acknowledged the record with this index.
     Acknowledged(usize),
+    /// A broker's process has ended.
     Stopped(BrokerIndex),
+    /// A broker has stopped itself, and stays down.
     Halted(BrokerIndex),
+    /// The node has checked these properties, and they hold.
     Held(PropertySet),
+    /// The node's own check of this property has failed.
     Violated(Property),
+    /// A leader has tried to write its ISR to ZooKeeper, which the controller watches.
     WroteZooKeeper,
 }
 
+/// The world as one call of a handler sees it.
 pub(crate) struct Recorder<'a> {
     config: &'a Config,
     /// The node whose handler runs. `None` is the controller.
     node: Option<BrokerIndex>,
+    /// Decides how each race within the handler ends.
     races: &'a mut Choices,
     /// A copy of the controller, if the broker writes its ISRs there.
     pub zookeeper: Option<ControllerNode>,
@@ -77,14 +88,16 @@ impl<'a> Recorder<'a> {
         self.node.expect("only brokers fetch and write ISRs")
     }
 
-    fn send(&mut self, link: ConnectionId, is_request: bool, mut message: Message) {
+    fn send(&mut self, link: ConnectionId, direction: Direction, mut message: Message) {
         // Messages have no size here, and equal fetches must be equal states.
         if let Body::Fetch(fetch) = &mut message.body {
             fetch.partitions = 0;
-            fetch.changed.dedup_by_key(|it| it.partition);
+            fetch.changed.dedup_by_key(|changed| changed.partition);
         }
+
+        // Producers are not nodes here. `Effect::Acknowledged` stands for the response to them.
         if link.0 < FIRST_PRODUCER_LINK {
-            let lane = Lane::of(link, is_request, &message.body);
+            let lane = Lane::of(link, direction, &message.body);
             self.effects.push(Effect::Send(lane, Shared::new(message)));
         }
     }
@@ -92,15 +105,15 @@ impl<'a> Recorder<'a> {
 
 impl Effects for Recorder<'_> {
     fn request(&mut self, link: ConnectionId, message: Message) {
-        self.send(link, true, message);
+        self.send(link, Direction::Request, message);
     }
 
     fn respond(&mut self, link: ConnectionId, message: Message, _: SimTime) {
-        self.send(link, false, message);
+        self.send(link, Direction::Response, message);
     }
 
     fn notify(&mut self, link: ConnectionId, message: Message) {
-        self.send(link, true, message);
+        self.send(link, Direction::Request, message);
     }
 
     fn set_timer(&mut self, at: SimTime, timer: Timer) {
@@ -117,6 +130,7 @@ impl Effects for Recorder<'_> {
                 (replica.term(), replica.log().log_end_offset - 1),
                 replica.settings(self.config).min_insync_replicas as u8,
             ),
+            // Each record has its own producer, with the record's index.
             NodeEvent::BatchCommitted(batch) => Effect::Acknowledged(batch.producer as usize),
             NodeEvent::Process(id, BrokerChangeKind::Stopped) => Effect::Stopped(id),
             NodeEvent::Process(id, BrokerChangeKind::Halted) => Effect::Halted(id),
@@ -143,7 +157,8 @@ impl Effects for Recorder<'_> {
             .zookeeper
             .as_mut()
             .expect("the version has no AlterPartition");
-        zookeeper.write_isr(broker, proposal, NOW, self.config).0
+        let (result, _needs_timer) = zookeeper.write_isr(broker, proposal, NOW, self.config);
+        result
     }
 
     fn race(&mut self, count: usize) -> usize {

@@ -1,4 +1,7 @@
-//! The facts about the past that the properties need.
+//! The facts about the past that the properties need, such as which records were acknowledged.
+//!
+//! A record is *guaranteed* while Kafka's settings promise to keep it. With `min.insync.replicas` 2, it is still
+//! guaranteed after one disk has lost it. After a second disk has lost it, its loss is *allowed*.
 
 use isrlab_sim::protocol::ReplicaSet;
 use isrlab_sim::protocol::properties::partition::{PartitionView, RecordId};
@@ -8,13 +11,14 @@ use super::bounds::Fault;
 use super::nodes::Nodes;
 use super::step::Step;
 
+/// The history of a record that a leader has appended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Record {
     pub id: RecordId,
     pub is_acknowledged: bool,
-    /// It has been below the high watermark of a serving leader, so a consumer may have read it.
+    /// The record has been below the high watermark of a serving leader, so a consumer may have read it.
     pub is_committed: bool,
-    /// The lowest `min.insync.replicas` since it was written.
+    /// The copies that Kafka promises: the lowest `min.insync.replicas` since the record was written.
     copies: u8,
     /// The brokers that lost it with their disks.
     destroyed: ReplicaSet,
@@ -30,10 +34,11 @@ impl Record {
 /// The facts about a run that no node stores.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct Ledger {
-    /// In the order of their appends.
+    /// All records, in the order of their appends.
     pub records: SmallVec<[Record; 2]>,
     /// The controller's `min.insync.replicas`.
     pub min_isr: u8,
+    /// The brokers that have ever crashed, with or without their disks.
     pub crashed: ReplicaSet,
     /// An operator has changed the replicas or `min.insync.replicas`.
     pub is_reconfigured: bool,
@@ -47,7 +52,7 @@ impl Ledger {
         }
     }
 
-    /// `min_isr` is the leader's value, which may be stale.
+    /// Notes a new record. `min_isr` is the leader's value, which may be stale.
     pub(crate) fn append(&mut self, id: RecordId, min_isr: u8) {
         self.records.push(Record {
             id,
@@ -58,46 +63,55 @@ impl Ledger {
         });
     }
 
+    /// Notes how a step changes Kafka's promises. `nodes` must still have the logs from before the step.
     pub(crate) fn before_step(&mut self, step: Step, nodes: &Nodes) {
         self.is_reconfigured |= matches!(
             step.fault(),
             Some(Fault::Reassignment | Fault::MinIsrChange)
         );
+
         match step {
             Step::MinIsr(value) => {
                 self.min_isr = value;
-                self.records
-                    .iter_mut()
-                    .for_each(|it| it.copies = it.copies.min(value));
+                for record in &mut self.records {
+                    record.copies = record.copies.min(value);
+                }
             }
             Step::Crash(id) => self.crashed.insert(id.index()),
             Step::LoseDisk(id) => {
                 self.crashed.insert(id.index());
-                let (view, partition) = (nodes.view(), nodes.partition());
-                // A partition with fewer replicas than `min.insync.replicas` promises fewer copies.
-                let replicas = (partition.replicas.len() - partition.adding.len()) as u8;
-                for record in self
-                    .records
-                    .iter_mut()
-                    .filter(|it| view.has(id.index(), it.id))
-                {
-                    record.destroyed.insert(id.index());
-                    record.copies = record.copies.min(replicas);
-                }
+                self.note_disk_loss(id.index(), nodes);
             }
             _ => {}
         }
     }
 
-    /// After an allowed loss, a new record can take an offset that another replica still has.
+    /// Counts a destroyed copy of each record in the log of the broker with this index.
+    fn note_disk_loss(&mut self, broker: usize, nodes: &Nodes) {
+        let view = nodes.view();
+        let partition = nodes.partition();
+
+        // A partition with fewer replicas than `min.insync.replicas` promises fewer copies.
+        let replicas = (partition.replicas.len() - partition.adding.len()) as u8;
+        for record in &mut self.records {
+            if view.has(broker, record.id) {
+                record.destroyed.insert(broker);
+                record.copies = record.copies.min(replicas);
+            }
+        }
+    }
+
+    /// Whether logs can differ, and must not. After an allowed loss they may, because a new record can take an
+    /// offset that another replica still has.
     pub(crate) fn logs_must_agree(&self) -> bool {
         self.records.len() > 1 && self.records.iter().all(Record::is_guaranteed)
     }
 
     pub(crate) fn guaranteed(&self) -> impl Iterator<Item = &Record> {
-        self.records.iter().filter(|it| it.is_guaranteed())
+        self.records.iter().filter(|record| record.is_guaranteed())
     }
 
+    /// Marks the records that are acknowledged or readable now as committed, for the rest of the run.
     pub(crate) fn note_commits(&mut self, view: &PartitionView<'_>) {
         for record in &mut self.records {
             let (term, offset) = record.id;

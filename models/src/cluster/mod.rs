@@ -5,6 +5,10 @@
 //!
 //! A *step* is a record, a fault, a timer or a late message. The messages that it causes arrive
 //! within the same step, except for those that the search *delays*. Those arrive in any later step.
+//!
+//! This file declares the options of `isrlab check cluster`, builds its models, and writes its summary.
+//! Without options, the command runs the *survey*: the built-in searches for known bugs in `survey.rs`.
+//! To follow a search, read `model.rs` (which steps are possible), then `world.rs` (what one step does).
 
 mod bounds;
 mod choices;
@@ -34,7 +38,7 @@ use itertools::Itertools;
 use crate::check::{Glossary, ModelCheck, Models, Results, StateSpace, summary};
 use crate::error::CheckError;
 use crate::parameter::{Parameter, Values};
-use bounds::Bounds;
+use bounds::{Bounds, LaneKind};
 use model::Cluster;
 use survey::{SEARCHES, Search};
 
@@ -43,7 +47,8 @@ const LEFT_OUT: &str = "Left out: controller failover, unclean.leader.election.e
     periodic checkpoints, partial log loss, client retries, several partitions, fetches of several records, \
     fetches that outlive their process.";
 
-const ELECTIONS: &str = "The controller fences (excludes) a broker whose heartbeats stop. It elects leaders from the ISR, or else \
+const ELECTIONS: &str = "The controller fences (excludes) a broker whose heartbeats stop. It \
+    elects leaders from the ISR, or else \
     from the ELR (eligible leader replicas): former ISR members that should still have all committed records.";
 
 const STOPPED_AT_BUG: &str = "A search stops once it has shown its known bug, so its other properties are not decided. \
@@ -60,7 +65,7 @@ pub(crate) static CHECK: ModelCheck = ModelCheck {
     parameters: &[
         Parameter::names(
             "search",
-            || SEARCHES.iter().map(|it| it.name).collect(),
+            || SEARCHES.iter().map(|search| search.name).collect(),
             "Take the profile and limits of this default search; repeatable. Other options change them",
         ),
         Parameter::flag(
@@ -70,7 +75,7 @@ pub(crate) static CHECK: ModelCheck = ModelCheck {
         .keeps_survey(),
         Parameter::names(
             "profile",
-            || Profile::all().map(|it| it.base_name()).collect(),
+            || Profile::all().map(|profile| profile.base_name()).collect(),
             "Check this profile or release, such as kafka-3.9.1; repeatable [default: the latest]",
         )
         .covering(|profile| Some(profile.base_name()))
@@ -106,12 +111,13 @@ pub(crate) static CHECK: ModelCheck = ModelCheck {
         ),
         Parameter::names(
             "late",
-            || bounds::MESSAGE_KINDS.to_vec(),
+            || LaneKind::DELAYABLE.map(LaneKind::name).to_vec(),
             "Delay only this kind of message; repeatable",
         ),
         Parameter::optional(
             "faults",
-            "Faults in all (0 to 9), and the default of each kind below except disk losses and proposal timeouts [default: 2, unless a kind is given]",
+            "Faults in all (0 to 9), and the default of each kind below except disk losses and \
+             proposal timeouts [default: 2, unless a kind is given]",
         ),
         Parameter::optional("fencings", "Sessions that expire while their broker runs"),
         Parameter::optional("crashes", "Crashes that keep the log"),
@@ -140,35 +146,45 @@ pub(crate) static CHECK: ModelCheck = ModelCheck {
     summarize,
 };
 
+/// Returns a model for each selected built-in search, or else for each selected profile.
 fn models(values: &Values) -> Result<Vec<StateSpace>, CheckError> {
     if values.is_given("search") && values.names("profile").len() > 1 {
         let what = "one --search under several profiles; give one --profile".to_owned();
         return Err(CheckError::Unrepresentable(what));
     }
+
     if values.is_survey() || values.is_given("search") {
-        let searches = values.chosen_or("search", SEARCHES, |it| it.name, |it| !it.is_large());
+        let searches = values.chosen_or(
+            "search",
+            SEARCHES,
+            |search| search.name,
+            |search| !search.is_large(),
+        );
         let space = |search: Search| {
             let merged = search.values(values);
             state_space(search.name, profiles(&merged).last(), &merged, values)
         };
         return searches.into_iter().map(space).collect();
     }
+
     let mut profiles = profiles(values)
-        .unique_by(|it| it.base_name())
+        .unique_by(|profile| profile.base_name())
         .collect_vec();
     if profiles.is_empty() {
         profiles.push(latest());
     }
     profiles
         .into_iter()
-        .map(|it| state_space(it.base_name(), Some(it), values, values))
+        .map(|profile| state_space(profile.base_name(), Some(profile), values, values))
         .collect()
 }
 
+/// Returns the latest Kafka version with a KRaft controller.
 fn latest() -> Profile {
     Profile::latest(None, Some(false))
 }
 
+/// Returns the profiles that `--profile` names, in the order of the arguments.
 fn profiles(values: &Values) -> impl Iterator<Item = Profile> {
     values
         .names("profile")
@@ -176,7 +192,8 @@ fn profiles(values: &Values) -> impl Iterator<Item = Profile> {
         .filter_map(|name| name.parse().ok())
 }
 
-/// `values` has the options of the search, and then the user's. `given` has only the user's.
+/// Builds one model. `values` has the options of the built-in search, and then the user's.
+/// `given` has only the user's.
 fn state_space(
     search: &str,
     profile: Option<Profile>,
@@ -190,20 +207,28 @@ fn state_space(
             "--late has no effect without delays; add --delays N or --every-order".into(),
         ));
     }
+
+    // The name of a built-in search implies its version, unless the user has changed that.
+    let changes_version = ["profile", "defect", "fixed"]
+        .iter()
+        .any(|option| given.is_given(option));
     let mut subject = if search == bounds.profile.name() {
         bounds.version()
-    } else if ["profile", "defect", "fixed"]
-        .iter()
-        .any(|it| given.is_given(it))
-    {
+    } else if changes_version {
         format!("{search} ({})", bounds.version())
     } else {
         search.to_owned()
     };
     if values.is_given("steps") {
         subject += " (only the given steps)";
-        model = model.following(values.names("steps").iter().flat_map(|it| it.split(',')))?;
+        model = model.following(
+            values
+                .names("steps")
+                .iter()
+                .flat_map(|list| list.split(',')),
+        )?;
     }
+
     let replayed = model.clone();
     Ok(StateSpace {
         subject,
@@ -213,61 +238,72 @@ fn state_space(
     })
 }
 
+/// Writes the summary, the definitions of its terms, and the list of what the model leaves out.
 fn summarize(results: &mut Results) {
     if results.survey {
-        let violating = summary::profiles_with(results, Verdict::Violated);
-        let (bugs, controls): (Vec<_>, Vec<_>) = results
-            .matrix
-            .iter()
-            .map(|it| &*it.profile)
-            .unique()
-            .partition(|it| !it.ends_with("-fixed"));
-        let passes = |search: &&&str| {
-            results
-                .matrix
-                .iter()
-                .all(|it| it.profile != **search || it.verdict <= Verdict::Holds)
-        };
-        results.summary = vec![
-            format!(
-                "{} of {} searches with a known bug find a violated guarantee.",
-                bugs.iter().filter(|it| violating.contains(it)).count(),
-                bugs.len()
-            ),
-            format!(
-                "{} of {} searches with fixes (named *-fixed) are complete and find no violation.",
-                controls.iter().filter(passes).count(),
-                controls.len()
-            ),
-        ];
-        if results
-            .reports
-            .iter()
-            .any(|it| it.stopped == Some(StopReason::Found))
-        {
-            results.summary.push(STOPPED_AT_BUG.to_owned());
-        }
-        let cells = results.matrix.iter().unique_by(|it| &it.profile);
-        let entries = cells
-            .map(|it| (it.profile.clone(), results.report(it).bound.clone()))
-            .collect();
-        results.glossaries.push(Glossary {
-            title: "Searches and their limits",
-            entries,
-            is_secondary: true,
-        });
-        results.searched.clear();
-        results.profile_noun = "search";
+        summarize_survey(results);
     } else {
         summary::guarantees(results);
     }
     results.terms = [summary::ISR, ELECTIONS].map(str::to_owned).to_vec();
-    let mut losses = results
-        .matrix
-        .iter()
-        .filter(|it| it.property == properties::NOTHING_IS_LOST);
-    if losses.any(|it| it.verdict == Verdict::Violated) {
+
+    let has_allowed_loss = results.matrix.iter().any(|cell| {
+        cell.property == properties::NOTHING_IS_LOST && cell.verdict == Verdict::Violated
+    });
+    if has_allowed_loss {
         results.summary.push(ALLOWED_LOSS.to_owned());
     }
     results.searched.push(LEFT_OUT.to_owned());
+}
+
+/// Summarizes the built-in searches. In their cells, `profile` is the name of the search.
+fn summarize_survey(results: &mut Results) {
+    results.summary = survey_totals(results);
+    let has_stopped_at_bug = results
+        .reports
+        .iter()
+        .any(|report| report.stopped == Some(StopReason::Found));
+    if has_stopped_at_bug {
+        results.summary.push(STOPPED_AT_BUG.to_owned());
+    }
+
+    // Each search has its own limits, so a glossary replaces the sentences about them.
+    let cells = results.matrix.iter().unique_by(|cell| &cell.profile);
+    let entries = cells
+        .map(|cell| (cell.profile.clone(), results.report(cell).bound.clone()))
+        .collect();
+    results.glossaries.push(Glossary {
+        title: "Searches and their limits",
+        entries,
+        is_secondary: true,
+    });
+    results.searched.clear();
+    results.profile_noun = "search";
+}
+
+/// Says how many searches find their bug, and how many of the searches with fixes pass.
+fn survey_totals(results: &Results) -> Vec<String> {
+    let searches = results.matrix.iter().map(|cell| &*cell.profile).unique();
+    let (bugs, controls): (Vec<_>, Vec<_>) =
+        searches.partition(|search| !search.ends_with("-fixed"));
+
+    let violating = summary::profiles_with(results, Verdict::Violated);
+    let passes = |search: &str| {
+        let mut cells = results.matrix.iter().filter(|cell| cell.profile == search);
+        cells.all(|cell| cell.verdict <= Verdict::Holds)
+    };
+    vec![
+        format!(
+            "{} of {} searches with a known bug find a violated guarantee.",
+            bugs.iter()
+                .filter(|search| violating.contains(search))
+                .count(),
+            bugs.len()
+        ),
+        format!(
+            "{} of {} searches with fixes (named *-fixed) are complete and find no violation.",
+            controls.iter().filter(|search| passes(search)).count(),
+            controls.len()
+        ),
+    ]
 }

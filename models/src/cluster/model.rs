@@ -1,4 +1,10 @@
 //! The stateright model: which steps a state allows, and whether it recovers.
+//!
+//! A [`Step`] can end in several ways, because its messages may be delayed and its handlers have races.
+//! Each way is one [`Action`] of the search.
+//!
+//! A state *recovers* if the partition becomes healthy once faults, records and delays stop. The test for that
+//! runs *rounds*. Each round restarts stopped brokers, fires each timer once, and delivers each late message.
 
 use std::cell::RefCell;
 use std::fmt;
@@ -37,13 +43,13 @@ thread_local! {
 pub(crate) struct Action {
     pub(crate) step: Step,
     choices: Choices,
-    /// The choices are only known after taking the step, so its result is kept.
+    /// The resulting state. It is kept because the step must be taken anyway, to find its choices.
     pub next: State,
-    /// The properties that the nodes check within it.
+    /// The properties that the nodes check within the step.
     checked: PropertySet,
 }
 
-/// Writes its name in `--steps`, such as `fence-2:01`.
+/// Writes the action's name in `--steps`, such as `fence-2:01`.
 impl fmt::Display for Action {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(format!("{}:{}", self.step, self.choices.digits()).trim_end_matches(':'))
@@ -53,6 +59,7 @@ impl fmt::Display for Action {
 /// The actions of a recovery, each with the state before it.
 type Trail = Vec<(State, Action)>;
 
+/// The model of one Kafka version within one set of bounds.
 #[derive(Clone)]
 pub(crate) struct Cluster {
     pub bounds: Bounds,
@@ -62,7 +69,8 @@ pub(crate) struct Cluster {
     pub momentary: u32,
     /// The only run of the model, if the user has given one.
     pub script: Option<Vec<Action>>,
-    /// The properties that the nodes have checked in any action so far. As a part of the states, it would multiply them.
+    /// The properties that the nodes have checked in any action so far.
+    /// Storing this set in each state would multiply the number of states.
     pub checked: Arc<Mutex<PropertySet>>,
 }
 
@@ -71,10 +79,11 @@ impl Cluster {
         Self::checking(properties::of(&bounds), bounds)
     }
 
+    /// Returns a model that checks exactly these guarantees.
     pub(super) fn checking(guarantees: Vec<Guarantee>, bounds: Bounds) -> Self {
         let momentary = guarantees
             .iter()
-            .positions(|it| matches!(it.violation, Violation::Moment(_)));
+            .positions(|guarantee| matches!(guarantee.violation, Violation::Moment(_)));
         Cluster {
             momentary: momentary.map(|bit| 1 << bit).sum(),
             handlers: Handlers::new(&bounds),
@@ -95,12 +104,13 @@ impl Cluster {
         for (number, name) in (1..).zip(names) {
             let mut actions = Vec::new();
             self.actions(&state, &mut actions);
-            let Some(action) = actions.iter_mut().find(|it| it.to_string() == name) else {
-                let accepted = actions.iter().map(|it| it.step).dedup().join(", ");
+            let Some(action) = actions.iter_mut().find(|action| action.to_string() == name) else {
+                let accepted = actions.iter().map(|action| action.step).dedup().join(", ");
                 return Err(CheckError::Invalid(format!(
                     "--steps: step {number}, {name:?}, is not possible in this model; possible are: {accepted}"
                 )));
             };
+
             action.next.position = number;
             state = action.next.clone();
             script.push(action.clone());
@@ -124,6 +134,7 @@ impl Cluster {
             is_delayed: false,
             message: Shared::new(message(Body::FetchMetadata(Some(offset)))),
         });
+
         let state = State {
             in_flight: metadata_fetches.collect(),
             nodes,
@@ -134,6 +145,8 @@ impl Cluster {
             is_endless: false,
             position: 0,
         };
+
+        // One round starts the followers' fetches. The trail is unused, but turns on the checks of the properties.
         State {
             budget: self.bounds.budget,
             ..self.after_timers(state, Some(&mut Trail::new()))
@@ -143,15 +156,17 @@ impl Cluster {
     /// Returns the steps that the budget allows. A node may still refuse one.
     fn steps(&self, state: &State) -> Vec<Step> {
         let mut steps = Vec::with_capacity(32);
-        steps.extend(state.delayed().map(|it| Step::Deliver(it.lane)));
+        steps.extend(state.delayed().map(|envelope| Step::Deliver(envelope.lane)));
         for (id, broker) in state.nodes.iter() {
             self.add_broker_steps(state, id, broker, &mut steps);
         }
+
         let partition = state.nodes.partition();
         if state.budget.allows(Fault::Reassignment) {
+            // Each non-empty set of brokers is a possible target.
             let targets = (1..1 << self.bounds.brokers).map(ReplicaSet::from_bits);
-            let is_new = |it: &ReplicaSet| {
-                partition.is_reassigning() || partition.replicas[..] != brokers_of(*it)
+            let is_new = |target: &ReplicaSet| {
+                partition.is_reassigning() || partition.replicas[..] != brokers_of(*target)
             };
             steps.extend(
                 targets
@@ -160,12 +175,14 @@ impl Cluster {
                     .chain([Step::Cancel]),
             );
         }
-        let values = (1..=self.bounds.brokers).filter(|&it| it != state.ledger.min_isr);
-        steps.extend(values.map(Step::MinIsr));
-        steps.retain(|step| step.fault().is_none_or(|it| state.budget.allows(it)));
+        let min_isrs = (1..=self.bounds.brokers).filter(|&value| value != state.ledger.min_isr);
+        steps.extend(min_isrs.map(Step::MinIsr));
+
+        steps.retain(|step| step.fault().is_none_or(|fault| state.budget.allows(fault)));
         steps
     }
 
+    /// Adds the steps that concern one broker, whether or not the budget allows them.
     fn add_broker_steps(
         &self,
         state: &State,
@@ -188,6 +205,8 @@ impl Cluster {
         if broker.awaits_alter_response() {
             steps.push(Step::ProposalTimeout(id));
         }
+
+        // The controller's session can belong to the current process, or to an earlier one.
         match nodes.controller().session_owner(id) {
             Some(owner) if owner == u32::from(broker.incarnation().0) => {
                 steps.push(Step::Fence(id))
@@ -198,6 +217,7 @@ impl Cluster {
         if nodes.partition().leader != Some(id) {
             steps.push(Step::Elect(id));
         }
+
         if broker.is_running() {
             steps.extend([Step::Crash(id), Step::LoseDisk(id)]);
             if !broker.is_stopping() {
@@ -206,14 +226,17 @@ impl Cluster {
         } else if !state.halted.contains(id.index()) {
             steps.push(Step::Start(id));
         }
+
         // The heartbeat of a healthy broker only matters to another broker's shutdown.
-        let skips_heartbeat = nodes.is_up(id) && !nodes.brokers.iter().any(|it| it.is_stopping());
+        let skips_heartbeat =
+            nodes.is_up(id) && !nodes.brokers.iter().any(|other| other.is_stopping());
         let timers = broker
             .awaited_timers()
-            .filter(|it| !(skips_heartbeat && matches!(it, BrokerTimer::Heartbeat(_))));
+            .filter(|timer| !(skips_heartbeat && matches!(timer, BrokerTimer::Heartbeat(_))));
         steps.extend(timers.map(|timer| Step::Timer(id, timer)));
     }
 
+    /// Takes a step with these choices. Returns `None` if a node refuses the step.
     fn take(
         &self,
         state: &State,
@@ -264,16 +287,16 @@ impl Cluster {
         moments
     }
 
-    /// Fires each timer once, and delivers each late message. The state must have no budget.
+    /// Runs one round of a recovery, and adds its actions to `trail`. The state must have no budget.
     fn after_timers(&self, mut state: State, mut trail: Option<&mut Trail>) -> State {
         for step in self.steps(&state) {
             let detail = match trail {
                 Some(_) => Detail::Checks,
                 None => Detail::Nodes,
             };
-            if !matches!(step, Step::Produce(..))
-                && self.steps(&state).contains(&step)
-                && let Some(action) = self.take(&state, step, &mut Choices::default(), detail)
+            // An earlier step of this round can have made this one impossible.
+            let is_due = !matches!(step, Step::Produce(..)) && self.steps(&state).contains(&step);
+            if is_due && let Some(action) = self.take(&state, step, &mut Choices::default(), detail)
             {
                 if let Some(trail) = &mut trail {
                     trail.push((state, action.clone()));
@@ -294,6 +317,7 @@ impl Cluster {
         if state.is_healthy() {
             return None;
         }
+
         let mut state = state.clone();
         let mut seen = Vec::new();
         state.budget = Budget::NOTHING;
@@ -301,18 +325,23 @@ impl Cluster {
             if state.is_healthy() {
                 break 0;
             }
+
             let key = self.recovery_key(&state);
-            if let Some(rounds) = RECOVERY_ROUNDS.with_borrow(|it| it.get(&key).copied())
+            if let Some(rounds) = RECOVERY_ROUNDS.with_borrow(|cache| cache.get(&key).copied())
                 && seen.len() + rounds <= RECOVERY_ROUNDS_MAX
             {
                 break rounds;
             }
+
+            // A round makes no choices, so a state that repeats will repeat forever.
             if seen.contains(&key) || seen.len() == RECOVERY_ROUNDS_MAX {
                 return Some(state);
             }
             seen.push(key);
             state = self.after_timers(state, trail.as_deref_mut());
         };
+
+        // Every state on the way recovers too, and needs one round more than its successor.
         RECOVERY_ROUNDS.with_borrow_mut(|cache| {
             if cache.len() >= CACHE_ENTRIES_MAX {
                 cache.clear();
@@ -344,9 +373,9 @@ impl Model for Cluster {
     fn actions(&self, state: &State, actions: &mut Vec<Action>) {
         match &self.script {
             Some(script) => actions.extend(script.get(state.position as usize).cloned()),
-            None => self.for_each_action(state, |it| {
-                if it.next != *state {
-                    actions.push(it);
+            None => self.for_each_action(state, |action| {
+                if action.next != *state {
+                    actions.push(action);
                 }
             }),
         }

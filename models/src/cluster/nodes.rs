@@ -1,6 +1,10 @@
 //! Calls the handlers of the protocol's brokers and controller.
 //!
-//! A node has far fewer states than the cluster, so the result of each call is cached.
+//! A *node* is a broker or the controller, and a *handler* is its code for one [`Input`]. A call runs on a copy of
+//! the node, and returns an [`Outcome`]. If the handler has a race, there is one outcome for each way it can end.
+//!
+//! After a call the node is *normalised*: it resets counters and other values that do not affect its behaviour, so
+//! equivalent states become equal. A node has far fewer states than the cluster, so each call's result is cached.
 
 use std::cell::RefCell;
 use std::hash::{Hash, Hasher};
@@ -29,7 +33,9 @@ use super::effects::{Effect, NOW, Recorder};
 use super::shared::{CACHE_ENTRIES_MAX, Shared, fingerprint};
 use super::step::{FIRST_PRODUCER_LINK, Lane, Step, brokers_of};
 
+/// The model's only partition.
 const PARTITION: PartitionIndex = PartitionIndex(0);
+/// Each broker's only replica.
 pub(crate) const REPLICA: ReplicaIndex = ReplicaIndex(0);
 
 thread_local! {
@@ -47,6 +53,7 @@ impl Hash for Logs {
     }
 }
 
+/// The state of all brokers, of the controller and of the logs.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Nodes {
     pub brokers: SmallVec<[Shared<Broker>; BROKERS_MAX]>,
@@ -69,7 +76,7 @@ impl Nodes {
     pub(crate) fn iter(&self) -> impl Iterator<Item = (BrokerIndex, &Broker)> {
         (0..)
             .map(BrokerIndex)
-            .zip(self.brokers.iter().map(|it| &**it))
+            .zip(self.brokers.iter().map(|broker| &**broker))
     }
 
     /// Whether a broker serves clients, and may lead.
@@ -78,11 +85,16 @@ impl Nodes {
         broker.is_serving() && !broker.is_stopping() && self.controller().active_epoch(id).is_some()
     }
 
+    /// Returns the partition as the properties read it.
     pub(crate) fn view(&self) -> PartitionView<'_> {
         let partition = self.partition();
         PartitionView {
             history: &self.logs.0.history,
-            replicas: self.brokers.iter().map(|it| it.view(REPLICA)).collect(),
+            replicas: self
+                .brokers
+                .iter()
+                .map(|broker| broker.view(REPLICA))
+                .collect(),
             leader_epoch: partition.leader_epoch,
             candidates: partition
                 .isr
@@ -93,8 +105,9 @@ impl Nodes {
         }
     }
 
+    /// Replaces the nodes that a call has changed. The caller applies the outcome's effects.
     pub(crate) fn apply(&mut self, outcome: &Outcome) {
-        if let Some((id, broker, logs)) = &outcome.broker {
+        if let Some(ChangedBroker { id, broker, logs }) = &outcome.broker {
             self.brokers[id.index()].set(broker);
             self.logs.set(logs);
         }
@@ -115,30 +128,39 @@ pub(crate) enum Input {
 }
 
 impl Input {
-    /// `None` is the controller.
+    /// Returns the node that handles the input. `None` is the controller.
     pub(crate) fn node(&self) -> Option<BrokerIndex> {
         match self {
             Input::Step(step) => step.node(),
-            Input::Message(lane, _) => lane.ends()[1],
+            Input::Message(lane, _) => lane.receiver(),
             Input::Watch => None,
         }
     }
 }
 
+/// A broker after a call, with the logs that it may have appended to.
+#[derive(PartialEq)]
+struct ChangedBroker {
+    id: BrokerIndex,
+    broker: Shared<Broker>,
+    logs: Shared<Logs>,
+}
+
 /// The new nodes and the effects of one call.
 #[derive(PartialEq)]
 pub(crate) struct Outcome {
-    broker: Option<(BrokerIndex, Shared<Broker>, Shared<Logs>)>,
+    broker: Option<ChangedBroker>,
     controller: Option<Shared<ControllerNode>>,
     pub effects: Vec<Effect>,
 }
 
+/// Runs the nodes' code under one configuration.
 #[derive(Clone)]
 pub(crate) struct Handlers {
     pub config: Config,
     /// Distinguishes the configurations in the caches.
     pub key: u64,
-    /// Without normalisation the states never repeat. A test compares both.
+    /// Whether nodes are normalised. Otherwise the states never repeat, so only tests turn this off.
     pub normalises: bool,
 }
 
@@ -159,11 +181,14 @@ impl Handlers {
             max_message_bytes: u32::MAX,
             segment_bytes: u32::MAX,
         };
+
         let settings = ReplicationSettings {
             auto_leader_rebalance: false,
+            // Every record has one byte, so a fetch returns one record.
             replica_fetch_max_bytes: 1,
             ..profile.defaults.without_races()
         };
+
         Handlers {
             config: Config {
                 read_limits: Vec::new(),
@@ -187,21 +212,26 @@ impl Handlers {
         controller.take_records();
         let offset = controller.next_offset() - 1;
         let mut controller = ControllerNode::new(controller, config.brokers);
+
+        // The first broker leads, and all replicas are in the ISR.
         let mut states = Vec::from_iter(setup::replicas(partition, replicas, 0));
         let isr = states[0].replicas();
         let settings = config.leader_settings(partition.min_insync_replicas);
         states[0].become_leader(&settings, isr, CLOCK_AT_START_MS);
+
         let mut arena = Arena::default();
         let mut races = Choices::default();
         let brokers = partition.hosts.iter().map(|&Host { broker: id, .. }| {
             let mut replica = Replica::new(PARTITION, id.index(), config, CLOCK_AT_START_MS);
             if let Some(state) = states.get(id.index()).cloned() {
-                let first = Epochs {
+                let first_epochs = Epochs {
                     leader: 0,
                     partition: 0,
                 };
-                replica = replica.with_state(state, TermId::EMPTY, first, &mut arena.records);
+                replica =
+                    replica.with_state(state, TermId::EMPTY, first_epochs, &mut arena.records);
             }
+
             let mut broker = Broker::running(id, vec![replica], &epochs, offset);
             if (1..replicas).contains(&id.index()) {
                 let mut recorder = Recorder::new(config, Some(id), &mut races);
@@ -210,6 +240,7 @@ impl Handlers {
             controller.expect_metadata_fetch(id, offset);
             Shared::new(broker)
         });
+
         Nodes {
             brokers: brokers.collect(),
             controller: self.share(controller),
@@ -219,10 +250,12 @@ impl Handlers {
 
     /// Returns an outcome for each distinct result of the handler's races; none if it refuses a command.
     pub(crate) fn call(&self, nodes: &Nodes, input: &Input) -> Rc<[Outcome]> {
+        // The key has only the nodes that the call can read, so that many states of the cluster share it.
         let node = input.node();
         let broker = node.map(|id| (&nodes.brokers[id.index()], &nodes.logs));
         let controller = (node.is_none() || self.writes_zookeeper()).then_some(&nodes.controller);
         let key = fingerprint((self.key, self.normalises, input, broker, controller));
+
         let compute = || {
             let mut outcomes = Vec::new();
             Choices::for_each(|races| {
@@ -235,6 +268,7 @@ impl Handlers {
             outcomes.dedup();
             outcomes.into()
         };
+
         OUTCOMES.with_borrow_mut(|cache| {
             if cache.len() >= CACHE_ENTRIES_MAX {
                 cache.clear();
@@ -243,10 +277,12 @@ impl Handlers {
         })
     }
 
+    /// Whether leaders write their ISRs to ZooKeeper. A broker's handler then changes the controller's state too.
     fn writes_zookeeper(&self) -> bool {
         !self.config.leader.uses_alter_partition
     }
 
+    /// Runs a broker's handler, and then the timers that are due in the same step.
     fn call_broker(
         &self,
         nodes: &Nodes,
@@ -260,6 +296,7 @@ impl Handlers {
             ..Arena::default()
         };
         recorder.zookeeper = self.writes_zookeeper().then(|| (*nodes.controller).clone());
+
         handle(&mut broker, input, &mut recorder.context(&mut arena));
         while let Some((generation, timer)) = recorder.due.pop_front() {
             // A refused registration is repeated in a later step.
@@ -267,16 +304,23 @@ impl Handlers {
                 broker.on_timer(generation, timer, &mut recorder.context(&mut arena));
             }
         }
+
         if self.normalises {
             broker.normalise(&recorder.context(&mut arena));
         }
+
         Outcome {
-            broker: Some((id, Shared::new(broker), Shared::new(Logs(arena.records)))),
-            controller: recorder.zookeeper.map(|it| self.share(it)),
+            broker: Some(ChangedBroker {
+                id,
+                broker: Shared::new(broker),
+                logs: Shared::new(Logs(arena.records)),
+            }),
+            controller: recorder.zookeeper.map(|controller| self.share(controller)),
             effects: recorder.effects,
         }
     }
 
+    /// Runs the controller's handler. Returns `None` if the controller refuses an operator's command.
     fn call_controller(
         &self,
         nodes: &Nodes,
@@ -284,6 +328,7 @@ impl Handlers {
         mut recorder: Recorder<'_>,
     ) -> Option<Outcome> {
         let mut node = ControllerNode::clone(&nodes.controller);
+
         // The controller writes the metadata of clients, which nothing here reads.
         let mut arena = Arena {
             metadata: VersionedLeaders::new(
@@ -301,22 +346,23 @@ impl Handlers {
                 node.on_message(lane.client, Message::clone(message), cx)
             }
             Input::Step(Step::Fence(id) | Step::Expire(id)) => _ = node.expire_session(id, cx),
-            Input::Step(step) => node
-                .administer(cx, |it| administer(it, step))
-                .then_some(())?,
+            Input::Step(step) => {
+                let is_accepted = node.administer(cx, |controller| administer(controller, step));
+                if !is_accepted {
+                    return None;
+                }
+            }
+            // An empty command makes the controller run its pending tasks.
             Input::Watch => _ = node.administer(cx, |_| true),
         }
+
         if self.config.profile.controller.has_zookeeper() {
             node.administer(cx, end_waits);
         }
-        // The controller need not keep the records that it has sent, because no response is lost.
-        for effect in recorder.effects.iter().filter(|_| self.normalises) {
-            if let Effect::Send(lane, message) = effect
-                && let Body::MetadataUpdate(update) = &message.body
-            {
-                node.expect_metadata_fetch(lane.client, update.offset);
-            }
+        if self.normalises {
+            forget_sent_metadata(&mut node, &recorder.effects);
         }
+
         Some(Outcome {
             broker: None,
             controller: Some(self.share(node)),
@@ -324,6 +370,7 @@ impl Handlers {
         })
     }
 
+    /// Normalises and interns a controller.
     fn share(&self, mut controller: ControllerNode) -> Shared<ControllerNode> {
         if self.normalises {
             controller.normalise();
@@ -332,6 +379,18 @@ impl Handlers {
     }
 }
 
+/// Lets the controller drop the metadata records that it has sent. That is safe because no response is lost.
+fn forget_sent_metadata(controller: &mut ControllerNode, effects: &[Effect]) {
+    for effect in effects {
+        if let Effect::Send(lane, message) = effect
+            && let Body::MetadataUpdate(update) = &message.body
+        {
+            controller.expect_metadata_fetch(lane.client, update.offset);
+        }
+    }
+}
+
+/// Passes an input to the matching handler of a broker.
 fn handle(broker: &mut Broker, input: &Input, cx: &mut Context<'_>) {
     match *input {
         Input::Message(lane, ref message) => {
@@ -382,6 +441,7 @@ fn produce(broker: &mut Broker, producer: u32, cx: &mut Context<'_>) {
         batches: vec![batch],
         metadata: 0,
     };
+
     let link = ConnectionId(FIRST_PRODUCER_LINK + producer);
     broker.accept(link);
     broker.on_message(link, message(Body::Produce(request)), cx);
@@ -395,7 +455,7 @@ pub(crate) fn message(body: Body) -> Message {
     }
 }
 
-/// Returns whether the controller accepted the command.
+/// Runs an operator's command, and returns whether the controller accepted it.
 fn administer(controller: &mut Controller, step: Step) -> bool {
     match step {
         Step::Elect(id) => controller.prefer_leader(PARTITION, id),
@@ -409,7 +469,9 @@ fn administer(controller: &mut Controller, step: Step) -> bool {
     }
 }
 
-/// Only a failover can interrupt the end of a reassignment with ZooKeeper, so it needs no step.
+/// Ends the waits of a ZooKeeper controller immediately, as a command that always succeeds.
+///
+/// Only a failover can interrupt the end of a reassignment. The model has none, so that end needs no step of its own.
 fn end_waits(controller: &mut Controller) -> bool {
     if let Controller::ZooKeeper(controller) = controller {
         controller.end_waits(TimeMs::ZERO);

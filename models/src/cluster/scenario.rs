@@ -2,6 +2,9 @@
 //!
 //! The simulator has its own timers and latencies, so it may take another path. A scenario is only
 //! returned if its run violates the same property.
+//!
+//! A delayed message becomes a *hold*: a fault that keeps one message back until the step that delivers it.
+//! Heartbeats and timeouts are set so long that none comes before the last step, unless a step asks for it.
 
 use std::error::Error;
 
@@ -22,7 +25,7 @@ use itertools::Itertools;
 
 use super::model::{Action, Cluster};
 use super::properties::NOTHING_IS_LOST;
-use super::step::{Lane, Step, brokers_of, number};
+use super::step::{Step, brokers_of, number};
 use super::world::{Envelope, Moment, State};
 use crate::replay::{ReplayError, timed_step};
 
@@ -33,13 +36,19 @@ const FETCH_WAIT_MS: u64 = 3_000;
 /// A hold takes the first message of its kind, but a step can have several. So holds are tried
 /// with each start up to this long after their step.
 const HOLD_OFFSET_MAX_MS: u64 = 8;
+/// Sessions and lag timeouts last this many heartbeat intervals, so they do not expire between two heartbeats.
+const HEARTBEATS_PER_TIMEOUT: u64 = 3;
+/// The shortest `replica.lag.time.max.ms`. It is Kafka's default, and far above [`FETCH_WAIT_MS`].
+const LAG_TIME_MIN_MS: u64 = 30_000;
+/// The run continues for this many lag timeouts after the last step, which gives the cluster time to recover.
+const LAG_TIMES_AFTER_STEPS: u64 = 3;
 
 impl Cluster {
     /// Converts a counterexample of this model into the text of a scenario file.
     pub(super) fn scenario(&self, trace: &Trace) -> Result<String, ReplayError> {
         let path = retrace(self, trace).ok_or(ReplayError::InvalidTrace)?;
-        for hold_offset in 0..=HOLD_OFFSET_MAX_MS {
-            let timeline = Timeline::new(self, trace, &path, hold_offset);
+        for hold_offset_ms in 0..=HOLD_OFFSET_MAX_MS {
+            let timeline = Timeline::new(self, trace, &path, hold_offset_ms);
             if let Some(file) = timeline
                 .confirmed(self, trace)
                 .map_err(ReplayError::Simulation)?
@@ -50,32 +59,44 @@ impl Cluster {
             }
         }
         Err(ReplayError::Unsupported(
-            "a timed run of these steps does not show the violation; --out DIR saves the counterexample with a command that repeats it",
+            "a timed run of these steps does not show the violation; --out DIR saves the \
+             counterexample with a command that repeats it",
         ))
     }
 }
 
+/// A fault of the scenario, whose length may not be known yet.
+struct PlannedFault {
+    fault: Fault,
+    /// The step that will end the fault. `None` if the fault has ended, or has no length.
+    ended_by: Option<Step>,
+}
+
+/// The faults and writes that imitate a counterexample, each with its time.
 #[derive(Default)]
 struct Timeline {
+    /// The time of the next step, or the end of the timeline once it has all steps.
     now_ms: u64,
-    /// Each fault, and the step that must still end it.
-    faults: Vec<(Fault, Option<Step>)>,
+    faults: Vec<PlannedFault>,
     write_times_ms: Vec<u64>,
+    /// A paragraph for each step, for the description of the scenario.
     about: String,
 }
 
 impl Timeline {
+    /// Plans all steps of a counterexample. `trace` has their texts, and `path` has their states and actions.
     fn new(
         model: &Cluster,
         trace: &Trace,
         path: &[PathStep<State, Action>],
-        hold_offset: u64,
+        hold_offset_ms: u64,
     ) -> Self {
         let mut timeline = Timeline {
             now_ms: TICK_MS,
             ..Timeline::default()
         };
-        let actions = path.iter().filter_map(|it| it.action.as_ref());
+
+        let actions = path.iter().filter_map(|step| step.action.as_ref());
         for ((before, action), step) in path.iter().zip(actions).zip(&trace.steps[1..]) {
             timeline.about += &timed_step(
                 SimDuration::from_millis(timeline.now_ms),
@@ -84,16 +105,18 @@ impl Timeline {
             );
             for moment in model.moments(&before.state, action) {
                 if let Moment::Delayed(envelope) = moment {
-                    timeline.hold(&envelope, hold_offset);
+                    timeline.hold(&envelope, hold_offset_ms);
                 }
             }
             timeline.take(model, action.step);
         }
+
         timeline.now_ms += TICK_MS;
         timeline.end(|_| true);
         timeline
     }
 
+    /// Adds a fault that starts now, and returns it so that the caller can set further keys.
     fn add(
         &mut self,
         kind: FaultKind,
@@ -107,38 +130,50 @@ impl Timeline {
             broker: broker.map(|id| BrokerRef::Id(number(id).into())),
             ..Fault::default()
         };
-        &mut self.faults.push_mut((fault, ended_by)).0
+        &mut self.faults.push_mut(PlannedFault { fault, ended_by }).fault
     }
 
-    /// Ends the earlier faults that wait for such a step.
+    /// Ends each earlier fault whose ending step matches `is_taken`.
     fn end(&mut self, is_taken: impl Fn(Step) -> bool) {
         let now = SimDuration::from_millis(self.now_ms);
-        for (fault, ended_by) in self.faults.iter_mut().filter(|it| it.0.at.0 < now) {
+        for PlannedFault { fault, ended_by } in &mut self.faults {
+            let start = fault.at.0;
+            if start >= now {
+                continue;
+            }
             match ended_by.take_if(|step| is_taken(*step)) {
-                Some(Step::Start(_)) => fault.restart_after = Some((now - fault.at.0).into()),
-                Some(_) => fault.length = Some((now - fault.at.0).into()),
+                Some(Step::Start(_)) => fault.restart_after = Some((now - start).into()),
+                Some(_) => fault.length = Some((now - start).into()),
                 None => {}
             }
         }
     }
 
-    fn hold(&mut self, envelope: &Envelope, offset: u64) {
-        let lane @ Lane { client, .. } = envelope.lane;
+    /// Delays a message until the step that delivers it. The hold starts `offset_ms` after the current step.
+    fn hold(&mut self, envelope: &Envelope, offset_ms: u64) {
+        let lane = envelope.lane;
         let message = match envelope.message.body {
             Body::Offsets(_) => Some(MessageKind::OffsetForLeaderEpoch),
             Body::OffsetsResponse(_) => Some(MessageKind::OffsetForLeaderEpochResponse),
-            _ => lane.kind().parse().ok(),
+            _ => lane.kind().name().parse().ok(),
         };
-        let (kind, offset) =
-            message.map_or((FaultKind::MetadataDelay, 0), |_| (FaultKind::Hold, offset));
-        let fault = self.add(kind, Some(client), Some(Step::Deliver(lane)));
-        fault.message = message;
-        fault.at.0 += SimDuration::from_millis(offset);
+
+        let delivery = Some(Step::Deliver(lane));
+        if message.is_some() {
+            let fault = self.add(FaultKind::Hold, Some(lane.client), delivery);
+            fault.message = message;
+            fault.at.0 += SimDuration::from_millis(offset_ms);
+        } else {
+            // A hold cannot name this message, so all metadata of the broker is delayed instead.
+            self.add(FaultKind::MetadataDelay, Some(lane.client), delivery);
+        }
     }
 
+    /// Adds the fault, write or wait that stands for a step, and advances the time.
     fn take(&mut self, model: &Cluster, step: Step) {
         use FaultKind::*;
-        self.end(|it| it == step);
+        self.end(|awaited| awaited == step);
+
         let node = step.node();
         let id = |broker| i32::from(number(broker));
         let start = node.map(Step::Start);
@@ -170,7 +205,9 @@ impl Timeline {
                 let settings = &model.handlers.config.settings;
                 self.now_ms += settings.controller_socket_timeout.as_millis();
             }
+            // No fault fires the other timers, so the timeline allows for one fetch wait and one backoff.
             Step::Timer(..) => self.now_ms += 2 * FETCH_WAIT_MS,
+            // These steps only end an earlier fault.
             Step::Deliver(_) | Step::Start(_) => {}
         }
         self.now_ms += TICK_MS;
@@ -180,7 +217,8 @@ impl Timeline {
     fn cluster(&self, model: &Cluster) -> String {
         let bounds = &model.bounds;
         let heartbeat = self.now_ms + TICK_MS;
-        let (session, timeout) = (3 * heartbeat, (3 * heartbeat).max(30_000));
+        let session = HEARTBEATS_PER_TIMEOUT * heartbeat;
+        let lag_time = session.max(LAG_TIME_MIN_MS);
         let sessions = if bounds.profile.controller.has_zookeeper() {
             format!(
                 "'zookeeper.session.timeout.ms' = {session}\n'controller.partition.time' = '0s'"
@@ -190,25 +228,69 @@ impl Timeline {
                 "'broker.session.timeout.ms' = {session}\n'broker.heartbeat.interval.ms' = {heartbeat}"
             )
         };
-        let brokers = (1..=bounds.brokers).map(|id| format!(
-            "[[broker]]\nid = {id}\n'heartbeat.phase' = '{}ms'\n'startup.time' = '1ms'\n'recovery.time' = '1ms'\n", self.now_ms));
-        let producers = (1..).zip(&self.write_times_ms).map(|(number, at)| format!(
-            "[[producer]]\nname = 'app-{number}'\narrivals = {{ kind = 'recorded', times = ['{at}ms'] }}\n\
-             'record.bytes' = 100\nacks = 'all'\n'enable.idempotence' = false\nretries = 0\n'linger.ms' = 0\n"));
+
         format!(
-            "title = 'counterexample'\nduration = '{}ms'\n'sample.every' = '{TICK_MS}ms'\ncompare = ['{}']\n\
+            "title = 'counterexample'\n\
+             duration = '{duration}ms'\n\
+             'sample.every' = '{TICK_MS}ms'\n\
+             compare = ['{profile}']\n\
              'timer.phases' = 'fixed'\n\
-             [settings]\n{sessions}\n'min.insync.replicas' = {}\n'unclean.leader.election.enable' = false\n\
-             'replica.lag.time.max.ms' = {timeout}\n'replica.fetch.max.bytes' = 100\n\
-             'replica.fetch.wait.max.ms' = {FETCH_WAIT_MS}\n'replica.fetch.backoff.ms' = {FETCH_WAIT_MS}\n\
-             'metadata.time' = '0s'\n'metadata.partition.time' = '0s'\n'wake.time' = '0s'\n\
-             [[topic]]\nname = 'orders'\nreplicas = {:?}\n{}",
-            self.now_ms + 3 * timeout,
-            bounds.profile.name(),
-            bounds.min_isr,
-            Vec::from_iter(1..=bounds.replicas),
-            brokers.chain(producers).format(""),
+             [settings]\n\
+             {sessions}\n\
+             'min.insync.replicas' = {min_isr}\n\
+             'unclean.leader.election.enable' = false\n\
+             'replica.lag.time.max.ms' = {lag_time}\n\
+             'replica.fetch.max.bytes' = 100\n\
+             'replica.fetch.wait.max.ms' = {FETCH_WAIT_MS}\n\
+             'replica.fetch.backoff.ms' = {FETCH_WAIT_MS}\n\
+             'metadata.time' = '0s'\n\
+             'metadata.partition.time' = '0s'\n\
+             'wake.time' = '0s'\n\
+             [[topic]]\n\
+             name = 'orders'\n\
+             replicas = {replicas:?}\n\
+             {brokers}{producers}",
+            duration = self.now_ms + LAG_TIMES_AFTER_STEPS * lag_time,
+            profile = bounds.profile.name(),
+            min_isr = bounds.min_isr,
+            replicas = Vec::from_iter(1..=bounds.replicas),
+            brokers = self.broker_tables(bounds.brokers),
+            producers = self.producer_tables(),
         )
+    }
+
+    /// Returns the TOML of brokers that restart within one tick, and send their first heartbeat after the last step.
+    fn broker_tables(&self, count: u8) -> String {
+        let mut tables = String::new();
+        for id in 1..=count {
+            tables += &format!(
+                "[[broker]]\n\
+                 id = {id}\n\
+                 'heartbeat.phase' = '{}ms'\n\
+                 'startup.time' = '1ms'\n\
+                 'recovery.time' = '1ms'\n",
+                self.now_ms
+            );
+        }
+        tables
+    }
+
+    /// Returns the TOML of one producer for each record. As in the model, a record fills a fetch and is not retried.
+    fn producer_tables(&self) -> String {
+        let mut tables = String::new();
+        for (number, at) in (1..).zip(&self.write_times_ms) {
+            tables += &format!(
+                "[[producer]]\n\
+                 name = 'app-{number}'\n\
+                 arrivals = {{ kind = 'recorded', times = ['{at}ms'] }}\n\
+                 'record.bytes' = 100\n\
+                 acks = 'all'\n\
+                 'enable.idempotence' = false\n\
+                 retries = 0\n\
+                 'linger.ms' = 0\n"
+            );
+        }
+        tables
     }
 
     /// Runs the scenario. Returns it, with an expectation for each violation, if it shows that of `trace`.
@@ -222,25 +304,33 @@ impl Timeline {
             NOTHING_IS_LOST => Property::AcknowledgedIsKept.name(),
             name => name,
         };
+
         let base = Scenario::parse(&self.cluster(model), "counterexample")?;
         let mut conclusion = trace
             .conclusion
             .iter()
-            .filter(|it| !it.starts_with(COMMAND_MARK));
+            .filter(|sentence| !sentence.starts_with(COMMAND_MARK));
         let mut file = ScenarioFile {
             title: format!("{}: {property} is violated", trace.model),
             about: Some(format!(
-                "These are the steps of the model. The timed run violates the same property, but may differ in detail.\n\n{}{}\n",
+                "These are the steps of the model. The timed run violates the same property, \
+                 but may differ in detail.\n\n{}{}\n",
                 self.about,
                 conclusion.join("\n")
             )),
             defects: model.bounds.defects.to_vec(),
             fixed: model.bounds.fixed.to_vec(),
-            faults: self.faults.iter().map(|it| it.0.clone()).collect(),
+            faults: self
+                .faults
+                .iter()
+                .map(|planned| planned.fault.clone())
+                .collect(),
             ..base.file().clone()
         };
+
+        // A run checks some properties only at its sampling times. Those must be violated right after the last step.
         let is_sampled = PropertyHistory::NAMES.contains(&trace.violated.name.as_str());
-        let end = self.now_ms - TICK_MS;
+        let end_ms = self.now_ms - TICK_MS;
         let expect = |that, name: &str, at| Expect {
             that,
             violates: Some(name.into()),
@@ -249,9 +339,13 @@ impl Timeline {
         };
         let marked = format!("{COUNTEREXAMPLE_MARK}{property} is violated");
         if is_sampled {
-            file.expectations
-                .push(expect(marked, property, Some(Duration::from_millis(end))));
+            file.expectations.push(expect(
+                marked,
+                property,
+                Some(Duration::from_millis(end_ms)),
+            ));
         }
+
         let scenario = base.with_file(file.clone())?;
         let spec = scenario.cluster_spec(&scenario.profiles()[0])?;
         let options = RunOptions {
@@ -260,11 +354,12 @@ impl Timeline {
         let (_, summary) =
             Simulation::new(&spec, scenario.seed())?
                 .run(&options, &mut NoObserver, &mut |_| true)?;
+
         let violated = summary
             .history
             .violations
             .iter()
-            .map(|it| it.property.name())
+            .map(|violation| violation.property.name())
             .unique()
             .collect_vec();
         file.expectations.extend(
@@ -272,8 +367,9 @@ impl Timeline {
                 .iter()
                 .map(|name| expect(format!("the run violates {name}"), name, None)),
         );
+
         let shown = if is_sampled {
-            summary.properties[0].violated_at(SimTime::from_millis(end))
+            summary.properties[0].violated_at(SimTime::from_millis(end_ms))
         } else {
             &violated
         };

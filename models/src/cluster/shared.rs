@@ -1,4 +1,7 @@
-//! Values that many states share.
+//! Stores each distinct broker, controller and message once, so that many states can share it (*interning*).
+//!
+//! A [`Shared`] value carries its *fingerprint*, a 64-bit hash. So copying, comparing and hashing a state
+//! does not read the nodes in it.
 
 use std::any::Any;
 use std::cell::RefCell;
@@ -12,7 +15,7 @@ use ahash::{HashMap, RandomState};
 pub(crate) const CACHE_ENTRIES_MAX: usize = 1 << 19;
 
 thread_local! {
-    /// Each search has its own thread, so its values are freed when it ends.
+    /// The interned values, by fingerprint. Each search has its own thread, so its values are freed when it ends.
     static VALUES: RefCell<HashMap<u64, Arc<dyn Any + Send + Sync>>> = RefCell::default();
 }
 
@@ -29,15 +32,17 @@ pub(crate) struct Shared<T> {
 }
 
 impl<T: Hash + Any + Send + Sync> Shared<T> {
+    /// Returns the stored value that equals `value`, and stores it first if there is none.
     pub(crate) fn new(value: T) -> Self {
         let fingerprint = fingerprint(&value);
         let value = VALUES.with_borrow_mut(|values| {
             if values.len() >= CACHE_ENTRIES_MAX {
                 values.clear();
             }
+
             let known = values
                 .get(&fingerprint)
-                .and_then(|it| it.clone().downcast().ok());
+                .and_then(|stored| stored.clone().downcast().ok());
             known.unwrap_or_else(|| {
                 let value = Arc::new(value);
                 values.insert(fingerprint, value.clone());

@@ -1,4 +1,10 @@
 //! The steps that the search chooses from, and the lanes that messages travel in.
+//!
+//! The nodes send on numbered *links*. The model splits a link into [`Channel`]s, and each channel into two
+//! [`Lane`]s: requests and responses. Messages in one lane keep their order, but can overtake those in another.
+//!
+//! A link's number encodes its ends. With at most 4 brokers, links 0 to 3 lead from each broker to the controller.
+//! Link `4 * (follower + 1) + leader` carries a follower's fetches, so link 8 leads from index 1 to index 0.
 
 use std::fmt;
 
@@ -6,9 +12,8 @@ use isrlab_sim::protocol::ReplicaSet;
 use isrlab_sim::protocol::controller::BrokerIndex;
 use isrlab_sim::protocol::node::broker::BrokerTimer;
 use isrlab_sim::protocol::node::{Body, ConnectionId, Generation};
-use itertools::Itertools;
 
-use super::bounds::{BROKERS_MAX, Fault};
+use super::bounds::{BROKERS_MAX, Fault, LaneKind};
 
 /// The links to the controller come first, then those between brokers, then one for each record.
 pub(crate) const FIRST_PRODUCER_LINK: u32 = (BROKERS_MAX * (BROKERS_MAX + 1)) as u32;
@@ -25,10 +30,18 @@ pub(crate) enum Channel {
     Session,
 }
 
+/// The way that a message travels on a link.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Direction {
+    Request,
+    Response,
+}
+
 /// One direction of a connection. Its messages arrive in order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct Lane {
     pub(crate) channel: Channel,
+    /// The broker that sends the channel's requests.
     pub(crate) client: BrokerIndex,
     pub(crate) is_request: bool,
 }
@@ -44,15 +57,18 @@ impl Lane {
     }
 
     /// Returns the lane of a message on a link below [`FIRST_PRODUCER_LINK`].
-    pub(crate) fn of(link: ConnectionId, is_request: bool, body: &Body) -> Self {
+    pub(crate) fn of(link: ConnectionId, direction: Direction, body: &Body) -> Self {
+        let is_request = direction == Direction::Request;
         let broker = BrokerIndex((link.index() % BROKERS_MAX) as u16);
+        let is_between_brokers = link.index() >= BROKERS_MAX;
+        if is_between_brokers {
+            return Lane {
+                is_request,
+                ..Lane::fetch(follower_of(link), broker)
+            };
+        }
+
         let channel = match body {
-            _ if link.index() >= BROKERS_MAX => {
-                return Lane {
-                    is_request,
-                    ..Lane::fetch(follower_of(link), broker)
-                };
-            }
             Body::AlterPartition { connection, .. }
             | Body::AlterPartitionResponse { connection, .. } => {
                 Channel::AlterPartition(*connection)
@@ -67,6 +83,7 @@ impl Lane {
         }
     }
 
+    /// Returns the link that the lane belongs to.
     pub(crate) fn link(self) -> ConnectionId {
         match self.server() {
             Some(leader) => {
@@ -76,7 +93,7 @@ impl Lane {
         }
     }
 
-    /// `None` is the controller.
+    /// Returns the node that handles the channel's requests. `None` is the controller.
     pub(crate) fn server(self) -> Option<BrokerIndex> {
         match self.channel {
             Channel::Fetch(leader) => Some(leader),
@@ -93,16 +110,21 @@ impl Lane {
         }
     }
 
-    /// Returns the kind of its messages, such as `fetch-response`.
-    pub(crate) fn kind(self) -> &'static str {
+    /// Returns the node at which the lane's messages arrive. `None` is the controller.
+    pub(crate) fn receiver(self) -> Option<BrokerIndex> {
+        let [_, receiver] = self.ends();
+        receiver
+    }
+
+    pub(crate) fn kind(self) -> LaneKind {
         match self.channel {
-            Channel::AlterPartition(_) if self.is_request => "alter-partition",
-            Channel::AlterPartition(_) => "alter-partition-response",
-            Channel::Metadata if self.is_request => "metadata-fetch",
-            Channel::Metadata => "metadata",
-            Channel::Fetch(_) if self.is_request => "fetch",
-            Channel::Fetch(_) => "fetch-response",
-            Channel::Session => "heartbeat",
+            Channel::AlterPartition(_) if self.is_request => LaneKind::AlterPartition,
+            Channel::AlterPartition(_) => LaneKind::AlterPartitionResponse,
+            Channel::Metadata if self.is_request => LaneKind::MetadataFetch,
+            Channel::Metadata => LaneKind::Metadata,
+            Channel::Fetch(_) if self.is_request => LaneKind::Fetch,
+            Channel::Fetch(_) => LaneKind::FetchResponse,
+            Channel::Session => LaneKind::Heartbeat,
         }
     }
 }
@@ -135,28 +157,39 @@ pub(crate) enum Step {
     Produce(BrokerIndex, u8),
     /// The session of a running process expires.
     Fence(BrokerIndex),
+    /// A broker crashes, and keeps its log.
     Crash(BrokerIndex),
+    /// A broker crashes, and loses its log.
     LoseDisk(BrokerIndex),
+    /// A broker begins a controlled shutdown.
     ShutDown(BrokerIndex),
+    /// `replica.lag.time.max.ms` runs out for a follower.
     LagTimeout {
         leader: BrokerIndex,
         follower: BrokerIndex,
     },
     /// An AlterPartition request gets no response within `controller.socket.timeout.ms`.
     ProposalTimeout(BrokerIndex),
+    /// An operator moves the leadership to this broker.
     Elect(BrokerIndex),
+    /// An operator reassigns the partition to these brokers.
     Reassign(ReplicaSet),
+    /// An operator cancels the reassignment.
     Cancel,
+    /// An operator sets `min.insync.replicas`.
     MinIsr(u8),
     /// The first message of a lane arrives late.
     Deliver(Lane),
+    /// A timer that the broker waits for fires.
     Timer(BrokerIndex, BrokerTimer),
     /// The session of a process that has ended expires.
     Expire(BrokerIndex),
+    /// A stopped broker starts again.
     Start(BrokerIndex),
 }
 
 impl Step {
+    /// Returns the kind of fault whose budget the step uses. `None` if the step is no fault.
     pub(crate) fn fault(self) -> Option<Fault> {
         Some(match self {
             Step::Fence(_) => Fault::Fencing,
@@ -172,7 +205,7 @@ impl Step {
         })
     }
 
-    /// Returns the node that handles it. `None` is the controller.
+    /// Returns the node that handles the step. `None` is the controller.
     pub(crate) fn node(self) -> Option<BrokerIndex> {
         match self {
             Step::Produce(id, _)
@@ -183,17 +216,20 @@ impl Step {
             | Step::ProposalTimeout(id)
             | Step::Timer(id, _)
             | Step::Start(id) => Some(id),
-            Step::Deliver(lane) => lane.ends()[1],
+            Step::Deliver(lane) => lane.receiver(),
             _ => None,
         }
     }
 }
 
-/// Writes its name in `--steps`, such as `fence-2`.
+/// Writes the step's name in `--steps`, such as `fence-2`.
 impl fmt::Display for Step {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (name, brokers): (&str, _) = match *self {
-            Step::Deliver(lane) => (lane.kind(), lane.ends().into_iter().flatten().collect()),
+            Step::Deliver(lane) => (
+                lane.kind().name(),
+                lane.ends().into_iter().flatten().collect(),
+            ),
             Step::Timer(id, BrokerTimer::FetchExpires(link, _)) => {
                 ("respond", vec![id, follower_of(link)])
             }
@@ -207,14 +243,13 @@ impl fmt::Display for Step {
             Step::MinIsr(value) => return write!(f, "min-isr-{value}"),
             _ => (self.into(), Vec::from_iter(self.node())),
         };
-        write!(
-            f,
-            "{name}{}",
-            brokers
-                .iter()
-                .map(|&id| format!("-{}", number(id)))
-                .format("")
-        )?;
+
+        f.write_str(name)?;
+        for broker in brokers {
+            write!(f, "-{}", number(broker))?;
+        }
+
+        // A repeated proposal has its own lane, which needs its own name.
         if let Step::Deliver(lane) = self
             && let Channel::AlterPartition(Generation(timeouts @ 1..)) = lane.channel
         {
@@ -224,7 +259,7 @@ impl fmt::Display for Step {
     }
 }
 
-/// In this model, a replica's slot is the index of its broker.
+/// Returns the brokers of a set of replicas. In this model, a replica's slot is the index of its broker.
 pub(crate) fn brokers_of(slots: ReplicaSet) -> Vec<BrokerIndex> {
     slots.iter().map(|slot| BrokerIndex(slot as u16)).collect()
 }

@@ -1,4 +1,8 @@
-//! Sentences for a step and for all that follows from it.
+//! Writes the label of each step in a counterexample.
+//!
+//! A label has one clause for the cause, and then clauses for the [`Moment`]s that follow within the step:
+//! "a producer sends record 1; broker 1 appends record 1; the fetch response from broker 1 to broker 2 is delayed".
+//! Most clauses come from comparing the states before and after a handler.
 
 use isrlab_sim::protocol::ReplicaSet;
 use isrlab_sim::protocol::controller::BrokerIndex;
@@ -16,6 +20,7 @@ pub(crate) fn broker(id: BrokerIndex) -> String {
     crate::text::broker(id.0)
 }
 
+/// Writes the sorted `broker.id` values, as in `{1, 3}`.
 fn list(ids: &[BrokerIndex]) -> String {
     format!(
         "{{{}}}",
@@ -23,6 +28,7 @@ fn list(ids: &[BrokerIndex]) -> String {
     )
 }
 
+/// Writes the brokers of a set of replicas, as in `{1, 3}`.
 pub(crate) fn set(slots: ReplicaSet) -> String {
     list(&brokers_of(slots))
 }
@@ -40,6 +46,7 @@ pub(crate) fn leadership(partition: &PartitionState) -> String {
     text + &unless_empty("ELR", &partition.elr)
 }
 
+/// Describes the replicas and any reassignment, as in `{1, 2, 3}, adding {3}`.
 pub(crate) fn assignment(partition: &PartitionState) -> String {
     list(&partition.replicas)
         + &unless_empty("adding", &partition.adding)
@@ -53,6 +60,7 @@ fn unless_empty(name: &str, ids: &[BrokerIndex]) -> String {
     }
 }
 
+/// Names a message, as in "the fetch from broker 2 to broker 1".
 pub(crate) fn message(envelope: &Envelope) -> String {
     let kind = match envelope.message.body {
         Body::Fetch(_) => "fetch",
@@ -66,7 +74,7 @@ pub(crate) fn message(envelope: &Envelope) -> String {
     let [from, to] = envelope
         .lane
         .ends()
-        .map(|it| it.map_or("the controller".to_owned(), broker));
+        .map(|node| node.map_or("the controller".to_owned(), broker));
     format!("the {kind} from {from} to {to}")
 }
 
@@ -74,9 +82,12 @@ pub(crate) fn message(envelope: &Envelope) -> String {
 pub(crate) fn log(state: &State, id: BrokerIndex) -> Vec<u32> {
     let view = state.nodes.view();
     let records = (1..).zip(&state.ledger.records);
-    let stored = records.filter(|(_, it)| view.has(id.index(), it.id));
+    let stored = records.filter(|(_, record)| view.has(id.index(), record.id));
     stored
-        .sorted_by_key(|(_, it)| it.id.1)
+        .sorted_by_key(|(_, record)| {
+            let (_, offset) = record.id;
+            offset
+        })
         .map(|(number, _)| number)
         .collect()
 }
@@ -99,19 +110,20 @@ pub(crate) fn label(from: &State, step: Step, moments: &[Moment]) -> String {
                 if let Some(id) = input.node() {
                     let mut verbs = Vec::from_iter(reaction(input, *race));
                     verbs.extend(broker_changes(before, state, id));
-                    verbs.extend(effects.iter().filter_map(|it| effect(it, step)));
+                    verbs.extend(
+                        effects
+                            .iter()
+                            .filter_map(|effect| effect_verb(effect, step)),
+                    );
                     // Kafka applies the settings after the partitions.
-                    if let Input::Message(_, message) = input
-                        && let Body::MetadataUpdate(update) = &message.body
-                        && let Some(value) = update.min_isrs.last().map(|it| it.value)
-                    {
-                        verbs.push(format!("reads min.insync.replicas {value}"));
-                    }
+                    verbs.extend(setting_change(input));
                     if !verbs.is_empty() {
                         clauses.push(format!("{} {}", broker(id), verbs.join(" and ")));
                     }
                 }
-                let (old, new) = (before.nodes.partition(), state.nodes.partition());
+
+                let old = before.nodes.partition();
+                let new = state.nodes.partition();
                 clauses.extend(unclean_election(old, new));
                 clauses.extend(decision(old, new));
                 before = state;
@@ -121,8 +133,10 @@ pub(crate) fn label(from: &State, step: Step, moments: &[Moment]) -> String {
     clauses.iter().dedup().join("; ")
 }
 
+/// Describes the step itself, without its consequences.
 fn cause(from: &State, step: Step) -> String {
     let node = step.node().map(broker).unwrap_or_default();
+
     match step {
         Step::Produce(_, record) => format!("a producer sends record {}", record + 1),
         Step::Fence(id) => format!("the session of {} expires while it runs", broker(id)),
@@ -146,7 +160,7 @@ fn cause(from: &State, step: Step) -> String {
         Step::MinIsr(value) => format!("an operator sets min.insync.replicas to {value}"),
         Step::Deliver(lane) => {
             from.delayed()
-                .filter(|it| it.lane == lane)
+                .filter(|envelope| envelope.lane == lane)
                 .map(message)
                 .join("")
                 + " arrives"
@@ -162,6 +176,18 @@ fn cause(from: &State, step: Step) -> String {
     }
 }
 
+/// Says which `min.insync.replicas` a broker reads, if the input is metadata that sets it.
+fn setting_change(input: &Input) -> Option<String> {
+    if let Input::Message(_, message) = input
+        && let Body::MetadataUpdate(update) = &message.body
+    {
+        let value = update.min_isrs.last()?.value;
+        return Some(format!("reads min.insync.replicas {value}"));
+    }
+    None
+}
+
+/// Says how a broker reacts to a message, where its state does not show that. `race` is the chosen outcome.
 fn reaction(input: &Input, race: Option<usize>) -> Option<String> {
     let Input::Message(_, message) = input else {
         return None;
@@ -171,51 +197,66 @@ fn reaction(input: &Input, race: Option<usize>) -> Option<String> {
         Body::RegisterResponse(Ok(_)) => "registers".to_owned(),
         Body::RegisterResponse(Err(error)) => format!("is refused registration ({error:?})"),
         Body::AlterPartitionResponse { results, .. } => {
-            format!("gets the error {:?}", results.first()?.1.err()?)
+            let (_, result) = results.first()?;
+            format!("gets the error {:?}", result.err()?)
         }
         _ => return None,
     })
 }
 
+/// Returns a verb phrase for each change that one handler has made to a broker.
 fn broker_changes(before: &State, after: &State, id: BrokerIndex) -> Vec<String> {
-    let [old, new] = [before, after].map(|it| it.nodes.brokers[id.index()].replica(REPLICA));
-    let [old_log, new_log] = [before, after].map(|it| log(it, id));
-    let was = old.state();
-    let is = new.state();
-    let epoch = new.leader_epoch();
-    let mut verbs = Vec::new();
-    if is.is_leading() && epoch != old.leader_epoch() {
-        verbs.push(format!("leads epoch {epoch}"));
-    } else if is.is_leading() && is.isr() != was.isr() {
-        verbs.push(format!("uses the ISR {}", set(is.isr())));
-    } else if is.is_leading() && was.proposed_isr().is_some() && is.proposed_isr().is_none() {
-        verbs.push("drops its proposal".to_owned());
+    let mut verbs = leadership_changes(before, after, id);
+
+    let old_log = log(before, id);
+    let new_log = log(after, id);
+    for record in old_log.iter().filter(|record| !new_log.contains(record)) {
+        verbs.push(format!("drops record {record}"));
     }
-    let proposal = is
-        .proposed_isr()
-        .filter(|&it| was.proposed_isr() != Some(it));
-    verbs.extend(proposal.map(|isr| format!("proposes the ISR {}", set(isr))));
-    for (verb, one, other) in [
-        ("drops", &old_log, &new_log),
-        ("appends", &new_log, &old_log),
-    ] {
-        verbs.extend(
-            one.iter()
-                .filter(|it| !other.contains(it))
-                .map(|it| format!("{verb} record {it}")),
-        );
+    for record in new_log.iter().filter(|record| !old_log.contains(record)) {
+        verbs.push(format!("appends record {record}"));
     }
+
+    // An acknowledgement has its own phrase, which implies the commit.
     for (index, record) in after.ledger.records.iter().enumerate() {
-        let old = before.ledger.records.get(index);
-        if record.is_committed && !record.is_acknowledged && !old.is_some_and(|it| it.is_committed)
-        {
+        let earlier = before.ledger.records.get(index);
+        let was_committed = earlier.is_some_and(|earlier| earlier.is_committed);
+        if record.is_committed && !record.is_acknowledged && !was_committed {
             verbs.push(format!("lets consumers read record {}", index + 1));
         }
     }
     verbs
 }
 
-fn effect(effect: &Effect, step: Step) -> Option<String> {
+/// Returns verb phrases for a leader's new epoch, ISR or proposal.
+fn leadership_changes(before: &State, after: &State, id: BrokerIndex) -> Vec<String> {
+    let old_replica = before.nodes.brokers[id.index()].replica(REPLICA);
+    let new_replica = after.nodes.brokers[id.index()].replica(REPLICA);
+    let old = old_replica.state();
+    let new = new_replica.state();
+
+    let mut verbs = Vec::new();
+    if new.is_leading() {
+        let epoch = new_replica.leader_epoch();
+        if epoch != old_replica.leader_epoch() {
+            verbs.push(format!("leads epoch {epoch}"));
+        } else if new.isr() != old.isr() {
+            verbs.push(format!("uses the ISR {}", set(new.isr())));
+        } else if old.proposed_isr().is_some() && new.proposed_isr().is_none() {
+            verbs.push("drops its proposal".to_owned());
+        }
+    }
+
+    if let Some(isr) = new.proposed_isr()
+        && old.proposed_isr() != Some(isr)
+    {
+        verbs.push(format!("proposes the ISR {}", set(isr)));
+    }
+    verbs
+}
+
+/// Returns a verb phrase for an effect, unless the story omits it or the step already implies it.
+fn effect_verb(effect: &Effect, step: Step) -> Option<String> {
     Some(match effect {
         Effect::Acknowledged(record) => format!("acknowledges record {}", record + 1),
         Effect::Stopped(_) if !matches!(step, Step::Crash(_) | Step::LoseDisk(_)) => {
@@ -226,28 +267,35 @@ fn effect(effect: &Effect, step: Step) -> Option<String> {
     })
 }
 
+/// Describes an unclean election of the last known leader, if one has happened.
+///
 /// With an empty ISR and ELR, this election needs no `unclean.leader.election.enable` (KIP-966).
 fn unclean_election(old: &PartitionState, new: &PartitionState) -> Option<String> {
-    let id = new.leader.filter(|_| new.leader != old.leader)?;
+    let id = new.leader?;
+    if new.leader == old.leader || old.last_known_leader != LastKnownLeader::Broker(id) {
+        return None;
+    }
+
     let was_candidate = old.isr.contains(&id) || old.elr.contains(&id);
     let starts_recovery =
         new.recovery == LeaderRecovery::Recovering && new.recovery != old.recovery;
-    (old.last_known_leader == LastKnownLeader::Broker(id) && (starts_recovery || !was_candidate))
-        .then(|| {
-            format!(
-                "the controller elects {} uncleanly, as the last known leader",
-                broker(id)
-            )
-        })
+    let is_unclean = starts_recovery || !was_candidate;
+    is_unclean.then(|| {
+        format!(
+            "the controller elects {} uncleanly, as the last known leader",
+            broker(id)
+        )
+    })
 }
 
+/// Describes the parts of the controller's partition state that have changed. `None` if none has.
 fn decision(old: &PartitionState, new: &PartitionState) -> Option<String> {
     let changed = |describe: fn(&PartitionState) -> String| {
-        Some(describe(new)).filter(|it| *it != describe(old))
+        Some(describe(new)).filter(|text| *text != describe(old))
     };
     let parts = [
         changed(leadership),
-        changed(assignment).map(|it| format!("replicas {it}")),
+        changed(assignment).map(|replicas| format!("replicas {replicas}")),
     ];
     let text = parts.iter().flatten().join(", ");
     (!text.is_empty()).then(|| format!("the partition has {text}"))

@@ -4,6 +4,7 @@
 
 use crate::parameter::Values;
 
+/// A built-in search, defined by the options that a user would type.
 #[derive(Clone, Copy)]
 pub(crate) struct Search {
     pub name: &'static str,
@@ -14,12 +15,12 @@ pub(crate) struct Search {
 }
 
 impl Search {
-    /// Whether only `--all` includes it.
+    /// Whether the survey includes this search only with `--all`.
     pub(crate) fn is_large(&self) -> bool {
         matches!(self.name, "stale-fetch-offset-fixed" | "KAFKA-14139-fixed")
     }
 
-    /// Returns its options, followed by the user's.
+    /// Returns the search's options, followed by the user's. Later ones win, so `kafka-4.4` is only the default.
     pub(crate) fn values(&self, given: &Values) -> Values {
         given
             .after(self.version)
@@ -29,6 +30,8 @@ impl Search {
 }
 
 /// Lists searches from rows of `name: bounds, profile with the defect => profile without it;`.
+///
+/// The part from `=>` on is optional, and adds the control. An empty profile is Kafka 4.4 as it is.
 macro_rules! pairs {
     ($($name:literal: $bounds:literal, $with:tt $(=> $without:literal)?;)*) => {
         &[$(

@@ -1,3 +1,8 @@
+//! Tests of the cluster model that need its private parts.
+//!
+//! The search *normalises* nodes, which resets counters so that equivalent states become equal. The first two tests
+//! take the same steps with and without that, and compare the results. The others show that checks can fail.
+
 use isrlab_checker::Describe;
 use isrlab_sim::protocol::node::{Body, Message};
 use isrlab_sim::protocol::properties::Property;
@@ -8,17 +13,43 @@ use super::model::Action;
 use super::world::State;
 use super::*;
 
+/// A random walk may choose a fault in this many of 256 steps. Most possible steps are faults, so a uniform choice
+/// would use them up at the start.
+const FAULT_CHANCE: u8 = 40;
+
+/// An action with its [`observed`] text, which must not depend on normalisation.
+#[derive(Clone)]
+struct Observation {
+    text: String,
+    action: Action,
+}
+
 fn model(profile: Profile, options: &'static str) -> Cluster {
     Cluster::new(Bounds::new(profile, &Values::new(CHECK.parameters).after(options)).unwrap())
 }
 
 /// Returns the actions, grouped by step.
-fn actions(model: &Cluster, state: &State) -> Vec<Vec<(String, Action)>> {
-    let mut actions = Vec::new();
-    model.for_each_action(state, |it| actions.push((observed(model, &it), it)));
-    actions.sort_by(|a, b| a.0.cmp(&b.0));
-    let steps = actions.chunk_by(|a, b| a.1.step == b.1.step);
+fn actions(model: &Cluster, state: &State) -> Vec<Vec<Observation>> {
+    let mut actions: Vec<Observation> = Vec::new();
+    model.for_each_action(state, |action| {
+        actions.push(Observation {
+            text: observed(model, &action),
+            action,
+        })
+    });
+    actions.sort_by(|a, b| a.text.cmp(&b.text));
+    let steps = actions.chunk_by(|a, b| a.action.step == b.action.step);
     steps.map(<[_]>::to_vec).collect()
+}
+
+fn distinct_texts(steps: &[Vec<Observation>]) -> impl Iterator<Item = &String> {
+    steps.iter().flatten().map(|outcome| &outcome.text).dedup()
+}
+
+/// Returns the result of the action with this observed text.
+fn state_after(steps: &[Vec<Observation>], text: &str) -> State {
+    let outcome = steps.iter().flatten().find(|outcome| outcome.text == text);
+    outcome.unwrap().action.next.clone()
 }
 
 /// Returns an action, and all of its result that a property or a story can read.
@@ -34,15 +65,17 @@ fn observed(model: &Cluster, Action { step, next, .. }: &Action) -> String {
         (state, replica.term(), replica.partition_epoch())
     });
     let replicas = replicas.collect_vec();
-    let offset = |it: &Message| match &it.body {
-        Body::MetadataUpdate(it) => it.offset,
+
+    let offset = |message: &Message| match &message.body {
+        Body::MetadataUpdate(update) => update.offset,
         _ => 0,
     };
     let messages = next
         .in_flight
         .iter()
-        .map(|it| (it.lane, offset(&it.message)))
+        .map(|envelope| (envelope.lane, offset(&envelope.message)))
         .collect_vec();
+
     let rest = (
         replicas,
         messages,
@@ -68,19 +101,30 @@ proptest! {
         profile in prop_oneof![Just(latest()), select(Profile::all().collect_vec())],
         walk in prop::collection::vec(any::<(Index, Index, u8)>(), 80),
     ) {
-        let normal = model(profile, "--brokers 3 --records 3 --faults 7 --disk-losses 1 --proposal-timeouts 2 --every-order");
+        let options = "--brokers 3 --records 3 --faults 7 --disk-losses 1 --proposal-timeouts 2 --every-order";
+        let normal = model(profile, options);
         let mut plain = normal.clone();
         plain.handlers.normalises = false;
-        let mut states = [&normal, &plain].map(Cluster::initial_state);
+
+        let mut normal_state = normal.initial_state();
+        let mut plain_state = plain.initial_state();
         for (step, race, dice) in walk {
-            let mut both = [actions(&normal, &states[0]), actions(&plain, &states[1])];
-            let [left, right] = both.each_ref().map(|it| it.iter().flatten().map(|it| &it.0).dedup().collect_vec());
-            prop_assert_eq!(left.iter().zip_longest(&right).find(|it| it.both().is_none_or(|(a, b)| a != b)), None);
-            // Most steps are faults, so a uniform choice would use them up at the start.
-            both[0].retain(|it| dice < 40 || it[0].1.step.fault().is_none());
-            if both[0].is_empty() { continue; }
-            let wanted = &race.get(step.get::<Vec<_>>(&both[0])).0;
-            states = both.each_ref().map(|it| it.iter().flatten().find(|it| it.0 == *wanted).unwrap().1.next.clone());
+            let mut normal_steps = actions(&normal, &normal_state);
+            let plain_steps = actions(&plain, &plain_state);
+            let difference = distinct_texts(&normal_steps)
+                .zip_longest(distinct_texts(&plain_steps))
+                .find(|pair| pair.both().is_none_or(|(left, right)| left != right));
+            prop_assert_eq!(difference, None);
+
+            normal_steps.retain(|outcomes| dice < FAULT_CHANCE || outcomes[0].action.step.fault().is_none());
+            if normal_steps.is_empty() {
+                continue;
+            }
+
+            let outcomes = step.get::<Vec<Observation>>(&normal_steps);
+            let chosen = race.get::<Observation>(outcomes);
+            normal_state = state_after(&normal_steps, &chosen.text);
+            plain_state = state_after(&plain_steps, &chosen.text);
         }
     }
 }
@@ -90,7 +134,7 @@ proptest! {
 #[test]
 fn an_idle_fetch_after_a_lag_timeout_counts_with_and_without_normalisation() {
     let steps = "lag-timeout-1-3 respond-1-3 fetch-response-1-3 fetch-3-1";
-    let [normal, plain] = [true, false].map(|normalises| {
+    let [(normal, normal_caught_up), (plain, plain_caught_up)] = [true, false].map(|normalises| {
         let mut model = model(latest(), "--brokers 3 --lag-timeouts 1 --every-order");
         model.handlers.normalises = normalises;
         let model = model.following(steps.split(' ')).unwrap();
@@ -98,8 +142,12 @@ fn an_idle_fetch_after_a_lag_timeout_counts_with_and_without_normalisation() {
         let leader = fetch.next.nodes.brokers[0].replica(nodes::REPLICA).state();
         (observed(&model, fetch), leader.follower(2).last_caught_up)
     });
-    assert!(plain.1 < normal.1, "the fetch must skip the partition");
-    assert_eq!(normal.0, plain.0);
+
+    assert!(
+        plain_caught_up < normal_caught_up,
+        "the fetch must skip the partition"
+    );
+    assert_eq!(normal, plain);
 }
 
 #[test]
@@ -111,15 +159,16 @@ fn a_violation_that_a_node_reports_counts_even_without_its_own_row() {
     let verdicts = |model: &Cluster| {
         let report = isrlab_checker::check(model, &Default::default(), &mut |_| ());
         ["high-watermark-within-isr", "node-checks"]
-            .map(|name| report.property(name).map(|it| it.verdict))
+            .map(|name| report.property(name).map(|result| result.verdict))
     };
     assert_eq!(
         verdicts(&model),
         [Some(Verdict::Violated), Some(Verdict::Holds)]
     );
+
     model
         .guarantees
-        .retain(|it| it.info.name != Property::HighWatermarkWithinIsr.name());
+        .retain(|guarantee| guarantee.info.name != Property::HighWatermarkWithinIsr.name());
     let model = Cluster::checking(model.guarantees, model.bounds);
     assert_eq!(verdicts(&model), [None, Some(Verdict::Violated)]);
 }
@@ -152,6 +201,7 @@ fn two_leaders_in_one_epoch_are_reported() {
     let mut state = model.initial_state();
     state.nodes.brokers[1] = state.nodes.brokers[0].clone();
     state.check(&model.guarantees, model.momentary);
-    let violated = crate::bit_set::indexes(state.violated).map(|it| model.guarantees[it].info.name);
+    let violated =
+        crate::bit_set::indexes(state.violated).map(|bit| model.guarantees[bit].info.name);
     assert_eq!(Vec::from_iter(violated), ["one-leader-per-epoch"]);
 }

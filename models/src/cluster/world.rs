@@ -1,4 +1,10 @@
 //! The state of the cluster, and the network that carries one step's messages.
+//!
+//! [`Run::take`] passes a step to its node. It then delivers or delays each message that follows, until none is due.
+//! A delayed message blocks its [`Lane`], which is one direction of a connection, until a later step delivers it.
+//!
+//! One step can run many handlers. The guarantees are checked at the *moment* after each of them, because a later
+//! message in the same step can end a violation. In a set of guarantees, bit N stands for the guarantee at index N.
 
 use isrlab_checker::PropertyInfo;
 use isrlab_sim::protocol::ReplicaSet;
@@ -8,7 +14,7 @@ use isrlab_sim::protocol::properties::partition::PartitionView;
 use isrlab_sim::protocol::properties::{Property, PropertySet};
 use smallvec::SmallVec;
 
-use super::bounds::{Bounds, Budget};
+use super::bounds::{Bounds, Budget, LaneKind};
 use super::choices::Choices;
 use super::effects::Effect;
 use super::ledger::{Ledger, Record};
@@ -21,17 +27,20 @@ use crate::bit_set::indexes;
 /// without using the budget. Later steps deliver them, so no state is lost.
 const DELIVERIES_PER_STEP: usize = 100;
 
+/// A message in flight.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Envelope {
     pub lane: Lane,
+    /// The message waits for a [`Step::Deliver`].
     pub is_delayed: bool,
     pub message: Shared<Message>,
 }
 
+/// One state of the search.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct State {
     pub(crate) nodes: Nodes,
-    /// By lane, and then in the order of sending.
+    /// The messages, sorted by lane and then in the order of sending.
     pub(crate) in_flight: Vec<Envelope>,
     pub(crate) ledger: Ledger,
     pub(crate) budget: Budget,
@@ -49,16 +58,19 @@ pub(crate) struct State {
 #[derive(Clone, Copy)]
 pub(crate) struct Guarantee {
     pub info: PropertyInfo,
+    /// Whether the guarantee belongs to this Kafka version and these bounds.
     pub applies: bool,
+    /// Whether a state tests the guarantee.
     pub premise: fn(&Bounds, &State) -> bool,
     pub violation: Violation,
 }
 
+/// The way in which the search detects that a guarantee is violated.
 #[derive(Clone, Copy)]
 pub(crate) enum Violation {
     /// This condition is true after some handler.
     Moment(fn(&State, &PartitionView<'_>) -> bool),
-    /// Such a committed record is lost after some handler.
+    /// A committed record that matches this filter is lost after some handler.
     Loss(fn(&Record) -> bool),
     /// A node's own check of this property fails. `None` stands for all that no earlier guarantee names.
     Reported(Option<Property>),
@@ -73,11 +85,13 @@ impl State {
     pub(crate) fn check(&mut self, guarantees: &[Guarantee], mut selected: u32) {
         let view = self.nodes.view();
         self.ledger.note_commits(&view);
+
         let records = self.ledger.records.iter();
-        let lost = records.filter(|it| it.is_committed && view.is_lost(it.id));
+        let lost = records.filter(|record| record.is_committed && view.is_lost(record.id));
         if lost.clone().next().is_some() {
             selected = ReplicaSet::first(guarantees.len()).bits();
         }
+
         for bit in indexes(selected) {
             let is_violated = match guarantees[bit].violation {
                 Violation::Moment(condition) => condition(self, &view),
@@ -88,24 +102,31 @@ impl State {
         }
     }
 
-    pub(crate) fn delayed(&self) -> impl Iterator<Item = &Envelope> {
-        self.in_flight.iter().filter(|it| it.is_delayed)
+    /// Whether the last step violated the guarantee with this index.
+    #[inline]
+    pub(crate) fn violates(&self, guarantee: usize) -> bool {
+        (self.violated >> guarantee) & 1 == 1
     }
 
-    /// Whether the partition has a full ISR and no reassignment, its leader has committed all records, and no message is late.
+    pub(crate) fn delayed(&self) -> impl Iterator<Item = &Envelope> {
+        self.in_flight.iter().filter(|envelope| envelope.is_delayed)
+    }
+
+    /// Whether the partition has a full ISR and no reassignment, its leader has committed all records,
+    /// and no message is late.
     ///
     /// Without a budget, a message is only late in an endless exchange.
     pub(crate) fn is_healthy(&self) -> bool {
-        let it = self.nodes.partition();
+        let partition = self.nodes.partition();
         let has_committed = |leader: BrokerIndex| {
             let log = self.nodes.brokers[leader.index()].replica(REPLICA).log();
             log.high_watermark == log.log_end_offset
         };
         self.delayed().next().is_none()
-            && it.leader.is_some_and(has_committed)
-            && it.isr.len() >= it.replicas.len()
-            && !it.is_reassigning()
-            && it.replicas.iter().all(|&id| self.nodes.is_up(id))
+            && partition.leader.is_some_and(has_committed)
+            && partition.isr.len() >= partition.replicas.len()
+            && !partition.is_reassigning()
+            && partition.replicas.iter().all(|&id| self.nodes.is_up(id))
     }
 
     /// Returns the index of the next message to deliver or delay.
@@ -113,13 +134,22 @@ impl State {
     /// A metadata fetch stays in flight until there are new records. So the search can delay it
     /// then, and its response can have several changes.
     fn due(&self) -> Option<usize> {
-        let last = self.nodes.controller().next_offset() - 1;
-        let mut previous = None;
-        self.in_flight.iter().position(|it| {
-            previous.replace(it.lane) != Some(it.lane)
-                && !it.is_delayed
-                && !matches!(it.message.body, Body::FetchMetadata(Some(offset)) if offset >= last)
-        })
+        let last_offset = self.nodes.controller().next_offset() - 1;
+        let awaits_metadata = |body: &Body| match *body {
+            Body::FetchMetadata(Some(offset)) => offset >= last_offset,
+            _ => false,
+        };
+
+        let mut previous_lane = None;
+        for (index, envelope) in self.in_flight.iter().enumerate() {
+            let is_first_in_lane = previous_lane != Some(envelope.lane);
+            if is_first_in_lane && !envelope.is_delayed && !awaits_metadata(&envelope.message.body)
+            {
+                return Some(index);
+            }
+            previous_lane = Some(envelope.lane);
+        }
+        None
     }
 }
 
@@ -149,9 +179,10 @@ pub(crate) enum Detail<'a> {
 pub(crate) struct Run<'a> {
     pub handlers: &'a Handlers,
     pub guarantees: &'a [Guarantee],
+    /// A bit for each guarantee with a [`Violation::Moment`].
     pub momentary: u32,
     /// The kinds of message that may be delayed.
-    pub late: &'a [&'static str],
+    pub late: &'a [LaneKind],
     pub state: State,
     /// The properties that the nodes have checked in this step.
     pub checked: PropertySet,
@@ -171,15 +202,23 @@ impl Run<'_> {
         if let Some(fault) = step.fault() {
             state.budget.spend(fault);
         }
+
         match step {
-            Step::Deliver(lane) => {
-                self.deliver(self.state.in_flight.partition_point(|it| it.lane < lane))?
-            }
+            Step::Deliver(lane) => self.deliver(
+                self.state
+                    .in_flight
+                    .partition_point(|envelope| envelope.lane < lane),
+            )?,
             _ => self.handle(Input::Step(step))?,
         }
-        if let Step::Produce(_, record) = step {
-            self.state.ledger.records.get(usize::from(record))?;
+
+        // A record that is not in the ledger now was refused by the leader.
+        if let Step::Produce(_, record) = step
+            && usize::from(record) >= self.state.ledger.records.len()
+        {
+            return None;
         }
+
         for count in 0.. {
             while !self.urgent.is_empty() {
                 let input = self.urgent.remove(0);
@@ -197,18 +236,24 @@ impl Run<'_> {
         Some((self.state, self.checked))
     }
 
+    /// Decides whether to delay the message at `index`, and charges a delay to the budget.
     fn chooses_delay(&mut self, index: usize) -> bool {
         if self.state.budget.delays == Some(0)
             || !self.late.contains(&self.state.in_flight[index].lane.kind())
         {
             return false;
         }
-        let Some(left) = &mut self.state.budget.delays else {
+        let Some(delays_left) = &mut self.state.budget.delays else {
+            // With `--every-order`, each message gets its own step.
             return true;
         };
-        let delays = self.choices.choose(2) == 1;
-        *left -= u8::from(delays);
-        delays
+
+        // The search tries both alternatives: 0 delivers, and 1 delays.
+        let is_delayed = self.choices.choose(2) == 1;
+        if is_delayed {
+            *delays_left -= 1;
+        }
+        is_delayed
     }
 
     fn delay(&mut self, index: usize) {
@@ -224,12 +269,21 @@ impl Run<'_> {
         self.handle(Input::Message(lane, message))
     }
 
+    /// Runs one handler, and applies one of its outcomes. Returns `None` if the node refuses the input.
     fn handle(&mut self, input: Input) -> Option<()> {
         let outcomes = self.handlers.call(&self.state.nodes, &input);
-        let race = (outcomes.len() > 1).then(|| self.choices.choose(outcomes.len()));
+        let race = if outcomes.len() > 1 {
+            Some(self.choices.choose(outcomes.len()))
+        } else {
+            None
+        };
         let outcome = outcomes.get(race.unwrap_or(0))?;
+
         self.state.nodes.apply(outcome);
-        outcome.effects.iter().for_each(|effect| self.apply(effect));
+        for effect in &outcome.effects {
+            self.apply(effect);
+        }
+
         if !matches!(self.detail, Detail::Nodes) {
             self.state.check(self.guarantees, self.momentary);
         }
@@ -262,10 +316,12 @@ impl Run<'_> {
         }
     }
 
+    /// Puts a message at the end of its lane, or among the urgent inputs if it cannot be delayed.
     fn send(&mut self, lane: Lane, message: Shared<Message>) {
         let State {
             nodes, in_flight, ..
         } = &mut self.state;
+
         // A closed port refuses a connection immediately.
         let is_refused = lane
             .server()
@@ -273,8 +329,12 @@ impl Run<'_> {
         if lane.channel == Channel::Session || is_refused {
             return self.urgent.push(Input::Message(lane, message));
         }
-        let at = in_flight.partition_point(|it| it.lane <= lane);
-        match in_flight[..at].last_mut().filter(|it| it.lane == lane) {
+
+        let at = in_flight.partition_point(|envelope| envelope.lane <= lane);
+        match in_flight[..at]
+            .last_mut()
+            .filter(|envelope| envelope.lane == lane)
+        {
             // The controller keeps only the latest metadata fetch of a broker.
             Some(last) if lane.channel == Channel::Metadata && lane.is_request => {
                 last.message = message
@@ -293,9 +353,11 @@ impl Run<'_> {
     /// Drops the messages of a process that has ended. Its ISR proposal can still arrive.
     fn close_connections(&mut self, id: BrokerIndex) {
         self.state.in_flight.retain(|Envelope { lane, .. }| {
-            (matches!(lane.channel, Channel::AlterPartition(_)) && lane.is_request)
-                || !lane.ends().contains(&Some(id))
+            let is_proposal = matches!(lane.channel, Channel::AlterPartition(_)) && lane.is_request;
+            is_proposal || !lane.ends().contains(&Some(id))
         });
+
+        // Each other broker sees two connections close: one as a leader, and one as a follower.
         let closed = Shared::new(message(Body::Closed));
         for (other, _) in self.state.nodes.iter().filter(|(other, _)| *other != id) {
             let lanes = [
@@ -313,8 +375,8 @@ impl Run<'_> {
 
 /// Returns the bit of the guarantee that stands for a node's check of a property.
 pub(super) fn bit_of_node_check(all: &[Guarantee], property: Property) -> u32 {
-    let index = all.iter().position(|it| match it.violation {
-        Violation::Reported(named) => named.is_none_or(|it| it == property),
+    let index = all.iter().position(|guarantee| match guarantee.violation {
+        Violation::Reported(named) => named.is_none_or(|named| named == property),
         _ => false,
     });
     1 << index.expect("every model has node-checks")

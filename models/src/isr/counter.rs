@@ -1,29 +1,37 @@
 //! The types in which [`properties`](super::properties) are written.
+//!
+//! A [`Counter`] turns each [`Step`] of a run into a [`Measurement`]. That has an [`Update`] of the value, and
+//! says whether the property's *premise* is true. If it is, the new value must be within the [`Limit`].
+//!
+//! Broker 1 is the leader. The built-in properties are about its first follower, broker 2.
 
 use isrlab_checker::PropertyInfo;
 use isrlab_sim::protocol::Offset;
 
 use super::setting::{Focus, OwnInvariant, Setting};
-use super::state::{Follower, State};
+use super::state::{BROKER_2_INDEX, Follower, State};
 use super::step::{Action, Effect};
 
 /// A property: a number that changes along a run, and its limit.
 #[derive(Debug)]
 pub struct Counter {
-    /// Its texts. stateright needs static ones, so the user's invariants share theirs: see [`Counter::name_in`].
+    /// The name, statement and premise. stateright needs static texts, so all of the user's invariants have the same
+    /// ones here: see [`Counter::name_in`].
     pub info: PropertyInfo,
-    /// A check only has it with `--all`, or if an option names it.
+    /// Whether the property is checked only with `--all`, or if an option names it.
     pub(super) is_optional: bool,
-    /// Whether the results of a setting's rule should have it.
+    /// Whether the property belongs in the results of a setting's rule.
     pub(super) is_promised: fn(&Setting) -> bool,
     /// Returns the ticket if the setting's rule is older than the fix for this guarantee. A violation then only warns.
     pub(super) known_bug: fn(&Setting) -> Option<&'static str>,
+    /// Only settings with this focus track the records that the property needs.
     pub(super) focus: Focus,
     /// Whether a setting has the leader and the follower that the sentence is about.
     pub(super) applies: fn(&Setting) -> bool,
+    /// Returns the value at the start of a run.
     pub(super) initial: fn(&Setting) -> u16,
     /// Returns the change in a step, and whether the premise is true. Only then must the new value be within the limit.
-    pub(super) update: fn(&Step<'_>) -> (Update, bool),
+    pub(super) update: fn(&Step<'_>) -> Measurement,
     pub(super) limit: Limit,
     /// Describes the end of a worst run, as a clause that follows "At 12 s".
     pub(super) explain: fn(&End<'_>) -> String,
@@ -33,7 +41,7 @@ pub struct Counter {
     pub(super) shows_commits: bool,
 }
 
-/// Applies everywhere, and must stay 0. Without its own `update`, a property is "not tested".
+/// The defaults of a counter: it applies everywhere, and must stay 0. Without its own `update`, it is "not tested".
 pub(super) const DEFAULTS: Counter = Counter {
     info: PropertyInfo::guarantee("invariant", "the invariant holds", "it applies"),
     is_optional: false,
@@ -52,20 +60,25 @@ pub(super) const DEFAULTS: Counter = Counter {
 /// The values of a counter that satisfy its property.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Limit {
+    /// The counter must stay 0.
     Zero,
+    /// The counter may be 0 or 1.
     One,
+    /// At most `replica.lag.time.max.ms`, in ticks.
     LagTime,
+    /// Any number of ticks, as long as one bound holds for all runs.
     FiniteTime,
+    /// Any number of removals from the ISR, as long as one bound holds for all runs.
     FiniteRemovals,
     /// A finite time with real followers. With hidden ones, a finite number of blocked commits.
     FiniteDelay,
-    /// That of the user's invariant in the setting, for the follower with this index.
+    /// The limit of the user's invariant in the setting, for the follower with this index.
     Own(usize),
 }
 
 impl PartialEq for Counter {
     fn eq(&self, other: &Self) -> bool {
-        (self.info, self.limit) == (other.info, other.limit)
+        self.info == other.info && self.limit == other.limit
     }
 }
 
@@ -77,16 +90,19 @@ impl Counter {
 
     /// Returns the user's invariant, if this is its counter.
     pub(super) fn invariant<'a>(&self, setting: &'a Setting) -> Option<&'a OwnInvariant> {
-        let is_own = matches!(self.limit, Limit::Own(_));
-        setting.own_invariant().filter(|_| is_own)
+        match self.limit {
+            Limit::Own(_) => setting.own_invariant(),
+            _ => None,
+        }
     }
 
-    /// Returns its name in results.
+    /// Returns the name of the property in results. The user's invariant gets its name from the setting.
     pub fn name_in<'a>(&self, setting: &'a Setting) -> &'a str {
         self.invariant(setting)
             .map_or(self.info.name, |own| &own.invariant.name)
     }
 
+    /// Returns the sentence of the property, or the text of the user's invariant.
     pub(super) fn statement_in<'a>(&self, setting: &'a Setting) -> &'a str {
         self.invariant(setting)
             .map_or(self.info.statement, |own| &own.invariant.text)
@@ -118,18 +134,27 @@ impl Counter {
 pub(super) enum Update {
     Keep,
     Increment,
-    /// Stops at 0.
+    /// Subtracts 1, but stops at 0.
     Decrement,
     Set(u8),
 }
 
+/// The result of one step for one property.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Measurement {
+    pub update: Update,
+    /// Whether the premise is true, so that the updated value must be within the limit.
+    pub premise: bool,
+}
+
+/// Sets the counter to 1 if the condition is true, and otherwise to 0.
 pub(super) fn violated_if(condition: bool) -> Update {
     Update::Set(condition.into())
 }
 
 impl Update {
-    /// Counts events as long as a condition is true.
-    pub(super) fn count(event: bool, condition: bool) -> Update {
+    /// Counts events as long as a condition is true. The counter returns to 0 when the condition is false.
+    pub(super) fn count_while(event: bool, condition: bool) -> Update {
         match (condition, event) {
             (false, _) => Update::Set(0),
             (true, true) => Update::Increment,
@@ -137,10 +162,20 @@ impl Update {
         }
     }
 
-    pub(super) fn given(self, premise: bool) -> (Update, bool) {
-        (self, premise)
+    /// Adds the premise: the limit applies to this step only if it is true.
+    pub(super) fn given(self, premise: bool) -> Measurement {
+        Measurement {
+            update: self,
+            premise,
+        }
     }
 
+    /// Adds a premise that is always true.
+    pub(super) fn in_every_step(self) -> Measurement {
+        self.given(true)
+    }
+
+    /// Returns the counter's next value.
     pub(super) fn apply(self, value: u16) -> u16 {
         match self {
             Update::Keep => value,
@@ -161,6 +196,7 @@ pub(super) struct Step<'a> {
 }
 
 impl<'a> Step<'a> {
+    /// Takes an action that is enabled in the state `before`.
     #[inline]
     pub(super) fn take(setting: &'a Setting, before: &'a State, action: Action) -> Self {
         let (effect, after) = super::step::step(setting, before, action);
@@ -173,29 +209,39 @@ impl<'a> Step<'a> {
         }
     }
 
-    /// Returns broker 2 after the step. The next four methods are about it too.
+    /// Returns broker 2 after the step.
     pub(super) fn follower(&self) -> &Follower {
-        &self.after.followers[0]
+        &self.after.followers[BROKER_2_INDEX]
     }
 
+    /// Whether broker 2 fetches all new records at least every [`Setting::gap`] ticks from now on.
     pub(super) fn keeps_up(&self) -> bool {
         self.follower().diligent
     }
 
-    pub(super) fn in_isr(&self) -> bool {
-        self.after.in_isr(0)
+    /// Whether broker 2 was in the ISR before the step.
+    pub(super) fn was_in_isr(&self) -> bool {
+        self.before.in_isr(BROKER_2_INDEX)
     }
 
+    /// Whether broker 2 is in the ISR after the step.
+    pub(super) fn in_isr(&self) -> bool {
+        self.after.in_isr(BROKER_2_INDEX)
+    }
+
+    /// Whether broker 2 is in the ISR, and lacks some of the leader's records.
     pub(super) fn lags_in_isr(&self) -> bool {
         self.in_isr() && self.follower().actual_leo > 0
     }
 
+    /// Whether the log of broker 2 ends below [`State::mark`].
     pub(super) fn lacks_marked_record(&self) -> bool {
         self.after.is_below_mark(self.follower().actual_leo)
     }
 
+    /// Counts the ticks for which a condition has been true without a break.
     pub(super) fn ticks_while(&self, condition: bool) -> Update {
-        Update::count(self.action == Action::Tick, condition)
+        Update::count_while(self.action == Action::Tick, condition)
     }
 }
 

@@ -7,6 +7,9 @@
 //!
 //! The setting also has runs that no cluster has. For example, hidden followers can block commits forever. So a
 //! violation counts only if real followers confirm it.
+//!
+//! Broker 2 is the follower that the properties are about. The *counts* are the quantities `isr_size`, `min_isr` and
+//! `replicas`. This file finds out whether a rule reads them, and adds the hidden followers to them.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -36,6 +39,7 @@ fn is_count(quantity: RuleQuantity) -> bool {
     }
 }
 
+/// Returns the expression of each clause that a rule defines.
 fn clauses(rule: &ExpressionRule) -> impl Iterator<Item = &Expression<RuleQuantity>> {
     Clause::ALL
         .into_iter()
@@ -52,7 +56,9 @@ pub(super) fn counts_replicas(rule: &ExpressionRule) -> bool {
 /// There is an entry for each number of hidden members. It has the result of each condition on counts, without and
 /// with broker 2 in the ISR. If a setting's entries are among those of another, so are its runs.
 pub(super) fn visible_counts(setting: &Setting) -> BTreeSet<Vec<bool>> {
-    let conditions: Vec<_> = (setting.own_rule().into_iter())
+    let conditions: Vec<_> = setting
+        .own_rule()
+        .into_iter()
         .flat_map(|rule| clauses(rule))
         .flat_map(Expression::parts)
         .filter(|part| part.unit() == Some(Unit::Condition) && part.quantities().all(is_count))
@@ -60,7 +66,9 @@ pub(super) fn visible_counts(setting: &Setting) -> BTreeSet<Vec<bool>> {
 
     let entry = |hidden_members: u32| {
         let mut results = Vec::new();
-        for isr_size in [hidden_members + 1, hidden_members + 2] {
+        // The leader is always a member.
+        let without_broker_2 = hidden_members + 1;
+        for isr_size in [without_broker_2, without_broker_2 + 1] {
             let value = |quantity| match quantity {
                 RuleQuantity::IsrSize => isr_size.into(),
                 RuleQuantity::MinIsr => setting.min_isr.into(),

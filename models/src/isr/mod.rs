@@ -5,7 +5,7 @@
 //! 1. A [`Setting`] describes one leader with its followers. Its [`State`] is finite. Each [`step`](step()) expands it
 //!    into the protocol's own [`PartitionLeader`](isrlab_sim::protocol::PartitionLeader), and compresses it again.
 //! 2. A [`Graph`] holds all reachable states.
-//! 3. A [`Counter`] tracks a property along a run. [`exact_bound`] finds its largest value in the graph, or a cycle that
+//! 3. A [`Counter`] tracks a property along a run. [`exact_bound`] finds its maximum in the graph, or a cycle that
 //!    makes it grow forever.
 //! 4. [`verify`](verify()) confirms these bounds with a search by stateright.
 //! 5. A [`Witness`] of a bound becomes a story, or a [`Schedule`] and then a [`scenario`](scenario()).
@@ -13,7 +13,7 @@
 //! A setting has one or two real followers. *Hidden* followers stand for any number of further ones (`hidden.rs`).
 //! `check/plan.rs` decides which settings are searched, and in which order.
 //!
-//! A setting can have the user's own rule and invariants: see [`Custom`]. Their expressions decide what the state keeps.
+//! A setting can have the user's own rule and invariants: see [`Custom`]. They decide what the state keeps.
 //!
 //! `docs/findings/isr.md` describes the results.
 //!

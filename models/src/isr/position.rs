@@ -1,7 +1,11 @@
 //! The places in the log at which a partial read, or a commit by hidden followers, can end.
 //!
+//! A state stores each offset as a *distance* below the leader's log end offset. A *gap* lies between two neighbouring
+//! distances, and is *open* if it also stands for all larger gaps.
+//!
 //! A state does not know how large its long gaps are. For example, Kafka's rules only need the order of the offsets,
 //! so the distances 0 and 1 can be any number of records apart. A read can end at either offset, or between them.
+//! The position between them has `distance: 1` and `room: 1`: it takes the distance 1, and the old offset moves to 2.
 
 use isrlab_sim::protocol::Offset;
 
@@ -11,7 +15,7 @@ use super::state::{Expanded, State, UNKNOWN, expand_with, offset_at};
 /// An offset, relative to those of a [`State`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Position {
-    /// Its distance below the leader's log end offset, in batches.
+    /// The distance below the leader's log end offset, in batches.
     pub distance: u8,
     /// The state's offsets from that distance on move back by this many batches, to make room for it.
     pub room: u8,
@@ -23,11 +27,11 @@ impl Position {
         Position { distance, room: 0 }
     }
 
-    /// Names it for the Explorer.
+    /// Describes the position for stateright's Explorer.
     pub(super) fn label(self, setting: &Setting) -> String {
-        let before = if self.room > 0 { "just after " } else { "" };
+        let qualifier = if self.room > 0 { "just after " } else { "" };
         format!(
-            "{before}the leader's log end − {}",
+            "{qualifier}the leader's log end − {}",
             setting.records(self.distance)
         )
     }
@@ -36,7 +40,8 @@ impl Position {
     pub(super) fn expand(self, setting: &Setting, state: &State) -> (Expanded, Offset) {
         let moved = |distance: u8| {
             let is_behind = (self.distance..UNKNOWN).contains(&distance);
-            offset_at(setting, distance + if is_behind { self.room } else { 0 })
+            let shift = if is_behind { self.room } else { 0 };
+            offset_at(setting, distance + shift)
         };
         (
             expand_with(setting, state, moved),
@@ -67,6 +72,7 @@ pub(super) fn for_each_between(
             .into_iter()
             .filter(|&distance| distance > nearer);
         let further = behind.fold(furthest, u8::min);
+
         if kept.is_open(nearer, further) {
             for room in 1..=long_gap {
                 // For a smaller distance, less room gives the same state.

@@ -4,15 +4,28 @@
 //! proposes a new rule with two promises: [`G1`] and [`G2`]. The other properties check that a rule does no other
 //! harm, such as keeping a stopped follower forever. `docs/findings/isr.md` has the results.
 //!
-//! Each property is a limit on a [`Counter`], which each step updates. `violated_if(a).given(b)` says that `a` never
-//! happens when the *premise* `b` is true. `ticks_while(a)` measures how long `a` lasts.
+//! # How to read a property
 //!
-//! A violated *guarantee* fails the check, and a *probe* only answers a question. Simulations check a *shared*
-//! guarantee too, so its name and sentence are in [`Property`].
+//! Each property is a [`Counter`]: a number that each step of a run updates, and a limit on that number. The limit
+//! only applies in steps in which the property's *premise* is true. The field `update` has two common forms:
 //!
-//! Broker 1 is the leader, and "the follower" is broker 2. The *lag time* is `replica.lag.time.max.ms`. Offsets are
-//! distances below the leader's log end offset: 0 is the log end, and a larger value is further behind.
-//! An action names a slot, so broker 2 is 1. A state numbers only the followers, so there it is 0.
+//! - `violated_if(harm).given(premise)` is 1 after a step with the harm, and otherwise 0. The default limit is 0.
+//! - `step.ticks_while(condition).given(premise)` measures how long the condition has lasted.
+//!
+//! For example, [`G1`] counts the ticks for which the follower has lacked a committed record. Its premise is that the
+//! follower is in the ISR, and its limit is the lag time. `applies` selects the settings that can test a property, and
+//! `explain` and `harm` are texts for the results.
+//!
+//! # Terms
+//!
+//! - Broker 1 is the leader, and "the follower" is broker 2. An *established* leader has not just been elected.
+//! - A *tick* is the model's unit of time. The *lag time* is `replica.lag.time.max.ms`.
+//! - A follower *keeps up* if it fetches all new records at least every [`Setting::gap`] ticks.
+//! - Offsets are *distances* below the leader's log end offset: 0 is the log end, and a larger value is further behind.
+//! - The *marked record* is the one that a property watches: see [`Focus`].
+//! - *Hidden* followers stand for the rest of a larger cluster. They can hold the high watermark back at any time.
+//! - A violated *guarantee* fails the check, and a *probe* only answers a question. Simulations check a *shared*
+//!   guarantee too, so its name and sentence are in [`Property`].
 
 use isrlab_checker::PropertyInfo;
 use isrlab_sim::properties::{Property, Subject};
@@ -52,7 +65,10 @@ pub const ALL: [&Counter; 18] = [
 /// It also covers a follower that has recovered, once its [grace](super::State::grace) has ended.
 pub const STAYS_IN_ISR: &Counter = &Counter {
     info: shared(Property::StaysInIsr).given("broker 2 keeps up"),
-    applies: |setting| setting.may_recover() || setting.is_established() && !setting.may_stop(),
+    applies: |setting| {
+        let always_keeps_up = !setting.may_stop();
+        setting.may_recover() || (setting.is_established() && always_keeps_up)
+    },
     update: |step| {
         let must_stay = step.keeps_up() && step.after.grace == 0;
         violated_if(must_stay && step.effect.removed).given(must_stay)
@@ -80,6 +96,8 @@ pub const G1: &Counter = &Counter {
 };
 
 /// The ticket's second promise. No rule keeps it, because joining depends on where a fetch starts, not where it ends.
+///
+/// The counter is above 0 while the follower's last read to the log end is within the lag time.
 pub const G2: &Counter = &Counter {
     info: PropertyInfo::probe(
         "g2",
@@ -88,22 +106,37 @@ pub const G2: &Counter = &Counter {
     ),
     applies: Setting::may_stop,
     // The follower of an established leader has just read to the log end.
-    initial: |setting| u16::from(setting.is_established()) * u16::from(setting.lag + 1),
+    initial: |setting| {
+        if setting.is_established() {
+            read_lifetime(setting).into()
+        } else {
+            0
+        }
+    },
     update: |step| until_read_expires(step).given(!step.in_isr()),
     explain: |end| {
-        let tick = end.tick + u32::from(end.value) - u32::from(end.setting.lag + 1);
-        let time = end.setting.time(tick);
+        // The counter has the ticks that are left until the read expires.
+        let expiry_tick = end.tick + u32::from(end.value);
+        let read_tick = expiry_tick - u32::from(read_lifetime(end.setting));
+        let time = end.setting.time(read_tick);
         format!("broker 2 is outside the ISR, although it had read all records at {time}")
     },
     ..DEFAULTS
 };
 
+/// Returns the number of ticks after which a read is older than the lag time.
+fn read_lifetime(setting: &Setting) -> u8 {
+    setting.lag + 1
+}
+
 /// Counts down the ticks until the follower's last read to the log end is older than the lag time.
 fn until_read_expires(step: &Step<'_>) -> Update {
-    match step.action {
-        _ if step.effect.reached_leo => Update::Set(step.setting.lag + 1),
-        Action::Tick => Update::Decrement,
-        _ => Update::Keep,
+    if step.effect.reached_leo {
+        Update::Set(read_lifetime(step.setting))
+    } else if step.action == Action::Tick {
+        Update::Decrement
+    } else {
+        Update::Keep
     }
 }
 
@@ -141,7 +174,7 @@ pub const G1_STRICT: &Counter = &Counter {
     ..DEFAULTS
 };
 
-/// [`STAYS_IN_ISR`] after an election.
+/// Asks whether [`STAYS_IN_ISR`] also holds after an election.
 pub const NEW_LEADER: &Counter = &Counter {
     info: PropertyInfo::probe(
         "new-leader",
@@ -157,7 +190,7 @@ pub const NEW_LEADER: &Counter = &Counter {
 /// The part of [`NEW_LEADER`] that Kafka promises since KAFKA-4441.
 ///
 /// The counter is 1 while broker 2 has been in the ISR since the election, and 0 once it was outside. A removal adds 1,
-/// so only that of an original member exceeds the limit. This needs no further field in the state.
+/// so only the removal of an original member exceeds the limit. This needs no further field in the state.
 const NEW_LEADER_KEEPS_ISR: &Counter = &Counter {
     info: shared(Property::NewLeaderKeepsIsr).given("broker 2 keeps up in the ISR of a new leader"),
     // Each release with the rule of post-4485 has the fix.
@@ -167,8 +200,8 @@ const NEW_LEADER_KEEPS_ISR: &Counter = &Counter {
     applies: |setting| (NEW_LEADER.applies)(setting) && setting.reset.counts_members_as_caught_up(),
     initial: |_| 1,
     update: |step| {
-        let was_member = step.before.in_isr(0);
-        Update::count(step.effect.removed, was_member).given(was_member)
+        let was_member = step.was_in_isr();
+        Update::count_while(step.effect.removed, was_member).given(was_member)
     },
     limit: Limit::One,
     explain: |end| {
@@ -182,14 +215,15 @@ const NEW_LEADER_KEEPS_ISR: &Counter = &Counter {
     ..*NEW_LEADER
 };
 
-/// With [`EARLIER_COMMITS`], makes it safe to elect any ISR member. It covers each [`Invariant`](super::Invariant).
+/// Checks each [`Invariant`](super::Invariant). Together with [`EARLIER_COMMITS`], this makes it safe to elect any ISR
+/// member.
 pub const HAS_COMMITTED: &Counter = &Counter {
     info: PropertyInfo::guarantee(
         "has-committed",
         "ISR members have all records below the high watermark, which never falls",
         "a step was taken",
     ),
-    update: |step| violated_if(step.effect.violated.is_some()).given(true),
+    update: |step| violated_if(step.effect.violated.is_some()).in_every_step(),
     explain: |end| {
         let invariant = end.effect.violated.expect("it set the counter").sentence();
         format!("the last step has violated \"{invariant}\"")
@@ -210,7 +244,7 @@ pub const EARLIER_COMMITS: &Counter = &Counter {
             setting.isr_profile,
             IsrProfile::EpochStart | IsrProfile::EqualLeo
         );
-        (!has_fix).then_some("KAFKA-7128")
+        if has_fix { None } else { Some("KAFKA-7128") }
     },
     applies: |setting| !setting.is_established() && setting.may_stop(),
     update: |step| violated_if(step.lacks_marked_record() && step.in_isr()).given(step.in_isr()),
@@ -228,23 +262,28 @@ pub const EARLIER_COMMITS: &Counter = &Counter {
 /// Finds a leader that commits too late.
 const HIGH_WATERMARK_ADVANCES: &Counter = &Counter {
     info: shared(Property::HighWatermarkAdvances),
-    is_promised: |it| Property::HighWatermarkAdvances.applies(&Subject::of(&it.profile())),
+    is_promised: |setting| {
+        Property::HighWatermarkAdvances.applies(&Subject::of(&setting.profile()))
+    },
     // Hidden followers hold the high watermark back without a reason.
     applies: |setting| setting.hidden == 0,
     update: |step| {
-        violated_if(step.effect.advances == Some(false)).given(step.effect.advances.is_some())
+        let is_tested = step.effect.advances.is_some();
+        let is_stuck = step.effect.advances == Some(false);
+        violated_if(is_stuck).given(is_tested)
     },
     explain: |_| "the high watermark is below every replica that it may wait for".into(),
     ..DEFAULTS
 };
 
+/// Finds a lag that jumps: by more records than a step appends, or by more time than the step takes.
 const MONOTONE: &Counter = &Counter {
     info: PropertyInfo::guarantee(
         "monotone",
         "a follower's lag grows only as records arrive or time passes",
         "a step was taken",
     ),
-    update: |step| violated_if(step.effect.lag_rose).given(true),
+    update: |step| violated_if(step.effect.lag_rose).in_every_step(),
     explain: |_| "a follower's lag has risen without an append, or faster than the clock".into(),
     ..DEFAULTS
 };
@@ -259,7 +298,7 @@ pub const LEAVES_ISR: &Counter = &Counter {
     applies: Setting::may_stop,
     update: |step| {
         let is_behind = step.lags_in_isr() && !step.keeps_up();
-        let fetches = step.action.fetcher() == Some(1);
+        let fetches = step.action.is_fetch_of_broker_2();
         step.ticks_while(is_behind && !fetches).given(is_behind)
     },
     limit: Limit::FiniteTime,
@@ -278,17 +317,26 @@ pub const COMMITS_RESUME: &Counter = &Counter {
         "a tick with an append ends, and the ISR has enough members",
     ),
     focus: Focus::RecordAge,
-    update: |step @ Step { before, after, .. }| {
+    update: |step| {
+        let Step {
+            setting,
+            before,
+            after,
+            ..
+        } = step;
+
+        // A tick that ends without an append interrupts the load, and so restarts the count.
         let is_tick = step.action == Action::Tick;
         let has_load = !is_tick || before.appended;
-        let must_commit = has_load && after.isr_size() >= step.setting.members_to_commit();
+        let must_commit = has_load && after.isr_size() >= setting.members_to_commit();
         let is_waiting = must_commit && after.is_below_mark(after.high_watermark);
-        let counts = if step.setting.hidden == 0 {
+
+        let adds_delay = if setting.hidden == 0 {
             is_tick
         } else {
             blocks_commit(step)
         };
-        Update::count(counts, is_waiting).given(must_commit && is_tick)
+        Update::count_while(adds_delay, is_waiting).given(must_commit && is_tick)
     },
     limit: Limit::FiniteDelay,
     explain: |end| {
@@ -309,14 +357,20 @@ pub const COMMITS_RESUME: &Counter = &Counter {
 
 /// Whether broker 2 blocks the marked record after an ISR check, or at an append from outside the ISR.
 ///
-/// Hidden followers can delay a record forever, so its time says nothing. But a limit on these events is enough.
-/// Each follower then has only a few of them, so there is a check period without any. In that period, only ISR members
-/// block the record at an append. The next ISR check removes all members that still block it, and so commits it.
+/// Hidden followers can delay a record forever, so its waiting time says nothing. [`COMMITS_RESUME`] counts these
+/// events instead. A limit on them implies a limit on the time in a real cluster:
+///
+/// 1. Each follower has only a few of these events, so there is a check period without any.
+/// 2. In that period, only ISR members block the record at an append.
+/// 3. The next ISR check removes all members that still block the record, and so commits it.
+///
 /// This relies on [`HAS_COMMITTED`]: a member that stays cannot stop blocking a record that it lacks.
 fn blocks_commit(step: &Step<'_>) -> bool {
     step.effect.blocks_mark && (step.action == Action::Check || !step.in_isr())
 }
 
+/// Rejects a rule that never lets a recovered follower back in.
+///
 /// The ticket's rule violates this: a leader that is alone commits each record before the follower can fetch it.
 pub const REJOINS_ISR: &Counter = &Counter {
     info: PropertyInfo::guarantee(
@@ -328,7 +382,7 @@ pub const REJOINS_ISR: &Counter = &Counter {
     update: |step| {
         let waits = step.keeps_up() && !step.in_isr();
         // The fetch that adds the follower counts too, so an immediate return has the bound 0.
-        let has_waited = step.keeps_up() && !step.before.in_isr(0);
+        let has_waited = step.keeps_up() && !step.was_in_isr();
         step.ticks_while(waits).given(waits || has_waited)
     },
     limit: Limit::FiniteTime,
@@ -345,7 +399,7 @@ pub const NO_FLAPPING: &Counter = &Counter {
         "broker 2 keeps up",
     ),
     applies: Setting::may_recover,
-    update: |step| Update::count(step.effect.removed, step.keeps_up()).given(step.keeps_up()),
+    update: |step| Update::count_while(step.effect.removed, step.keeps_up()).given(step.keeps_up()),
     limit: Limit::FiniteRemovals,
     explain: |end| {
         let removals = counted(end.value, "removal");
@@ -355,6 +409,7 @@ pub const NO_FLAPPING: &Counter = &Counter {
     ..DEFAULTS
 };
 
+/// Asks whether a follower can meet the conditions for leaving and for joining the ISR at the same time.
 const NO_INSTANT_REJOIN: &Counter = &Counter {
     info: PropertyInfo::probe(
         "no-instant-rejoin",
@@ -368,6 +423,7 @@ const NO_INSTANT_REJOIN: &Counter = &Counter {
     ..DEFAULTS
 };
 
+/// Measures how long the leader still sees a lag after the last append.
 const LAG_DRAINS: &Counter = &Counter {
     info: PropertyInfo::probe(
         "lag-drains",
@@ -377,7 +433,8 @@ const LAG_DRAINS: &Counter = &Counter {
     is_optional: true,
     applies: Setting::may_recover,
     update: |step| {
-        let drains = step.follower().known_leo > 0 && !matches!(step.action, Action::Append(_));
+        let has_lag = step.follower().known_leo > 0;
+        let drains = has_lag && !matches!(step.action, Action::Append(_));
         step.ticks_while(drains && step.keeps_up())
             .given(step.keeps_up())
     },
@@ -386,6 +443,7 @@ const LAG_DRAINS: &Counter = &Counter {
     ..DEFAULTS
 };
 
+/// Measures how long a leader that is the only ISR member leaves records uncommitted.
 const COMMITS_ALONE: &Counter = &Counter {
     info: PropertyInfo::probe(
         "commits-alone",
@@ -396,7 +454,8 @@ const COMMITS_ALONE: &Counter = &Counter {
     applies: |setting| setting.may_stop() && setting.hidden == 0,
     update: |step| {
         let is_alone = step.after.isr.count_ones() == 1;
-        step.ticks_while(is_alone && step.after.high_watermark > 0)
+        let has_uncommitted = step.after.high_watermark > 0;
+        step.ticks_while(is_alone && has_uncommitted)
             .given(is_alone)
     },
     limit: Limit::FiniteTime,

@@ -1,9 +1,10 @@
 //! The finite state of the model, and its conversion to and from a [`PartitionLeader`].
 //!
-//! It merges protocol states that no rule can distinguish:
+//! A step *expands* a [`State`] into a real leader, runs the protocol's code, and *compresses* the result again.
+//! Compressing merges protocol states that no rule can distinguish:
 //!
 //! - **Offsets** become distances below the leader's log end offset, in batches. Distances are exact
-//!   up to a limit, such as M for `max-messages`. Beyond that, the gaps between neighbours are exact
+//!   up to a limit, such as `replica.lag.max.messages`. Beyond that, the gaps between neighbours are exact
 //!   up to another limit; with 0, only the order is kept. An append shifts all distances and a fetch
 //!   copies one, so steps preserve this. A partial read creates an offset at any
 //!   [`Position`](super::Position).
@@ -12,7 +13,11 @@
 //!   follower has reached it.
 //! - The details of a **partial read** are dropped if the rule only asks whether the read was complete.
 //!
-//! `custom/analysis.rs` finds these limits for the user's rules and invariants. A bisimulation test compares this with the unbounded protocol on random runs.
+//! For example, the log ends at 60, the high watermark is 52, and a follower is at 42. If only the order is kept,
+//! their distances are 0, 1 and 2.
+//!
+//! `custom/analysis.rs` finds these limits for the user's rules and invariants. A bisimulation test compares this with
+//! the unbounded protocol on random runs.
 
 use std::hash::{Hash, Hasher};
 
@@ -30,22 +35,34 @@ pub type Leader = PartitionLeader<3>;
 /// The distance of an unknown offset, which is −1 in Kafka.
 pub const UNKNOWN: u8 = u8::MAX;
 
-/// The clock of an expanded leader, in ticks.
+/// The slot of broker 2, the follower that the built-in properties are about. The leader has slot 0.
+pub(super) const BROKER_2_SLOT: usize = 1;
+
+/// The index of broker 2 in lists of followers, which omit the leader.
+pub(super) const BROKER_2_INDEX: usize = 0;
+
+/// The clock of an expanded leader, in ticks. It exceeds every age, so no time is negative.
 pub(super) const NOW: i64 = 1_000;
 
-/// The log end offset of an expanded leader, in batches.
+/// The log end offset of an expanded leader, in batches. It exceeds every distance, so no known offset is negative.
 pub(super) const LEO: Offset = 1_000;
 
 /// The number of offsets in a state, beside the leader's log end offset. See [`State::distances`].
 pub(super) const OFFSETS: usize = 9;
 
+// The indices in `State::distances`. See also `follower_entries`.
+const HIGH_WATERMARK_ENTRY: usize = 0;
+const EPOCH_START_ENTRY: usize = 1;
+const MARK_ENTRY: usize = 2;
+const FIRST_FOLLOWER_ENTRY: usize = 3;
+
 /// The state of one follower. Offsets are distances below the leader's log end offset, and ages are
 /// in ticks.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Follower {
-    /// Its log end offset as the leader knows it; [`UNKNOWN`] before its first fetch.
+    /// The follower's log end offset as the leader knows it; [`UNKNOWN`] before its first fetch.
     pub(crate) known_leo: u8,
-    /// Its actual log end offset, which is its next fetch offset.
+    /// The follower's actual log end offset, which is its next fetch offset.
     pub actual_leo: u8,
     /// The leader's log end offset at its last fetch; [`UNKNOWN`] before the first, or if the rule
     /// does not use it.
@@ -54,9 +71,9 @@ pub struct Follower {
     pub caught_up_age: u8,
     /// Age of its last fetch: 0 when it has fetched in this tick.
     pub fetch_age: u8,
-    /// `since_isr_change`; 0 if the rule does not read it.
+    /// Ticks since the follower joined or left the ISR; 0 if the rule does not read `since_isr_change`.
     pub(crate) isr_change_age: u8,
-    /// `timer`; 0 if the rule does not read it.
+    /// Ticks since the rule restarted the follower's timer; 0 if the rule does not read `timer`.
     pub(crate) timer_age: u8,
     /// Whether it must fetch at least once every [`Setting::gap`] ticks from now on.
     pub diligent: bool,
@@ -91,7 +108,7 @@ impl Hash for Follower {
 /// The state of a leader and its followers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct State {
-    /// With one follower, the second entry is all zeros.
+    /// Brokers 2 and 3. With one follower, the second entry is all zeros.
     pub followers: [Follower; 2],
     /// The high watermark, as a distance.
     pub high_watermark: u8,
@@ -117,7 +134,8 @@ pub struct State {
 impl State {
     /// Whether the follower at `index`, 0 or 1, is in the ISR.
     pub fn in_isr(&self, index: usize) -> bool {
-        self.isr & (2 << index) != 0
+        let slot = index + 1;
+        self.isr & (1 << slot) != 0
     }
 
     /// Returns the size of the ISR, with the leader and the hidden members.
@@ -150,7 +168,7 @@ impl State {
 /// A state in the protocol's own types.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Expanded {
-    /// Its offsets are in records, and its times in milliseconds.
+    /// The leader, with offsets in records and times in milliseconds.
     pub leader: Leader,
     /// The log end offset of each follower.
     pub actual_leo: [Offset; 2],
@@ -166,11 +184,11 @@ impl Expanded {
     /// Returns the offsets in the order of [`State::distances`]. One that the state does not keep is −1.
     pub(super) fn offsets(&self, setting: &Setting) -> [Offset; OFFSETS] {
         let mut offsets = [UNKNOWN_OFFSET; OFFSETS];
-        offsets[0] = self.leader.high_watermark();
+        offsets[HIGH_WATERMARK_ENTRY] = self.leader.high_watermark();
         if epoch_matters(setting, self) {
-            offsets[1] = self.leader.epoch_start_offset();
+            offsets[EPOCH_START_ENTRY] = self.leader.epoch_start_offset();
         }
-        offsets[2] = self.mark;
+        offsets[MARK_ENTRY] = self.mark;
 
         let uses_last_fetch = setting.own_rule().is_some()
             || matches!(
@@ -204,7 +222,7 @@ impl Expanded {
 
 /// Returns the indices in [`State::distances`] of the follower at `index`.
 fn follower_entries(index: usize) -> [usize; 3] {
-    let first = 3 + 3 * index;
+    let first = FIRST_FOLLOWER_ENTRY + 3 * index;
     [first, first + 1, first + 2]
 }
 
@@ -235,9 +253,11 @@ pub(super) fn expand_with(
     };
     let isr = ReplicaSet::from_bits(u32::from(state.isr));
     let mut leader = Leader::restored(followers + 1, 0, log, offset(state.epoch_start), isr);
+
     let mut actual_leo = [0; 2];
     for (index, follower) in state.followers.iter().take(followers).enumerate() {
         actual_leo[index] = offset(follower.actual_leo);
+
         // Before the first fetch Kafka stores −1 or 0, which means never.
         let fetch_time = if follower.known_leo == UNKNOWN {
             TimeMs::ZERO
@@ -258,6 +278,7 @@ pub(super) fn expand_with(
             restarted: time(follower.timer_age),
         };
     }
+
     Expanded {
         leader,
         actual_leo,
@@ -281,9 +302,9 @@ pub fn compress(setting: &Setting, expanded: &Expanded, rest: &State) -> State {
     );
 
     let mut state = *rest;
-    state.high_watermark = distances[0];
-    state.epoch_start = distances[1];
-    state.mark = distances[2];
+    state.high_watermark = distances[HIGH_WATERMARK_ENTRY];
+    state.epoch_start = distances[EPOCH_START_ENTRY];
+    state.mark = distances[MARK_ENTRY];
     state.hidden_members = expanded.hidden_members;
     state.isr = leader.isr().bits() as u8;
 
@@ -292,15 +313,20 @@ pub fn compress(setting: &Setting, expanded: &Expanded, rest: &State) -> State {
         elapsed => (elapsed / setting.tick_ms) as u8,
     };
     for index in 0..followers {
-        let (tracked, timers) = (leader.follower(index + 1), leader.timers(index + 1));
+        let tracked = leader.follower(index + 1);
+        let timers = leader.timers(index + 1);
         let follower = &mut state.followers[index];
+
         let [known_leo, actual_leo, leader_leo_at_fetch] = follower_entries(index);
         follower.known_leo = distances[known_leo];
         follower.actual_leo = distances[actual_leo];
         follower.leader_leo_at_fetch = distances[leader_leo_at_fetch];
+
         follower.caught_up_age = age(tracked.last_caught_up, kept.caught_up_cap);
         follower.isr_change_age = age(timers.isr_changed, kept.isr_change_cap);
         follower.timer_age = age(timers.restarted, kept.timer_cap);
+
+        // The time of a forgotten fetch only matters for `since_fetch`, and for the limit of one fetch in a tick.
         if !follower.diligent && expanded.forgets_last_fetch(setting, index) {
             follower.fetch_age = follower.fetch_age.min(kept.fetch_cap.max(1));
         }
@@ -314,15 +340,19 @@ fn epoch_matters(setting: &Setting, expanded: &Expanded) -> bool {
     let is_below = |offset: Offset| offset < leader.epoch_start_offset();
     let slots = || 1..=usize::from(setting.followers);
     let fetches_below = slots().any(|slot| is_below(expanded.actual_leo[slot - 1]));
-    if setting
+
+    let reads_epoch_start = setting
         .custom
         .as_deref()
-        .is_some_and(|custom| custom.reads(RuleQuantity::EpochStart.name()))
-    {
+        .is_some_and(|custom| custom.reads(RuleQuantity::EpochStart.name()));
+    if reads_epoch_start {
+        // The user's rule may compare it with any offset.
         let mut tracked = slots().map(|slot| leader.follower(slot));
         fetches_below
             || is_below(leader.high_watermark())
-            || tracked.any(|it| is_below(it.log_end_offset.min(it.last_fetch_leader_leo)))
+            || tracked.any(|follower| {
+                is_below(follower.log_end_offset.min(follower.last_fetch_leader_leo))
+            })
     } else {
         fetches_below && setting.isr_profile.rules().join == JoinRule::AtHighWatermarkAndEpochStart
     }
@@ -340,25 +370,29 @@ fn shorten(
     exact_up_to: i64,
     gaps_up_to: i64,
 ) -> [u8; OFFSETS] {
-    // Each step of a search sorts these, so a distance and its index share one number.
+    // Each step of a search sorts the distances, so each shares one number with its index, which has the low bits.
+    const INDEX_BITS: u32 = 4;
+    const INDEX_MASK: usize = (1 << INDEX_BITS) - 1;
     let mut entries = [0; OFFSETS];
     let mut count = 0;
     for (index, offset) in offsets.into_iter().enumerate() {
-        entries[count] = (leo - offset) << 4 | index as i64;
+        entries[count] = (leo - offset) << INDEX_BITS | index as i64;
+        // This skips an unknown offset without a branch: the next entry overwrites it.
         count += usize::from(offset >= 0);
     }
     entries[..count].sort_unstable();
 
+    // Walk away from the log end. Cut each long gap, but never move a distance into the exact range.
     let mut shortened = [UNKNOWN; OFFSETS];
-    let mut previous = 0;
+    let mut previous_distance = 0;
     let mut short = 0;
     for &entry in &entries[..count] {
-        let distance = (entry >> 4) / batch;
-        let after_gap = short + (distance - previous).min(gaps_up_to + 1);
-        previous = distance;
+        let distance = (entry >> INDEX_BITS) / batch;
+        let after_gap = short + (distance - previous_distance).min(gaps_up_to + 1);
+        previous_distance = distance;
         short = after_gap.max(distance.min(exact_up_to + 1));
         assert!(short < UNKNOWN.into(), "a distance of {short} does not fit");
-        shortened[entry as usize & 15] = short as u8;
+        shortened[entry as usize & INDEX_MASK] = short as u8;
     }
     shortened
 }

@@ -16,6 +16,7 @@ use itertools::{Itertools, iproduct};
 use super::LagModel;
 use crate::check::budget::Budget;
 
+/// A formula, or an expression within it.
 type Part = Expression<LagInput>;
 
 /// The distances between two offsets that are tried, in records. No real log is longer than the last.
@@ -72,6 +73,8 @@ pub(super) fn untested<M: LagModel>(
                 formula.name
             ));
         }
+
+        // More inputs are only needed while some part is untested.
         if names.is_empty() && !searched.is_empty() {
             break;
         }
@@ -119,6 +122,7 @@ fn is_right_only_if_small(formula: &Part, searched: &[LagInputs], possible: &[La
     !searched.is_empty() && searched.iter().all(agrees) && !possible.iter().all(agrees)
 }
 
+/// Evaluates a part. `inputs` must have every value that it reads.
 fn value(part: &Part, inputs: &LagInputs) -> i64 {
     part.evaluate(&|input| inputs.get(input).expect("a lag was computed from it"))
 }
@@ -141,8 +145,11 @@ fn add_inputs<M: LagModel>(
             let Some(next) = model.next_state(&state, action.clone()) else {
                 continue;
             };
-            let inputs = model.inputs_after(&action, &next);
-            searched.extend(inputs.filter(|inputs| !searched.contains(inputs)));
+            if let Some(inputs) = model.inputs_after(&action, &next)
+                && !searched.contains(&inputs)
+            {
+                searched.push(inputs);
+            }
 
             if visited.insert(hasher.hash_one(&next)) {
                 budget.poll(visited.len())?;

@@ -1,4 +1,10 @@
 //! The parts that the models of a mirror's lag and of a share group's lag have in common.
+//!
+//! Mirrors and share groups are *readers* of a partition. A reader's *backlog* is the number of records that it has
+//! left to process. A *formula* computes the *lag* from a few offsets, and that lag should equal the backlog.
+//!
+//! Each model implements [`LagModel`]. `selection.rs` then builds a model for each formula and set of faults,
+//! `search.rs` searches them, and `summary.rs` words the result.
 
 mod coverage;
 mod rises;
@@ -24,13 +30,13 @@ const NO_FAULT: &str = "no-fault";
 /// A kind of fault. A *condition* allows any number of kinds, and is written as `restart+gaps`.
 pub(crate) struct Fault<Constants> {
     pub name: &'static str,
-    /// Its phrase in the summary, such as "after a restart".
+    /// The fault's phrase in the summary, such as "after a restart".
     pub when: &'static str,
-    /// Its definition, as a sentence.
+    /// A sentence that defines the fault.
     pub about: &'static str,
-    /// Whether it is checked without `--condition` or `--all`.
+    /// Whether the fault is checked without `--condition` or `--all`.
     pub is_default: bool,
-    /// Adds it to a bound.
+    /// Changes a model's constants so that the fault can happen.
     pub allow: fn(&mut Constants),
 }
 
@@ -42,7 +48,7 @@ pub(crate) trait LagModel: Describe {
     type Constants: Copy + 'static;
 
     const READER: ReaderKind;
-    /// In the order of the results.
+    /// All built-in profiles, in the order of the results.
     const PROFILES: &[Self::Profile];
     /// The profiles that are checked without `--profile`, `--rule` or `--all`.
     const DEFAULT_PROFILES: &[Self::Profile];
@@ -52,6 +58,7 @@ pub(crate) trait LagModel: Describe {
     const PROVISO: &str;
     /// Defines the names in the recommended formula.
     const INPUTS: &str;
+    /// The kinds of fault that `--condition` accepts.
     const FAULTS: &[Fault<Self::Constants>];
 
     /// Returns the name that `--profile` takes.

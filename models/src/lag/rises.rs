@@ -1,4 +1,7 @@
-//! The history that decides whether a lag is monotone.
+//! The history that decides whether a lag is *monotone*, which means that it never rises without new records.
+//!
+//! A rise is *real* if the backlog, the number of records left to process, has risen too. For example, a mirror that
+//! restarts must copy some records again. A lag that rises *alone* is an error of its formula.
 
 use isrlab_checker::PropertyInfo;
 use isrlab_sim::properties::Property;
@@ -20,7 +23,7 @@ pub(crate) struct Rises {
     backlog_rose: bool,
     /// The last step reported a higher lag.
     pub rose: bool,
-    /// It did so although the backlog had not risen.
+    /// The last step reported a higher lag, although the backlog had not risen.
     pub rose_alone: bool,
 }
 
@@ -30,6 +33,7 @@ impl Rises {
         self.last.map(|report| report.lag)
     }
 
+    /// Clears the flags that describe only the last step.
     pub(crate) fn begin_step(&mut self) {
         self.rose = false;
         self.rose_alone = false;
@@ -42,7 +46,8 @@ impl Rises {
 
     /// Compares a report with the previous one.
     pub(crate) fn report(&mut self, report: LagReport) {
-        self.rose = self.last.and_then(|last| report.rise_since(last)) > Some(0);
+        let rise = self.last.and_then(|last| report.rise_since(last));
+        self.rose = rise.is_some_and(|records| records > 0);
         self.rose_alone = self.rose && !self.backlog_rose;
         self.backlog_rose = false;
         self.last = Some(report);
@@ -50,7 +55,8 @@ impl Rises {
 
     /// Concludes a counterexample whose last step reported a higher lag.
     pub(crate) fn explain(self, before: Self, backlog: i64) -> String {
-        let [from, to] = [before, self].map(|it| or_unknown(it.last_lag()));
+        let from = or_unknown(before.last_lag());
+        let to = or_unknown(self.last_lag());
         let change = if self.rose_alone {
             "did not rise"
         } else {

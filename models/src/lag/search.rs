@@ -1,4 +1,8 @@
 //! Searches the selected formulas, and compares them with the recommended one.
+//!
+//! Some faults make even the recommended formula wrong. A violation that it shares is *excused*, so it does not fail
+//! the check of another formula. A *condition* is the set of faults in one search, and a *cell* is the result for one
+//! property in one search.
 
 use isrlab_checker::{Report, Verdict};
 use itertools::Itertools;
@@ -22,14 +26,15 @@ pub(crate) fn search_all<M: LagModel>(
     request.validate_for(results.check, &spaces, &table)?;
 
     // Unless it is selected too, the recommended formula gets no cells. So `--require` ignores it.
-    let selected = spaces.len();
+    let selected_count = spaces.len();
     let with_faults = || selection.cases.iter().filter(|case| case.has_faults());
     if !selection.profiles.contains(&M::RECOMMENDED) && !request.stops_at_counterexample {
         spaces.extend(with_faults().map(|case| case.built_in(M::RECOMMENDED)));
     }
+
     let mut reports = search.run(&spaces, &table);
-    let references = reports.split_off(selected.min(reports.len()));
-    results.add(&spaces[..selected], reports);
+    let references = reports.split_off(selected_count.min(reports.len()));
+    results.add(&spaces[..selected_count], reports);
     results.reports.extend(references);
     results.sentences = sentences(results);
 

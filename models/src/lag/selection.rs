@@ -1,4 +1,7 @@
-//! Builds the models that the arguments of a check select.
+//! Builds the models that the arguments of a lag check select: one for each formula and condition.
+//!
+//! A formula is a built-in *profile* (`--profile`) or the user's *own* (`--rule`). A *condition* (`--condition`) names
+//! the faults that may happen in one search, such as `restart+gaps`.
 
 use std::sync::Arc;
 
@@ -14,6 +17,7 @@ use crate::parameter::{Parameter, Values};
 /// The kinds of fault that one search allows, in the order of [`LagModel::FAULTS`].
 type Condition<M> = Vec<&'static Fault<<M as LagModel>::Constants>>;
 
+/// The declaration of `--set`.
 pub(crate) const SET: Parameter = Parameter::names(
     "set",
     Vec::new,
@@ -21,12 +25,14 @@ pub(crate) const SET: Parameter = Parameter::names(
 )
 .any_text("KEY=VALUE");
 
+/// Declares `--rule` with this help text.
 pub(crate) const fn rule_parameter(about: &'static str) -> Parameter {
     Parameter::names("rule", Vec::new, about)
         .any_text("FILE|EXPRESSION")
         .selects_subject()
 }
 
+/// Declares `--condition` for the faults of a model.
 pub(crate) const fn condition_parameter<M: LagModel>() -> Parameter {
     let about = "Check only with this fault; repeatable. A+B allows both faults in one run";
     Parameter::names("condition", condition_names::<M>, about).any_text("NAME")
@@ -37,15 +43,17 @@ fn condition_names<M: LagModel>() -> Vec<&'static str> {
     [NO_FAULT].into_iter().chain(faults).collect()
 }
 
+/// Parses a text such as `restart+gaps`. Fails if a fault is unknown or repeated.
 fn parse_condition<M: LagModel>(text: &str) -> Result<Condition<M>, CheckError> {
     let names = text.split('+').collect_vec();
     let faults = M::FAULTS
         .iter()
-        .filter(|it| names.contains(&it.name))
+        .filter(|fault| names.contains(&fault.name))
         .collect_vec();
     if faults.len() == names.len() || text == NO_FAULT {
         return Ok(faults);
     }
+
     Err(CheckError::Invalid(format!(
         "--condition {text} is invalid; accepted are {}, or different faults joined with +, such as {}+{}",
         condition_names::<M>().join(", "),
@@ -54,12 +62,13 @@ fn parse_condition<M: LagModel>(text: &str) -> Result<Condition<M>, CheckError> 
     )))
 }
 
+/// Returns the conditions to search: those of `--condition`, or else the defaults.
 fn conditions<M: LagModel>(values: &Values) -> Result<Vec<Condition<M>>, CheckError> {
     let mut names = values.names("condition");
     if names.is_empty() {
         let faults = M::FAULTS
             .iter()
-            .filter(|it| it.is_default || values.is_given("all"));
+            .filter(|fault| fault.is_default || values.is_given("all"));
         names.push(NO_FAULT);
         names.extend(faults.map(|fault| fault.name));
     } else if !values.expects_documented() {
@@ -73,13 +82,15 @@ fn conditions<M: LagModel>(values: &Values) -> Result<Vec<Condition<M>>, CheckEr
 /// Returns the user's formulas: those that `--profile` names, or all if it names none of them.
 fn own_formulas<M: LagModel>(values: &Values) -> Result<Vec<Arc<OwnFormula>>, CheckError> {
     let mut formulas = values.definitions.formulas_for(M::READER)?;
-    let mut built_in = M::PROFILES.iter().map(|&it| M::name_of(it));
-    if let Some(name) = built_in.find(|name| formulas.iter().any(|it| it.name == *name)) {
+    let mut built_in = M::PROFILES.iter().map(|&profile| M::name_of(profile));
+    if let Some(name) = built_in.find(|name| formulas.iter().any(|formula| formula.name == *name)) {
         return Err(CheckError::Invalid(format!(
             "--rule: {name} is a built-in profile; give your formula another name"
         )));
     }
-    let is_named = |it: &Arc<OwnFormula>| values.names("profile").contains(&it.name.as_str());
+
+    let is_named =
+        |formula: &Arc<OwnFormula>| values.names("profile").contains(&formula.name.as_str());
     if formulas.iter().any(is_named) {
         formulas.retain(is_named);
     }
@@ -132,9 +143,9 @@ impl<M: LagModel> Selection<M> {
 
 /// A condition within the selected bound: one column of the results.
 pub(super) struct Case<M: LagModel> {
-    /// The value of `--condition` that selects it.
+    /// The value of `--condition` that selects this case.
     pub name: String,
-    /// Its phrase in the summary, such as "after a restart".
+    /// The case's phrase in the summary, such as "after a restart".
     when: String,
     pub constants: M::Constants,
 }
@@ -165,15 +176,18 @@ impl<M: LagModel> Case<M> {
         self.name != NO_FAULT
     }
 
+    /// Returns the model of a user's formula, which gets the inputs of the recommended profile.
     pub(super) fn model_of(&self, formula: &Arc<OwnFormula>) -> M {
         M::build(M::RECOMMENDED, Some(Arc::clone(formula)), self.constants)
     }
 
+    /// Returns the search of a built-in profile under this condition.
     pub(super) fn built_in(&self, profile: M::Profile) -> StateSpace {
         let model = M::build(profile, None, self.constants);
         self.state_space(M::name_of(profile), M::about(profile), model)
     }
 
+    /// Returns the search of a user's formula under this condition.
     fn own(&self, formula: &Arc<OwnFormula>) -> StateSpace {
         let recommended = M::name_of(M::RECOMMENDED);
         let about = format!(

@@ -1,4 +1,10 @@
 //! The answer of a lag check: which formula to use, when it is monotone, and when it is wrong.
+//!
+//! A lag is *monotone* if it never rises without new records. It is *wrong* if it differs from the backlog, which is
+//! the number of records left to process. A *profile* is a formula, and a *condition* is a set of faults.
+//!
+//! If the user selects no formula (`expects_documented`), the summary recommends one. Otherwise it says whether each
+//! selected formula passes, and under which conditions its lag rises or is wrong.
 
 use isrlab_checker::{PropertyKind, Verdict};
 use isrlab_sim::properties::{Property, lag};
@@ -15,7 +21,9 @@ use crate::text::listed;
 #[derive(Clone, Copy)]
 struct Search<'a> {
     profile: &'a str,
+    /// The condition as a phrase, such as "after a restart".
     when: &'a str,
+    /// The result for each property.
     cells: &'a [Cell],
 }
 
@@ -23,7 +31,7 @@ impl<'a> Search<'a> {
     fn has(self, property: &str, verdict: Verdict) -> bool {
         self.cells
             .iter()
-            .any(|it| it.property == property && it.verdict == verdict)
+            .any(|cell| cell.property == property && cell.verdict == verdict)
     }
 
     fn violates(self, property: Property) -> bool {
@@ -33,13 +41,14 @@ impl<'a> Search<'a> {
     fn guarantees(self) -> impl Iterator<Item = &'a Cell> {
         self.cells
             .iter()
-            .filter(|it| it.kind == PropertyKind::Guarantee)
+            .filter(|cell| cell.kind == PropertyKind::Guarantee)
     }
 
+    /// Whether the lag can exceed the backlog. A lag that is inexact but never too low must be too high.
     fn is_too_high(self) -> bool {
+        let is_never_too_low = self.has(Property::LagNeverUnderstated.name(), Verdict::Holds);
         self.violates(Property::LagNeverOverstated)
-            || self.violates(Property::LagExact)
-                && self.has(Property::LagNeverUnderstated.name(), Verdict::Holds)
+            || (self.violates(Property::LagExact) && is_never_too_low)
     }
 
     fn is_too_low(self) -> bool {
@@ -47,6 +56,7 @@ impl<'a> Search<'a> {
     }
 }
 
+/// Returns the searches of one profile. The cells of a search are neighbours in the matrix.
 fn searches<'a>(results: &'a Results, profile: &str) -> Vec<Search<'a>> {
     let chunks = results.matrix.chunk_by(|a, b| a.report == b.report);
     let search = |cells: &'a [Cell]| Search {
@@ -56,16 +66,19 @@ fn searches<'a>(results: &'a Results, profile: &str) -> Vec<Search<'a>> {
     };
     chunks
         .map(search)
-        .filter(|it| it.profile == profile)
+        .filter(|search| search.profile == profile)
         .collect()
 }
 
 /// Lists the conditions of the searches that match. `None` if there are none.
-fn when<'a>(searches: &[Search<'a>], matches: impl Fn(Search<'a>) -> bool) -> Option<String> {
+fn conditions_where<'a>(
+    searches: &[Search<'a>],
+    matches: impl Fn(Search<'a>) -> bool,
+) -> Option<String> {
     let phrases = searches
         .iter()
-        .filter(|it| matches(**it))
-        .map(|it| it.when)
+        .filter(|search| matches(**search))
+        .map(|search| search.when)
         .collect_vec();
     (!phrases.is_empty()).then(|| listed(&phrases, "and"))
 }
@@ -73,12 +86,12 @@ fn when<'a>(searches: &[Search<'a>], matches: impl Fn(Search<'a>) -> bool) -> Op
 /// Says when a lag is monotone, when it rises with the backlog, and when it rises alone.
 fn monotonicity(profile: &str, searches: &[Search<'_>]) -> Option<String> {
     let rises = |is_real| {
-        when(searches, |it| {
-            it.violates(Property::LagMonotone) && it.has(RISE_IS_REAL.name, is_real)
+        conditions_where(searches, |search| {
+            search.violates(Property::LagMonotone) && search.has(RISE_IS_REAL.name, is_real)
         })
     };
     let clauses = [
-        when(searches, |it| it.has(MONOTONE.name, Verdict::Holds))
+        conditions_where(searches, |search| search.has(MONOTONE.name, Verdict::Holds))
             .map(|when| format!("is monotone {when}")),
         rises(Verdict::Holds)
             .map(|when| format!("can rise {when}, but then the backlog rises too")),
@@ -92,9 +105,9 @@ fn monotonicity(profile: &str, searches: &[Search<'_>]) -> Option<String> {
 /// Says under which faults a lag can be wrong.
 fn errors(profile: &str, searches: &[Search<'_>]) -> Option<String> {
     let clauses = [
-        when(searches, Search::is_too_low).map(|when| format!("can be too low {when}")),
-        when(searches, |it| {
-            it.is_too_high() || it.violates(Property::LagReachesZero)
+        conditions_where(searches, Search::is_too_low).map(|when| format!("can be too low {when}")),
+        conditions_where(searches, |search| {
+            search.is_too_high() || search.violates(Property::LagReachesZero)
         })
         .map(|when| format!("can be too high, or never reach 0, {when}")),
     ];
@@ -109,22 +122,41 @@ fn sentences(subject: &str, clauses: impl IntoIterator<Item = Option<String>>) -
 
 /// Says how a lag is wrong in a search without faults.
 fn flaws(search: Search<'_>) -> Option<String> {
+    let mut adjectives = Vec::new();
+    if search.is_too_high() {
+        adjectives.push("too high");
+    }
+    if search.is_too_low() {
+        adjectives.push("too low");
+    }
+    if search.violates(Property::LagNeverNegative) {
+        adjectives.push("negative");
+    }
+
+    let wrong = (!adjectives.is_empty()).then(|| format!("can be {}", listed(&adjectives, "or")));
     let stuck = search
         .violates(Property::LagReachesZero)
         .then(|| "may never reach 0".to_owned());
-    let wrong = [
-        search.is_too_high().then_some("too high"),
-        search.is_too_low().then_some("too low"),
-        search
-            .violates(Property::LagNeverNegative)
-            .then_some("negative"),
-    ];
-    let wrong = wrong.into_iter().flatten().collect_vec();
-    let wrong = (!wrong.is_empty()).then(|| format!("can be {}", listed(&wrong, "or")));
     sentences(
         &format!("Even {NO_FAULTS}, the formula {}", search.profile),
         [wrong, stuck],
     )
+}
+
+/// Lists the guarantees that a profile violates in the cells that match. `None` if there are none.
+fn violated_guarantees(
+    results: &Results,
+    profile: &str,
+    matches: &dyn Fn(&Cell) -> bool,
+) -> Option<String> {
+    let properties = searches(results, profile)
+        .into_iter()
+        .flat_map(Search::guarantees)
+        .filter(|cell| cell.verdict == Verdict::Violated && matches(cell))
+        .map(|cell| &*cell.property)
+        .unique()
+        .collect_vec();
+    (!properties.is_empty()).then(|| listed(&properties, "and"))
 }
 
 /// Says why each selected formula fails or passes. The failures come first.
@@ -134,14 +166,8 @@ fn verdicts<M: LagModel>(results: &Results) -> Vec<String> {
     let mut passes = Vec::new();
 
     for name in results.matrix.iter().map(|cell| &*cell.profile).unique() {
-        let violated = |matches: &dyn Fn(&Cell) -> bool| {
-            let cells = searches(results, name)
-                .into_iter()
-                .flat_map(Search::guarantees);
-            let cells = cells.filter(|cell| cell.verdict == Verdict::Violated && matches(cell));
-            let properties = cells.map(|cell| &*cell.property).unique().collect_vec();
-            (!properties.is_empty()).then(|| listed(&properties, "and"))
-        };
+        let violated =
+            |matches: &dyn Fn(&Cell) -> bool| violated_guarantees(results, name, matches);
 
         if let Some(required) = violated(&|cell| results.gate.requires(&cell.property)) {
             failures.push(format!("{name} violates {required}, which you require."));
@@ -152,6 +178,8 @@ fn verdicts<M: LagModel>(results: &Results) -> Vec<String> {
                 "{name} violates {broken} where the recommended formula, {recommended}, does not."
             ));
         }
+
+        // An incomplete search cannot show that a formula passes.
         if violated(&|cell| cell.fails).is_some() || results.reached_limit().is_some() {
             continue;
         }
@@ -163,7 +191,10 @@ fn verdicts<M: LagModel>(results: &Results) -> Vec<String> {
         } else if name == recommended {
             format!("{name} is the recommended formula. It violates guarantees only after faults.")
         } else {
-            format!("{name} violates guarantees only where the recommended formula, {recommended}, does too. The search has few records; --records N tries more.")
+            format!(
+                "{name} violates guarantees only where the recommended formula, {recommended}, does too. \
+                 The search has few records; --records N tries more."
+            )
         });
     }
     [failures, passes].concat()
@@ -171,15 +202,16 @@ fn verdicts<M: LagModel>(results: &Results) -> Vec<String> {
 
 /// Recommends a formula that keeps every guarantee without faults, and says what faults do to it.
 fn recommendation<M: LagModel>(searches: &[Search<'_>]) -> Vec<String> {
-    let rises = when(searches, |it| {
-        it.violates(Property::LagMonotone) && it.has(RISE_IS_REAL.name, Verdict::Holds)
+    let rises = conditions_where(searches, |search| {
+        search.violates(Property::LagMonotone) && search.has(RISE_IS_REAL.name, Verdict::Holds)
     });
-    let wrong = when(searches, |it| {
-        it.is_too_high()
-            || it.is_too_low()
-            || it.violates(Property::LagReachesZero)
-            || it.has(RISE_IS_REAL.name, Verdict::Violated)
+    let wrong = conditions_where(searches, |search| {
+        search.is_too_high()
+            || search.is_too_low()
+            || search.violates(Property::LagReachesZero)
+            || search.has(RISE_IS_REAL.name, Verdict::Violated)
     });
+
     let mut lines = vec![
         format!(
             "Use the formula {}: lag = {}.",
@@ -197,29 +229,33 @@ fn recommendation<M: LagModel>(searches: &[Search<'_>]) -> Vec<String> {
     lines
 }
 
+/// Returns the sentences about the formulas: a recommendation if the results support one, or else their behaviour.
 fn answer<M: LagModel>(results: &Results) -> Vec<String> {
     let recommended = M::name_of(M::RECOMMENDED);
     let of_recommended = searches(results, recommended);
     let mut profiles = results
         .matrix
         .iter()
-        .map(|it| &*it.profile)
+        .map(|cell| &*cell.profile)
         .unique()
         .collect_vec();
     let without_faults = |profile| {
         searches(results, profile)
             .into_iter()
-            .find(|it| it.when == NO_FAULTS)
+            .find(|search| search.when == NO_FAULTS)
+    };
+    let keeps_guarantees = |search: Search<'_>| {
+        search
+            .guarantees()
+            .all(|cell| cell.verdict == Verdict::Holds)
     };
 
-    let mut lines = Vec::new();
-    let is_recommended = results.expects_documented
+    let can_recommend = results.expects_documented
         && profiles.contains(&recommended)
-        && without_faults(recommended)
-            .is_some_and(|it| it.guarantees().all(|it| it.verdict == Verdict::Holds));
-    if is_recommended {
-        lines.extend(recommendation::<M>(&of_recommended));
-        profiles.retain(|it| without_faults(it).and_then(flaws).is_some());
+        && without_faults(recommended).is_some_and(keeps_guarantees);
+    if can_recommend {
+        let mut lines = recommendation::<M>(&of_recommended);
+        profiles.retain(|profile| without_faults(profile).and_then(flaws).is_some());
         if !profiles.is_empty() {
             lines.push(format!(
                 "Other formulas can be wrong even without faults ({}).",
@@ -228,7 +264,11 @@ fn answer<M: LagModel>(results: &Results) -> Vec<String> {
         }
         return lines;
     }
-    lines.extend(profiles.iter().filter_map(|it| flaws(without_faults(it)?)));
+
+    let mut lines = profiles
+        .iter()
+        .filter_map(|profile| flaws(without_faults(profile)?))
+        .collect_vec();
     for profile in profiles {
         // The table has the results of the profiles that the user has not asked for.
         if profile == recommended || !results.expects_documented {
@@ -260,6 +300,7 @@ pub(crate) fn summarize<M: LagModel>(results: &mut Results) {
     ]
     .map(str::to_owned);
     results.terms = terms.to_vec();
+
     let mut formulas = results.profiles.clone();
     for (name, about) in &mut formulas {
         if name == M::name_of(M::RECOMMENDED) {
@@ -267,11 +308,17 @@ pub(crate) fn summarize<M: LagModel>(results: &mut Results) {
         }
     }
     results.define("Formulas (select one with --profile)", formulas);
-    let conditions = results.matrix.iter().filter_map(|it| it.condition.as_ref());
-    let names = conditions.flat_map(|it| it.split('+')).collect_vec();
-    let faults = M::FAULTS.iter().filter(|it| names.contains(&it.name));
+
+    let conditions = results
+        .matrix
+        .iter()
+        .filter_map(|cell| cell.condition.as_ref());
+    let names = conditions
+        .flat_map(|condition| condition.split('+'))
+        .collect_vec();
+    let faults = M::FAULTS.iter().filter(|fault| names.contains(&fault.name));
     results.define(
         "Faults (the columns of the table)",
-        faults.map(|it| (it.name, it.about)).collect_vec(),
+        faults.map(|fault| (fault.name, fault.about)).collect_vec(),
     );
 }

@@ -1,4 +1,7 @@
-//! The rules, the timing and the bound of the model.
+//! The formulas, the timing and the bound of the model of a mirror's lag.
+//!
+//! A formula needs the source's end offset and the last replicated offset (LRO). The end offset comes with each *poll*
+//! for records, or from a separate periodic request, a *sample*. Time passes in *ticks*, which have no real unit.
 
 use isrlab_sim::protocol::formula::Formula;
 use isrlab_sim::protocol::mirror::MirrorFormula;
@@ -13,6 +16,8 @@ pub(super) const SAMPLE_PERIOD: u8 = 2;
 pub(super) const TIME_TO_LIVE: u8 = 2;
 /// Ages stop growing here, above the bound of the property `fresh`. That keeps the state space finite.
 pub(super) const AGE_MAX: u8 = 6;
+/// The responses after the last copied record by which the lag must be 0. The first may have been in flight already.
+pub(super) const RESPONSES_TO_SETTLE: u8 = 2;
 
 /// A way to calculate the lag. LRO is the last replicated source offset.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -24,7 +29,7 @@ pub enum MirrorProfile {
 }
 
 impl MirrorProfile {
-    /// In the order of the results.
+    /// All profiles, in the order of the results.
     pub const ALL: [Self; 6] = [
         Self::Plain(MirrorFormula::Proposed14112),
         Self::Plain(MirrorFormula::Corrected14112),
@@ -68,6 +73,7 @@ impl MirrorProfile {
         self.formula() == MirrorFormula::Flushed
     }
 
+    /// Whether the profile forgets the LRO after [`TIME_TO_LIVE`].
     pub(super) fn expires(self) -> bool {
         self == Self::EndOffsetsExpiring
     }

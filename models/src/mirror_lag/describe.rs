@@ -1,4 +1,6 @@
-//! Labels and variables of counterexamples.
+//! Describes the counterexamples of the mirror model: a label for each step, and the variables of each state.
+//!
+//! The texts call the source task "mirror" and its lag meter "metric". The LRO is the last replicated offset.
 
 use isrlab_checker::Describe;
 use isrlab_checker::trace::{Value, Variable};
@@ -9,6 +11,22 @@ use super::model::{MirrorAction, MirrorLag, properties};
 use super::state::{Entry, MirrorState, Response};
 use crate::macros::{action_kinds_from_variants, describe_properties};
 use crate::text::{list_counts, or_unknown};
+
+// The indexes of the participants, which are the columns of a sequence diagram.
+const SOURCE: usize = 0;
+const MIRROR: usize = 1;
+const TARGET: usize = 2;
+const METRIC: usize = 3;
+
+/// Names the records that a poll between two states has returned, as in `records 0, 1`.
+fn polled_records(from: &MirrorState, to: &MirrorState) -> String {
+    let polled = to.unacknowledged().skip(from.unacknowledged().count());
+    match &polled.collect_vec()[..] {
+        [] => "no records".to_owned(),
+        [offset] => format!("record {offset}"),
+        offsets => format!("records {}", offsets.iter().join(", ")),
+    }
+}
 
 impl Describe for MirrorLag {
     describe_properties!(properties::of);
@@ -38,13 +56,15 @@ impl Describe for MirrorLag {
             (constants.restarts, "task restart"),
             (constants.recreations, "source recreation"),
         ];
-        list_counts(&counts)
-            + if constants.any_order {
-                ", callbacks in any order"
-            } else {
-                ""
-            }
-            + if constants.timed { ", timed" } else { "" }
+
+        let mut bound = list_counts(&counts);
+        if constants.any_order {
+            bound += ", callbacks in any order";
+        }
+        if constants.timed {
+            bound += ", timed";
+        }
+        bound
     }
 
     fn participants(&self) -> Vec<String> {
@@ -54,12 +74,11 @@ impl Describe for MirrorLag {
     }
 
     fn message(&self, action: &MirrorAction) -> Option<(usize, usize)> {
-        let [source, task, target, metric] = [0, 1, 2, 3];
         match action {
-            MirrorAction::ServePoll => Some((source, source)),
-            MirrorAction::PollReturns { .. } => Some((source, task)),
-            MirrorAction::Acknowledge { .. } => Some((target, task)),
-            MirrorAction::SampleReturns => Some((source, metric)),
+            MirrorAction::ServePoll => Some((SOURCE, SOURCE)),
+            MirrorAction::PollReturns { .. } => Some((SOURCE, MIRROR)),
+            MirrorAction::Acknowledge { .. } => Some((TARGET, MIRROR)),
+            MirrorAction::SampleReturns => Some((SOURCE, METRIC)),
             _ => None,
         }
     }
@@ -73,6 +92,8 @@ impl Describe for MirrorLag {
             .next_state(from, *action)
             .unwrap_or_else(|| from.clone());
         let end = from.end();
+
+        // The step that gives the meter its end offset also reports the lag.
         let lag = or_unknown(to.reported());
         let lro = or_unknown(to.lro);
         let lro_name = if self.profile.reads_flushes() {
@@ -81,6 +102,7 @@ impl Describe for MirrorLag {
             "lro"
         };
         let report = format!("; the {lro_name} is {lro}, and the lag is {lag}");
+
         match *action {
             MirrorAction::Produce => format!("a producer writes record {end} to the source"),
             MirrorAction::Gap => format!("a transaction marker takes offset {end} of the source"),
@@ -88,12 +110,7 @@ impl Describe for MirrorLag {
                 format!("the source responds to a poll with end offset {end}")
             }
             MirrorAction::PollReturns { .. } => {
-                let polled = to.unacknowledged().skip(from.unacknowledged().count());
-                let records = match &polled.collect_vec()[..] {
-                    [] => "no records".to_owned(),
-                    [offset] => format!("record {offset}"),
-                    offsets => format!("records {}", offsets.iter().join(", ")),
-                };
+                let records = polled_records(from, &to);
                 let leo = from.poll.unwrap_or_default().end;
                 let report = if self.profile.samples() { "" } else { &report };
                 format!("the mirror receives end offset {leo} and {records}{report}")
@@ -137,15 +154,16 @@ impl Describe for MirrorLag {
             Some(Response { end, age: 0 }) => format!("end offset {end}"),
             Some(Response { end, age }) => format!("end offset {end}, read {age} ticks ago"),
         };
+
         let mut variables = vec![
             Variable::new("source: end offset", state.end()),
             Variable::new(
                 "source: records at",
-                Value::set(state.offsets(|it| it != Entry::Gap)),
+                Value::set(state.offsets(|entry| entry != Entry::Gap)),
             ),
             Variable::new(
                 "target: has",
-                Value::set(state.offsets(|it| it == Entry::InTarget)),
+                Value::set(state.offsets(|entry| entry == Entry::InTarget)),
             ),
             Variable::new("mirror: next offset", state.task.position()),
             Variable::new("mirror: in flight", Value::set(state.unacknowledged())),
@@ -155,6 +173,7 @@ impl Describe for MirrorLag {
         if self.profile.samples() {
             variables.push(Variable::new("sample in flight", response(state.sample)));
         }
+
         variables.extend([
             Variable::new("metric: end offset", or_unknown(state.leo)),
             Variable::new("metric: ticks since it was read", state.leo_age),

@@ -72,43 +72,45 @@ impl LagModel for MirrorLag {
         MirrorProfile::Plain(MirrorFormula::Flushed),
     ];
     const RECOMMENDED: MirrorProfile = MirrorProfile::Plain(MirrorFormula::Corrected14112);
-    const PROVISO: &str = "It has no value while the topic seems to have been recreated. The signs are a negative result or a repeated offset.";
-    const INPUTS: &str = "end_offset is the offset after the source's last record. lro (last replicated offset) is the offset of the last copied record.";
+    const PROVISO: &str = "It has no value while the topic seems to have been recreated. \
+        The signs are a negative result or a repeated offset.";
+    const INPUTS: &str = "end_offset is the offset after the source's last record. \
+        lro (last replicated offset) is the offset of the last copied record.";
     const FAULTS: &[Fault<MirrorConstants>] = &[
         Fault {
             name: "restart",
             when: "after a restart",
             about: "The mirror crashes, and copies everything after its last saved offset again.",
             is_default: true,
-            allow: |it| it.restarts = 1,
+            allow: |constants| constants.restarts = 1,
         },
         Fault {
             name: "gaps",
             when: "if offsets have gaps",
             about: "One offset holds no record, as with transactions. Every formula counts it.",
             is_default: true,
-            allow: |it| it.gaps = 1,
+            allow: |constants| constants.gaps = 1,
         },
         Fault {
             name: "source-recreated",
             when: "if the topic is recreated",
             about: "The source topic is deleted and created again.",
             is_default: true,
-            allow: |it| it.recreations = 1,
+            allow: |constants| constants.recreations = 1,
         },
         Fault {
             name: "any-order",
             when: "if acknowledgements are reordered",
             about: "The target acknowledges records out of order, because the mirror retries.",
             is_default: true,
-            allow: |it| it.any_order = true,
+            allow: |constants| constants.any_order = true,
         },
         Fault {
             name: "timed",
             when: "with bounded delays",
             about: "No fault: time passes in ticks, and a response takes at most one.",
             is_default: false,
-            allow: |it| it.timed = true,
+            allow: |constants| constants.timed = true,
         },
     ];
 

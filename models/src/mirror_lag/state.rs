@@ -1,4 +1,10 @@
-//! The state of the model.
+//! The state of the mirror model.
+//!
+//! The *task* copies records from the source to the target. The *meter* computes the lag from the source's log end
+//! offset (LEO) and the last replicated offset (LRO).
+//!
+//! A clock would make every state new. So the state stores the age of each value in ticks, and
+//! [`MirrorState::update_meter`] rebuilds the protocol's meter from those ages for each call.
 
 use std::ops::Range;
 
@@ -24,6 +30,7 @@ pub(crate) enum Entry {
 /// A response in flight from the source.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct Response {
+    /// The source's end offset when it served the request.
     pub end: Offset,
     /// Ticks since the source read its end offset.
     pub age: u8,
@@ -81,21 +88,23 @@ pub struct MirrorState {
     pub(crate) overstated: bool,
     /// The last step, which was not a restart, lowered the LRO.
     pub(crate) lro_went_back: bool,
-    /// Responses that arrived since [`Self::is_done`], up to 2.
+    /// Responses that arrived since [`Self::is_done`], up to `RESPONSES_TO_SETTLE`.
     pub(crate) responses_since_done: u8,
 }
 
 impl ReaderProgress for MirrorState {
     fn records(&self, offsets: Range<Offset>) -> i64 {
-        self.offsets(|it| it != Entry::Gap)
-            .filter(|it| offsets.contains(it))
+        self.offsets(|entry| entry != Entry::Gap)
+            .filter(|offset| offsets.contains(offset))
             .count() as i64
     }
 
+    /// Returns the records that the current task need not copy again, and whose callbacks have run.
     fn finished(&self) -> impl Iterator<Item = Range<Offset>> {
-        self.offsets(|it| it == Entry::InTarget)
-            .filter(|&at| at < self.task.position() && self.unacknowledged().all(|it| it != at))
-            .map(|at| at..at + 1)
+        self.offsets(|entry| entry == Entry::InTarget)
+            .filter(|&offset| offset < self.task.position())
+            .filter(|&offset| self.unacknowledged().all(|waiting| waiting != offset))
+            .map(|offset| offset..offset + 1)
     }
 }
 
@@ -132,7 +141,11 @@ impl MirrorState {
 
     /// Returns the highest lag that a profile may compute now from `seen_end`.
     pub(crate) fn lag_limit(&self, profile: MirrorProfile) -> i64 {
-        let flushed = self.stored.filter(|_| profile.reads_flushes());
+        let flushed = if profile.reads_flushes() {
+            self.stored
+        } else {
+            None
+        };
         self.explained_lag(self.seen_end, flushed)
     }
 
@@ -163,7 +176,9 @@ impl MirrorState {
             profile.expires().then_some(TimeMs(TIME_TO_LIVE.into())),
             state,
         );
+
         let result = update(&mut meter);
+
         let state = meter.state();
         let age =
             |reading: Option<Reading>| reading.map_or(0, |reading| (-reading.at).as_millis() as u8);

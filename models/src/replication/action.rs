@@ -1,4 +1,4 @@
-//! The steps of the model.
+//! The kinds of step in the replication model. `steps.rs` says when each is possible, and what it changes.
 
 use strum::{EnumDiscriminants, VariantNames};
 

@@ -1,7 +1,19 @@
-//! The limits on the size of the model.
+//! The limits on the size of the replication model.
+//!
+//! A state is packed into bits, which limits each constant: a set of replicas must fit into 8 bits, a record into 4,
+//! and a log into 32.
 
 use crate::error::CheckError;
 use crate::parameter::in_range;
+
+/// Whether a state has the records that a true leader ever committed.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum History {
+    /// The states are those of the TLA+ specification.
+    Omitted,
+    /// `committed-is-forever` needs this. It enlarges the state space.
+    Tracked,
+}
 
 /// The size of the model. The names follow the TLA+ specification by Kafka's committers.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -23,6 +35,7 @@ impl Constants {
     pub(super) const MAX_LOG_SIZE: usize = 8;
     pub(super) const MAX_RECORDS: usize = 14;
     pub(super) const MAX_EPOCHS: usize = 15;
+    const MAX_CRASHES: u32 = 7;
 
     /// Returns a bound without crashes.
     pub const fn new(
@@ -40,6 +53,7 @@ impl Constants {
         }
     }
 
+    /// Fails if a constant is out of its range. The error names the option that sets it.
     pub(super) fn validate(self) -> Result<(), CheckError> {
         in_range("replicas", self.replicas, 1..=Self::MAX_REPLICAS as u32)?;
         in_range("log-size", self.log_size, 1..=Self::MAX_LOG_SIZE as u32)?;
@@ -49,6 +63,6 @@ impl Constants {
             self.max_leader_epoch,
             0..=Self::MAX_EPOCHS as u32 - 1,
         )?;
-        in_range("crashes", self.crashes, 0..=7)
+        in_range("crashes", self.crashes, 0..=Self::MAX_CRASHES)
     }
 }

@@ -1,4 +1,7 @@
-//! Labels, variables and conclusions of counterexamples.
+//! Describes the counterexamples of the replication model: a label for each step, and the variables of each state.
+//!
+//! Texts count replicas from 1. The *quorum* is ZooKeeper. A *presumed leader* believes that it leads, and is the
+//! *true leader* if it is also in the quorum's epoch.
 
 use isrlab_checker::trace::{PathStep, Value, Variable};
 use isrlab_checker::{Describe, PropertyInfo, PropertyResults, variant_names};
@@ -14,11 +17,12 @@ use super::view::View;
 use crate::bit_set::indexes;
 use crate::text::counted;
 
+/// Converts a bit set of replica indexes into a set of replica numbers.
 fn isr_value(isr: u32) -> Value {
     Value::set(indexes(isr).map(|member| member as u32 + 1))
 }
 
-/// `leader` is an index plus 1, or 0 for none.
+/// Writes a leader's number, or `none`. `leader` is an index plus 1, or 0 for none.
 fn leader_text(leader: u32) -> String {
     if leader == 0 {
         "none".to_owned()
@@ -27,6 +31,7 @@ fn leader_text(leader: u32) -> String {
     }
 }
 
+/// Writes the controller's request for an epoch.
 fn request_text(view: &View<'_>, epoch: usize) -> String {
     let request = &view.requests()[epoch];
     let leader = leader_text(request.leader.into());
@@ -47,15 +52,37 @@ fn leader_name(view: &View<'_>, leader: usize) -> String {
     }
 }
 
+/// Returns a clause about the records that a replica has dropped in one step. Empty if there are none.
+fn truncation_text(before: &View<'_>, after: &View<'_>, replica: usize) -> String {
+    let from = before.replica(replica).end_offset;
+    let to = after.replica(replica).end_offset;
+    if from == to {
+        String::new()
+    } else {
+        format!(", truncating its log from {from} to {to}")
+    }
+}
+
 impl Describe for Replication {
     fn property_info(&self) -> Vec<PropertyInfo> {
-        let count = PROPERTIES.len() - usize::from(!self.has_history());
-        PROPERTIES[..count].iter().map(|it| it.info).collect()
+        // The last property needs history.
+        let count = if self.has_history() {
+            PROPERTIES.len()
+        } else {
+            PROPERTIES.len() - 1
+        };
+        PROPERTIES[..count]
+            .iter()
+            .map(|property| property.info)
+            .collect()
     }
 
     fn evaluate(&self, state: &State) -> PropertyResults {
         let view = self.view(*state);
-        PropertyResults::of(PROPERTIES.iter().map(|it| (it.evaluate)(&view)))
+        PropertyResults::of(PROPERTIES.iter().map(|property| {
+            let evaluation = (property.evaluate)(&view);
+            (evaluation.is_tested, evaluation.is_violated)
+        }))
     }
 
     fn action_kinds(&self) -> Vec<String> {
@@ -98,14 +125,17 @@ impl Describe for Replication {
             _ => format!(", {}", counted(crashes, "crash")),
         };
         format!(
-            "{replicas} replicas, log size {log_size}, {max_records} records, leader epochs 0 to {max_leader_epoch}{crashes}"
+            "{replicas} replicas, log size {log_size}, {max_records} records, leader epochs 0 to \
+             {max_leader_epoch}{crashes}"
         )
     }
 
     fn message(&self, (action, _): &Self::Action) -> Option<(usize, usize)> {
         const PRODUCER: usize = 0;
         const CONTROLLER: usize = 1;
-        let column = |replica: usize| 2 + replica;
+        const FIRST_REPLICA: usize = 2;
+        let column = |replica: usize| FIRST_REPLICA + replica;
+
         Some(match *action {
             Action::ControllerShrinkIsr { .. } | Action::ElectLeader { .. } => {
                 (CONTROLLER, CONTROLLER)
@@ -136,31 +166,25 @@ impl Describe for Replication {
     }
 
     fn action_label(&self, &from: &State, &(action, outcome): &Self::Action) -> String {
-        let (before, after) = (self.view(from), self.view(outcome));
-        let latest = || request_text(&after, after.requests().len() - 1);
+        let before = self.view(from);
+        let after = self.view(outcome);
+        let new_request = || request_text(&after, after.requests().len() - 1);
         let new_isr = isr_value(after.quorum_isr);
-        let truncation = |replica: usize| {
-            let from = before.replica(replica).end_offset;
-            let to = after.replica(replica).end_offset;
-            if from == to {
-                String::new()
-            } else {
-                format!(", truncating its log from {from} to {to}")
-            }
-        };
+        let truncation = |replica| truncation_text(&before, &after, replica);
+
         match action {
             Action::ControllerShrinkIsr { replica } => {
                 format!(
                     "the controller considers {} failed and writes {}",
                     replica_name(replica),
-                    latest()
+                    new_request()
                 )
             }
             Action::ElectLeader { leader } => {
                 format!(
                     "the controller elects {} and writes {}",
                     replica_name(leader),
-                    latest()
+                    new_request()
                 )
             }
             Action::BecomeLeader { replica, epoch } => {
@@ -235,6 +259,7 @@ impl Describe for Replication {
             Variable::new("requests", Value::seq(requests)),
             Variable::new("records written", view.next_record),
         ];
+
         if self.has_history() {
             let committed = indexes(view.committed).map(|id| id as u32);
             variables.push(Variable::new(
@@ -242,6 +267,7 @@ impl Describe for Replication {
                 Value::set(committed),
             ));
         }
+
         for (index, replica) in view.replicas().iter().enumerate() {
             let name = |part| format!("{}: {part}", replica_name(index));
             let records = (0..replica.end_offset)

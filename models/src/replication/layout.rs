@@ -1,17 +1,21 @@
 //! The position of each field in a packed state.
 //!
-//! Derived values are not stored. Each epoch has one LeaderAndIsr request, so an epoch determines its leader. A record's
-//! id determines its epoch, and a log's records determine its end offset.
+//! A whole state is one `u128`, the *word*. Each field gets only the bits that the model's constants need.
+//! For example, with 2 records a log entry takes 2 bits, and the log `0b10_01` has the records with ids 0 and 1.
+//!
+//! Derived values are not stored. Each epoch has one LeaderAndIsr request, so an epoch determines its leader.
+//! A record's id determines its epoch, and a log's records determine its end offset.
 
 use std::array;
 
-use super::constants::Constants;
+use super::constants::{Constants, History};
 
 /// A range of bits in a packed state.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Field {
+    /// The position of the field's lowest bit.
     pub shift: u32,
-    /// Applied after the shift, so it is also the largest value.
+    /// The field's bits after the shift. This is also its largest value.
     pub mask: u32,
 }
 
@@ -21,6 +25,7 @@ impl Field {
         (word >> self.shift) as u32 & self.mask
     }
 
+    /// Returns `word` with this field replaced by `value`.
     #[inline]
     pub(crate) fn set(self, word: u128, value: u32) -> u128 {
         debug_assert!(
@@ -28,10 +33,12 @@ impl Field {
             "{value} does not fit in {:b}",
             self.mask
         );
-        word & !(u128::from(self.mask) << self.shift) | u128::from(value) << self.shift
+        let cleared = word & !(u128::from(self.mask) << self.shift);
+        cleared | (u128::from(value) << self.shift)
     }
 }
 
+/// The fields of one replica.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct ReplicaFields {
     /// The records, with offset 0 in the lowest bits. Each is an id plus 1, or 0 beyond the end.
@@ -55,14 +62,15 @@ pub(super) struct RequestFields {
     pub isr: Field,
 }
 
+/// The fields of a whole state. Array entries beyond the model's constants have no bits.
 #[derive(Clone, Debug)]
 pub(super) struct Layout {
     pub replicas: [ReplicaFields; Constants::MAX_REPLICAS],
-    /// By epoch. Requests of future epochs are 0.
+    /// The request of each epoch. Requests of future epochs are 0.
     pub requests: [RequestFields; Constants::MAX_EPOCHS],
-    /// By record id. The epoch of a record that is in no log is 0.
+    /// The epoch of each record, indexed by its id. It is 0 for a record that is in no log.
     pub record_epochs: [Field; Constants::MAX_RECORDS],
-    /// Epoch plus 1; 0 is none.
+    /// The current epoch in ZooKeeper (the *quorum*), plus 1; 0 is none.
     pub quorum_epoch: Field,
     pub quorum_isr: Field,
     /// The id of the next record, which is also the number of records written so far.
@@ -84,8 +92,31 @@ fn bits_for(max: u32) -> u32 {
     u32::BITS - max.leading_zeros()
 }
 
+/// Places fields one after another, from the lowest bit.
+#[derive(Default)]
+struct Packer {
+    used_bits: u32,
+}
+
+impl Packer {
+    fn field(&mut self, width: u32) -> Field {
+        let field = Field {
+            shift: self.used_bits,
+            mask: ((1u64 << width) - 1) as u32,
+        };
+        self.used_bits += width;
+        field
+    }
+
+    /// Places a field that not every model has. An unused field takes no bits, and always reads as 0.
+    fn field_if(&mut self, is_used: bool, width: u32) -> Field {
+        self.field(if is_used { width } else { 0 })
+    }
+}
+
 impl Layout {
-    pub(crate) fn new(constants: Constants, history: bool) -> Self {
+    /// Places all fields. The caller must check that `bits` fits into a word.
+    pub(crate) fn new(constants: Constants, history: History) -> Self {
         let Constants {
             replicas,
             log_size,
@@ -93,53 +124,48 @@ impl Layout {
             max_leader_epoch,
             crashes,
         } = constants;
-        let mut bits = 0;
-        let mut field = |is_used: bool, width: u32| {
-            let width = if is_used { width } else { 0 };
-            let field = Field {
-                shift: bits,
-                mask: ((1u64 << width) - 1) as u32,
-            };
-            bits += width;
-            field
-        };
         let record_bits = bits_for(max_records);
         let epoch_bits = bits_for(max_leader_epoch + 1);
+
+        let mut packer = Packer::default();
         Self {
             replicas: array::from_fn(|index| {
                 let exists = index < replicas as usize;
+                let can_crash = exists && crashes > 0;
                 ReplicaFields {
-                    log: field(exists, log_size * record_bits),
-                    high_watermark: field(exists, bits_for(log_size)),
-                    epoch: field(exists, epoch_bits),
-                    isr: field(exists, replicas),
-                    checkpoint: field(exists && crashes > 0, bits_for(log_size)),
-                    crashed_in: field(exists && crashes > 0, epoch_bits),
+                    log: packer.field_if(exists, log_size * record_bits),
+                    high_watermark: packer.field_if(exists, bits_for(log_size)),
+                    epoch: packer.field_if(exists, epoch_bits),
+                    isr: packer.field_if(exists, replicas),
+                    checkpoint: packer.field_if(can_crash, bits_for(log_size)),
+                    crashed_in: packer.field_if(can_crash, epoch_bits),
                 }
             }),
             requests: array::from_fn(|epoch| {
                 let exists = epoch <= max_leader_epoch as usize;
                 RequestFields {
-                    leader: field(exists, bits_for(replicas)),
-                    isr: field(exists, replicas),
+                    leader: packer.field_if(exists, bits_for(replicas)),
+                    isr: packer.field_if(exists, replicas),
                 }
             }),
             record_epochs: array::from_fn(|id| {
-                field(id < max_records as usize, bits_for(max_leader_epoch))
+                packer.field_if(id < max_records as usize, bits_for(max_leader_epoch))
             }),
-            quorum_epoch: field(true, epoch_bits),
-            quorum_isr: field(true, replicas),
-            next_record: field(true, bits_for(max_records)),
-            committed: field(history, max_records),
-            crashes: field(true, bits_for(crashes)),
+            quorum_epoch: packer.field(epoch_bits),
+            quorum_isr: packer.field(replicas),
+            next_record: packer.field(bits_for(max_records)),
+            committed: packer.field_if(history == History::Tracked, max_records),
+            crashes: packer.field(bits_for(crashes)),
+
             record_bits,
             end_by_bits: array::from_fn(|significant| {
                 (significant as u32).div_ceil(record_bits.max(1)) as u8
             }),
-            bits,
+            bits: packer.used_bits,
         }
     }
 
+    /// Returns the number of records in a packed log. No record is stored as 0, so the highest set bit is in the last.
     #[inline]
     pub(crate) fn end_offset(&self, log: u32) -> u32 {
         u32::from(self.end_by_bits[(u32::BITS - log.leading_zeros()) as usize])

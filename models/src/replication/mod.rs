@@ -28,11 +28,12 @@ mod steps;
 mod story;
 mod view;
 
-pub use constants::Constants;
-pub use model::{History, Replication};
+pub use constants::{Constants, History};
+pub use model::Replication;
 pub use profile::{Fencing, ReplicationProfile, Rules, TruncateWhen};
 
-const ELECTIONS: &str = "The controller elects leaders from its own copy of the ISR, and numbers their terms (leader epochs). \
+const ELECTIONS: &str = "The controller elects leaders from its own copy of the ISR, and numbers \
+    their terms (leader epochs). \
     Its messages (LeaderAndIsr) can be late, so a replaced leader may still act.";
 
 pub(crate) static CHECK: ModelCheck = ModelCheck {
@@ -72,13 +73,16 @@ pub(crate) static CHECK: ModelCheck = ModelCheck {
     },
 };
 
+/// Returns two models for each selected profile: one without history, and one with it.
 fn models(values: &Values) -> Result<Vec<StateSpace>, CheckError> {
-    let [replicas, log_size, max_records, max_leader_epoch] =
-        ["replicas", "log-size", "records", "max-leader-epoch"].map(|name| values.number(name));
     let constants = Constants {
+        replicas: values.number("replicas"),
+        log_size: values.number("log-size"),
+        max_records: values.number("records"),
+        max_leader_epoch: values.number("max-leader-epoch"),
         crashes: values.number("crashes"),
-        ..Constants::new(replicas, log_size, max_records, max_leader_epoch)
     };
+
     let mut models = Vec::new();
     for profile in values.chosen(
         "profile",

@@ -1,10 +1,13 @@
-//! The model type and its packed state.
+//! Builds the replication model, and connects it to stateright.
+//!
+//! A [`State`] is packed into one integer. The [`Layout`] says where each field is, and a [`View`] unpacks them all.
+//! The transitions are in `steps.rs`.
 
 use isrlab_checker::indexed_properties;
 use stateright::{Model, Property};
 
 use super::action::Action;
-use super::constants::Constants;
+use super::constants::{Constants, History};
 use super::layout::Layout;
 use super::profile::{ReplicationProfile, Rules};
 use super::view::View;
@@ -13,15 +16,6 @@ use crate::error::CheckError;
 /// A packed state. Only the model that created it can read it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct State(pub(super) u128);
-
-/// Whether a state has the records that a true leader ever committed.
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub enum History {
-    /// The states are those of the TLA+ specification.
-    Omitted,
-    /// `committed-is-forever` needs this. It enlarges the state space.
-    Tracked,
-}
 
 /// The replication model of one profile within one bound.
 #[derive(Clone, Debug)]
@@ -60,7 +54,8 @@ impl Replication {
         history: History,
     ) -> Result<Self, CheckError> {
         constants.validate()?;
-        let layout = Layout::new(constants, history == History::Tracked);
+        let layout = Layout::new(constants, history);
+
         // One bit stays free, because a field without bits can start at the end of the state.
         if layout.bits >= u128::BITS {
             return Err(CheckError::Invalid(format!(
@@ -69,6 +64,7 @@ impl Replication {
                 layout.bits
             )));
         }
+
         Ok(Self {
             name: name.to_owned(),
             rules,
@@ -77,6 +73,7 @@ impl Replication {
         })
     }
 
+    /// Whether the states store the records that were ever committed.
     pub(super) fn has_history(&self) -> bool {
         self.layout.committed.mask != 0
     }
@@ -125,12 +122,11 @@ mod tests {
         let mut next = 0;
         while next < states.len() {
             let state = states[next];
-            states.extend(
-                model
-                    .next_states(&state)
-                    .into_iter()
-                    .filter(|&it| seen.insert(it)),
-            );
+            for successor in model.next_states(&state) {
+                if seen.insert(successor) {
+                    states.push(successor);
+                }
+            }
             next += 1;
         }
         states
@@ -143,6 +139,7 @@ mod tests {
                 .expect("fits");
             let states = reachable(&model);
             assert!(states.len() > 7000);
+
             for state in states {
                 let view = model.view(state);
                 for replica in view.replicas() {
@@ -153,6 +150,7 @@ mod tests {
                             record >= 1 && record <= view.next_record,
                             "a log has no holes"
                         );
+
                         let offsets = view.replicas().iter().map(|other| {
                             (0..other.end_offset)
                                 .find(|&at| model.layout.record_at(other.log, at) == record)

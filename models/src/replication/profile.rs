@@ -1,4 +1,8 @@
-//! The generations, as sets of rules.
+//! The generations of Kafka's replication protocol, each as a set of [`Rules`].
+//!
+//! They differ in two ways. *Truncation* is how a follower drops records that its new leader may lack. *Fencing* is
+//! how a leader ignores followers whose state is from another leader epoch. "The specification" is the TLA+
+//! specification by Kafka's committers.
 
 use isrlab_sim::protocol::FollowerTruncation;
 use isrlab_sim::protocol::Profile;
@@ -33,11 +37,11 @@ pub struct Rules {
     pub truncation: FollowerTruncation,
     /// The moment at which `truncation` applies.
     pub truncate_when: TruncateWhen,
-    /// Applies to fetches that copy records.
+    /// The fencing of fetches that copy records.
     pub fetch: Fencing,
-    /// Applies to the ISR's members before the high watermark rises.
+    /// The fencing of the ISR's members before the high watermark rises.
     pub high_watermark: Fencing,
-    /// Applies to a follower that stays in the ISR or joins it.
+    /// The fencing of a follower that stays in the ISR or joins it.
     pub isr: Fencing,
     /// Whether the ISR can grow only when the leader's high watermark is at the end of its log or
     /// at a record of its own epoch.
@@ -84,7 +88,7 @@ impl ReplicationProfile {
         }
     }
 
-    /// Returns the name of the one with the truncation of a simulator's profile.
+    /// Returns the name of the generation that truncates like this profile of the simulator, if there is one.
     pub(super) fn covering(profile: Profile) -> Option<&'static str> {
         let covering = match profile.follower_truncation {
             FollowerTruncation::ToHighWatermark => Self::TruncateToHw,
@@ -117,6 +121,7 @@ impl ReplicationProfile {
             expand_waits_for_own_epoch: true,
             handles_out_of_range: false,
         };
+
         match self {
             Self::TruncateToHw => unfenced(FollowerTruncation::ToHighWatermark),
             Self::Kip101 => unfenced(FollowerTruncation::EpochEnd),

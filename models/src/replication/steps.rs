@@ -1,4 +1,10 @@
 //! The enabled actions of a state, and their next states. This is the search's hot path.
+//!
+//! The functions get the state in two forms. They read the unpacked `view`, and build the next state from the packed
+//! `word`: `field.set(word, value)` returns a changed copy. They pass each action and its result to `visit`.
+//!
+//! Leaders, epochs and records are stored as their index plus 1, so that 0 means none. An ISR is a bit set.
+//! [The parent module](super) defines the quorum, presumed leaders and the true leader.
 
 use isrlab_sim::protocol::FollowerTruncation;
 use isrlab_sim::protocol::log::NO_EPOCH;
@@ -10,6 +16,11 @@ use super::profile::TruncateWhen;
 use super::view::View;
 use crate::bit_set::indexes;
 
+/// The stored leader of an epoch that has none.
+const NO_LEADER: u32 = 0;
+/// A leader's current epoch that is above every epoch in a log, so the leader never responds that one is unknown.
+const ABOVE_ALL_EPOCHS: i32 = i32::MAX;
+
 impl Replication {
     /// Calls `visit` with each enabled action and its next state, in a fixed order. `view` is the unpacked `state`.
     #[inline]
@@ -19,34 +30,33 @@ impl Replication {
         view: &View<'_>,
         mut visit: impl FnMut(Action, State),
     ) {
-        let mut visit = |action, word| {
-            visit(
-                action,
-                State(if self.has_history() {
-                    self.record_committed(word)
-                } else {
-                    word
-                }),
-            )
+        let mut visit = |action, mut next: u128| {
+            if self.has_history() {
+                next = self.record_committed(next);
+            }
+            visit(action, State(next))
         };
-        self.controller_steps(state.0, view, &mut visit);
-        self.request_steps(state.0, view, &mut visit);
-        self.replication_steps(state.0, view, &mut visit);
+
+        let State(word) = state;
+        self.controller_steps(word, view, &mut visit);
+        self.request_steps(word, view, &mut visit);
+        self.replication_steps(word, view, &mut visit);
         if let Some(leader) = view.true_leader() {
-            self.leader_isr_steps(state.0, view, leader, &mut visit);
+            self.leader_isr_steps(word, view, leader, &mut visit);
         }
-        if self.layout.crashes.get(state.0) < self.constants.crashes {
-            self.crash_steps(state.0, view, &mut visit);
+        if self.layout.crashes.get(word) < self.constants.crashes {
+            self.crash_steps(word, view, &mut visit);
         }
     }
 
+    /// Visits the checkpoint and the crash of each replica.
+    ///
     /// A crash keeps the log. The replica forgets its role, and its high watermark falls back to its checkpoint.
     #[inline(never)]
     fn crash_steps(&self, word: u128, view: &View<'_>, visit: &mut impl FnMut(Action, u128)) {
         let crashes = self.layout.crashes;
-        for (replica, (replica_view, fields)) in
-            (0..).zip(view.replicas().iter().zip(&self.layout.replicas))
-        {
+        for (replica, replica_view) in view.replicas().iter().enumerate() {
+            let fields = &self.layout.replicas[replica];
             let checkpoint = fields.checkpoint.get(word);
             if checkpoint != replica_view.high_watermark {
                 visit(
@@ -54,10 +64,12 @@ impl Replication {
                     fields.checkpoint.set(word, replica_view.high_watermark),
                 );
             }
+
             let next = fields
                 .high_watermark
                 .set(word, checkpoint.min(replica_view.end_offset));
-            let next = fields.isr.set(fields.epoch.set(next, 0), 0);
+            let next = fields.epoch.set(next, 0);
+            let next = fields.isr.set(next, 0);
             let next = fields.crashed_in.set(next, view.quorum_epoch);
             visit(
                 Action::Crash { replica },
@@ -77,27 +89,31 @@ impl Replication {
         self.layout.committed.set(word, view.committed | committed)
     }
 
-    /// Starts the next epoch: the controller updates the quorum and sends a request. `leader` is an index plus 1, or 0.
+    /// Starts the next epoch: the controller updates the quorum and sends a request.
+    /// `leader` is an index plus 1, or [`NO_LEADER`].
     #[inline]
     fn decide(&self, word: u128, view: &View<'_>, leader: u32, isr: u32) -> u128 {
         let layout = &self.layout;
         let request = &layout.requests[view.quorum_epoch as usize];
         let word = layout.quorum_epoch.set(word, view.quorum_epoch + 1);
         let word = layout.quorum_isr.set(word, isr);
-        request.isr.set(request.leader.set(word, leader), isr)
+        let word = request.leader.set(word, leader);
+        request.isr.set(word, isr)
     }
 
+    /// Visits each removal from the ISR and each election. Both need a new epoch, so they stop at the highest one.
     #[inline]
     fn controller_steps(&self, word: u128, view: &View<'_>, visit: &mut impl FnMut(Action, u128)) {
         if view.quorum_epoch > self.constants.max_leader_epoch {
             return;
         }
+
         let isr = view.quorum_isr;
         for replica in 0..view.count {
             let rest = isr & !(1 << replica);
             let next = if view.quorum_leader as usize == replica + 1 {
                 // The last member stays in the ISR, so that it can be elected again.
-                self.decide(word, view, 0, if rest == 0 { isr } else { rest })
+                self.decide(word, view, NO_LEADER, if rest == 0 { isr } else { rest })
             } else if rest != isr {
                 self.decide(word, view, view.quorum_leader, rest)
             } else {
@@ -105,21 +121,24 @@ impl Replication {
             };
             visit(Action::ControllerShrinkIsr { replica }, next);
         }
-        for leader in indexes(isr).filter(|it| it + 1 != view.quorum_leader as usize) {
+
+        for leader in indexes(isr).filter(|member| member + 1 != view.quorum_leader as usize) {
             let next = self.decide(word, view, leader as u32 + 1, isr);
             visit(Action::ElectLeader { leader }, next);
         }
     }
 
-    /// A replica can receive any request that has a later epoch than its own and names a leader.
+    /// Visits each request that a replica can receive: any that has a later epoch than its own and names a leader.
     #[inline]
     fn request_steps(&self, word: u128, view: &View<'_>, visit: &mut impl FnMut(Action, u128)) {
         for (replica, replica_view) in view.replicas().iter().enumerate() {
             let requests = view.requests().iter().enumerate();
             let fields = &self.layout.replicas[replica];
+
             // After a crash it only gets later requests, because the controller notices the end of its session.
             let first_new_epoch = replica_view.epoch.max(fields.crashed_in.get(word));
             let word = fields.crashed_in.set(word, 0);
+
             for (epoch, request) in requests.skip(first_new_epoch as usize) {
                 let Some(leader) = (request.leader as usize).checked_sub(1) else {
                     continue;
@@ -177,8 +196,9 @@ impl Replication {
         let current_epoch = if rule == FollowerTruncation::EpochEnd {
             NO_EPOCH
         } else {
-            i32::MAX
+            ABOVE_ALL_EPOCHS
         };
+
         let log = view.log(follower, rule);
         let high_watermark = follower_view.high_watermark.into();
         let offset = truncation_offset(
@@ -188,6 +208,7 @@ impl Replication {
             &view.log(leader, rule),
             current_epoch,
         );
+
         let offset = u32::try_from(offset).ok()?;
         let is_allowed = offset <= follower_view.end_offset || self.rules.handles_out_of_range;
         is_allowed
@@ -200,9 +221,11 @@ impl Replication {
             && self.rules.truncation == FollowerTruncation::ToHighWatermark
     }
 
+    /// Removes a follower's records from `offset` on, and caps its high watermark there.
     #[inline]
     fn truncate_to(&self, word: u128, view: &View<'_>, follower: usize, offset: u32) -> u128 {
-        let (follower_view, fields) = (view.replica(follower), &self.layout.replicas[follower]);
+        let follower_view = view.replica(follower);
+        let fields = &self.layout.replicas[follower];
         let mut word = fields
             .log
             .set(word, self.layout.first_records(follower_view.log, offset));
@@ -250,6 +273,7 @@ impl Replication {
         }
     }
 
+    /// Visits a leader's append of the next record, unless its log is full or all records are written.
     #[inline]
     fn write(
         &self,
@@ -264,7 +288,9 @@ impl Replication {
         if leader_view.end_offset == self.constants.log_size || id == self.constants.max_records {
             return;
         }
-        let log = leader_view.log | (id + 1) << (leader_view.end_offset * layout.record_bits);
+
+        let record = (id + 1) << (leader_view.end_offset * layout.record_bits);
+        let log = leader_view.log | record;
         let word = layout.replicas[leader].log.set(word, log);
         let word = layout.record_epochs[id as usize].set(word, leader_view.epoch - 1);
         visit(
@@ -284,9 +310,11 @@ impl Replication {
         visit: &mut impl FnMut(Action, u128),
     ) {
         let layout = &self.layout;
-        let (leader_view, follower_view) = (view.replica(leader), view.replica(follower));
+        let leader_view = view.replica(leader);
+        let follower_view = view.replica(follower);
         let truncate = Action::Truncate { follower, leader };
         let offset = follower_view.end_offset;
+
         if leader_view.end_offset > offset
             && view.is_caught_up(self.rules.fetch, leader, follower, offset)
         {
@@ -299,26 +327,25 @@ impl Replication {
                 .set(next, leader_view.high_watermark.min(offset + 1));
             visit(Action::Fetch { follower, leader }, next);
         }
+
         if self.truncates_to_leader_end() && leader_view.end_offset < offset {
             let next = self.truncate_to(word, view, follower, leader_view.end_offset);
             visit(truncate, next);
         }
-        let rule = self.rules.truncation;
-        let last_epoch = || view.log(follower, rule).latest_epoch();
-        if self.rules.truncate_when == TruncateWhen::Fetching
-            && divergence(
-                &view.log(leader, rule),
-                i32::MAX,
-                last_epoch(),
-                offset.into(),
-            )
-            .is_some()
-            && let Some(next) = self.truncate(word, view, follower, leader)
-        {
-            visit(truncate, next);
+
+        if self.rules.truncate_when == TruncateWhen::Fetching {
+            let rule = self.rules.truncation;
+            let leader_log = view.log(leader, rule);
+            let last_epoch = view.log(follower, rule).latest_epoch();
+            let diverges =
+                divergence(&leader_log, ABOVE_ALL_EPOCHS, last_epoch, offset.into()).is_some();
+            if diverges && let Some(next) = self.truncate(word, view, follower, leader) {
+                visit(truncate, next);
+            }
         }
     }
 
+    /// Visits the commit of one more record, if every member of the leader's own ISR has it.
     #[inline]
     fn raise_high_watermark(
         &self,
@@ -352,28 +379,30 @@ impl Replication {
     ) {
         let layout = &self.layout;
         let leader_view = view.replica(leader);
-        let set = |isr| {
-            layout
-                .quorum_isr
-                .set(layout.replicas[leader].isr.set(word, isr), isr)
+        let with_isr = |isr| {
+            let next = layout.replicas[leader].isr.set(word, isr);
+            layout.quorum_isr.set(next, isr)
         };
         let may_expand =
             !self.rules.expand_waits_for_own_epoch || view.high_watermark_reached_own_epoch(leader);
         let fencing = self.rules.isr;
+
         for replica in (0..view.count).filter(|&replica| replica != leader) {
             let bit = 1 << replica;
             let caught_up = |offset| view.is_caught_up(fencing, leader, replica, offset);
+
+            // Staying in the ISR can require the whole log, but joining only requires the high watermark.
             if leader_view.isr & bit != 0 {
                 if !caught_up(leader_view.end_offset) {
                     visit(
                         Action::LeaderShrinkIsr { leader, replica },
-                        set(leader_view.isr & !bit),
+                        with_isr(leader_view.isr & !bit),
                     );
                 }
             } else if may_expand && caught_up(leader_view.high_watermark) {
                 visit(
                     Action::LeaderExpandIsr { leader, replica },
-                    set(leader_view.isr | bit),
+                    with_isr(leader_view.isr | bit),
                 );
             }
         }

@@ -1,8 +1,27 @@
-//! Explains violations, given the states of a counterexample.
+//! Writes the conclusion of a counterexample: which record was committed when, and which replica lacks it.
+//!
+//! `views` has the state after each step, starting with the initial state. So an index into it is a step's number.
+//! A `record` is an id plus 1, as stored in a log. Each explanation is `None` if the last state has no such violation.
 
 use super::view::View;
 use crate::bit_set::indexes;
 use crate::text::capitalize;
+
+/// The holder of the ISR that a property is about.
+#[derive(Clone, Copy)]
+pub(super) enum IsrOwner {
+    /// A replica that believes that it leads, as in `weak-isr`.
+    Leader,
+    /// ZooKeeper, as in `strong-isr`.
+    Quorum,
+}
+
+/// The moment at which a leader first had a record below its high watermark.
+struct Commit {
+    step: usize,
+    leader: usize,
+    offset: u32,
+}
 
 pub(super) fn replica_name(replica: usize) -> String {
     format!("replica {}", replica + 1)
@@ -13,7 +32,7 @@ pub(super) fn epoch_of(view: &View<'_>, replica: usize) -> i64 {
     i64::from(view.replica(replica).epoch) - 1
 }
 
-/// `record` is an id plus 1, as stored in a log.
+/// Names a record with its epoch. `record` is an id plus 1, as stored in a log.
 pub(super) fn record_text(view: &View<'_>, record: u32) -> String {
     format!(
         "record {} (epoch {})",
@@ -46,21 +65,51 @@ fn true_since(views: &[View<'_>], condition: impl Fn(&View<'_>) -> bool) -> usiz
         .map_or(0, |step| step + 1)
 }
 
-/// Explains a violation of `weak-isr` if `weak` is set, otherwise of `strong-isr`.
-pub(super) fn explain_missing_record(views: &[View<'_>], weak: bool) -> Option<Vec<String>> {
+/// Finds the first commit of a record by any replica that believed that it leads.
+fn commit_by_presumed_leader(views: &[View<'_>], offset: u32, record: u32) -> Option<Commit> {
+    for (step, view) in views.iter().enumerate() {
+        for leader in 0..view.count {
+            if view.presumes_leadership(leader) && has_committed(view, leader, offset, record) {
+                return Some(Commit {
+                    step,
+                    leader,
+                    offset,
+                });
+            }
+        }
+    }
+    None
+}
+
+/// Finds the first commit of a record by the leader of the quorum's epoch.
+fn commit_by_true_leader(views: &[View<'_>], record: u32) -> Option<Commit> {
+    views.iter().enumerate().find_map(|(step, view)| {
+        let leader = view.true_leader()?;
+        let mut committed = 0..view.replica(leader).high_watermark;
+        let offset = committed.find(|&offset| view.record_at(leader, offset) == record)?;
+        Some(Commit {
+            step,
+            leader,
+            offset,
+        })
+    })
+}
+
+/// Explains a violation of `weak-isr` or `strong-isr`: a member of the ISR lacks a committed record.
+pub(super) fn explain_missing_record(views: &[View<'_>], owner: IsrOwner) -> Option<Vec<String>> {
     let last = views.last()?;
     for leader in (0..last.count).filter(|&replica| last.presumes_leadership(replica)) {
-        let (isr, whose) = if weak {
-            (
+        let (isr, whose) = match owner {
+            IsrOwner::Leader => (
                 last.replica(leader).isr,
                 format!("the ISR that {} believes in", replica_name(leader)),
-            )
-        } else {
-            (
+            ),
+            IsrOwner::Quorum => (
                 last.quorum_isr,
                 "the quorum's ISR, so that it can be elected".to_owned(),
-            )
+            ),
         };
+
         for offset in 0..last.replica(leader).high_watermark {
             let record = last.record_at(leader, offset);
             let Some(member) =
@@ -68,14 +117,12 @@ pub(super) fn explain_missing_record(views: &[View<'_>], weak: bool) -> Option<V
             else {
                 continue;
             };
-            let (step, committer) = views.iter().enumerate().find_map(|(step, view)| {
-                let mut leaders =
-                    (0..view.count).filter(|&replica| view.presumes_leadership(replica));
-                Some((
-                    step,
-                    leaders.find(|&leader| has_committed(view, leader, offset, record))?,
-                ))
-            })?;
+
+            let Commit {
+                step,
+                leader: committer,
+                ..
+            } = commit_by_presumed_leader(views, offset, record)?;
             return Some(vec![
                 format!(
                     "{} at offset {offset} is acknowledged to producers with acks=all and visible to \
@@ -95,16 +142,17 @@ pub(super) fn explain_missing_record(views: &[View<'_>], weak: bool) -> Option<V
     None
 }
 
+/// Explains a violation of `no-divergence`: two replicas have committed different records at one offset.
 pub(super) fn explain_divergence(views: &[View<'_>]) -> Option<Vec<String>> {
     let last = views.last()?;
-    let mut pairs = (0..last.count).flat_map(|a| (a + 1..last.count).map(move |b| (a, b)));
-    pairs.find_map(|(a, b)| {
-        let mut committed = 0..last
-            .replica(a)
-            .high_watermark
-            .min(last.replica(b).high_watermark);
-        let offset =
-            committed.find(|&offset| last.record_at(a, offset) != last.record_at(b, offset))?;
+    let mut pairs = (0..last.count)
+        .flat_map(|first| (first + 1..last.count).map(move |second| (first, second)));
+    pairs.find_map(|(first, second)| {
+        let high_watermark = |replica| last.replica(replica).high_watermark;
+        let mut committed = 0..high_watermark(first).min(high_watermark(second));
+        let offset = committed
+            .find(|&offset| last.record_at(first, offset) != last.record_at(second, offset))?;
+
         let describe_replica = |replica| {
             let record = last.record_at(replica, offset);
             format!(
@@ -114,7 +162,7 @@ pub(super) fn explain_divergence(views: &[View<'_>]) -> Option<Vec<String>> {
                 true_since(views, |view| has_committed(view, replica, offset, record))
             )
         };
-        Some(vec![describe_replica(a), describe_replica(b)])
+        Some(vec![describe_replica(first), describe_replica(second)])
     })
 }
 
@@ -124,15 +172,12 @@ pub(super) fn explain_lost_record(views: &[View<'_>]) -> Option<Vec<String>> {
     let leader = last.true_leader()?;
     let lost = last.committed & !last.records_below(leader, last.replica(leader).end_offset);
     let record = indexes(lost).next()? as u32 + 1;
-    let (step, committer, offset) = views.iter().enumerate().find_map(|(step, view)| {
-        let committer = view.true_leader()?;
-        let mut committed = 0..view.replica(committer).high_watermark;
-        Some((
-            step,
-            committer,
-            committed.find(|&offset| view.record_at(committer, offset) == record)?,
-        ))
-    })?;
+    let Commit {
+        step,
+        leader: committer,
+        offset,
+    } = commit_by_true_leader(views, record)?;
+
     Some(vec![
         format!(
             "{} at offset {offset} was committed in step {step} by {}, the true leader of epoch {}: \

@@ -1,4 +1,8 @@
-//! An unpacked, read-only view of a state.
+//! An unpacked, read-only view of a state, with the conditions that steps and properties test.
+//!
+//! The *quorum* is ZooKeeper, which stores the current epoch, leader and ISR. A replica learns them from a
+//! LeaderAndIsr *request*, which can be late. So several replicas can *presume* that they lead, but at most one is
+//! the *true leader*. Epochs, leaders and records keep their packed form: the value plus 1, or 0 for none.
 
 use isrlab_sim::protocol::FollowerTruncation;
 use isrlab_sim::protocol::log::EndOfEpoch;
@@ -9,6 +13,10 @@ use super::constants::Constants;
 use super::layout::Layout;
 use super::profile::Fencing;
 
+/// The bits that the largest record id plus 1 needs. See [`Constants::MAX_RECORDS`].
+const RECORD_BITS_MAX: u32 = 4;
+
+/// A replica's log, and the epoch, leader and ISR that it believes in.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct ReplicaView {
     /// The packed records. Read them with [`Layout::record_at`].
@@ -23,6 +31,7 @@ pub(super) struct ReplicaView {
     pub isr: u32,
 }
 
+/// The controller's LeaderAndIsr request for one epoch.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct RequestView {
     /// The leader's index plus 1; 0 is none.
@@ -31,13 +40,14 @@ pub(super) struct RequestView {
     pub isr: u8,
 }
 
+/// One state, with a plain number for each field.
 pub(super) struct View<'a> {
     pub layout: &'a Layout,
     /// The number of replicas.
     pub count: usize,
     replicas: [ReplicaView; Constants::MAX_REPLICAS],
     requests: [RequestView; Constants::MAX_EPOCHS],
-    /// Indexed by record id plus 1.
+    /// The epoch in which each record was written, indexed by its id plus 1.
     record_epochs: [u8; Constants::MAX_RECORDS + 1],
     /// Epoch plus 1; 0 is none. Also the number of requests, and the next epoch.
     pub quorum_epoch: u32,
@@ -52,6 +62,7 @@ pub(super) struct View<'a> {
 }
 
 impl<'a> View<'a> {
+    /// Unpacks the state `word`.
     #[inline]
     pub(crate) fn new(layout: &'a Layout, constants: Constants, word: u128) -> Self {
         let quorum_epoch = layout.quorum_epoch.get(word);
@@ -68,6 +79,7 @@ impl<'a> View<'a> {
             next_record: layout.next_record.get(word),
             committed: layout.committed.get(word),
         };
+
         for epoch in 0..quorum_epoch as usize {
             let fields = &layout.requests[epoch];
             view.requests[epoch] = RequestView {
@@ -78,6 +90,8 @@ impl<'a> View<'a> {
         for id in 0..view.next_record as usize {
             view.record_epochs[id + 1] = layout.record_epochs[id].get(word) as u8;
         }
+
+        // A leader is not stored, but follows from the request of its epoch.
         view.quorum_leader = view.leader_of(quorum_epoch);
         for replica in 0..view.count {
             let fields = &layout.replicas[replica];
@@ -128,11 +142,13 @@ impl<'a> View<'a> {
         })
     }
 
+    /// Returns all requests so far, indexed by epoch.
     #[inline]
     pub(crate) fn requests(&self) -> &[RequestView] {
         &self.requests[..self.quorum_epoch as usize]
     }
 
+    /// Whether the latest request that a replica has received made it leader.
     #[inline]
     pub(crate) fn presumes_leadership(&self, replica: usize) -> bool {
         self.replicas[replica].leader as usize == replica + 1
@@ -152,7 +168,7 @@ impl<'a> View<'a> {
         self.is_true_leader(leader).then_some(leader)
     }
 
-    /// `record` is an id plus 1, as stored in a log.
+    /// Returns the epoch in which a record was written. `record` is an id plus 1, as stored in a log.
     #[inline]
     pub(crate) fn record_epoch(&self, record: u32) -> u32 {
         u32::from(self.record_epochs[record as usize])
@@ -181,10 +197,12 @@ impl<'a> View<'a> {
         follower: usize,
         offset: u32,
     ) -> bool {
-        let (leader_view, follower_view) = (&self.replicas[leader], &self.replicas[follower]);
+        let leader_view = &self.replicas[leader];
+        let follower_view = &self.replicas[follower];
         if follower_view.leader as usize != leader + 1 || follower_view.end_offset < offset {
             return false;
         }
+
         match fencing {
             Fencing::None => true,
             Fencing::LastEpoch => {
@@ -201,16 +219,19 @@ impl<'a> View<'a> {
     #[inline]
     pub(crate) fn high_watermark_reached_own_epoch(&self, leader: usize) -> bool {
         let leader_view = &self.replicas[leader];
-        leader_view.high_watermark == leader_view.end_offset
-            || self.record_epoch(self.record_at(leader, leader_view.high_watermark)) + 1
-                == leader_view.epoch
+        if leader_view.high_watermark == leader_view.end_offset {
+            return true;
+        }
+        let first_uncommitted = self.record_at(leader, leader_view.high_watermark);
+        self.record_epoch(first_uncommitted) + 1 == leader_view.epoch
     }
 }
 
+/// A replica's log in the form that the protocol's truncation rules read.
 pub(super) struct LogView<'a> {
     view: &'a View<'a>,
     replica: &'a ReplicaView,
-    /// Whether each record counts as its own epoch, encoded as `epoch << 4 | (id + 1)`.
+    /// Whether each record counts as its own epoch, encoded as `epoch << RECORD_BITS_MAX | (id + 1)`.
     compares_records: bool,
 }
 
@@ -221,13 +242,15 @@ impl EpochLog for LogView<'_> {
             let record = self.view.layout.record_at(self.replica.log, offset);
             let epoch = self.view.record_epoch(record);
             if self.compares_records {
-                (epoch << 4 | record) as i32
+                ((epoch << RECORD_BITS_MAX) | record) as i32
             } else {
                 epoch as i32
             }
         };
+
         let end = (0..self.replica.end_offset).find(|&offset| epoch_at(offset) > epoch);
         let end = end.unwrap_or(self.replica.end_offset);
+
         // A replica can lead an earlier epoch after it has copied records of a later one.
         let latest = if self.compares_records {
             (0..end).map(epoch_at).max()

@@ -1,4 +1,7 @@
-//! The rules and the bound of the model.
+//! The profiles and the bound of the model of a share group's lag.
+//!
+//! A *profile* is a formula for the lag, with the rules of the brokers that supply its inputs. Most profiles change
+//! one thing in KIP-1226, to show which property depends on it.
 
 use std::fmt;
 
@@ -25,19 +28,19 @@ pub enum ShareProfile {
     /// The share coordinator accepts writes of earlier leaders.
     #[strum(serialize = "broken-no-fencing")]
     NoFencing,
-    /// [`ShareDefects::start_offset_moves_back`]
+    /// The leader has the bug [`ShareDefects::start_offset_moves_back`].
     #[strum(serialize = "bug-19859")]
     StartOffsetMovesBack,
-    /// [`ShareDefects::loses_acquired_at_failover`]
+    /// The leader has the bug [`ShareDefects::loses_acquired_at_failover`].
     #[strum(serialize = "bug-18494")]
     LosesAcquired,
-    /// [`ShareDefects::keeps_expired_locks`]
+    /// The leader has the bug [`ShareDefects::keeps_expired_locks`].
     #[strum(serialize = "bug-19476")]
     KeepsExpiredLocks,
     /// The rules of Kafka 4.2 and 4.3.
     #[strum(serialize = "kafka-4.2")]
     Kafka42,
-    /// Without [`ShareDefects::keeps_deleted_records`].
+    /// The leader has our fix for [`ShareDefects::keeps_deleted_records`].
     #[strum(serialize = "fixed-deletion")]
     FixedDeletion,
 }
@@ -55,7 +58,7 @@ impl ShareProfile {
         Self::FixedDeletion,
     ];
 
-    /// Returns the name of the one with the lag of a simulator's profile.
+    /// Returns the name of the profile that computes the lag like this profile of the simulator, if there is one.
     pub(super) fn covering(profile: Profile) -> Option<&'static str> {
         match profile.share? {
             ShareRules::Kafka42 | ShareRules::Kafka43 => Some(Self::Kafka42.name()),
@@ -93,6 +96,7 @@ impl ShareProfile {
         format!("As kip-1226, but {difference}.")
     }
 
+    /// Returns the settings of the share partition. `deliveries` is `group.share.delivery.count.limit`.
     pub(super) fn settings(self, deliveries: u16) -> ShareSettings {
         let rules = match self {
             Self::Kafka42 => ShareRules::Kafka42,
@@ -120,7 +124,7 @@ pub struct ShareConstants {
     pub records: u32,
     /// Maximum writes in flight from the leader to the share coordinator.
     pub writes: u32,
-    /// `group.share.delivery.count.limit`
+    /// Maximum deliveries of one record (`group.share.delivery.count.limit`).
     pub deliveries: u16,
     /// Changes of the leader.
     pub failovers: u32,

@@ -1,4 +1,7 @@
-//! Labels and variables of counterexamples. Each fail-over moves to the next broker, so an epoch names its leader.
+//! Describes the counterexamples of the share group model: a label for each step, and the variables of each state.
+//!
+//! Each fail-over moves to the next broker, so a leader epoch is also the index of its broker.
+//! The *summary* is the share coordinator's start offset and delivery complete count.
 
 use isrlab_checker::Describe;
 use isrlab_checker::trace::{Value, Variable};
@@ -8,10 +11,18 @@ use stateright::Model;
 
 use super::constants::{ShareConstants, ShareProfile};
 use super::model::{ShareAction, ShareLag, properties};
-use super::state::{InFlightWrite, ShareLagState};
+use super::state::{InFlightWrite, RecordSlot, ShareLagState};
 use crate::macros::{action_kinds_from_variants, describe_properties};
 use crate::text::{broker, counted, or_unknown};
 
+// The indexes of the participants, which are the columns of a sequence diagram.
+const PRODUCER: usize = 0;
+const MEMBER: usize = 1;
+const LEADER: usize = 2;
+const SHARE_COORDINATOR: usize = 3;
+const GROUP_COORDINATOR: usize = 4;
+
+/// Names a write, as in "broker 1's write (record 0 acknowledged)".
 fn write_text(write: &InFlightWrite) -> String {
     let state = write.state.name().to_lowercase();
     format!(
@@ -27,6 +38,41 @@ fn summary_text(state: &ShareLagState) -> String {
         state.persisted.start_offset,
         or_unknown(state.persisted.count)
     )
+}
+
+/// Describes the leader's state of a record, with its deliveries unless it is settled. `None` if it is not in flight.
+fn record_text(offset: usize, slot: &RecordSlot) -> Option<String> {
+    let state = slot.state?;
+    let mut text = format!("{offset}: {}", state.name());
+    if slot.is_settled() {
+        return Some(text);
+    }
+
+    text += &format!(" × {}", slot.deliveries);
+    if slot.pending {
+        text += ", not written yet";
+    }
+    let is_held = slot.pending || state == RecordState::Acquired;
+    if is_held && !slot.locked {
+        text += ", lock expired";
+    }
+    Some(text)
+}
+
+impl ShareLag {
+    /// Describes the group coordinator's two readings, in the order in which the profile makes them.
+    fn reading_texts(&self, state: &ShareLagState, summary: String) -> [String; 2] {
+        let mut log = format!("end offset {}", state.log_end);
+        let mut own_inputs = self.own.iter().flat_map(|own| own.expression.quantities());
+        if own_inputs.any(|input| input == LagInput::LogStartOffset) {
+            log += &format!(" and log start offset {}", state.log_start);
+        }
+
+        match self.profile {
+            ShareProfile::EndFirst => [log, summary],
+            _ => [summary, log],
+        }
+    }
 }
 
 impl Describe for ShareLag {
@@ -55,10 +101,8 @@ impl Describe for ShareLag {
     }
 
     fn bound(&self) -> String {
-        let (writes, deliveries) = (
-            counted(self.constants.writes, "write"),
-            self.constants.deliveries,
-        );
+        let writes = counted(self.constants.writes, "write");
+        let deliveries = self.constants.deliveries;
         format!(
             "{}, {writes} in flight, delivery limit {deliveries}, Kafka {}",
             self.constants,
@@ -79,23 +123,16 @@ impl Describe for ShareLag {
     }
 
     fn message(&self, action: &ShareAction) -> Option<(usize, usize)> {
-        let [
-            producer,
-            member,
-            leader,
-            share_coordinator,
-            group_coordinator,
-        ] = [0, 1, 2, 3, 4];
         match action {
-            ShareAction::Produce => Some((producer, leader)),
-            ShareAction::Acquire { .. } => Some((leader, member)),
+            ShareAction::Produce => Some((PRODUCER, LEADER)),
+            ShareAction::Acquire { .. } => Some((LEADER, MEMBER)),
             ShareAction::Accept { .. }
             | ShareAction::Release { .. }
-            | ShareAction::Reject { .. } => Some((member, leader)),
+            | ShareAction::Reject { .. } => Some((MEMBER, LEADER)),
             ShareAction::WriteArrives | ShareAction::ResponseLost => {
-                Some((leader, share_coordinator))
+                Some((LEADER, SHARE_COORDINATOR))
             }
-            ShareAction::FirstReading => Some((share_coordinator, group_coordinator)),
+            ShareAction::FirstReading => Some((SHARE_COORDINATOR, GROUP_COORDINATOR)),
             _ => None,
         }
     }
@@ -115,14 +152,8 @@ impl Describe for ShareLag {
         let leader = broker(to.leader_epoch as usize);
         let summary = summary_text(&to);
         let write = from.writes.first().map_or(String::new(), write_text);
-        let mut readings = [summary.clone(), format!("end offset {}", from.log_end)];
-        let mut own_inputs = self.own.iter().flat_map(|own| own.expression.quantities());
-        if own_inputs.any(|input| input == LagInput::LogStartOffset) {
-            readings[1] += &format!(" and log start offset {}", from.log_start);
-        }
-        if self.profile == ShareProfile::EndFirst {
-            readings.reverse();
-        }
+        let [first_reading, second_reading] = self.reading_texts(from, summary.clone());
+
         let label = match *action {
             ShareAction::Produce => format!("a producer writes record {}", from.log_end),
             ShareAction::Acquire { offset } => format!("the member acquires record {offset}"),
@@ -149,13 +180,13 @@ impl Describe for ShareLag {
                 format!("an operator resets the group's offset to {offset}")
             }
             ShareAction::ReadAgain => format!("{leader} reads the state again: {summary}"),
-            ShareAction::FirstReading => format!("the group coordinator reads {}", readings[0]),
+            ShareAction::FirstReading => format!("the group coordinator reads {first_reading}"),
             ShareAction::SecondReading => format!(
-                "the group coordinator reads {}, and reports lag {}",
-                readings[1],
+                "the group coordinator reads {second_reading}, and reports lag {}",
                 or_unknown(self.lag_if_reported(from))
             ),
         };
+
         if to.start_offset == from.start_offset {
             return label;
         }
@@ -166,36 +197,13 @@ impl Describe for ShareLag {
     }
 
     fn variables(&self, state: &ShareLagState) -> Vec<Variable> {
-        let records = state
-            .records
-            .iter()
-            .enumerate()
-            .filter_map(|(offset, slot)| {
-                let record_state = slot.state?;
-                let pending = if slot.pending {
-                    ", not written yet"
-                } else {
-                    ""
-                };
-                if slot.is_settled() {
-                    return Some(format!("{offset}: {}", record_state.name()));
-                }
-                let held = slot.pending || record_state == RecordState::Acquired;
-                let expired = if held && !slot.locked {
-                    ", lock expired"
-                } else {
-                    ""
-                };
-                Some(format!(
-                    "{offset}: {} × {}{pending}{expired}",
-                    record_state.name(),
-                    slot.deliveries
-                ))
-            });
+        let slots = state.records.iter().enumerate();
+        let records = slots.filter_map(|(offset, slot)| record_text(offset, slot));
         let persisted = state
             .persisted
             .batches()
             .map(|batch| format!("{}: {}", batch.range.first, batch.state.name()));
+
         vec![
             Variable::new("log: start", state.log_start),
             Variable::new("log: end", state.log_end),

@@ -4,10 +4,9 @@
 //! computes the lag from two *readings*: the share coordinator's *summary* (start offset and delivery complete count),
 //! and the log end offset.
 //!
-//! A member acquires records. It accepts, releases or rejects them, or lets their locks expire.
-//! Writes to the share coordinator can be late
-//! or lost, and so can their responses. Leaders fail, the log start moves, and an operator resets (*alters*) the group's
-//! offset. The rules are those of [`isrlab_sim::protocol::share`].
+//! A member acquires records. It accepts, releases or rejects them, or lets their locks expire. Writes to the share
+//! coordinator can be late or lost, and so can their responses. Leaders fail, the log start moves, and an operator
+//! resets (*alters*) the group's offset. The rules are those of [`isrlab_sim::protocol::share`].
 
 use std::sync::Arc;
 
@@ -85,42 +84,44 @@ impl LagModel for ShareLag {
     const DEFAULT_PROFILES: &[ShareProfile] = &[ShareProfile::EndMinusStart, Self::RECOMMENDED];
     const RECOMMENDED: ShareProfile = ShareProfile::Kip1226;
     const PROVISO: &str = "Read end_offset last, or the lag can be negative.";
-    const INPUTS: &str = "end_offset is the offset after the last record. All records below start_offset are finished, and delivery_complete_count counts the finished ones from there on.";
+    const INPUTS: &str = "end_offset is the offset after the last record. \
+        All records below start_offset are finished, \
+        and delivery_complete_count counts the finished ones from there on.";
     const FAULTS: &[Fault<ShareConstants>] = &[
         Fault {
             name: "fail-over",
             when: "after a fail-over",
             about: "Another broker becomes the leader, and loads the group's saved progress.",
             is_default: true,
-            allow: |it| it.failovers = 1,
+            allow: |constants| constants.failovers = 1,
         },
         Fault {
             name: "write-lost",
             when: "after a lost write",
             about: "One write of the group's progress fails. Formulas read only the saved values.",
             is_default: true,
-            allow: |it| it.lost_writes = 1,
+            allow: |constants| constants.lost_writes = 1,
         },
         Fault {
             name: "response-lost",
             when: "after a lost response",
             about: "One write is saved, but the leader treats it as failed.",
             is_default: true,
-            allow: |it| it.lost_responses = 1,
+            allow: |constants| constants.lost_responses = 1,
         },
         Fault {
             name: "deletion",
             when: "after a deletion",
             about: "The oldest records are deleted, even if they are not finished.",
             is_default: true,
-            allow: |it| it.log_moves = 1,
+            allow: |constants| constants.log_moves = 1,
         },
         Fault {
             name: "offset-reset",
             when: "after an offset reset",
             about: "An operator moves the start offset within the log, even during a report.",
             is_default: true,
-            allow: |it| it.alterations = 1,
+            allow: |constants| constants.alterations = 1,
         },
     ];
 
@@ -153,6 +154,7 @@ impl LagModel for ShareLag {
     }
 
     fn inputs_after(&self, _: &ShareAction, state: &Self::State) -> Option<LagInputs> {
+        // Inputs count only if the formula gives a lag for them.
         self.report(state).and(self.inputs(state))
     }
 }

@@ -1,4 +1,7 @@
-//! The state of the model.
+//! The state of the share group model.
+//!
+//! The leader tracks the records *in flight*, from the group's start offset to its end offset. The share coordinator
+//! *persists* their states, and the *delivery complete count*: the finished records from the start offset on.
 //!
 //! The *state epoch* rises with each reset of the group's offset. The share coordinator uses it to
 //! reject writes from before the reset.
@@ -26,7 +29,7 @@ pub(crate) struct RecordSlot {
     pub pending: bool,
     /// A failure of that write no longer rolls `state` back.
     pub is_final: bool,
-    /// Its acquisition lock has not expired.
+    /// The record's acquisition lock has not expired.
     pub locked: bool,
 }
 
@@ -52,12 +55,20 @@ pub(crate) struct InFlightWrite {
     pub kind: WriteKind,
 }
 
+/// Whether the leader waits for a write before a record's new state counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum WriteKind {
     /// The record is pending until the write ends, as after an acknowledgement.
     Awaited,
     /// The record has its new state already, as after an expired lock.
     Background,
+}
+
+/// The share coordinator's copy of one record's state.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) struct SavedRecord {
+    pub state: RecordState,
+    pub deliveries: u16,
 }
 
 /// The share coordinator's state.
@@ -69,15 +80,23 @@ pub(crate) struct PersistedState {
     pub start_offset: Offset,
     /// The delivery complete count, if it is known.
     pub count: Option<Offset>,
-    /// The state and the delivery count. `None` if nothing is stored for the record.
-    pub records: ByOffset<Option<(RecordState, u16)>>,
+    /// The saved state of each record. `None` if nothing is stored for it.
+    pub records: ByOffset<Option<SavedRecord>>,
 }
 
 impl PersistedState {
+    /// Returns the start offset and the delivery complete count, as the group coordinator reads them.
+    pub(super) fn summary(&self) -> Reading {
+        Reading {
+            offset: self.start_offset,
+            count: self.count,
+        }
+    }
+
     /// Returns a batch for each stored record from the start offset on.
     pub(super) fn batches(&self) -> impl Iterator<Item = StateBatch> {
         (0..).zip(&self.records).filter_map(|(offset, &record)| {
-            let (state, deliveries) = record?;
+            let SavedRecord { state, deliveries } = record?;
             Some(batch(offset, state, deliveries))
         })
     }
@@ -115,6 +134,7 @@ pub struct ShareLagState {
     pub(crate) start_offset: Offset,
     /// The share-partition end offset (SPEO), exclusive.
     pub(crate) end_offset: Offset,
+    /// The remaining state of the leader's share partition, which the model only stores and restores.
     pub(crate) books: Bookkeeping,
     pub(crate) records: ByOffset<RecordSlot>,
     /// The writes in flight, oldest first.
@@ -131,7 +151,8 @@ pub struct ShareLagState {
     pub(crate) lost_responses: u32,
     /// Moves of the log start offset so far.
     pub(crate) log_moves: u32,
-    /// Whether each record was ever finished: in a persisted terminal state, deleted from the log, or below a reset offset.
+    /// Whether each record was ever finished: in a persisted terminal state, deleted from the log,
+    /// or below a reset offset.
     pub(crate) done: ByOffset<bool>,
     /// The deliveries of each unfinished record: the saved ones that the leader loaded, and all since. The model counts
     /// them itself, so `within-delivery-limit` does not rely on the leader's counts.
@@ -177,16 +198,18 @@ impl ShareLagState {
             return;
         }
         let records = self.records.iter_mut().zip(&mut self.persisted.records);
-        for (at, (slot, persisted)) in (0..).zip(records) {
+        for (offset, (slot, persisted)) in (0..).zip(records) {
             if slot.is_settled() {
                 slot.deliveries = limit;
             }
-            if let Some((state, deliveries)) = persisted
-                && state.is_terminal()
-                && (slot.is_settled() || slot.state.is_none() && at < self.start_offset)
-                && self.writes.iter().all(|write| write.offset != at)
+
+            let is_passed = slot.state.is_none() && offset < self.start_offset;
+            if let Some(saved) = persisted
+                && saved.state.is_terminal()
+                && (slot.is_settled() || is_passed)
+                && self.writes.iter().all(|write| write.offset != offset)
             {
-                *deliveries = limit;
+                saved.deliveries = limit;
             }
         }
     }
@@ -204,15 +227,17 @@ impl ShareLagState {
 impl ReaderProgress for ShareLagState {
     /// Deleted records are finished. A record is not, while the leader waits for the write of its acknowledgement.
     fn finished(&self) -> impl Iterator<Item = Range<Offset>> {
+        // After an offset reset, the leader's records are outdated until it reads the state again.
         let (start, records) = if self.leader_is_current() {
             (self.start_offset, &self.records[..])
         } else {
             (self.persisted.start_offset, &[][..])
         };
         let start = start.max(self.log_start);
+
         let settled = (0..)
             .zip(records)
-            .filter(move |(at, slot)| *at >= start && slot.is_settled());
-        std::iter::once(0..start).chain(settled.map(|(at, _)| at..at + 1))
+            .filter(move |(offset, slot)| *offset >= start && slot.is_settled());
+        std::iter::once(0..start).chain(settled.map(|(offset, _)| offset..offset + 1))
     }
 }

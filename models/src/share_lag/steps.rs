@@ -1,4 +1,8 @@
 //! Steps that convert the model's state to the protocol's types, call them, and store the result.
+//!
+//! The rules are in [`SharePartition`] (the leader) and [`ShareState`] (the share coordinator). The model stores only
+//! one small entry for each record, without times or counters of writes, so that equivalent states are equal.
+//! A *write* sends a record's new state from the leader to the share coordinator.
 
 use isrlab_sim::protocol::share::{
     Lock, MemberId, NO_MEMBER, Record, RecordState, SharePartition, ShareSettings, ShareState,
@@ -6,7 +10,7 @@ use isrlab_sim::protocol::share::{
 };
 use isrlab_sim::protocol::{Offset, TimeMs};
 
-use super::state::{InFlightWrite, RecordSlot, ShareLagState, WriteKind, batch};
+use super::state::{InFlightWrite, RecordSlot, SavedRecord, ShareLagState, WriteKind, batch};
 
 /// The only member of the share group.
 pub(super) const MEMBER: MemberId = 1;
@@ -19,9 +23,16 @@ pub(super) enum WriteOutcome {
     ResponseLost,
 }
 
+/// The share coordinator's treatment of a write with an outdated leader epoch or state epoch.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum StaleWrites {
+    Refused,
+    Saved,
+}
+
 /// Derives a write's id from its record, so that the state needs no counter.
 fn write_id(offset: Offset, kind: WriteKind) -> u64 {
-    // The protocol numbers its own writes from 0.
+    // The protocol numbers its own writes from 0, so these count down from the top. Each offset has two kinds.
     u64::MAX - (2 * offset as u64 + kind as u64)
 }
 
@@ -49,6 +60,7 @@ impl ShareLagState {
             };
             Some((offset, record))
         });
+
         SharePartition::restored(
             settings,
             self.leader_epoch,
@@ -65,17 +77,20 @@ impl ShareLagState {
         self.end_offset = partition.end_offset();
         self.start_offset_max = self.start_offset_max.max(self.start_offset);
         self.books = partition.bookkeeping();
+
         self.records.fill(RecordSlot::default());
         for (range, record) in partition.runs() {
-            for at in range.first..=range.last {
-                self.records[at as usize] = RecordSlot {
+            for offset in range.first..=range.last {
+                self.records[offset as usize] = RecordSlot {
                     state: Some(record.state),
                     deliveries: record.delivery_count,
                     pending: record.pending.is_some(),
-                    is_final: record.pending.is_some_and(|(_, it)| it == NO_MEMBER),
+                    is_final: record
+                        .pending
+                        .is_some_and(|(_, holder)| holder == NO_MEMBER),
                     locked: record.lock.is_some(),
                 };
-                self.done[at as usize] |= record.is_settled();
+                self.done[offset as usize] |= record.is_settled();
             }
         }
     }
@@ -90,7 +105,8 @@ impl ShareLagState {
         let mut partition = self.partition(settings);
         let write = update(&mut partition);
         self.set_partition(&partition);
-        self.writes.extend(write.map(|it| from_protocol(&it, kind)));
+        self.writes
+            .extend(write.map(|write| from_protocol(&write, kind)));
     }
 
     /// Returns the share coordinator's state as the protocol's type.
@@ -105,21 +121,30 @@ impl ShareLagState {
         )
     }
 
+    /// Stores the share coordinator's state, and tracks how its summary has changed.
     pub(super) fn set_share_state(&mut self, state: &ShareState) {
         let summary = state.summary();
-        let count = Some(summary.delivery_complete_count).filter(|&it| it != UNKNOWN_COUNT);
+        let count = Some(summary.delivery_complete_count).filter(|&count| count != UNKNOWN_COUNT);
         let persisted = &mut self.persisted;
-        self.read_is_current &=
-            (summary.start_offset, count) == (persisted.start_offset, persisted.count);
-        self.count_fell |= count < persisted.count;
+        if summary.start_offset != persisted.start_offset || count != persisted.count {
+            self.read_is_current = false;
+        }
+        if count < persisted.count {
+            self.count_fell = true;
+        }
+
         persisted.leader_epoch = summary.leader_epoch;
         persisted.state_epoch = summary.state_epoch;
         persisted.start_offset = summary.start_offset;
         persisted.count = count;
+
         persisted.records.fill(None);
         for batch in state.batches() {
-            for at in batch.range.first..=batch.range.last {
-                persisted.records[at as usize] = Some((batch.state, batch.delivery_count));
+            for offset in batch.range.first..=batch.range.last {
+                persisted.records[offset as usize] = Some(SavedRecord {
+                    state: batch.state,
+                    deliveries: batch.delivery_count,
+                });
             }
         }
     }
@@ -132,17 +157,20 @@ impl ShareLagState {
         let read = state
             .read(self.leader_epoch)
             .expect("leader epochs only increase");
-        let altered = read.state_epoch() != self.state_epoch;
+        let was_reset = read.state_epoch() != self.state_epoch;
         self.state_epoch = read.state_epoch();
         partition
             .initialize(Ok(read), log_start)
             .expect("the persisted state is valid");
         partition.log_start_moved(log_start);
-        if altered {
+
+        // An offset reset discards the group's progress, so the history starts again.
+        if was_reset {
             self.done.fill(false);
             self.mark_done(0..self.persisted.start_offset.max(self.log_start));
             self.start_offset_max = 0;
         }
+
         for batch in state
             .batches()
             .iter()
@@ -155,33 +183,42 @@ impl ShareLagState {
 
         // Kafka forgets the deliveries that were not saved.
         for (delivered, saved) in self.delivered.iter_mut().zip(&self.persisted.records) {
-            *delivered = saved.map_or(0, |(_, count)| count);
+            *delivered = saved.map_or(0, |saved| saved.deliveries);
         }
     }
 
-    /// Ends the oldest write in flight. `None` if there is none. With `is_fenced`, outdated writes are refused.
+    /// Ends the oldest write in flight, first at the share coordinator and then at the leader.
+    /// Returns `None` if there is no such write.
     pub(super) fn end_write(
         &mut self,
         settings: ShareSettings,
-        is_fenced: bool,
+        stale_writes: StaleWrites,
         outcome: WriteOutcome,
     ) -> Option<()> {
         let write = *self.writes.first()?;
         self.writes.remove(0);
-        let mut succeeded = outcome == WriteOutcome::Delivered;
-        self.lost_writes += u32::from(outcome == WriteOutcome::RequestLost);
-        self.lost_responses += u32::from(outcome == WriteOutcome::ResponseLost);
+        match outcome {
+            WriteOutcome::Delivered => {}
+            WriteOutcome::RequestLost => self.lost_writes += 1,
+            WriteOutcome::ResponseLost => self.lost_responses += 1,
+        }
+
+        let mut is_saved = false;
         if outcome != WriteOutcome::RequestLost {
             let mut state = self.share_state();
             let mut request = to_protocol(&write);
-            if !is_fenced {
+            if stale_writes == StaleWrites::Saved {
+                // With the current epochs, the write passes the coordinator's checks.
                 request.leader_epoch = self.persisted.leader_epoch;
                 request.state_epoch = self.persisted.state_epoch;
             }
-            succeeded &= state.write(&request, settings.rules).is_ok();
+            is_saved = state.write(&request, settings.rules).is_ok();
             self.set_share_state(&state);
         }
+
+        // After a fail-over or a reload, the share partition that waited for the result no longer exists.
         if write.leader_epoch == self.leader_epoch && write.state_epoch == self.state_epoch {
+            let succeeded = is_saved && outcome == WriteOutcome::Delivered;
             let mut partition = self.partition(settings);
             partition.complete_write(write_id(write.offset, write.kind), succeeded);
             self.done[write.offset as usize] |= succeeded && write.state.is_terminal();

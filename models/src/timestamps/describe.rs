@@ -1,4 +1,4 @@
-//! Labels and variables of counterexamples.
+//! Describes the counterexamples of the timestamp model: a label for each step, and the variables of each state.
 
 use isrlab_checker::Describe;
 use isrlab_checker::trace::{Value, Variable};
@@ -12,7 +12,8 @@ use super::state::{Entry, TimestampState, time};
 use crate::macros::{action_kinds_from_variants, describe_properties};
 use crate::text::broker;
 
-fn entry(entry: &Entry) -> String {
+/// Describes a stored record: its timestamp, and the circumstances of its append.
+fn entry_text(entry: &Entry) -> String {
     let header = entry.header.map_or(String::new(), |header| {
         format!(", batch time {}", time(header))
     });
@@ -58,16 +59,16 @@ impl Describe for Timestamps {
 
     fn action_label(&self, from: &TimestampState, action: &TimestampAction) -> String {
         match *action {
-            TimestampAction::Tick { broker: number } => {
+            TimestampAction::Tick { broker: index } => {
                 format!(
                     "{}'s clock advances to {}",
-                    broker(number),
-                    from.clocks[usize::from(number)] + TimeMs(1)
+                    broker(index),
+                    from.clocks[usize::from(index)] + TimeMs(1)
                 )
             }
-            TimestampAction::StepBack { broker: number } => {
-                let clock = from.clocks[usize::from(number)] - TimeMs(1);
-                format!("{}'s clock steps back to {clock}", broker(number))
+            TimestampAction::StepBack { broker: index } => {
+                let clock = from.clocks[usize::from(index)] - TimeMs(1);
+                format!("{}'s clock steps back to {clock}", broker(index))
             }
             TimestampAction::Elect => format!(
                 "leadership moves from {} to {}, which has every record",
@@ -79,6 +80,7 @@ impl Describe for Timestamps {
                 second,
                 compressed,
             } => {
+                // The label shows the sent times of a rejected batch, but the stored times of an accepted one.
                 let to = self.next_state(from, *action).unwrap_or(*from);
                 let (outcome, times) = if to.rejected {
                     (
@@ -92,6 +94,7 @@ impl Describe for Timestamps {
                         appended.iter().map(|entry| time(entry.stored)).collect(),
                     )
                 };
+
                 let form = if compressed {
                     "a compressed batch"
                 } else {
@@ -114,7 +117,7 @@ impl Describe for Timestamps {
             Variable::new("broker 2: clock", state.clocks[1].as_millis()),
             Variable::new("leader", broker(state.leader)),
             Variable::new("leader epoch", state.epoch),
-            Variable::new("log", Value::seq(state.records().iter().map(entry))),
+            Variable::new("log", Value::seq(state.records().iter().map(entry_text))),
         ]
     }
 }

@@ -9,7 +9,8 @@
 use isrlab_sim::protocol::timestamp::TimestampRules;
 
 use crate::check::{ModelCheck, Models, StateSpace};
-use crate::parameter::Parameter;
+use crate::error::CheckError;
+use crate::parameter::{Parameter, Values};
 
 mod describe;
 mod model;
@@ -48,23 +49,27 @@ pub(crate) static CHECK: ModelCheck = ModelCheck {
             "Highest leader epoch; the first is 0 (0 to 3)",
         ),
     ],
-    models: Models::Listed(|values| {
-        let constants = TimestampConstants {
-            max_clock: values.number("max-clock"),
-            max_records: values.number("records"),
-            max_epoch: values.number("max-leader-epoch"),
-        };
-        let profiles = values.chosen_or(
-            "profile",
-            &TimestampRules::ALL,
-            |rules| rules.name(),
-            |rules| DEFAULT_RULES.contains(rules),
-        );
-        let conditions = values.chosen("condition", &CONDITIONS, |it| it.name);
-        StateSpace::matrix(&conditions, &profiles, |profile, condition| {
-            let model = Timestamps::new(profile, condition, constants)?;
-            Ok(StateSpace::new(profile.name(), model))
-        })
-    }),
+    models: Models::Listed(models),
     summarize,
 };
+
+/// Returns a model for each selected condition and profile. Fails if a number is out of range.
+fn models(values: &Values) -> Result<Vec<StateSpace>, CheckError> {
+    let constants = TimestampConstants {
+        max_clock: values.number("max-clock"),
+        max_records: values.number("records"),
+        max_epoch: values.number("max-leader-epoch"),
+    };
+    let profiles = values.chosen_or(
+        "profile",
+        &TimestampRules::ALL,
+        |rules| rules.name(),
+        |rules| DEFAULT_RULES.contains(rules),
+    );
+    let conditions = values.chosen("condition", &CONDITIONS, |condition| condition.name);
+
+    StateSpace::matrix(&conditions, &profiles, |profile, condition| {
+        let model = Timestamps::new(profile, condition, constants)?;
+        Ok(StateSpace::new(profile.name(), model))
+    })
+}

@@ -1,10 +1,10 @@
-//! The rules, and the conditions under which they are checked.
+//! The versions of the timestamp rules that `check timestamps` compares, and the conditions that it tries.
 
 use isrlab_sim::protocol::timestamp::{TimestampRules, TimestampType};
 
 use crate::check::Condition;
 
-/// The rules that are checked by default: the ticket's, and the first and latest released ones.
+/// The rules that are checked by default: the proposal in KAFKA-3026, and the first and latest released ones.
 pub(super) const DEFAULT_RULES: [TimestampRules; 3] = [
     TimestampRules::Proposed3026,
     TimestampRules::V0_10,
@@ -14,11 +14,14 @@ pub(super) const DEFAULT_RULES: [TimestampRules; 3] = [
 /// A topic's timestamp type, and the fault of its brokers or producers.
 #[derive(Clone, Copy, Debug, PartialEq, strum::Display)]
 pub(crate) enum TimestampCondition {
+    /// The leader keeps the producer's timestamps, and there is no fault.
     CreateTime,
     /// Producers also send a time so far back that Kafka's 64-bit difference overflows.
     #[strum(to_string = "CreateTime that overflows")]
     Overflow,
+    /// The leader stamps records with its own clock, and clocks only advance.
     LogAppendTime,
+    /// The topic uses LogAppendTime, and one clock may step back once.
     #[strum(to_string = "LogAppendTime, 1 clock step back")]
     ClockBack,
 }
@@ -32,6 +35,7 @@ impl TimestampCondition {
     }
 }
 
+/// The values of `--condition`, in the order of the results.
 pub(super) const CONDITIONS: [Condition<TimestampCondition>; 4] = [
     Condition {
         name: "create-time",

@@ -1,8 +1,9 @@
-//! The state of the model.
+//! The state of the timestamp model: two brokers with their own clocks, and one log. Times are in *ticks* of 1 ms.
 
 use isrlab_sim::properties::Checked;
 use isrlab_sim::protocol::TimeMs;
 
+/// The capacity of the log. A fixed size lets the search copy a state without allocating.
 pub(crate) const RECORDS_MAX: usize = 4;
 const BROKERS: usize = 2;
 /// A timestamp whose 64-bit difference to a clock at 1 wraps around.
@@ -27,10 +28,11 @@ pub(crate) struct Entry {
     pub stored: TimeMs,
     /// The leader's clock at the append.
     pub clock: TimeMs,
+    /// The leader epoch at the append.
     pub epoch: u8,
     /// Number of records in its batch, as sent.
     pub batch_size: u8,
-    /// Its index in that batch.
+    /// The record's index in its batch.
     pub batch_index: u8,
     /// The time in the wrapper or header of its batch, if that has one.
     pub header: Option<TimeMs>,
@@ -54,7 +56,7 @@ pub(crate) struct TimestampState {
     pub log: [Entry; RECORDS_MAX],
     /// The last step rejected a batch.
     pub rejected: bool,
-    /// The results for the batch of the last step.
+    /// The properties that the last step's batch has kept or violated. Empty after any other step.
     pub checked: Checked,
 }
 

@@ -1,4 +1,7 @@
-//! The answer of `check timestamps`: what each policy does. A sentence needs the verdicts that prove it.
+//! Writes the summary of `check timestamps`: what the policies CreateTime and LogAppendTime do.
+//!
+//! A sentence appears only if the verdicts support it, so a check of fewer conditions says less.
+//! A *cell* is the verdict on one property, for one profile under one condition.
 
 use isrlab_checker::Verdict;
 use isrlab_sim::properties::Property::{self, *};
@@ -10,45 +13,30 @@ use crate::check::summary::set_summary;
 use crate::check::{Cell, Results};
 use crate::text::listed;
 
+/// Sets the summary, and defines the terms and conditions that the results use.
 pub(super) fn summarize(results: &mut Results) {
-    let holds = |property: Property| holds_when(results, property.name());
-    let violated = |property: Property| violated_when(results, cells(results, property.name()));
-    let proves = |policy, properties: &[Property]| {
-        properties
-            .iter()
-            .all(|it| verdicts(results, policy, it.name()) == [Verdict::Holds])
-    };
-    let election = verdicts(results, LogAppendTime, "monotone-on-election")
-        .contains(&Verdict::Violated)
-        .then(|| "if the leader changes".to_owned());
-    let falls = election
-        .into_iter()
-        .chain(violated(LogAppendTimeMonotonic))
-        .join(", or ");
-    let rejects = proves(
-        CreateTime,
-        &[WholeBatch, RejectedLeavesLog, ValidIsAccepted],
-    ) && holds(CreateTimeWithinLimits).is_some();
-    let summary = [
-        proves(CreateTime, &[RecordTime]).then(|| "The policy CreateTime keeps the producer's timestamp.".to_owned()),
-        rejects.then(|| "CreateTime rejects the whole batch if one timestamp is too far from the leader's clock.".to_owned()),
-        violated(CreateTimeWithinLimits).map(|when| format!("CreateTime can wrongly accept a batch {when}.")),
-        proves(LogAppendTime, &[RecordTime, ValidIsAccepted]).then(|| "The policy LogAppendTime overwrites every timestamp with the leader's clock, and rejects none.".to_owned()),
-        holds(LogAppendTimeMonotonic).map(|when| format!("With LogAppendTime, the timestamps of one leader never go backwards {when}.")),
-        (!falls.is_empty()).then(|| format!("With LogAppendTime, timestamps can go backwards {falls}.")),
-    ];
+    let mut summary = create_time_sentences(results);
+    summary.extend(log_append_time_sentences(results));
+
     let conditions = CONDITIONS
         .iter()
-        .filter(|it| results.matrix.iter().any(|cell| is_under(cell, it.name)))
-        .map(|it| {
+        .filter(|condition| {
+            results
+                .matrix
+                .iter()
+                .any(|cell| is_under(cell, condition.name))
+        })
+        .map(|condition| {
             (
-                it.name,
-                format!("{}, {}", it.faults.timestamp_type(), it.when),
+                condition.name,
+                format!("{}, {}", condition.faults.timestamp_type(), condition.when),
             )
         })
         .collect_vec();
     results.define("Cases (the columns of the table)", conditions);
-    results.terms = vec!["A profile is a version of the rules: that of a Kafka release, or the ticket's (proposed-3026).".to_owned()];
+    let profile = "A profile is a version of the rules: that of a Kafka release, or the ticket's (proposed-3026).";
+    results.terms = vec![profile.to_owned()];
+
     results.secondary = &[
         "valid-is-accepted",
         "whole-batch-or-nothing",
@@ -57,7 +45,64 @@ pub(super) fn summarize(results: &mut Results) {
         "index-lookup",
         "binary-search",
     ];
-    set_summary(results, summary.into_iter().flatten().collect());
+    set_summary(results, summary);
+}
+
+/// Says what CreateTime stores, what it rejects, and when it fails to reject.
+fn create_time_sentences(results: &Results) -> Vec<String> {
+    let mut sentences = Vec::new();
+    if all_hold(results, CreateTime, &[RecordTime]) {
+        sentences.push("The policy CreateTime keeps the producer's timestamp.".to_owned());
+    }
+
+    let within_limits = CreateTimeWithinLimits.name();
+    let rejects_cleanly = all_hold(
+        results,
+        CreateTime,
+        &[WholeBatch, RejectedLeavesLog, ValidIsAccepted],
+    );
+    if rejects_cleanly && holds_when(results, within_limits).is_some() {
+        let sentence = "CreateTime rejects the whole batch if one timestamp is too far from the leader's clock.";
+        sentences.push(sentence.to_owned());
+    }
+    if let Some(when) = violated_when(results, within_limits) {
+        sentences.push(format!("CreateTime can wrongly accept a batch {when}."));
+    }
+    sentences
+}
+
+/// Says what LogAppendTime stores, and when its timestamps can go backwards.
+fn log_append_time_sentences(results: &Results) -> Vec<String> {
+    let mut sentences = Vec::new();
+    if all_hold(results, LogAppendTime, &[RecordTime, ValidIsAccepted]) {
+        let sentence = "The policy LogAppendTime overwrites every timestamp with the leader's clock, and rejects none.";
+        sentences.push(sentence.to_owned());
+    }
+    if let Some(when) = holds_when(results, LogAppendTimeMonotonic.name()) {
+        sentences.push(format!(
+            "With LogAppendTime, the timestamps of one leader never go backwards {when}."
+        ));
+    }
+
+    let mut causes = Vec::new();
+    if verdicts(results, LogAppendTime, "monotone-on-election").contains(&Verdict::Violated) {
+        causes.push("if the leader changes".to_owned());
+    }
+    causes.extend(violated_when(results, LogAppendTimeMonotonic.name()));
+    let when = causes.join(", or ");
+    if !when.is_empty() {
+        sentences.push(format!(
+            "With LogAppendTime, timestamps can go backwards {when}."
+        ));
+    }
+    sentences
+}
+
+/// Whether each property was checked under a policy, and holds in all of those searches.
+fn all_hold(results: &Results, policy: TimestampType, properties: &[Property]) -> bool {
+    properties
+        .iter()
+        .all(|property| verdicts(results, policy, property.name()) == [Verdict::Holds])
 }
 
 fn is_under(cell: &Cell, condition: &str) -> bool {
@@ -68,10 +113,14 @@ fn is_under(cell: &Cell, condition: &str) -> bool {
 fn verdicts(results: &Results, policy: TimestampType, property: &str) -> Vec<Verdict> {
     let conditions = CONDITIONS
         .iter()
-        .filter(|it| it.faults.timestamp_type() == policy);
+        .filter(|condition| condition.faults.timestamp_type() == policy);
     cells(results, property)
         .into_iter()
-        .filter(|cell| conditions.clone().any(|it| is_under(cell, it.name)))
+        .filter(|cell| {
+            conditions
+                .clone()
+                .any(|condition| is_under(cell, condition.name))
+        })
         .map(|cell| cell.verdict)
         .dedup()
         .collect()
@@ -108,9 +157,11 @@ fn holds_when(results: &Results, property: &str) -> Option<String> {
     (!conditions.is_empty()).then(|| listed(&conditions, "and"))
 }
 
-/// Lists the conditions of the violations among `cells`, and names the profiles unless all are affected.
-fn violated_when(results: &Results, mut cells: Vec<&Cell>) -> Option<String> {
+/// Lists the conditions under which a property is violated, and names the profiles unless all are affected.
+fn violated_when(results: &Results, property: &str) -> Option<String> {
+    let mut cells = cells(results, property);
     cells.retain(|cell| cell.verdict == Verdict::Violated);
+
     let phrase = |cells: &[&Cell]| {
         if cells.len() == profiles(results).len() {
             return cells[0].when.to_owned();

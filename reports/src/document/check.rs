@@ -4,7 +4,7 @@
 //! *premise* is true in the states that test it. A *bound* is the size limit of a model, but an
 //! *exact bound* is a value that the search computed for a property.
 
-use isrlab_checker::PropertyKind;
+use isrlab_checker::{PropertyKind, Report};
 use isrlab_models::check::{Cell as PropertyResult, Glossary, Results, Sentence};
 use isrlab_runner::folder::Folder;
 use isrlab_runner::{Outcome, VERSION};
@@ -13,8 +13,8 @@ use maud::{Markup, Render, html};
 use serde_json::json;
 use textwrap::Options;
 
-use super::counterexample::diagram;
 pub use super::counterexample::{Detail, counterexample_text};
+use super::counterexample::{Folding, diagram};
 use super::property_table::{PropertyTable, mark};
 use super::text::{WIDTH, wrapped_lines};
 use super::{Block, Cell, Document, Item, Mark, Section, TableBuilder, Verdict, non_empty};
@@ -41,12 +41,12 @@ pub struct CheckView {
     pub counterexample_command: Option<String>,
 }
 
-/// Builds the document. `outcome` is that of [`Results::checks`].
+/// Builds the document of `isrlab check`. `outcome` is the worst outcome of [`Results::checks`].
 pub fn document(check: &Results, outcome: Outcome, view: &CheckView) -> Document {
-    let sections = [
-        Section::new("definitions", "Definitions", definitions(check)).titled(false),
-        Section::new("properties", "Properties", overview(check, view)).titled(false),
-        Section::new("extent", "What was searched", extent(check, outcome)).titled(false),
+    let mut sections = vec![
+        Section::new("definitions", "Definitions", definitions(check)).without_title_in_text(),
+        Section::new("properties", "Properties", overview(check, view)).without_title_in_text(),
+        Section::new("extent", "What was searched", extent(check, outcome)).without_title_in_text(),
         Section::new(
             "counterexamples",
             "Counterexamples",
@@ -55,17 +55,18 @@ pub fn document(check: &Results, outcome: Outcome, view: &CheckView) -> Document
         Section::new("results", "Single results", [result_table(check, view)]),
         Section::new("searched", "Searches", searches(check, view)),
     ];
-    let stories = counterexample_texts(check, view)
-        .into_iter()
-        .map(|story| Section::new("", "", [story]));
-    let shows_none = view.properties.is_empty()
-        && view.counterexamples.is_none()
-        && !(view.shows_first && check.fails());
-    let next = view
-        .counterexample_command
-        .iter()
-        .filter(|_| shows_none)
-        .map(|command| Section::new("", "", [Block::next("see a counterexample", command)]));
+
+    for story in counterexample_texts(check, view) {
+        sections.push(Section::terminal_only([story]));
+    }
+    let shows_counterexample = !view.properties.is_empty()
+        || view.counterexamples.is_some()
+        || (view.shows_first && check.fails());
+    if !shows_counterexample && let Some(command) = &view.counterexample_command {
+        let next = Block::next("see a counterexample", command);
+        sections.push(Section::terminal_only([next]));
+    }
+
     let mut data = json!(check);
     data["counterexample_command"] = json!(view.counterexample_command);
     Document {
@@ -74,7 +75,7 @@ pub fn document(check: &Results, outcome: Outcome, view: &CheckView) -> Document
         title: String::new(),
         scope: check.about.to_owned(),
         verdict: verdict(check, outcome),
-        sections: non_empty(chain!(sections, stories, next)),
+        sections: non_empty(sections),
         data,
     }
 }
@@ -88,6 +89,7 @@ pub fn page(mut document: Document, folder: &Folder) -> String {
     let commands = Block::collapsed("A command for each counterexample", commands);
     let command = Block::command("The whole check:", &manifest.command);
     let facts = Block::definitions([("isrlab", format!("version {VERSION}"))]);
+
     document.sections.extend(non_empty([
         Section::new("play", "Watch in the browser", [commands]),
         Section::new("reproduce", "Reproduce", [command, facts]),
@@ -101,14 +103,21 @@ pub fn results_csv(check: &Results) -> Vec<u8> {
     let header = "check,profile,condition,model,property,kind,verdict,fails,exact_bound,unit,\
                   counterexample_steps,premise_states,distinct_states\r\n";
     let mut writer = crate::table::format::writer(Vec::from(header));
-    for it in &check.matrix {
-        let report = check.report(it);
-        let steps = it.counterexample_states.map(|states| states - 1);
+
+    for result in &check.matrix {
+        let report = check.report(result);
+        let steps = result.counterexample_states.map(|states| states - 1);
+        // The writer flattens nested tuples into one row.
         let row = (
-            (check.check, &it.profile, &it.condition, &it.model),
-            (&it.property, it.kind, it.verdict, it.fails),
-            (&it.value, it.unit, steps),
-            check.property(it).premise_states,
+            (
+                check.check,
+                &result.profile,
+                &result.condition,
+                &result.model,
+            ),
+            (&result.property, result.kind, result.verdict, result.fails),
+            (&result.value, result.unit, steps),
+            check.property(result).premise_states,
             report.distinct_states,
         );
         writer
@@ -118,6 +127,7 @@ pub fn results_csv(check: &Results) -> Vec<u8> {
     writer.into_inner().expect("writing to a Vec cannot fail")
 }
 
+/// Describes a result in a few words, such as `violated after 7 steps`.
 fn describe(result: &PropertyResult) -> String {
     let verdict = result.verdict.name();
     match (result.value.as_deref(), result.counterexample_states) {
@@ -138,46 +148,19 @@ fn shortened(mut lines: Vec<String>) -> Vec<String> {
     lines
 }
 
+/// Builds the verdict from the changed results, the check's own summary and the caveats.
+/// The first of these lines becomes the headline.
 fn verdict(check: &Results, outcome: Outcome) -> Verdict {
-    let mut lines = Vec::new();
-    let changed = check
-        .matrix
-        .iter()
-        .filter(|result| check.survey && result.comparison.is_changed());
-    let changed: Vec<String> = changed
-        .map(|result| {
-            format!(
-                "{}, {}: {}",
-                result.model, result.property, result.comparison
-            )
-        })
-        .collect();
-    if !changed.is_empty() {
-        lines.push(format!(
-            "{} of {} results are not as documented.",
-            changed.len(),
-            check.matrix.len()
-        ));
-        lines.extend(shortened(changed));
-    }
-    let stopped = check
-        .reached_limit()
-        .map(|reason| format!("Incomplete: a search was stopped ({}).", reason.name()));
-    let untested = (!check.untested.is_empty() && stopped.is_none())
-        .then(|| format!("Never tested: {}.", check.untested.join(", ")));
-    let gaps = check.untested_requirements();
-    let gaps = grouped(gaps.iter().map(|it| (&it.check.name, &it.profile)));
-    let required = gaps
-        .into_iter()
-        .map(|(clause, profiles)| format!("{} under {}.", capitalized(clause), listed(profiles)));
-    let caveats = stopped.into_iter().chain(required).chain(untested);
+    let mut lines = changed_results(check);
     lines.extend(check.summary.iter().cloned());
-    let at = if outcome == Outcome::Incomplete {
-        0
+
+    // The headline of an incomplete check must say what is missing.
+    if outcome == Outcome::Incomplete {
+        lines.splice(..0, caveats(check));
     } else {
-        lines.len()
-    };
-    lines.splice(at..at, caveats);
+        lines.extend(caveats(check));
+    }
+
     let headline = if lines.is_empty() {
         "No guarantee had to hold.".to_owned()
     } else {
@@ -190,34 +173,98 @@ fn verdict(check: &Results, outcome: Outcome) -> Verdict {
     }
 }
 
+/// Counts and lists the results that differ from `models/expected`.
+/// Only a *survey* reports them, which is a check without a selected profile or bound.
+fn changed_results(check: &Results) -> Vec<String> {
+    let changed = check
+        .matrix
+        .iter()
+        .filter(|result| check.survey && result.comparison.is_changed())
+        .map(|result| {
+            format!(
+                "{}, {}: {}",
+                result.model, result.property, result.comparison
+            )
+        })
+        .collect_vec();
+    if changed.is_empty() {
+        return Vec::new();
+    }
+
+    let total = format!(
+        "{} of {} results are not as documented.",
+        changed.len(),
+        check.matrix.len()
+    );
+    chain!([total], shortened(changed)).collect()
+}
+
+/// Returns sentences about a stopped search, and about everything that was not tested.
+fn caveats(check: &Results) -> Vec<String> {
+    let mut sentences = Vec::new();
+    let reached_limit = check.reached_limit();
+    if let Some(reason) = &reached_limit {
+        sentences.push(format!(
+            "Incomplete: a search was stopped ({}).",
+            reason.name()
+        ));
+    }
+
+    let requirements = check.untested_requirements();
+    let by_clause = grouped(
+        requirements
+            .iter()
+            .map(|total| (&total.check.name, &total.profile)),
+    );
+    for (clause, profiles) in by_clause {
+        sentences.push(format!(
+            "{} under {}.",
+            capitalized(clause),
+            listed(profiles)
+        ));
+    }
+
+    if !check.untested.is_empty() && reached_limit.is_none() {
+        sentences.push(format!("Never tested: {}.", check.untested.join(", ")));
+    }
+    sentences
+}
+
 /// Defines the terms, and lists each glossary under its title.
 fn definitions(check: &Results) -> Vec<Block> {
-    let block = |glossary: &Glossary| {
-        let Glossary { title, entries, .. } = glossary;
-        let width = entries.iter().map(|it| it.0.len()).fold(0, usize::max);
-        let indent = " ".repeat(width + 4);
-        let mut lines = entries.iter().flat_map(|(name, meaning)| {
-            let name = format!("  {name:width$}  ");
-            wrapped_lines(
-                meaning,
-                Options::new(WIDTH)
-                    .initial_indent(&name)
-                    .subsequent_indent(&indent),
-            )
-        });
-        let page = html! {
-            h3 { (title) }
-            dl.facts { @for (name, meaning) in entries { dt { (name) } dd { (meaning) } } }
-        };
-        let block = Block::Rendered(format!("{title}:\n{}\n", lines.join("\n")), page);
-        if glossary.is_secondary {
-            Block::verbose([block])
-        } else {
-            block
-        }
-    };
     let terms = check.terms.iter().map(Block::note);
-    chain!(terms, check.glossaries.iter().map(block)).collect()
+    chain!(terms, check.glossaries.iter().map(glossary_block)).collect()
+}
+
+/// Lays out a glossary in two columns: the names and their meanings.
+fn glossary_block(glossary: &Glossary) -> Block {
+    let Glossary { title, entries, .. } = glossary;
+    let width = entries
+        .iter()
+        .map(|(name, _)| name.len())
+        .fold(0, usize::max);
+    let name_column = |name: &str| format!("  {name:width$}  ");
+    let indent = name_column("");
+
+    let mut lines = Vec::new();
+    for (name, meaning) in entries {
+        let name = name_column(name);
+        let options = Options::new(WIDTH)
+            .initial_indent(&name)
+            .subsequent_indent(&indent);
+        lines.extend(wrapped_lines(meaning, options));
+    }
+    let page = html! {
+        h3 { (title) }
+        dl.facts { @for (name, meaning) in entries { dt { (name) } dd { (meaning) } } }
+    };
+
+    let block = Block::Rendered(format!("{title}:\n{}\n", lines.join("\n")), page);
+    if glossary.is_secondary {
+        Block::verbose([block])
+    } else {
+        block
+    }
 }
 
 /// Whether the terminal's table has a property without `--verbose`.
@@ -227,11 +274,12 @@ fn is_shown(sentence: &Sentence, check: &Results, view: &CheckView) -> bool {
         // The summary names the other properties that fail.
         return view.properties.contains(name) || check.gate.requires(name);
     }
+
     let is_secondary = check.expects_documented && check.secondary.contains(&name.as_str());
     let fails = check
         .matrix
         .iter()
-        .any(|it| it.fails && it.property == *name);
+        .any(|result| result.fails && result.property == *name);
     !is_secondary || fails || check.gate.requires(name)
 }
 
@@ -244,108 +292,115 @@ fn overview(check: &Results, view: &CheckView) -> Vec<Block> {
             Block::note(table.legend()),
         ]
     };
+
     let all = check.sentences.iter().collect_vec();
     let (shown, omitted): (Vec<_>, Vec<_>) = all
         .iter()
         .copied()
-        .partition(|it| is_shown(it, check, view));
+        .partition(|sentence| is_shown(sentence, check, view));
+
     let profiles = check
         .matrix
         .iter()
-        .map(|it| &it.profile)
+        .map(|result| &result.profile)
         .unique()
         .collect_vec();
-    let has_conditions = check.matrix.iter().any(|it| it.condition.is_some());
-    let short = if profiles.len() > PROFILES_MAX && !has_conditions && view.properties.is_empty() {
-        vec![
-            profile_table(check, &profiles),
-            Block::note("--verbose shows all properties, and the limits of each search."),
-        ]
+    let has_conditions = check.matrix.iter().any(|result| result.condition.is_some());
+    let has_row_per_profile =
+        profiles.len() > PROFILES_MAX && !has_conditions && view.properties.is_empty();
+
+    let mut brief = Vec::new();
+    if has_row_per_profile {
+        brief.push(profile_table(check, &profiles));
+        brief.push(Block::note(
+            "--verbose shows all properties, and the limits of each search.",
+        ));
     } else {
-        let more = (!omitted.is_empty()).then(|| {
-            Block::note(format!(
+        brief.extend(table(&shown));
+        if !omitted.is_empty() {
+            brief.push(Block::note(format!(
                 "The table has {} of the {} properties. --verbose shows all.",
                 shown.len(),
                 all.len()
-            ))
-        });
-        chain!(table(&shown), more).collect()
-    };
-    chain!(
-        short.into_iter().map(Block::brief),
-        [Block::verbose(table(&all))]
-    )
-    .collect()
+            )));
+        }
+    }
+
+    let mut blocks = brief.into_iter().map(Block::brief).collect_vec();
+    blocks.push(Block::verbose(table(&all)));
+    blocks
 }
 
-/// Returns a table with a row for each profile, and one of its violations. One that fails the check comes first.
+/// Returns a table with the worst result of each profile.
 fn profile_table(check: &Results, profiles: &[&String]) -> Block {
-    use isrlab_checker::Verdict::{Holds, Inconclusive, Violated};
-    let result = |profile: &str| {
-        let results = check
-            .matrix
-            .iter()
-            .filter(|it| it.profile == profile && it.kind != PropertyKind::Probe);
-        match results
-            .rev()
-            .max_by_key(|it| (it.fails && it.verdict == Violated, it.verdict))
-        {
-            Some(worst) if worst.verdict == Violated => {
-                let mark = if worst.fails {
-                    Mark::Failed
-                } else {
-                    Mark::Warning
-                };
-                format!(
-                    "{} violates \"{}\"",
-                    mark.symbol(),
-                    check.property(worst).statement
-                )
-            }
-            Some(worst) if worst.verdict == Inconclusive => {
-                "? the search did not finish".to_owned()
-            }
-            Some(worst) if worst.verdict == Holds => "no violation".to_owned(),
-            _ => "? nothing was tested".to_owned(),
-        }
-    };
     TableBuilder::new("", profiles.iter().copied())
         .text(check.profile_noun, |profile| profile.to_string())
-        .text("result", |profile| result(profile))
+        .text("result", |profile| worst_result(check, profile))
         .build()
+}
+
+/// Describes the worst result of a profile, apart from probes. A violation that fails the check is the worst.
+fn worst_result(check: &Results, profile: &str) -> String {
+    use isrlab_checker::Verdict::{Holds, Inconclusive, Violated};
+
+    // `max_by_key` returns the last of equal elements, so `rev` makes it choose the first.
+    let worst = check
+        .matrix
+        .iter()
+        .filter(|result| result.profile == profile && result.kind != PropertyKind::Probe)
+        .rev()
+        .max_by_key(|result| (result.fails && result.verdict == Violated, result.verdict));
+
+    match worst {
+        Some(worst) if worst.verdict == Violated => {
+            let mark = if worst.fails {
+                Mark::Failed
+            } else {
+                Mark::Warning
+            };
+            let statement = &check.property(worst).statement;
+            format!("{} violates \"{statement}\"", mark.symbol())
+        }
+        Some(worst) if worst.verdict == Inconclusive => "? the search did not finish".to_owned(),
+        Some(worst) if worst.verdict == Holds => "no violation".to_owned(),
+        _ => "? nothing was tested".to_owned(),
+    }
 }
 
 /// Says what was searched, and whether the check passed.
 fn extent(check: &Results, outcome: Outcome) -> Vec<Block> {
-    let states: u64 = check.reports.iter().map(|it| it.distinct_states).sum();
+    let states: u64 = check
+        .reports
+        .iter()
+        .map(|report| report.distinct_states)
+        .sum();
     let states = counted(states, "state");
     let size = if check.reached_limit().is_some() || outcome == Outcome::Bug {
         format!("The search stopped early, after {states}.")
-    } else if check.reports.iter().all(|it| it.is_complete()) {
+    } else if check.reports.iter().all(|report| report.is_complete()) {
         format!("The search visited all {states}.")
     } else {
         format!("The searches visited {states}.")
     };
-    let has_violation = check
-        .matrix
-        .iter()
-        .any(|it| it.kind == PropertyKind::Guarantee && mark(it.verdict) == Mark::Failed);
-    let tally = match outcome.into() {
-        Mark::Warning
-            if has_violation && check.expects_documented && check.gate.allow.is_empty() =>
-        {
-            match check.profile_noun {
-                "formula" => "Passed with a warning (!): these violations are known.",
-                _ => {
-                    "Passed with a warning (!): these violations are known. With --profile, a guarantee's ✗ fails."
-                }
-            }
+
+    let has_violation = check.matrix.iter().any(|result| {
+        result.kind == PropertyKind::Guarantee && mark(result.verdict) == Mark::Failed
+    });
+    let has_known_violations =
+        has_violation && check.expects_documented && check.gate.allow.is_empty();
+    let tally = match Mark::from(outcome) {
+        Mark::Warning if has_known_violations && check.profile_noun == "formula" => {
+            "Passed with a warning (!): these violations are known."
+        }
+        Mark::Warning if has_known_violations => {
+            "Passed with a warning (!): these violations are known. With --profile, a guarantee's ✗ fails."
         }
         Mark::Warning => "Passed with a warning (!).",
         Mark::Failed => "Failed.",
         Mark::Inconclusive => "Incomplete.",
         Mark::Ok | Mark::Unmarked => "Passed.",
     };
+
     vec![
         Block::note(chain!(&check.searched, [&size]).join(" ")),
         Block::note(tally),
@@ -368,6 +423,7 @@ fn result_table(check: &Results, view: &CheckView) -> Block {
             }
         })
         .build();
+
     if view.verbose {
         table
     } else {
@@ -384,6 +440,7 @@ fn counterexample_texts(check: &Results, view: &CheckView) -> Vec<Block> {
         );
         Some(Block::Rendered(text, Markup::default()))
     };
+
     if view.counterexamples.is_some() {
         return check.selected_cells().filter_map(block).collect();
     }
@@ -399,7 +456,7 @@ fn counterexample_texts(check: &Results, view: &CheckView) -> Vec<Block> {
     let first = |name: &String| {
         let found = check
             .selected_cells()
-            .filter(|it| it.property == *name)
+            .filter(|result| result.property == *name)
             .find_map(block);
         found.unwrap_or(Block::Note(format!(
             "The search found no counterexample to {name}."
@@ -414,26 +471,33 @@ fn counterexample_diagrams(check: &Results, view: &CheckView) -> Vec<Block> {
         check
             .selected
             .iter()
-            .find(|&&it| check.matrix[it].property == *name)
+            .find(|&&index| check.matrix[index].property == *name)
     };
     let requested = view.properties.iter().filter_map(first_of).collect_vec();
-    let block = |index: usize| {
+
+    let mut blocks = Vec::new();
+    let results = check
+        .sentences
+        .iter()
+        .flat_map(|sentence| &sentence.results);
+    for index in results.filter_map(|result| result.cell) {
         let result = &check.matrix[index];
+        let Some(trace) = check.trace(result) else {
+            continue;
+        };
         let title = format!("{}: {}", result.property, result.model);
-        Some(Block::Rendered(
-            String::new(),
-            diagram(
-                check.trace(result)?,
-                index,
-                &title,
-                requested.contains(&&index),
-            ),
-        ))
-    };
-    let results = check.sentences.iter().flat_map(|it| &it.results);
-    results.filter_map(|it| block(it.cell?)).collect()
+        let folding = if requested.contains(&&index) {
+            Folding::Open
+        } else {
+            Folding::Collapsed
+        };
+        let markup = diagram(trace, index, &title, folding);
+        blocks.push(Block::Rendered(String::new(), markup));
+    }
+    blocks
 }
 
+/// Shows the size and the coverage of each search. The terminal has them only with `--verbose`.
 fn searches(check: &Results, view: &CheckView) -> Vec<Block> {
     let unexercised = check.unexercised.iter().map(|name| {
         Item::new(
@@ -442,6 +506,7 @@ fn searches(check: &Results, view: &CheckView) -> Vec<Block> {
             Vec::new(),
         )
     });
+
     let table = TableBuilder::new("State spaces", &check.reports)
         .text("model", |report| report.model.clone())
         .number("distinct states", |report| {
@@ -460,34 +525,40 @@ fn searches(check: &Results, view: &CheckView) -> Vec<Block> {
             },
         })
         .build();
-    let counts = Block::definitions(check.reports.iter().map(|report| {
-        let actions = report
-            .actions
+
+    let counts = Block::definitions(
+        check
+            .reports
             .iter()
-            .map(|action| format!("{} {}", action.kind, count(action.taken)));
-        let properties = report
-            .properties
-            .iter()
-            .filter(|it| it.premise_states > 0)
-            .map(|property| {
-                let tested = count(property.premise_states);
-                let violating = count(property.violating_states);
-                format!(
-                    "{} tested in {tested} states ({}), false in {violating}",
-                    property.name, property.premise
-                )
-            });
-        let chance = report.collision_chance;
-        let collision = format!("chance of a hash collision below {chance:.1e}");
-        (
-            &report.model,
-            actions.chain(properties).chain([collision]).join("; "),
-        )
-    }));
+            .map(|report| (&report.model, coverage(report))),
+    );
     let items = Block::items(unexercised);
     if view.verbose {
         return vec![items, table, counts];
     }
     let counts = Block::collapsed("Actions taken and states tested", [counts]);
     vec![Block::on_page([items, table, counts])]
+}
+
+/// Says how often a search took each action and tested each property, and how likely a hash collision was.
+fn coverage(report: &Report) -> String {
+    let mut parts = Vec::new();
+    for action in &report.actions {
+        parts.push(format!("{} {}", action.kind, count(action.taken)));
+    }
+
+    for property in &report.properties {
+        if property.premise_states > 0 {
+            let tested = count(property.premise_states);
+            let violating = count(property.violating_states);
+            parts.push(format!(
+                "{} tested in {tested} states ({}), false in {violating}",
+                property.name, property.premise
+            ));
+        }
+    }
+
+    let chance = report.collision_chance;
+    parts.push(format!("chance of a hash collision below {chance:.1e}"));
+    parts.join("; ")
 }

@@ -1,4 +1,7 @@
 //! Renders a model checker's counterexample step by step, as text or as a sequence diagram.
+//!
+//! A counterexample is a [`Trace`]: the steps from the initial state to one that violates a property.
+//! If the property holds, the trace shows its worst case instead.
 
 use std::cmp::Ordering;
 
@@ -24,6 +27,13 @@ pub enum Detail {
     States,
 }
 
+/// Whether a diagram is open when the page loads.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Folding {
+    Open,
+    Collapsed,
+}
+
 /// Renders a heading, the steps and the conclusion as text.
 pub fn counterexample_text(trace: &Trace, detail: Detail) -> String {
     let ViolatedProperty { name, statement } = &trace.violated;
@@ -37,22 +47,25 @@ pub fn counterexample_text(trace: &Trace, detail: Detail) -> String {
     if detail == Detail::States {
         text += &wrap(&format!("The property: {statement}."), 2, 4);
     }
-    for step in trace.steps.iter().filter(|_| detail != Detail::Conclusion) {
-        let action = capitalized(step.action.trim_end_matches('.'));
-        text += &wrap(&format!("{:>2}. {action}.", step.number), 2, 6);
-        text.extend(
-            variables(step, detail)
-                .iter()
-                .map(|line| format!("        {line}\n")),
-        );
-    }
-    text.extend(trace.conclusion.iter().map(|line| {
-        if line.starts_with(COMMAND_MARK) {
-            format!("  {line}\n")
-        } else {
-            wrap(line, 2, 4)
+
+    if detail != Detail::Conclusion {
+        for step in &trace.steps {
+            let action = capitalized(step.action.trim_end_matches('.'));
+            text += &wrap(&format!("{:>2}. {action}.", step.number), 2, 6);
+            for line in variables(step, detail) {
+                text += &format!("        {line}\n");
+            }
         }
-    }));
+    }
+
+    for line in &trace.conclusion {
+        // A command stays on one line, so that the reader can copy it.
+        if line.starts_with(COMMAND_MARK) {
+            text += &format!("  {line}\n");
+        } else {
+            text += &wrap(line, 2, 4);
+        }
+    }
     text
 }
 
@@ -72,6 +85,7 @@ fn variables(step: &Step, detail: Detail) -> Vec<String> {
         let was = change.map(|change| format!("   (was {})", value_text(&change.before)));
         format!("{name} = {}{}", value_text(value), was.unwrap_or_default())
     };
+
     match detail {
         Detail::Conclusion | Detail::Story => Vec::new(),
         Detail::Changes => step.changed.iter().map(change).collect(),
@@ -79,38 +93,47 @@ fn variables(step: &Step, detail: Detail) -> Vec<String> {
     }
 }
 
-/// Renders a collapsible sequence diagram. `index` is that of the result, and gives the anchor.
-pub(crate) fn diagram(trace: &Trace, index: usize, title: &str, is_open: bool) -> Markup {
-    let columns = trace.participants.len().max(1);
+/// Renders a collapsible sequence diagram with the anchor `trace-INDEX`, to which the table of properties links.
+pub(crate) fn diagram(trace: &Trace, index: usize, title: &str, folding: Folding) -> Markup {
+    let is_open = folding == Folding::Open;
     html! { details.trace id={ "trace-" (index) } open[is_open] {
         summary { (title) }
         p { @if trace.holds { "Holds: " } @else { "Violated: " } (trace.violated.statement) }
         @for sentence in &trace.conclusion { p { (sentence) } }
         div.scroll role="region" aria-label="Steps of the counterexample" tabindex="0" {
-            table.sequence {
-                colgroup { col.number; @for _ in 0..columns { col; } col.changes; }
-                thead { tr {
-                    th scope="col" { "step" }
-                    @for name in &trace.participants { th scope="col" { (name) } }
-                    @if trace.participants.is_empty() { th scope="col" { "action" } }
-                    th scope="col" { "changes" }
-                } }
-                tbody { @for step in &trace.steps {
-                    tr class=[(step.number + 1 == trace.steps.len()).then_some("last")] {
-                        td.num { (step.number) }
-                        (action_cells(trace, step, columns))
-                        td.changes {
-                            @if step.changed.is_empty() && step.number > 0 { span.hint { "nothing" } }
-                            @for change in &step.changed { div { code { (change.name) } " " (difference(change)) } }
-                        }
-                    }
-                } }
-            }
+            (step_table(trace))
         }
         @if let Some(last) = trace.steps.last() {
             @let state = last.state.iter().map(|variable| (&variable.name, value_text(&variable.value)));
             (Block::collapsed("Final state", [Block::definitions(state)]))
         }
+    } }
+}
+
+/// Renders a table with a row for each step, and a column for each participant.
+fn step_table(trace: &Trace) -> Markup {
+    // Without participants, the actions still need one column.
+    let columns = trace.participants.len().max(1);
+
+    html! { table.sequence {
+        colgroup { col.number; @for _ in 0..columns { col; } col.changes; }
+        thead { tr {
+            th scope="col" { "step" }
+            @for name in &trace.participants { th scope="col" { (name) } }
+            @if trace.participants.is_empty() { th scope="col" { "action" } }
+            th scope="col" { "changes" }
+        } }
+        tbody { @for step in &trace.steps {
+            @let is_last = step.number + 1 == trace.steps.len();
+            tr class=[is_last.then_some("last")] {
+                td.num { (step.number) }
+                (action_cells(trace, step, columns))
+                td.changes {
+                    @if step.changed.is_empty() && step.number > 0 { span.hint { "nothing" } }
+                    @for change in &step.changed { div { code { (change.name) } " " (difference(change)) } }
+                }
+            }
+        } }
     } }
 }
 
@@ -129,6 +152,7 @@ fn action_cells(trace: &Trace, step: &Step, columns: usize) -> Markup {
     let Some((message, from, to)) = ends else {
         return html! { td.note colspan=(columns) { (step.action) } };
     };
+
     let (class, before, after) = match from.cmp(&to) {
         Ordering::Equal => ("message alone", "", ""),
         Ordering::Less => ("message right", "", " →"),
@@ -146,15 +170,21 @@ fn action_cells(trace: &Trace, step: &Step, columns: usize) -> Markup {
 
 /// Returns the new elements of a list that only grew.
 fn appended(change: &Change) -> Option<String> {
-    let (Value::Seq(before) | Value::Set(before), Value::Seq(after) | Value::Set(after)) =
-        (&change.before, &change.after)
-    else {
-        return None;
-    };
-    let added = after.strip_prefix(before.as_slice())?;
+    let before = elements(&change.before)?;
+    let after = elements(&change.after)?;
+    let added = after.strip_prefix(before)?;
     Some(added.iter().map(value_text).join(", "))
 }
 
+/// Returns the elements of a list or a set; `None` for any other value.
+fn elements(value: &Value) -> Option<&[Value]> {
+    match value {
+        Value::Seq(values) | Value::Set(values) => Some(values.as_slice()),
+        _ => None,
+    }
+}
+
+/// Renders a change as `+ new elements` or as `old → new`.
 fn difference(change: &Change) -> Markup {
     match appended(change) {
         Some(added) => html! { ins { "+ " (added) } },

@@ -8,11 +8,14 @@ use itertools::Itertools;
 use maud::{DOCTYPE, Markup, PreEscaped, Render, html};
 use sha2::{Digest, Sha256};
 
+use super::table::Column;
 use super::{Block, Cell, Document, Item, Mark, Section, Table, Verdict};
 use crate::figure::{self, Figure};
 
 /// The width in pixels of the drawing that a narrow screen gets.
 const PHONE_WIDTH: f64 = 370.0;
+/// A table with more columns is shown as cards on a phone, so that nothing is cut off.
+const PHONE_COLUMNS_MAX: usize = 4;
 const STYLE: &str = include_str!("../../assets/page.css");
 /// The script of every page: copy buttons, collapsed parts, and the values of figures.
 pub const PAGE_SCRIPT: &str = include_str!("../../assets/page.js");
@@ -21,7 +24,9 @@ impl Document {
     /// Adds a section to the page, with links to these files in the page's folder.
     pub fn link_files<'a>(&mut self, names: impl IntoIterator<Item = &'a String>) {
         let names = names.into_iter().filter(|name| *name != REPORT_FILE);
-        let links = html! { ul.files { @for name in names.sorted() { li { a href=(relative_url(name)) { (name) } } } } };
+        let links = html! { ul.files {
+            @for name in names.sorted() { li { a href=(relative_url(name)) { (name) } } }
+        } };
         let blocks = [Block::Rendered(String::new(), links)];
         self.sections.push(Section::new("files", "Files", blocks));
     }
@@ -33,6 +38,7 @@ impl Document {
             .iter()
             .filter(|section| !section.id.is_empty())
             .partition(|section| section.id == super::INTRODUCTION);
+
         let main = html! {
             h1 { (self.name) }
             p.subtitle { @if !self.title.is_empty() { (self.title) " · " } (self.scope) }
@@ -45,11 +51,14 @@ impl Document {
                 }
             }
         };
+
         let template = PageTemplate {
             kind: self.kind,
             title: format!("{} – isrlab {}", self.name, self.kind),
             header: html! {
-                nav aria-label="Sections" { @for section in &sections { a href={ "#" (section.id) } { (section.title) } } }
+                nav aria-label="Sections" {
+                    @for section in &sections { a href={ "#" (section.id) } { (section.title) } }
+                }
             },
             main,
             style: "",
@@ -114,6 +123,7 @@ impl PageTemplate<'_> {
                     link rel="icon" href="data:,";
                     style { (PreEscaped(STYLE)) (PreEscaped(self.style)) }
                 }
+
                 body data-kind=(self.kind) {
                     a.skip href="#main" { "Skip to the result" }
                     header.top {
@@ -121,7 +131,10 @@ impl PageTemplate<'_> {
                         (self.header)
                     }
                     main #main { (self.main) }
-                    footer { "Made by isrlab " (VERSION) "." @if self.extra_policy.is_empty() { " This file works offline." } }
+                    footer {
+                        "Made by isrlab " (VERSION) "."
+                        @if self.extra_policy.is_empty() { " This file works offline." }
+                    }
                     @for script in self.scripts { script { (PreEscaped(script)) } }
                 }
             }
@@ -142,6 +155,7 @@ fn relative_url(path: &str) -> String {
     encoded.collect()
 }
 
+/// Returns a Content Security Policy that allows exactly these scripts, by their hashes.
 fn policy(scripts: &[&str]) -> String {
     let hashes = scripts.iter().map(|script| {
         format!(
@@ -150,26 +164,30 @@ fn policy(scripts: &[&str]) -> String {
         )
     });
     format!(
-        "default-src 'none'; style-src 'unsafe-inline'; img-src data:; base-uri 'none'; form-action 'none'; script-src{}",
+        "default-src 'none'; style-src 'unsafe-inline'; img-src data:; base-uri 'none'; form-action 'none'; \
+         script-src{}",
         hashes.collect::<String>()
     )
 }
 
+/// Returns a URL that contains the whole drawing, so that the page needs no other file.
+fn data_url(svg: &str) -> String {
+    format!("data:image/svg+xml;base64,{}", BASE64_STANDARD.encode(svg))
+}
+
+/// Embeds a figure in the page in two widths, from which the browser chooses. The terminal does not show it.
 impl From<&Figure> for Block {
     fn from(figure: &Figure) -> Block {
         let text = format!("{}. {}", figure.title, figure.caption.join(" "));
-        let drawings = [PHONE_WIDTH, figure::WIDTH].map(|width| figure.draw(width, figure.x_range));
-        let [narrow, wide] = drawings.each_ref().map(|it| {
-            format!(
-                "data:image/svg+xml;base64,{}",
-                BASE64_STANDARD.encode(&it.svg)
-            )
-        });
-        let hover = serde_json::json!({ "narrow": drawings[0].plots, "wide": drawings[1].plots, "tips": figure.tips() });
+        let narrow = figure.draw(PHONE_WIDTH, figure.x_range);
+        let wide = figure.draw(figure::WIDTH, figure.x_range);
+        // The page's script uses this data to show the values under the pointer.
+        let hover = serde_json::json!({ "narrow": narrow.plots, "wide": wide.plots, "tips": figure.tips() });
+
         let markup = html! { figure data-figure=(figure.name) {
             picture {
-                source media="(max-width: 560px)" srcset=(narrow);
-                img alt=(text) src=(wide) data-hover=(hover);
+                source media="(max-width: 560px)" srcset=(data_url(&narrow.svg));
+                img alt=(text) src=(data_url(&wide.svg)) data-hover=(hover);
             }
         } };
         Block::Rendered(String::new(), markup)
@@ -212,6 +230,7 @@ impl Render for Block {
     }
 }
 
+/// Renders a command with a button that copies it. `label` may be empty.
 pub(super) fn command_line(label: &str, command: &str) -> Markup {
     html! { div.command {
         @if !label.is_empty() { p.label { (label) } }
@@ -229,30 +248,44 @@ impl Render for Item {
     }
 }
 
-/// On a phone each row of a wide table becomes a card, so that nothing is cut off.
+impl Table {
+    /// Returns the CSS classes that choose the layout on a phone, where each row of a wide table becomes a card.
+    fn css_class(&self) -> &'static str {
+        if self.columns.len() <= PHONE_COLUMNS_MAX {
+            return "";
+        }
+        let number_columns = self.columns.iter().filter(|column| column.is_number);
+        let is_mostly_text = number_columns.count() <= 1;
+        if is_mostly_text {
+            "cards texts"
+        } else {
+            "cards"
+        }
+    }
+}
+
+/// Returns the CSS classes of a cell, or `None` if it needs none.
+fn cell_class(column: &Column, cell: &Cell) -> Option<&'static str> {
+    match (column.is_number, cell.text.as_str()) {
+        (true, "0") => Some("num zero"),
+        (true, _) => Some("num"),
+        (false, "0") => Some("zero"),
+        (false, _) => None,
+    }
+}
+
 impl Render for Table {
     fn render(&self) -> Markup {
-        let class = match self
-            .columns
-            .iter()
-            .filter(|column| column.is_number)
-            .count()
-        {
-            _ if self.columns.len() <= 4 => "",
-            // `texts` selects the card layout for tables that are mostly text.
-            0 | 1 => "cards texts",
-            _ => "cards",
-        };
         html! { div.scroll role="region" aria-label=(self.caption) tabindex="0" {
-            table class=(class) {
+            table class=(self.css_class()) {
                 caption.visually-hidden { (self.caption) }
                 thead { tr { @for column in &self.columns {
-                    th scope="col" class=[column.is_number.then_some("num")] title=[(!column.help.is_empty()).then_some(&column.help)] { (column.title) }
+                    @let tooltip = (!column.help.is_empty()).then_some(&column.help);
+                    th scope="col" class=[column.is_number.then_some("num")] title=[tooltip] { (column.title) }
                 } } }
                 tbody { @for row in 0..self.row_count() { tr { @for column in &self.columns {
                     @let cell = &column.cells[row];
-                    @let class = [column.is_number.then_some("num"), (cell.text == "0").then_some("zero")].iter().flatten().join(" ");
-                    td class=[(!class.is_empty()).then_some(class)] data-head=(column.title) { (cell) }
+                    td class=[cell_class(column, cell)] data-head=(column.title) { (cell) }
                 } } } }
             }
         } }

@@ -1,15 +1,21 @@
 //! The document of `isrlab logs`: the facts in the logs of real brokers. It names no cause, and has no mark.
+//!
+//! `isrlab_kafka::logs` reads the facts, and this file only presents them. The terms are:
+//!
+//! - A *controller gap* is a time in which a voter of the controller quorum knew no active controller.
+//! - A *bulk change* is one step of the controller, for which it logged the number of changed partitions.
+//! - An *unmatched update* is a new ISR from a leader whose previous ISR is not in the logs.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::fmt::Display;
 
 use isrlab_kafka::logs::{
-    self, Author, Counts, History, Logs, Message, NO_LEADER, Name, Period, Summary, Truncation,
-    format_time,
+    self, Author, BrokerChange, Burst, Counts, History, Ids, Logs, Message, NO_LEADER, Name,
+    Partition, Period, Summary, Truncation, format_time,
 };
 use itertools::{Itertools, chain};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::{Block, Cell, Document, Item, Mark, Section, TableBuilder, Verdict, non_empty};
 use crate::figure::observed;
@@ -39,6 +45,7 @@ pub fn logs_files(logs: &Logs) -> Vec<(String, Vec<u8>)> {
         page.sections
             .insert(0, Section::new("timeline", "Timeline", blocks));
     }
+
     page.link_files(files.iter().map(|(name, _)| name));
     files.push((
         isrlab_runner::folder::REPORT_FILE.to_owned(),
@@ -47,9 +54,11 @@ pub fn logs_files(logs: &Logs) -> Vec<(String, Vec<u8>)> {
     files
 }
 
+/// Builds the document for one kind of output. The terminal and the page differ in the length of their tables.
 struct View<'a> {
     logs: &'a Logs,
     summary: Summary,
+    /// The maximum number of rows in each table.
     rows_max: usize,
 }
 
@@ -63,29 +72,43 @@ impl<'a> View<'a> {
     }
 
     fn document(&self) -> Document {
-        let Logs {
-            input,
-            history,
-            truncations,
-        } = self.logs;
-        let mut scope = vec![
+        Document {
+            kind: "logs",
+            name: "logs".to_owned(),
+            title: String::new(),
+            scope: self.scope(),
+            verdict: Verdict {
+                mark: Mark::Unmarked,
+                headline: self.headline(),
+                remarks: self.remarks(),
+            },
+            sections: self.sections(),
+            data: self.json(),
+        }
+    }
+
+    /// Describes the input: its size, its period and the versions of Kafka.
+    fn scope(&self) -> String {
+        let input = &self.logs.input;
+        let mut parts = vec![
             counted(input.files.len(), "file"),
             counted(input.lines, "line"),
         ];
-        scope.extend(input.period.map(|period| {
-            format!(
-                "{} to {}",
-                format_time(period.first_ms),
-                self.time(Some(period.last_ms))
-            )
-        }));
-        scope.extend(
-            history
-                .versions
-                .iter()
-                .map(|version| format!("Kafka {version}")),
-        );
-        let messages = Block::items(input.messages.iter().map(|message| self.message(message)));
+        if let Some(period) = input.period {
+            let first = format_time(period.first_ms);
+            let last = self.time(Some(period.last_ms));
+            parts.push(format!("{first} to {last}"));
+        }
+        for version in &self.logs.history.versions {
+            parts.push(format!("Kafka {version}"));
+        }
+        parts.join(", ")
+    }
+
+    /// Returns the sections that have content. Without `--verbose`, the terminal shows only the first.
+    fn sections(&self) -> Vec<Section> {
+        let messages = self.logs.input.messages.iter();
+        let messages = Block::items(messages.map(|message| self.message(message)));
         let sections = non_empty([
             self.elections(),
             self.by_follower(),
@@ -99,44 +122,50 @@ impl<'a> View<'a> {
             self.last_state(),
             Section::new("messages", "Errors, warnings and notable lines", [messages]),
         ]);
+
         let mut sections = sections.into_iter();
         let next = (sections.len() > 1).then(|| Block::brief(Block::text(NEXT)));
         let sections = chain!(
             sections.next(),
             sections.map(Section::verbose),
-            [Section::new("", "", next)]
+            [Section::terminal_only(next)]
         );
-        let brokers = (history.brokers.iter())
-            .map(|change| json!({ "time_ms": change.time_ms, "broker": change.broker, "change": change.kind.name() }));
-        Document {
-            kind: "logs",
-            name: "logs".to_owned(),
-            title: String::new(),
-            scope: scope.join(", "),
-            verdict: Verdict {
-                mark: Mark::Unmarked,
-                headline: self.headline(),
-                remarks: self.remarks(),
-            },
-            sections: non_empty(sections),
-            data: json!({
-                "period": input.period,
-                "lines": input.lines,
-                "lines_not_understood": input.lines_not_understood,
-                "lines_without_time": input.lines_without_time,
-                "versions": history.versions,
-                "summary": self.summary,
-                "truncations": truncations,
-                "brokers": brokers.collect_vec(),
-                "controller_gaps": history.controller_gaps,
-                "bulk_changes": history.bulk_changes,
-                "deleted_topics": history.deleted_topics,
-                "partitions": history.partitions,
-                "messages": input.messages,
-            }),
-        }
+        non_empty(sections)
     }
 
+    /// Returns the data for `--format json`, which has no limit on rows.
+    fn json(&self) -> Value {
+        let Logs {
+            input,
+            history,
+            truncations,
+        } = self.logs;
+        let brokers = history.brokers.iter().map(|change| {
+            json!({
+                "time_ms": change.time_ms,
+                "broker": change.broker,
+                "change": change.kind.name(),
+            })
+        });
+
+        json!({
+            "period": input.period,
+            "lines": input.lines,
+            "lines_not_understood": input.lines_not_understood,
+            "lines_without_time": input.lines_without_time,
+            "versions": history.versions,
+            "summary": self.summary,
+            "truncations": truncations,
+            "brokers": brokers.collect_vec(),
+            "controller_gaps": history.controller_gaps,
+            "bulk_changes": history.bulk_changes,
+            "deleted_topics": history.deleted_topics,
+            "partitions": history.partitions,
+            "messages": input.messages,
+        })
+    }
+
+    /// Counts each kind of event that occurred, as in `The logs show 3 ISR removals and 1 warning`.
     fn headline(&self) -> String {
         let Logs {
             input,
@@ -157,19 +186,17 @@ impl<'a> View<'a> {
                 .filter(|group| levels.contains(&group.level));
             groups.map(|group| group.count).sum()
         };
+        let unmatched = history
+            .partitions
+            .iter()
+            .map(|partition| partition.unmatched_updates);
+
         let totals = [
             (left, "ISR removal"),
             (joined, "ISR addition"),
             (proposed, "proposed ISR change"),
             (refused, "refused ISR change"),
-            (
-                history
-                    .partitions
-                    .iter()
-                    .map(|it| it.unmatched_updates)
-                    .sum(),
-                "unmatched ISR update",
-            ),
+            (unmatched.sum(), "unmatched ISR update"),
             (history.elections.len() as u64, "leader change"),
             (truncations.len() as u64, "truncation"),
             (history.brokers.len() as u64, "broker event"),
@@ -183,6 +210,7 @@ impl<'a> View<'a> {
                 "notable line",
             ),
         ];
+
         let totals = totals.into_iter().filter(|(total, _)| *total > 0);
         match listed(totals.map(|(total, noun)| counted(total, noun))).as_str() {
             "" => "No line that isrlab understands shows a new ISR, a new leader or a warning"
@@ -193,94 +221,17 @@ impl<'a> View<'a> {
 
     /// Returns the sentences that qualify the headline.
     fn remarks(&self) -> Vec<String> {
-        let Logs {
-            input,
-            history,
-            truncations,
-        } = self.logs;
-        let counts = self.summary.isr_changes;
-        let mut remarks = Vec::new();
-        let largest = truncations
-            .iter()
-            .filter_map(|it| Some((it.records?, it)))
-            .max_by_key(|(records, _)| *records);
-        remarks.extend(largest.map(|(records, it)| {
-            let records = counted(records, "record");
-            format!(
-                "The largest known truncation removed {records} of {} on broker {}.",
-                it.partition,
-                broker(it.broker)
-            )
-        }));
+        let Logs { input, history, .. } = self.logs;
+        let mut remarks = Vec::from_iter(self.largest_truncation());
         remarks.extend(self.controller_remarks());
-        let mut add = |total: usize, one: &str, many: &str, rest: &str| {
-            if total > 0 {
-                remarks.push(format!("{} {rest}", plural(total, one, many)));
-            }
-        };
-        let below = truncations.iter().filter(|it| it.high_watermark.is_some());
-        add(
-            below.count(),
-            "truncation",
-            "truncations",
-            "went below the high watermark.",
-        );
-        let History {
-            elections,
-            partitions,
-            changes,
-            ..
-        } = history;
-        add(
-            elections.iter().filter(|it| it.is_unclean).count(),
-            "election was",
-            "elections were",
-            "unclean.",
-        );
-        let offline = elections
+        remarks.extend(self.harm_remarks());
+        remarks.extend(self.uncertainty_remarks());
+
+        if history
+            .partitions
             .iter()
-            .filter(|it| it.to == Some(NO_LEADER))
-            .unique_by(|it| it.partition);
-        add(
-            offline.count(),
-            "partition",
-            "partitions",
-            "had no leader at some time. A leader can fail long before a broker logs the change.",
-        );
-        add(
-            counts.proposed as usize,
-            "change was",
-            "changes were",
-            "proposed, and no line shows the outcome.",
-        );
-        let rest = "written to ZooKeeper with no logged failure, and no later line confirms it. Kafka logs a success only from 2.4 on.";
-        add(counts.written as usize, "change was", "changes were", rest);
-        let implied = changes
-            .iter()
-            .filter(|it| it.is_implied)
-            .flat_map(|it| it.replicas());
-        add(
-            implied.count(),
-            "change is",
-            "changes are",
-            "only implied by a later line, so the time is unknown.",
-        );
-        let unmatched = partitions.iter().filter(|it| it.unmatched_updates > 0);
-        let rest = "an unmatched update: a leader logged a new ISR, but the previous one is not in the logs.";
-        add(unmatched.count(), "partition has", "partitions have", rest);
-        add(
-            partitions.iter().filter(|it| it.is_replaced).count(),
-            "partition was",
-            "partitions were",
-            "created again.",
-        );
-        add(
-            input.lines_without_time as usize,
-            "line with an event has",
-            "lines with events have",
-            "no date and time.",
-        );
-        if partitions.iter().any(|it| it.leader_epoch.is_none()) {
+            .any(|partition| partition.leader_epoch.is_none())
+        {
             remarks.push(
                 "The leader epochs of some partitions are missing. They are in state-change.log."
                     .to_owned(),
@@ -292,6 +243,118 @@ impl<'a> View<'a> {
             counted(input.lines, "line")
         ));
         remarks
+    }
+
+    /// Describes the largest of the truncations whose size is known.
+    fn largest_truncation(&self) -> Option<String> {
+        let (records, truncation) = self
+            .logs
+            .truncations
+            .iter()
+            .filter_map(|truncation| Some((truncation.records?, truncation)))
+            .max_by_key(|(records, _)| *records)?;
+        Some(format!(
+            "The largest known truncation removed {} of {} on broker {}.",
+            counted(records, "record"),
+            truncation.partition,
+            broker(truncation.broker)
+        ))
+    }
+
+    /// Counts the events that can mean lost records or an outage.
+    fn harm_remarks(&self) -> Vec<String> {
+        let elections = &self.logs.history.elections;
+        let below_high_watermark = self
+            .logs
+            .truncations
+            .iter()
+            .filter(|truncation| truncation.high_watermark.is_some());
+        let unclean = elections.iter().filter(|election| election.is_unclean);
+        let offline = elections
+            .iter()
+            .filter(|election| election.to == Some(NO_LEADER))
+            .unique_by(|election| election.partition);
+
+        let remarks = [
+            count_remark(
+                below_high_watermark.count(),
+                "truncation",
+                "truncations",
+                "went below the high watermark.",
+            ),
+            count_remark(
+                unclean.count(),
+                "election was",
+                "elections were",
+                "unclean.",
+            ),
+            count_remark(
+                offline.count(),
+                "partition",
+                "partitions",
+                "had no leader at some time. A leader can fail long before a broker logs the change.",
+            ),
+        ];
+        remarks.into_iter().flatten().collect()
+    }
+
+    /// Counts the places where the logs are incomplete or ambiguous.
+    fn uncertainty_remarks(&self) -> Vec<String> {
+        let History {
+            partitions,
+            changes,
+            ..
+        } = &self.logs.history;
+        let counts = self.summary.isr_changes;
+        let implied = changes
+            .iter()
+            .filter(|change| change.is_implied)
+            .flat_map(|change| change.replicas());
+        let unmatched = partitions
+            .iter()
+            .filter(|partition| partition.unmatched_updates > 0);
+        let replaced = partitions.iter().filter(|partition| partition.is_replaced);
+
+        let remarks = [
+            count_remark(
+                counts.proposed as usize,
+                "change was",
+                "changes were",
+                "proposed, and no line shows the outcome.",
+            ),
+            count_remark(
+                counts.written as usize,
+                "change was",
+                "changes were",
+                "written to ZooKeeper with no logged failure, and no later line confirms it. \
+                 Kafka logs a success only from 2.4 on.",
+            ),
+            count_remark(
+                implied.count(),
+                "change is",
+                "changes are",
+                "only implied by a later line, so the time is unknown.",
+            ),
+            count_remark(
+                unmatched.count(),
+                "partition has",
+                "partitions have",
+                "an unmatched update: a leader logged a new ISR, but the previous one is not in the logs.",
+            ),
+            count_remark(
+                replaced.count(),
+                "partition was",
+                "partitions were",
+                "created again.",
+            ),
+            count_remark(
+                self.logs.input.lines_without_time as usize,
+                "line with an event has",
+                "lines with events have",
+                "no date and time.",
+            ),
+        ];
+        remarks.into_iter().flatten().collect()
     }
 
     /// Describes the longest controller gap, the largest bulk change and the deleted topics.
@@ -340,24 +403,20 @@ impl<'a> View<'a> {
 
     fn controller_gaps(&self) -> Section {
         let title = "Controller gaps: a voter knew no active controller";
-        self.table(
-            ("gaps", title),
-            &self.logs.history.controller_gaps,
-            |table| {
-                table
-                    .text("from", |gap| self.time(gap.time_ms))
-                    .text("voter", |gap| gap.voter.to_string())
-                    .text("for", |gap| {
-                        or_unknown(gap.duration_ms.map(|ms| duration(ms as f64)))
-                    })
-                    .text("next controller", |gap| broker(gap.next_leader));
-            },
-        )
+        self.table("gaps", title, &self.logs.history.controller_gaps, |table| {
+            table
+                .text("from", |gap| self.time(gap.time_ms))
+                .text("voter", |gap| gap.voter.to_string())
+                .text("for", |gap| {
+                    or_unknown(gap.duration_ms.map(|ms| duration(ms as f64)))
+                })
+                .text("next controller", |gap| broker(gap.next_leader));
+        })
     }
 
     fn bulk_changes(&self) -> Section {
         let title = "Bulk changes of leaders and ISRs by the controller";
-        self.table(("bulk", title), &self.logs.history.bulk_changes, |table| {
+        self.table("bulk", title, &self.logs.history.bulk_changes, |table| {
             table
                 .text("time", |change| self.time(change.time_ms))
                 .text("operation", |change| change.operation.clone())
@@ -378,24 +437,31 @@ impl<'a> View<'a> {
         }
     }
 
+    /// Formats a period as `FIRST to LAST`, or as one time if both are equal.
     fn period(&self, period: Option<Period>) -> String {
-        let ends = [period.map(|it| it.first_ms), period.map(|it| it.last_ms)];
-        ends.into_iter()
-            .dedup()
-            .map(|at| self.time(at))
-            .join(" to ")
+        let Some(Period { first_ms, last_ms }) = period else {
+            return UNKNOWN.to_owned();
+        };
+        let first = self.time(Some(first_ms));
+        if first_ms == last_ms {
+            first
+        } else {
+            format!("{first} to {}", self.time(Some(last_ms)))
+        }
     }
 
     /// Builds a section with a table of the first rows. `columns` adds the columns.
     fn table<R>(
         &self,
-        (id, title): (&'static str, &str),
+        id: &'static str,
+        title: &str,
         rows: impl IntoIterator<Item = R>,
         columns: impl FnOnce(&mut TableBuilder<R>),
     ) -> Section {
         let mut rows = rows.into_iter().fuse();
         let mut table = TableBuilder::new(title, rows.by_ref().take(self.rows_max));
         columns(&mut table);
+
         let more = rows.count();
         let note = (more > 0).then(|| {
             Block::Note(format!(
@@ -403,12 +469,13 @@ impl<'a> View<'a> {
                 counted(more, "more row")
             ))
         });
-        Section::new(id, title, [table.build()].into_iter().chain(note)).titled(true)
+        Section::new(id, title, [table.build()].into_iter().chain(note)).with_title_in_text()
     }
 
     fn by_leader(&self) -> Section {
         self.table(
-            ("leaders", "ISR changes by leader"),
+            "leaders",
+            "ISR changes by leader",
             &self.summary.by_leader,
             |table| {
                 table
@@ -428,36 +495,33 @@ impl<'a> View<'a> {
 
     fn by_follower(&self) -> Section {
         self.table(
-            ("followers", "ISR changes by follower"),
+            "followers",
+            "ISR changes by follower",
             &self.summary.by_follower,
             |table| {
-                add_counts(table.text("broker", |row| row.broker.to_string()), |row| {
-                    row.counts
-                });
+                table.text("broker", |row| row.broker.to_string());
+                add_counts(table, |row| row.counts);
             },
         )
     }
 
+    /// Tabulates the bursts of ISR changes.
     fn together(&self) -> Section {
         let title = "ISR changes that came together (at most 1 s apart), the largest first";
-        self.table(("together", title), &self.summary.together, |table| {
+
+        self.table("together", title, &self.summary.together, |table| {
             table
-                .text("from", |row| self.time(row.period.map(|it| it.first_ms)))
+                .text("from", |row| {
+                    self.time(row.period.map(|period| period.first_ms))
+                })
                 .text("within", |row| {
-                    duration(row.period.map_or(0, |it| it.last_ms - it.first_ms) as f64)
+                    duration(
+                        row.period
+                            .map_or(0, |period| period.last_ms - period.first_ms)
+                            as f64,
+                    )
                 })
-                .text("change", |row| {
-                    let change = if row.is_expansion {
-                        "addition"
-                    } else {
-                        "removal"
-                    };
-                    match row.status {
-                        logs::Status::Proposed => format!("proposed {change}"),
-                        logs::Status::Refused => format!("refused {change}"),
-                        _ => change.to_owned(),
-                    }
-                })
+                .text("change", |row| kind_of_burst(row))
                 .text("leaders", |row| {
                     row.leaders.iter().map(|&id| broker(id)).join(", ")
                 })
@@ -478,24 +542,19 @@ impl<'a> View<'a> {
 
     fn repeated(&self) -> Section {
         let title = "Repeated removals of one replica, also proposed and refused ones";
-        self.table(
-            ("repeated", title),
-            &self.summary.left_repeatedly,
-            |table| {
-                table
-                    .text("partition", |row| row.partition.to_string())
-                    .text("broker", |row| row.broker.to_string());
-                add_counts(
-                    table.text("removals", |row| self.period(row.period)),
-                    |row| row.counts,
-                );
-            },
-        )
+        self.table("repeated", title, &self.summary.left_repeatedly, |table| {
+            table
+                .text("partition", |row| row.partition.to_string())
+                .text("broker", |row| row.broker.to_string())
+                .text("removals", |row| self.period(row.period));
+            add_counts(table, |row| row.counts);
+        })
     }
 
     fn elections(&self) -> Section {
         self.table(
-            ("elections", "Leader changes, unclean ones first"),
+            "elections",
+            "Leader changes, unclean ones first",
             &self.summary.elections,
             |table| {
                 table
@@ -510,12 +569,11 @@ impl<'a> View<'a> {
         )
     }
 
+    /// Tabulates the truncations: first those below the high watermark, and then the largest.
     fn truncations(&self) -> Section {
-        let rows = self
-            .logs
-            .truncations
-            .iter()
-            .sorted_by_key(|it| Reverse((it.high_watermark.is_some(), it.records)));
+        let rows = self.logs.truncations.iter().sorted_by_key(|truncation| {
+            Reverse((truncation.high_watermark.is_some(), truncation.records))
+        });
         let number = |value: Option<i64>| Cell {
             value: value.map(|value| value as f64),
             ..or_unknown(value).into()
@@ -527,7 +585,8 @@ impl<'a> View<'a> {
                 .map(|offset| format!("below high watermark {offset}"));
             leader.into_iter().chain(below).join(", ")
         };
-        self.table(("truncations", "Truncations"), rows, |table| {
+
+        self.table("truncations", "Truncations", rows, |table| {
             table
                 .text("time", |row| self.time(row.time_ms))
                 .text("partition", |row| row.partition.to_string())
@@ -539,6 +598,7 @@ impl<'a> View<'a> {
         })
     }
 
+    /// Tabulates the events of each broker. The broker with the most events comes first.
     fn brokers(&self) -> Section {
         let by_broker = self
             .logs
@@ -549,26 +609,30 @@ impl<'a> View<'a> {
         let rows = by_broker
             .into_iter()
             .sorted_by_key(|(id, changes)| (Reverse(changes.len()), *id));
-        self.table(("brokers", "Broker events"), rows, |table| {
+
+        self.table("brokers", "Broker events", rows, |table| {
             table
                 .text("broker", |(id, _)| id.to_string())
-                .text("events", |(_, changes)| {
-                    let (earlier, last) =
-                        changes.split_at(changes.len().saturating_sub(self.rows_max));
-                    let earlier =
-                        BTreeMap::from_iter(earlier.iter().counts_by(|change| change.kind));
-                    let earlier = earlier
-                        .iter()
-                        .map(|(kind, times)| format!("{kind} {times}× earlier"));
-                    let last = last.iter().map(|change| {
-                        format!("{}\u{a0}{}", change.kind, self.time(change.time_ms))
-                    });
-                    earlier.chain(last).join(", ")
-                });
+                .text("events", |(_, changes)| self.broker_events(changes));
         })
     }
 
-    /// Partitions in the same state share a row. Those that lack a leader or a replica come first.
+    /// Lists the latest events of one broker with their times, and only counts the earlier ones.
+    fn broker_events(&self, changes: &[&BrokerChange]) -> String {
+        let (earlier, latest) = changes.split_at(changes.len().saturating_sub(self.rows_max));
+        let counts = BTreeMap::from_iter(earlier.iter().counts_by(|change| change.kind));
+
+        let earlier = counts
+            .iter()
+            .map(|(kind, times)| format!("{kind} {times}× earlier"));
+        // The no-break space keeps an event on the line of its time.
+        let latest = latest
+            .iter()
+            .map(|change| format!("{}\u{a0}{}", change.kind, self.time(change.time_ms)));
+        earlier.chain(latest).join(", ")
+    }
+
+    /// Tabulates the last state of the partitions that still exist. Partitions in the same state share a row.
     fn last_state(&self) -> Section {
         let current = self
             .logs
@@ -576,67 +640,39 @@ impl<'a> View<'a> {
             .partitions
             .iter()
             .filter(|partition| !partition.is_replaced && !partition.is_deleted);
-        let by_state = current.into_group_map_by(|partition| {
-            let is_outside =
-                |id: &&i32| partition.isr.as_ref().is_some_and(|isr| !isr.contains(id));
-            let lists = [
-                (
-                    "not in the ISR",
-                    partition.replicas.iter().filter(is_outside).join(","),
-                ),
-                (
-                    "proposed ISR",
-                    partition
-                        .proposal
-                        .iter()
-                        .map(|(by, isr)| format!("{} by broker {by}", isr.iter().join(",")))
-                        .join(""),
-                ),
-                (
-                    "later fenced or shut down",
-                    partition.down_since.iter().join(","),
-                ),
-            ];
-            let notes = lists.iter().filter(|(_, ids)| !ids.is_empty());
+        let by_state = current.into_group_map_by(|&partition| LastState::of(partition));
+
+        // States without a leader come first, then those with a note, and then those with a small ISR.
+        let rows = by_state.into_iter().sorted_by_key(|(state, partitions)| {
             (
-                partition.leader,
-                &partition.isr,
-                notes
-                    .map(|(label, ids)| format!("{label}: {ids}"))
-                    .join("; "),
+                state.leader != Some(NO_LEADER),
+                state.notes.is_empty(),
+                state.isr.map_or(usize::MAX, Vec::len),
+                &partitions[0].name,
             )
         });
-        let rows = by_state
-            .into_iter()
-            .sorted_by_key(|((leader, isr, notes), partitions)| {
-                (
-                    *leader != Some(NO_LEADER),
-                    notes.is_empty(),
-                    isr.as_ref().map_or(usize::MAX, Vec::len),
-                    &partitions[0].name,
-                )
-            });
-        self.table(("state", "Last known state"), rows, |table| {
+
+        self.table("state", "Last known state", rows, |table| {
             table
                 .text("partitions", |(_, partitions)| {
-                    names(partitions.iter().map(|it| &it.name))
+                    names(partitions.iter().map(|partition| &partition.name))
                 })
-                .text("leader", |((leader, ..), _)| broker(*leader))
-                .text("ISR", |((_, isr, _), _)| {
-                    or_unknown(
-                        isr.as_ref()
-                            .map(|isr| format!("[{}]", isr.iter().join(","))),
-                    )
+                .text("leader", |(state, _)| broker(state.leader))
+                .text("ISR", |(state, _)| {
+                    or_unknown(state.isr.map(|isr| format!("[{}]", isr.iter().join(","))))
                 })
                 .text("ISR logged", |(_, partitions)| {
                     self.period(Period::of(
-                        partitions.iter().filter_map(|it| it.isr_time_ms),
+                        partitions
+                            .iter()
+                            .filter_map(|partition| partition.isr_time_ms),
                     ))
                 })
-                .text("note", |((.., notes), _)| notes.clone());
+                .text("note", |(state, _)| state.notes.clone());
         })
     }
 
+    /// Describes a group of similar log lines, and quotes its text.
     fn message(&self, group: &Message) -> Item {
         let mut parts = vec![format!(
             "{}× {}",
@@ -654,6 +690,7 @@ impl<'a> View<'a> {
             parts.push(format!("logged by {}", listed(&group.brokers)));
         }
         parts.push(group.location.clone());
+
         let quotes = [group.text.clone()]
             .into_iter()
             .chain(group.exception.clone());
@@ -661,15 +698,78 @@ impl<'a> View<'a> {
     }
 }
 
-/// Adds the columns that are not 0 in all rows.
+/// The values that partitions must have in common to share a row of the table "Last known state".
+#[derive(PartialEq, Eq, Hash)]
+struct LastState<'a> {
+    leader: Option<i32>,
+    isr: Option<&'a Ids>,
+    /// The replicas outside the ISR, an open proposal, and the members that went down later. May be empty.
+    notes: String,
+}
+
+impl<'a> LastState<'a> {
+    fn of(partition: &'a Partition) -> Self {
+        let mut notes = Vec::new();
+        if let Some(isr) = &partition.isr {
+            let outside = partition
+                .replicas
+                .iter()
+                .filter(|id| !isr.contains(id))
+                .join(",");
+            if !outside.is_empty() {
+                notes.push(format!("not in the ISR: {outside}"));
+            }
+        }
+        if let Some((proposer, isr)) = &partition.proposal {
+            let members = isr.iter().join(",");
+            notes.push(format!("proposed ISR: {members} by broker {proposer}"));
+        }
+        if !partition.down_since.is_empty() {
+            let down = partition.down_since.iter().join(",");
+            notes.push(format!("later fenced or shut down: {down}"));
+        }
+
+        LastState {
+            leader: partition.leader,
+            isr: partition.isr.as_ref(),
+            notes: notes.join("; "),
+        }
+    }
+}
+
+/// Returns a sentence such as `2 elections were unclean.`, or `None` if `total` is 0.
+/// `one` and `many` are the singular and the plural of the words after the number.
+fn count_remark(total: usize, one: &str, many: &str, rest: &str) -> Option<String> {
+    (total > 0).then(|| format!("{} {rest}", plural(total, one, many)))
+}
+
+/// Names the ISR changes of a burst, such as `proposed removal`.
+fn kind_of_burst(burst: &Burst) -> String {
+    let change = if burst.is_expansion {
+        "addition"
+    } else {
+        "removal"
+    };
+    match burst.status {
+        logs::Status::Proposed => format!("proposed {change}"),
+        logs::Status::Refused => format!("refused {change}"),
+        _ => change.to_owned(),
+    }
+}
+
+/// Adds a column for each count of ISR changes that is not 0 in all rows.
 fn add_counts<R>(table: &mut TableBuilder<R>, counts: impl Fn(&R) -> Counts) {
+    let help =
+        "The longest time from a removal to the return. Replicas that did not return do not count.";
     table
         .number("left", |row| Cell::count(counts(row).left))
         .number("joined", |row| Cell::count(counts(row).joined))
         .number("proposed", |row| Cell::count(counts(row).proposed))
         .number("refused", |row| Cell::count(counts(row).refused))
-        .number("slowest return", |row| Cell::number(counts(row).absence_ms_max.map(|ms| ms as f64), duration))
-        .help("The longest time from a removal to the return. Replicas that did not return do not count.")
+        .number("slowest return", |row| {
+            Cell::number(counts(row).absence_ms_max.map(|ms| ms as f64), duration)
+        })
+        .help(help)
         .remove_zero_columns();
 }
 
@@ -677,6 +777,7 @@ fn or_unknown(value: Option<impl Display>) -> String {
     value.map_or(UNKNOWN.to_owned(), |value| value.to_string())
 }
 
+/// Formats a broker id. A missing leader is `none`, and an id that the logs lack is `unknown`.
 fn broker(id: Option<i32>) -> String {
     match id {
         Some(NO_LEADER) => "none".to_owned(),
@@ -684,6 +785,7 @@ fn broker(id: Option<i32>) -> String {
     }
 }
 
+/// Lists up to two partitions. Of more, it names the first and counts the others.
 fn names<'a>(names: impl IntoIterator<Item = &'a Name>) -> String {
     match names.into_iter().sorted().as_slice() {
         [first, rest @ ..] if rest.len() > 1 => format!("{first} and {} more", count(rest.len())),

@@ -1,6 +1,9 @@
 //! Turns the results of a command into a [`Document`], which renders as terminal text ([`Document::text`]), HTML
 //! ([`Document::page`]) or JSON ([`Document::json`]).
 //!
+//! A document has a [`Verdict`] and then [`Section`]s. A section is a list of *blocks*, such as paragraphs and tables.
+//! A block can be limited to the terminal, to `--verbose`, or to the *page*, which is the HTML file.
+//!
 //! To add a section, write a function that returns its blocks and add it to the document's list of sections.
 //! Empty blocks and sections are dropped.
 
@@ -39,7 +42,7 @@ pub struct Document {
     scope: String,
     /// The answer, which comes before all sections.
     pub verdict: Verdict,
-    /// In the order in which they are shown.
+    /// The sections, in the order in which they are shown.
     pub sections: Vec<Section>,
     /// The JSON output.
     pub data: Value,
@@ -50,7 +53,7 @@ pub struct Document {
 pub enum Mark {
     /// `✓`: it passed.
     Ok,
-    /// The cluster had a problem, but no check failed.
+    /// `!`: the cluster had a problem, but no check failed.
     Warning,
     /// `✗`: a check failed.
     Failed,
@@ -101,12 +104,13 @@ pub struct Section {
     /// The anchor in HTML. A section without one is not on the page.
     pub id: &'static str,
     title: String,
-    /// By default, the headers of a leading table replace the title in terminal text.
+    /// Whether terminal text shows the title. By default, the headers of a leading table replace it.
     has_title_in_text: bool,
     blocks: Vec<Block>,
 }
 
 impl Section {
+    /// Creates a section from the blocks that are not empty.
     fn new(id: &'static str, title: &str, blocks: impl IntoIterator<Item = Block>) -> Self {
         let blocks: Vec<_> = blocks
             .into_iter()
@@ -121,6 +125,11 @@ impl Section {
         }
     }
 
+    /// Creates a section that has no title, and is not on the page.
+    fn terminal_only(blocks: impl IntoIterator<Item = Block>) -> Self {
+        Self::new("", "", blocks)
+    }
+
     /// Shows the section on the page, and in the terminal only with `--verbose`.
     fn verbose(mut self) -> Self {
         if !self.blocks.is_empty() {
@@ -129,13 +138,20 @@ impl Section {
         self
     }
 
-    /// Decides whether terminal text has the title.
-    fn titled(mut self, has_title_in_text: bool) -> Self {
-        self.has_title_in_text = has_title_in_text;
+    /// Shows the title in terminal text, even above a table.
+    fn with_title_in_text(mut self) -> Self {
+        self.has_title_in_text = true;
+        self
+    }
+
+    /// Shows the title only on the page.
+    fn without_title_in_text(mut self) -> Self {
+        self.has_title_in_text = false;
         self
     }
 }
 
+/// Drops the sections that have no blocks.
 fn non_empty(sections: impl IntoIterator<Item = Section>) -> Vec<Section> {
     sections
         .into_iter()
@@ -143,7 +159,9 @@ fn non_empty(sections: impl IntoIterator<Item = Section>) -> Vec<Section> {
         .collect()
 }
 
+/// One piece of a section. `text.rs` and `html.rs` render each variant.
 enum Block {
+    /// A paragraph, which the terminal indents.
     Text(String),
     /// A remark on the block above it.
     Note(String),
@@ -174,14 +192,20 @@ impl Block {
 
     /// Lists pairs of a name and a value.
     fn definitions(pairs: impl IntoIterator<Item = (impl Into<String>, String)>) -> Self {
-        let pairs: Vec<(String, _)> = pairs.into_iter().map(|it| (it.0.into(), it.1)).collect();
-        Block::Rendered(
-            pairs
-                .iter()
-                .map(|(name, value)| text::wrap(&format!("{name}: {value}"), 2, 4))
-                .collect(),
-            html! { @if !pairs.is_empty() { dl.facts { @for (name, value) in &pairs { dt { (name) } dd { (value) } } } } },
-        )
+        let pairs: Vec<(String, String)> = pairs
+            .into_iter()
+            .map(|(name, value)| (name.into(), value))
+            .collect();
+
+        let lines = pairs
+            .iter()
+            .map(|(name, value)| text::wrap(&format!("{name}: {value}"), 2, 4));
+        let markup = html! {
+            @if !pairs.is_empty() {
+                dl.facts { @for (name, value) in &pairs { dt { (name) } dd { (value) } } }
+            }
+        };
+        Block::Rendered(lines.collect(), markup)
     }
 
     /// Shows a shell command or a file for the reader to copy. `label` may be empty.
@@ -202,7 +226,12 @@ impl Block {
     }
 
     fn verbose(blocks: impl IntoIterator<Item = Block>) -> Self {
-        Block::Verbose(blocks.into_iter().filter(|it| !it.is_empty()).collect())
+        Block::Verbose(
+            blocks
+                .into_iter()
+                .filter(|block| !block.is_empty())
+                .collect(),
+        )
     }
 
     fn brief(block: Block) -> Self {
@@ -240,8 +269,9 @@ impl Block {
 struct Item {
     mark: Mark,
     text: String,
+    /// Further lines, which are shown below `text`.
     details: Vec<String>,
-    /// The command that reproduces it.
+    /// The command that reproduces the result in `text`.
     command: Option<String>,
 }
 

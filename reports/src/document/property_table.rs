@@ -1,7 +1,16 @@
 //! The main table of `isrlab check`, with a row for each property.
 //!
-//! It has a column for each profile. If the check has conditions, or too many profiles, it has a column for each condition
-//! instead. A row then has a line for each group of profiles with the same results.
+//! A [`Sentence`] is a property in words, with its results. A *condition* is a value of `--condition`.
+//!
+//! The table usually has a column for each profile:
+//!
+//! ```text
+//! Guarantees (should hold) ───  old  new
+//! name: the sentence            ✗    ✓
+//! ```
+//!
+//! If the check has conditions, or too many profiles, the table has a column for each condition instead.
+//! A row then has a line for each group of profiles with the same results. See [`Layout`].
 
 use isrlab_checker::{PropertyKind, Verdict};
 use isrlab_models::check::{ProfileResult, Results, Sentence};
@@ -20,20 +29,51 @@ const SENTENCE_WIDTH_MIN: usize = 24;
 const RESULT_WIDTH: usize = 10;
 /// Longer lists of profiles are wrapped, and so is a single column of results.
 const LIST_WIDTH: usize = 24;
-/// More profiles without a violation are only counted.
-const PASSING_RULES_MAX: usize = 12;
+/// A larger group of profiles without a violation is counted, not listed.
+const PASSING_PROFILES_MAX: usize = 12;
 const NOT_APPLICABLE: &str = "–";
 const GAP: &str = "  ";
+/// The heading of each kind of property, in the order of the table.
+const HEADINGS: [(&str, PropertyKind); 3] = [
+    ("Guarantees (should hold)", PropertyKind::Guarantee),
+    (
+        "Allowed losses (fail only with --strict)",
+        PropertyKind::AllowedLoss,
+    ),
+    ("Probes (only questions)", PropertyKind::Probe),
+];
 
+/// The results of a check, arranged for both the terminal and the page.
 pub(crate) struct PropertyTable {
-    /// The lines of each title, without that of the sentences.
+    /// The lines of each column's title. The column of the sentences is not included.
     titles: Vec<Vec<String>>,
-    /// Whether the first of these columns lists profiles.
-    lists_profiles: bool,
+    layout: Layout,
     /// The properties of each kind, after their heading.
     groups: Vec<(&'static str, Vec<Row>)>,
 }
 
+/// The meaning of the columns beside the sentences.
+#[derive(Clone, Copy, PartialEq)]
+enum Layout {
+    /// Each profile has a column.
+    ByProfile,
+    /// Each condition has a column. There is only one profile.
+    ByCondition,
+    /// The first column lists profiles with equal results, and then each condition has a column.
+    ProfileGroups,
+}
+
+impl Layout {
+    /// Returns the index of the first column that has results.
+    fn first_result_column(self) -> usize {
+        match self {
+            Layout::ByProfile | Layout::ByCondition => 0,
+            Layout::ProfileGroups => 1,
+        }
+    }
+}
+
+/// One property with its results.
 struct Row {
     name: String,
     sentence: String,
@@ -41,14 +81,16 @@ struct Row {
     lines: Vec<Vec<Entry>>,
 }
 
+/// One result, or one list of profiles.
 #[derive(Clone, Default)]
 struct Entry {
     mark: Option<Mark>,
     text: String,
-    /// The index of the result whose counterexample it links to.
+    /// The index in [`Results::matrix`] of the result whose counterexample the entry links to.
     counterexample: Option<usize>,
 }
 
+/// Returns the symbol for a verdict, whether or not a violation is allowed.
 pub(crate) fn mark(verdict: Verdict) -> Mark {
     match verdict {
         Verdict::Holds => Mark::Ok,
@@ -58,12 +100,15 @@ pub(crate) fn mark(verdict: Verdict) -> Mark {
 }
 
 impl Entry {
+    /// Looks up the result of a property under one profile and condition.
     fn new(check: &Results, sentence: &Sentence, profile: &str, condition: Option<&str>) -> Self {
-        let is_wanted =
-            |it: &&ProfileResult| it.profile == profile && it.condition.as_deref() == condition;
+        let is_wanted = |result: &&ProfileResult| {
+            result.profile == profile && result.condition.as_deref() == condition
+        };
         let Some(result) = sentence.results.iter().find(is_wanted) else {
             return Entry::plain(NOT_APPLICABLE.to_owned());
         };
+
         let (mark, text) = match result.verdict {
             Verdict::NotTested => (Mark::Inconclusive, "not tested"),
             Verdict::Violated if sentence.allowed || result.known_bug.is_some() => {
@@ -87,6 +132,7 @@ impl Entry {
         }
     }
 
+    /// Wraps the entry. A no-break space keeps the mark on the line of the first word.
     fn lines(&self, width: usize) -> Vec<String> {
         let options = Options::new(width).break_words(false);
         match self.mark {
@@ -100,129 +146,174 @@ impl Entry {
 }
 
 impl Row {
+    /// Wraps the property's name and sentence.
     fn sentence_lines(&self, width: usize) -> Vec<String> {
         let options = Options::new(width).subsequent_indent(GAP);
         wrapped_lines(&format!("{}: {}", self.name, self.sentence), options)
     }
 
+    /// Lays out the entries in columns with these `widths`.
     fn result_lines(&self, widths: &[usize]) -> Vec<String> {
         let lines = self.lines.iter().flat_map(|entries| {
             let columns = entries
                 .iter()
                 .zip(widths)
-                .map(|(it, &width)| it.lines(width));
+                .map(|(entry, &width)| entry.lines(width));
             side_by_side(&columns.collect_vec(), widths)
         });
         lines.collect()
     }
 }
 
-impl PropertyTable {
-    pub(crate) fn new(check: &Results, sentences: &[&Sentence]) -> Self {
-        let results = || sentences.iter().flat_map(|it| &it.results);
-        let profiles = results().map(|it| &it.profile).unique().collect_vec();
-        let conditions = results()
-            .map(|it| it.condition.as_deref())
-            .unique()
-            .collect_vec();
-        let width: usize = profiles
+/// The profiles and conditions that a table covers. It builds the titles and rows from them.
+struct Dimensions<'a> {
+    check: &'a Results,
+    profiles: Vec<&'a str>,
+    /// The names of the conditions, or one `None` if the check has no conditions.
+    conditions: Vec<Option<&'a str>>,
+}
+
+impl Dimensions<'_> {
+    /// Chooses a column for each profile if there are no conditions, and these columns fit the terminal.
+    fn layout(&self) -> Layout {
+        let column_widths = self
+            .profiles
             .iter()
-            .map(|it| it.len().max(RESULT_WIDTH) + GAP.len())
-            .sum();
-        let by_profile = conditions == [None] && SENTENCE_WIDTH_MIN + width <= WIDTH;
-        let lists_profiles = !by_profile && profiles.len() > 1;
-        let titles = if by_profile {
-            let title = |profile: &&String| {
-                let origin = check.origins.get(profile.as_str()).copied();
-                [profile.as_str()]
-                    .into_iter()
-                    .chain(origin)
-                    .map(str::to_owned)
-                    .collect()
-            };
-            profiles.iter().map(title).collect()
+            .map(|profile| profile.len().max(RESULT_WIDTH) + GAP.len());
+        let profiles_fit = SENTENCE_WIDTH_MIN + column_widths.sum::<usize>() <= WIDTH;
+
+        if self.conditions == [None] && profiles_fit {
+            Layout::ByProfile
+        } else if self.profiles.len() > 1 {
+            Layout::ProfileGroups
         } else {
-            let names = conditions.iter().map(|it| it.unwrap_or("result"));
-            let names = lists_profiles
-                .then_some(check.profile_noun)
-                .into_iter()
-                .chain(names);
-            names
-                .map(|name| name.split_inclusive('+').map_into().collect())
-                .collect()
-        };
-        let row = |sentence: &Sentence| {
-            let entries = |profile: &str| {
-                Vec::from_iter(
-                    conditions
-                        .iter()
-                        .map(|&it| Entry::new(check, sentence, profile, it)),
-                )
-            };
-            let lines = if lists_profiles {
-                let own = sentence.results.iter().map(|it| &it.profile).unique();
-                let look = |profile| {
-                    entries(profile)
-                        .iter()
-                        .map(|it| it.lines(WIDTH))
-                        .collect_vec()
-                };
-                let line = |(_, alike): (_, Vec<&String>)| {
-                    let names = if alike == profiles {
-                        "all".to_owned()
-                    } else if alike.len() > PASSING_RULES_MAX
-                        && entries(alike[0]).iter().all(|it| it.mark == Some(Mark::Ok))
-                    {
-                        format!("{} profiles", alike.len())
-                    } else {
-                        alike.iter().join(", ")
-                    };
-                    [vec![Entry::plain(names)], entries(alike[0])].concat()
-                };
-                grouped(own.map(|profile| (look(profile), profile)))
-                    .into_iter()
-                    .map(line)
-                    .collect()
-            } else {
-                vec![
-                    profiles
-                        .iter()
-                        .flat_map(|profile| entries(profile))
-                        .collect(),
-                ]
-            };
-            Row {
-                name: sentence.property.to_owned(),
-                sentence: sentence.sentence.clone(),
-                lines,
-            }
-        };
-        let groups = [
-            ("Guarantees (should hold)", PropertyKind::Guarantee),
-            (
-                "Allowed losses (fail only with --strict)",
-                PropertyKind::AllowedLoss,
-            ),
-            ("Probes (only questions)", PropertyKind::Probe),
-        ]
-        .map(|(heading, kind)| {
-            (
-                heading,
-                sentences
-                    .iter()
-                    .filter(|it| it.kind == kind)
-                    .copied()
-                    .map(row)
-                    .collect_vec(),
-            )
-        });
-        let groups = groups
+            Layout::ByCondition
+        }
+    }
+
+    /// Returns the lines of each column's title.
+    fn titles(&self, layout: Layout) -> Vec<Vec<String>> {
+        if layout == Layout::ByProfile {
+            return self
+                .profiles
+                .iter()
+                .map(|profile| self.profile_title(profile))
+                .collect();
+        }
+
+        let mut names: Vec<&str> = Vec::new();
+        if layout == Layout::ProfileGroups {
+            names.push(self.check.profile_noun);
+        }
+        names.extend(
+            self.conditions
+                .iter()
+                .map(|condition| condition.unwrap_or("result")),
+        );
+        // A name such as `a+b` takes several lines, which keeps its column narrow.
+        names
             .into_iter()
-            .filter(|(_, rows)| !rows.is_empty())
-            .collect();
+            .map(|name| name.split_inclusive('+').map(str::to_owned).collect())
+            .collect()
+    }
+
+    /// Returns the name of a profile, and below it any origin such as `since 2.1`.
+    fn profile_title(&self, profile: &str) -> Vec<String> {
+        let mut lines = vec![profile.to_owned()];
+        if let Some(&origin) = self.check.origins.get(profile) {
+            lines.push(origin.to_owned());
+        }
+        lines
+    }
+
+    fn row(&self, sentence: &Sentence, layout: Layout) -> Row {
+        let lines = if layout == Layout::ProfileGroups {
+            self.group_lines(sentence)
+        } else {
+            let entries = self
+                .profiles
+                .iter()
+                .flat_map(|profile| self.entries(sentence, profile));
+            vec![entries.collect()]
+        };
+        Row {
+            name: sentence.property.to_owned(),
+            sentence: sentence.sentence.clone(),
+            lines,
+        }
+    }
+
+    /// Returns the result of a property under one profile, for each condition.
+    fn entries(&self, sentence: &Sentence, profile: &str) -> Vec<Entry> {
+        self.conditions
+            .iter()
+            .map(|&condition| Entry::new(self.check, sentence, profile, condition))
+            .collect()
+    }
+
+    /// Returns a line for each group of profiles whose results look the same.
+    fn group_lines(&self, sentence: &Sentence) -> Vec<Vec<Entry>> {
+        // Only the texts are compared, because equal results link to different counterexamples.
+        let texts = |profile: &str| {
+            let entries = self.entries(sentence, profile);
+            entries.iter().map(|entry| entry.lines(WIDTH)).collect_vec()
+        };
+        let profiles = sentence
+            .results
+            .iter()
+            .map(|result| result.profile.as_str())
+            .unique();
+
+        let mut lines = Vec::new();
+        for (_, group) in grouped(profiles.map(|profile| (texts(profile), profile))) {
+            let mut entries = self.entries(sentence, group[0]);
+            let passes = entries.iter().all(|entry| entry.mark == Some(Mark::Ok));
+            let names = if group == self.profiles {
+                "all".to_owned()
+            } else if group.len() > PASSING_PROFILES_MAX && passes {
+                format!("{} profiles", group.len())
+            } else {
+                group.join(", ")
+            };
+            entries.insert(0, Entry::plain(names));
+            lines.push(entries);
+        }
+        lines
+    }
+}
+
+impl PropertyTable {
+    /// Builds a table with a row for each of the `sentences`.
+    pub(crate) fn new(check: &Results, sentences: &[&Sentence]) -> Self {
+        let results = || sentences.iter().flat_map(|sentence| &sentence.results);
+        let dimensions = Dimensions {
+            check,
+            profiles: results()
+                .map(|result| result.profile.as_str())
+                .unique()
+                .collect(),
+            conditions: results()
+                .map(|result| result.condition.as_deref())
+                .unique()
+                .collect(),
+        };
+        let layout = dimensions.layout();
+
+        let mut groups = Vec::new();
+        for (heading, kind) in HEADINGS {
+            let rows = sentences
+                .iter()
+                .filter(|sentence| sentence.kind == kind)
+                .map(|sentence| dimensions.row(sentence, layout))
+                .collect_vec();
+            if !rows.is_empty() {
+                groups.push((heading, rows));
+            }
+        }
+
         PropertyTable {
-            titles,
-            lists_profiles,
+            titles: dimensions.titles(layout),
+            layout,
             groups,
         }
     }
@@ -232,8 +323,9 @@ impl PropertyTable {
         let rows = self.groups.iter().flat_map(|(_, rows)| rows);
         let results = rows
             .flat_map(|row| &row.lines)
-            .flat_map(|line| &line[usize::from(self.lists_profiles)..])
+            .flat_map(|line| &line[self.layout.first_result_column()..])
             .collect_vec();
+
         let meanings = [
             (Some(Mark::Ok), "holds in every run"),
             (Some(Mark::Failed), "is violated in some run"),
@@ -243,13 +335,14 @@ impl PropertyTable {
         ];
         let marks = meanings
             .into_iter()
-            .filter(|(mark, _)| results.iter().any(|it| it.mark == *mark))
+            .filter(|(mark, _)| results.iter().any(|entry| entry.mark == *mark))
             .map(|(mark, meaning)| {
                 format!("{} {meaning}.", mark.map_or(NOT_APPLICABLE, Mark::symbol))
             });
+
         let has_value = results
             .iter()
-            .any(|it| it.text.starts_with(|c: char| c.is_ascii_digit()));
+            .any(|entry| entry.text.starts_with(|c: char| c.is_ascii_digit()));
         marks
             .chain(has_value.then(|| "Values are worst cases.".to_owned()))
             .join(" ")
@@ -258,28 +351,36 @@ impl PropertyTable {
     /// Renders the table for a terminal.
     pub(crate) fn text(&self) -> String {
         let widths = (0..self.titles.len())
-            .map(|it| self.width(it))
+            .map(|column| self.width(column))
             .collect_vec();
-        if self.lists_profiles {
+        if self.layout == Layout::ProfileGroups {
             return self.stacked_text(&widths);
         }
+
         let results_width: usize = widths.iter().map(|width| width + GAP.len()).sum();
-        let left = WIDTH.saturating_sub(results_width).max(SENTENCE_WIDTH_MIN);
+        let sentence_width = WIDTH.saturating_sub(results_width).max(SENTENCE_WIDTH_MIN);
+        // The results come last on each line, so they need no padding.
+        let halves = [sentence_width, 0];
+
         let mut lines = Vec::new();
         for (heading, rows) in &self.groups {
-            let heading = format!("{:─<left$}", format!("{heading} "));
+            let heading = format!("{:─<sentence_width$}", format!("{heading} "));
             if lines.is_empty() {
+                // The first heading shares the last line of the titles.
                 let titles = side_by_side(&self.titles, &widths);
                 let mut corner = vec![String::new(); titles.len().saturating_sub(1)];
                 corner.push(heading);
-                lines = side_by_side(&[corner, titles], &[left, 0]);
+                lines = side_by_side(&[corner, titles], &halves);
             } else {
                 lines.push(heading);
             }
             for row in rows {
                 lines.extend(side_by_side(
-                    &[row.sentence_lines(left), row.result_lines(&widths)],
-                    &[left, 0],
+                    &[
+                        row.sentence_lines(sentence_width),
+                        row.result_lines(&widths),
+                    ],
+                    &halves,
                 ));
             }
         }
@@ -301,20 +402,24 @@ impl PropertyTable {
         lines.join("\n") + "\n"
     }
 
+    /// Returns the width of a column's longest line, after its entries are wrapped.
     fn width(&self, column: usize) -> usize {
-        let lists = usize::from(self.lists_profiles);
-        let limit = if column < lists || self.titles.len() == lists + 1 {
+        let first_result = self.layout.first_result_column();
+        let lists_profiles = column < first_result;
+        let has_one_result = self.titles.len() == first_result + 1;
+        let limit = if lists_profiles || has_one_result {
             LIST_WIDTH
         } else {
             RESULT_WIDTH
         };
+
         let rows = self.groups.iter().flat_map(|(_, rows)| rows);
         let lines = rows
             .flat_map(|row| &row.lines)
-            .flat_map(|it| it[column].lines(limit));
+            .flat_map(|entries| entries[column].lines(limit));
         lines
             .chain(self.titles[column].clone())
-            .map(|it| display_width(&it))
+            .map(|line| display_width(&line))
             .fold(0, usize::max)
     }
 }
@@ -324,15 +429,14 @@ fn side_by_side(columns: &[Vec<String>], widths: &[usize]) -> Vec<String> {
     let line = |index: usize| {
         let texts = columns
             .iter()
-            .map(|it| it.get(index).map_or("", String::as_str));
+            .map(|lines| lines.get(index).map_or("", String::as_str));
         let mut padded = texts
             .zip(widths)
             .map(|(text, width)| format!("{text:width$}"));
         padded.join(GAP).trim_end().to_owned()
     };
-    (0..columns.iter().map(Vec::len).fold(0, usize::max))
-        .map(line)
-        .collect()
+    let height = columns.iter().map(Vec::len).fold(0, usize::max);
+    (0..height).map(line).collect()
 }
 
 impl Render for PropertyTable {
@@ -350,7 +454,9 @@ impl Render for PropertyTable {
                     @for (entry, title) in entries.iter().zip(&self.titles) { td data-head=(title.join(" ")) {
                         @if let Some(mark) = entry.mark { (mark) " " }
                         (entry.text)
-                        @if let Some(index) = entry.counterexample { " " a href={ "#trace-" (index) } { "(example)" } }
+                        @if let Some(index) = entry.counterexample {
+                            " " a href={ "#trace-" (index) } { "(example)" }
+                        }
                     } }
                 } } }
             } }

@@ -1,6 +1,6 @@
-//! The result of `isrlab shrink`.
+//! The document of `isrlab shrink`, which minimises a failing scenario while it keeps the failure.
 
-use isrlab_runner::shrink::{SeedCount, Shrunk, Size};
+use isrlab_runner::shrink::{Shrunk, Size};
 use isrlab_runner::{ExitCode, quoted};
 use itertools::Itertools;
 use serde_json::json;
@@ -11,42 +11,8 @@ use crate::story::ShrunkFiles;
 
 /// Shows what failed, the sizes, the story and the files.
 pub fn shrink(shrunk: &Shrunk, files: &ShrunkFiles, code: ExitCode) -> Document {
-    let ShrunkFiles { story, .. } = files;
-    let scenario = files.scenario.display();
-    let page = files.page.display();
-    let seeds = shrunk
-        .other_seeds
-        .map(|seeds @ SeedCount { failed, tried }| {
-            let warning = if seeds.needs_luck() {
-                " The failure needs lucky timing."
-            } else {
-                ""
-            };
-            format!("It also fails with {failed} of {tried} other seeds.{warning}")
-        });
-    let cut = (!shrunk.is_complete).then(|| {
-        "The search ended early. Pass the result to `isrlab shrink` to continue.".to_owned()
-    });
-    let remarks = [Some(sizes(shrunk.before, shrunk.after)), seeds, cut];
-    let option = if shrunk.finding.is_risk() {
-        format!(" --require {}", shrunk.finding.property)
-    } else {
-        String::new()
-    };
-    let file_blocks = [
-        Block::definitions([
-            ("scenario", scenario.to_string()),
-            ("steps and sequence diagram", page.to_string()),
-        ]),
-        Block::command(
-            "Replay it:",
-            &format!("isrlab replay {}{option}", quoted(&scenario.to_string())),
-        ),
-        Block::command(
-            "Watch it in the browser:",
-            &super::play_command(&files.scenario),
-        ),
-    ];
+    let story = &files.story;
+
     Document {
         kind: "shrink",
         name: shrunk.scenario.name().to_owned(),
@@ -63,7 +29,7 @@ pub fn shrink(shrunk: &Shrunk, files: &ShrunkFiles, code: ExitCode) -> Document 
                 Mark::Inconclusive
             },
             headline: story.headline.clone(),
-            remarks: remarks.into_iter().flatten().collect(),
+            remarks: remarks(shrunk),
         },
         sections: vec![
             Section::new(
@@ -71,7 +37,7 @@ pub fn shrink(shrunk: &Shrunk, files: &ShrunkFiles, code: ExitCode) -> Document 
                 "What happened",
                 story.paragraphs.iter().map(Block::text),
             ),
-            Section::new("files", "Files", file_blocks),
+            Section::new("files", "Files", file_blocks(shrunk, files)),
         ],
         data: json!({
             "scenario": shrunk.scenario.name(),
@@ -85,31 +51,75 @@ pub fn shrink(shrunk: &Shrunk, files: &ShrunkFiles, code: ExitCode) -> Document 
             "story": story.paragraphs,
             "diagram": story.diagram,
             "toml": files.toml,
-            "files": [scenario.to_string(), page.to_string()],
+            "files": [files.scenario.display().to_string(), files.page.display().to_string()],
             "exit_code": code as u8,
         }),
     }
 }
 
+/// Says how much smaller the scenario became, how reliably it fails, and whether the search finished.
+fn remarks(shrunk: &Shrunk) -> Vec<String> {
+    let mut remarks = vec![size_changes(shrunk.before, shrunk.after)];
+    if let Some(seeds) = shrunk.other_seeds {
+        let mut remark = format!(
+            "It also fails with {} of {} other seeds.",
+            seeds.failed, seeds.tried
+        );
+        if seeds.needs_luck() {
+            remark += " The failure needs lucky timing.";
+        }
+        remarks.push(remark);
+    }
+
+    if !shrunk.is_complete {
+        remarks.push(
+            "The search ended early. Pass the result to `isrlab shrink` to continue.".to_owned(),
+        );
+    }
+    remarks
+}
+
+/// Lists the written files, and the commands that open the minimised scenario.
+fn file_blocks(shrunk: &Shrunk, files: &ShrunkFiles) -> [Block; 3] {
+    let scenario = files.scenario.display().to_string();
+    let page = files.page.display().to_string();
+    let mut replay = format!("isrlab replay {}", quoted(&scenario));
+    if shrunk.finding.is_risk() {
+        replay += &format!(" --require {}", shrunk.finding.property);
+    }
+
+    [
+        Block::definitions([("scenario", scenario), ("steps and sequence diagram", page)]),
+        Block::command("Replay it:", &replay),
+        Block::command(
+            "Watch it in the browser:",
+            &super::play_command(&files.scenario),
+        ),
+    ]
+}
+
 /// Formats the sizes as `Faults 10 → 5, brokers 3, …`.
-fn sizes(before: Size, after: Size) -> String {
-    let [before, after] = [before, after].map(|size| {
-        [
-            ("Faults", count(size.faults)),
-            ("brokers", count(size.brokers)),
-            ("partitions", count(size.partitions)),
-            ("clients", count(size.clients)),
-            ("settings", count(size.settings)),
-            ("records", count(size.records)),
-            ("duration", duration(size.duration_ms as f64)),
-        ]
-    });
-    let change = |((name, before), (_, after)): ((&str, String), (&str, String))| {
+fn size_changes(before: Size, after: Size) -> String {
+    let pairs = measures(before).into_iter().zip(measures(after));
+    let mut changes = pairs.map(|((name, before), (_, after))| {
         if before == after {
             format!("{name} {before}")
         } else {
             format!("{name} {before} → {after}")
         }
-    };
-    before.into_iter().zip(after).map(change).join(", ") + "."
+    });
+    changes.join(", ") + "."
+}
+
+/// Returns the name and the formatted value of each part of a scenario's size.
+fn measures(size: Size) -> [(&'static str, String); 7] {
+    [
+        ("Faults", count(size.faults)),
+        ("brokers", count(size.brokers)),
+        ("partitions", count(size.partitions)),
+        ("clients", count(size.clients)),
+        ("settings", count(size.settings)),
+        ("records", count(size.records)),
+        ("duration", duration(size.duration_ms as f64)),
+    ]
 }

@@ -5,23 +5,26 @@ use num_traits::AsPrimitive;
 use super::{Block, Mark};
 use crate::human;
 
+/// A finished table. [`TableBuilder`] creates it.
 #[derive(Default)]
 pub(crate) struct Table {
-    /// Read by screen readers; not displayed.
+    /// The name that screen readers announce. It is not displayed.
     pub caption: String,
-    /// All have the same number of cells.
+    /// The columns from left to right. All have the same number of cells.
     pub columns: Vec<Column>,
 }
 
+/// A header and the cells below it.
 pub(crate) struct Column {
     pub title: String,
     /// The tooltip of the header; may be empty.
     pub help: String,
-    /// Numbers are right-aligned.
+    /// Whether the cells are numbers, which are right-aligned.
     pub is_number: bool,
     pub cells: Vec<Cell>,
 }
 
+/// The content of one row in one column.
 #[derive(Clone, Default, PartialEq)]
 pub(crate) struct Cell {
     pub text: String,
@@ -29,6 +32,7 @@ pub(crate) struct Cell {
     pub subtext: String,
     /// The number that `text` shows, if any.
     pub value: Option<f64>,
+    /// A symbol in front of the text, shown only in HTML.
     pub mark: Option<Mark>,
 }
 
@@ -42,7 +46,7 @@ impl<T: Into<String>> From<T> for Cell {
 }
 
 impl Cell {
-    /// Shows a dash for `None`.
+    /// Shows `value` in the given format, or a dash for `None`.
     pub(crate) fn number(value: Option<f64>, format: impl Fn(f64) -> String) -> Self {
         Cell {
             value,
@@ -50,6 +54,7 @@ impl Cell {
         }
     }
 
+    /// Shows a count with separators, such as `1,200`.
     pub(crate) fn count(count: impl AsPrimitive<f64>) -> Self {
         Cell::number(Some(count.as_()), human::count)
     }
@@ -114,6 +119,7 @@ impl<R> TableBuilder<R> {
             .retain(|column| !column.is_number || column.cells.iter().any(is_set));
     }
 
+    /// Returns the table as a block, and leaves the builder without columns.
     pub(crate) fn build(&mut self) -> Block {
         Block::Table(std::mem::take(&mut self.table))
     }
@@ -128,8 +134,8 @@ mod tests {
         let mut builder = TableBuilder::new("", [(1, None), (0, Some(0.0))]);
         builder
             .text("x", |_| "x")
-            .number("a", |row| Cell::count(row.0));
-        builder.number("b", |row| Cell::number(row.1, human::count));
+            .number("a", |&(count, _)| Cell::count(count));
+        builder.number("b", |&(_, zero)| Cell::number(zero, human::count));
         builder.remove_zero_columns();
         assert_eq!(builder.table.columns[1].title, "a");
         assert_eq!(

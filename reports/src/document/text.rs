@@ -1,4 +1,6 @@
 //! Renders a document as terminal text.
+//!
+//! Paragraphs and tables are wrapped at a fixed [`WIDTH`], so the text is the same in every terminal.
 
 use std::borrow::Cow;
 
@@ -7,81 +9,108 @@ use textwrap::core::display_width;
 use textwrap::{Options, WordSplitter};
 
 use super::table::Column;
-use super::{Block, Document, INTRODUCTION, Section, Table};
+use super::{Block, Document, INTRODUCTION, Item, Mark, Section, Table};
 
 /// The maximum line width. Only commands, names and paths may exceed it.
 pub(super) const WIDTH: usize = 100;
 /// A wide table is split rather than wrapped into columns narrower than this.
 const WRAPPED_WIDTH_MIN: usize = 20;
+/// The space between two columns of a table.
+const GAP: &str = "  ";
+/// A column becomes wider than its cells if its header would otherwise need more lines than this.
+const HEADER_LINES_MAX: usize = 2;
+/// A header may use about this width even above narrower cells, so that short words share a line.
+const HEADER_WIDTH_MIN: usize = 8;
+/// The index of the header in [`WrappedColumn::rows`].
+const HEADER_ROW: usize = 0;
+
+/// Selects either the [`Block::Brief`] or the [`Block::Verbose`] blocks.
+#[derive(Clone, Copy, PartialEq)]
+enum Verbosity {
+    Brief,
+    Verbose,
+}
 
 impl Document {
     /// Renders the document for a terminal of 100 columns.
     pub fn text(&self) -> String {
-        self.terminal_text(false)
+        self.terminal_text(Verbosity::Brief)
     }
 
     /// Like [`text`](Self::text), with the details that `--verbose` adds.
     pub fn verbose_text(&self) -> String {
-        self.terminal_text(true)
+        self.terminal_text(Verbosity::Verbose)
     }
 
-    fn terminal_text(&self, is_verbose: bool) -> String {
-        let verdict = &self.verdict;
+    fn terminal_text(&self, verbosity: Verbosity) -> String {
+        let (introduction, others): (Vec<_>, Vec<_>) = self
+            .sections
+            .iter()
+            .partition(|section| section.id == INTRODUCTION);
+
         let mut out = wrap(&format!("{}: {}", self.name, self.scope), 0, 2);
-        let (first, others): (Vec<_>, Vec<_>) =
-            self.sections.iter().partition(|it| it.id == INTRODUCTION);
-        out.extend(first.iter().map(|it| section(it, is_verbose)));
+        for section in introduction {
+            out += &section_text(section, verbosity);
+        }
+
+        let verdict = &self.verdict;
         out += "\n";
-        out += &wrap(
-            format!("{} {}", verdict.mark.symbol(), verdict.headline).trim_start(),
-            0,
-            2,
-        );
+        out += &wrap(&marked(verdict.mark, &verdict.headline), 0, 2);
         out.extend(verdict.remarks.iter().map(|remark| wrap(remark, 2, 2)));
-        out.extend(others.iter().map(|it| section(it, is_verbose)));
+
+        for section in others {
+            out += &section_text(section, verbosity);
+        }
         out
     }
 }
 
-fn section(section: &Section, is_verbose: bool) -> String {
-    match blocks(&section.blocks, is_verbose) {
+/// Puts the symbol of `mark`, if it has one, in front of `text`.
+fn marked(mark: Mark, text: &str) -> String {
+    format!("{} {text}", mark.symbol()).trim_start().to_owned()
+}
+
+/// Renders a section after an empty line. A section without visible blocks takes no space.
+fn section_text(section: &Section, verbosity: Verbosity) -> String {
+    match blocks_text(&section.blocks, verbosity) {
         text if text.is_empty() => text,
         text if section.has_title_in_text => format!("\n{}\n{text}", section.title),
         text => format!("\n{text}"),
     }
 }
 
-fn blocks(all: &[Block], is_verbose: bool) -> String {
-    all.iter().map(|it| block(it, is_verbose)).join("")
+fn blocks_text(blocks: &[Block], verbosity: Verbosity) -> String {
+    blocks
+        .iter()
+        .map(|block| block_text(block, verbosity))
+        .join("")
 }
 
-fn block(content: &Block, is_verbose: bool) -> String {
-    match content {
+fn block_text(block: &Block, verbosity: Verbosity) -> String {
+    match block {
         Block::Text(text) => wrap(text, 2, 2),
         Block::Note(text) => wrap(text, 0, 0),
         Block::Table(content) => table(content),
-        Block::Items(items) => {
-            let mut out = String::new();
-            for item in items {
-                out += &wrap(
-                    format!("{} {}", item.mark.symbol(), item.text).trim_start(),
-                    2,
-                    4,
-                );
-                out.extend(item.details.iter().map(|detail| wrap(detail, 6, 8)));
-                out.extend(
-                    item.command
-                        .iter()
-                        .map(|command| format!("        repeat it: {command}\n")),
-                );
-            }
-            out
-        }
+        Block::Items(items) => items.iter().map(item_text).collect(),
         Block::Rendered(text, _) => text.clone(),
-        Block::Verbose(details) if is_verbose => blocks(details, is_verbose),
-        Block::Brief(substitute) if !is_verbose => block(substitute, is_verbose),
+        Block::Verbose(details) if verbosity == Verbosity::Verbose => {
+            blocks_text(details, verbosity)
+        }
+        Block::Brief(substitute) if verbosity == Verbosity::Brief => {
+            block_text(substitute, verbosity)
+        }
         Block::Collapsed(..) | Block::Verbose(_) | Block::Brief(_) => String::new(),
     }
+}
+
+/// Renders an entry of a list. The command is not wrapped, so that the reader can copy it.
+fn item_text(item: &Item) -> String {
+    let mut out = wrap(&marked(item.mark, &item.text), 2, 4);
+    out.extend(item.details.iter().map(|detail| wrap(detail, 6, 8)));
+    if let Some(command) = &item.command {
+        out += &format!("        repeat it: {command}\n");
+    }
+    out
 }
 
 /// Lays out a table within [`WIDTH`], with two spaces between columns.
@@ -96,11 +125,14 @@ fn table(table: &Table) -> String {
             .map(|column| WrappedColumn::new(column, width_max))
             .collect_vec()
     };
+
+    // Find the highest limit on a column's width with which the table fits. Only the widest columns are then wrapped.
     let unwrapped = layout(WIDTH);
     let width_max = (WRAPPED_WIDTH_MIN..=WIDTH)
         .rfind(|&width_max| fits(unwrapped.iter().map(|column| column.width.min(width_max))))
         .unwrap_or(WRAPPED_WIDTH_MIN);
     let columns = layout(width_max);
+
     let mut parts = vec![vec![&columns[0]]];
     for column in &columns[1..] {
         match parts.last_mut() {
@@ -115,12 +147,15 @@ fn table(table: &Table) -> String {
 
 /// Returns whether the columns fit into [`WIDTH`], with two spaces between them.
 fn fits(column_widths: impl Iterator<Item = usize>) -> bool {
-    column_widths.map(|width| width + 2).sum::<usize>() <= WIDTH + 2
+    // The last column needs no gap after it.
+    column_widths.map(|width| width + GAP.len()).sum::<usize>() <= WIDTH + GAP.len()
 }
 
+/// A column whose texts are broken into lines.
 struct WrappedColumn {
     /// The lines of the header, of the rule below it, and of each cell.
     rows: Vec<Vec<String>>,
+    /// The width of the longest line.
     width: usize,
     is_number: bool,
 }
@@ -135,29 +170,52 @@ impl WrappedColumn {
                 .max()
                 .unwrap_or(0)
         };
+
         let mut rows = column
             .cells
             .iter()
             .map(|cell| lines(&cell.text))
             .collect_vec();
-        let header_width =
-            (widest(&rows)..WIDTH).find(|&width| header_lines(&column.title, width).count() <= 2);
-        rows.insert(
-            0,
-            header_lines(&column.title, header_width.unwrap_or(WIDTH))
-                .flat_map(|line| lines(&line))
-                .collect(),
-        );
+
+        let header_width = (widest(&rows)..WIDTH)
+            .find(|&width| header_lines(&column.title, width).count() <= HEADER_LINES_MAX)
+            .unwrap_or(WIDTH);
+        let header = header_lines(&column.title, header_width).flat_map(|line| lines(&line));
+        rows.insert(HEADER_ROW, header.collect());
+
         let width = widest(&rows);
-        rows.insert(1, vec!["─".repeat(width)]);
+        rows.insert(HEADER_ROW + 1, vec!["─".repeat(width)]);
         WrappedColumn {
             rows,
             width,
             is_number: column.is_number,
         }
     }
+
+    /// Returns one line of a row that is `height` lines high, padded to the column's width.
+    fn padded_line(&self, row: usize, line: usize, height: usize) -> String {
+        let lines = &self.rows[row];
+        // Headers are aligned at the bottom, and cells at the top.
+        let blank_lines_above = if row == HEADER_ROW {
+            height - lines.len()
+        } else {
+            0
+        };
+        let text = line
+            .checked_sub(blank_lines_above)
+            .and_then(|index| lines.get(index))
+            .map_or("", String::as_str);
+
+        let width = self.width;
+        if self.is_number {
+            format!("{text:>width$}")
+        } else {
+            format!("{text:<width$}")
+        }
+    }
 }
 
+/// Joins columns into a table. Each row is as high as its highest cell.
 fn side_by_side(columns: &[&WrappedColumn]) -> String {
     let mut out = String::new();
     for row in 0..columns[0].rows.len() {
@@ -166,54 +224,38 @@ fn side_by_side(columns: &[&WrappedColumn]) -> String {
             .map(|column| column.rows[row].len())
             .fold(1, usize::max);
         for line in 0..height {
-            let mut padded = columns.iter().map(
-                |WrappedColumn {
-                     rows,
-                     width,
-                     is_number,
-                 }| {
-                    // Headers are aligned at the bottom.
-                    let blank_lines_above = if row == 0 {
-                        height - rows[row].len()
-                    } else {
-                        0
-                    };
-                    let text = line
-                        .checked_sub(blank_lines_above)
-                        .and_then(|line| rows[row].get(line))
-                        .map_or("", String::as_str);
-                    if *is_number {
-                        format!("{text:>width$}")
-                    } else {
-                        format!("{text:<width$}")
-                    }
-                },
-            );
-            out += &format!("{}\n", padded.join("  ").trim_end());
+            let mut padded = columns
+                .iter()
+                .map(|column| column.padded_line(row, line, height));
+            out += &format!("{}\n", padded.join(GAP).trim_end());
         }
     }
     out
 }
 
-/// Breaks a header into lines of about the width of its cells, at spaces and within names like `UnderReplicated` or `isr_flaps`.
+/// Breaks a header into lines of about the width of its cells.
+///
+/// A line can end at a space, and within names like `UnderReplicated` or `isr_flaps`.
 fn header_lines(title: &str, cell_width: usize) -> impl Iterator<Item = String> {
     let chars = title.chars().collect_vec();
     let words = chars.chunk_by(|last, next| {
-        !(matches!(last, ' ' | '_') || last.is_lowercase() && next.is_uppercase())
+        let ends_word = matches!(last, ' ' | '_') || (last.is_lowercase() && next.is_uppercase());
+        !ends_word
     });
-    words
-        .map(String::from_iter)
-        .collect_vec()
-        .into_iter()
-        .coalesce(move |line, word| {
-            let fits =
-                display_width(line.trim_end()) + display_width(word.trim_end()) < cell_width.max(8);
-            if fits {
-                Ok(line + &word)
-            } else {
-                Err((line, word))
+
+    let limit = cell_width.max(HEADER_WIDTH_MIN);
+    let mut lines: Vec<String> = Vec::new();
+    for word in words.map(String::from_iter) {
+        match lines.last_mut() {
+            Some(line)
+                if display_width(line.trim_end()) + display_width(word.trim_end()) < limit =>
+            {
+                line.push_str(&word)
             }
-        })
+            _ => lines.push(word),
+        }
+    }
+    lines.into_iter()
 }
 
 /// Wraps a paragraph at [`WIDTH`]. The first line is indented by `indent` spaces, the others by `hanging_indent`.
@@ -227,9 +269,11 @@ pub(super) fn wrap(text: &str, indent: usize, hanging_indent: usize) -> String {
     wrapped_lines(text, options).join("\n") + "\n"
 }
 
-/// Never breaks a line at a hyphen, or between a number and its unit.
+/// Wraps `text` into lines. It never breaks a line at a hyphen, or between a number and its unit.
 pub(super) fn wrapped_lines(text: &str, options: Options<'_>) -> Vec<String> {
     const NO_BREAK_SPACE: &str = "\u{a0}";
+
+    // Tie each unit to the word before it. `coalesce` merges two neighbours if the closure returns `Ok`.
     let words = text.split(' ').map(Cow::from).coalesce(|word, next| {
         match next.trim_end_matches([',', '.', ';', ')', ':']) {
             "%" | "µs" | "ms" | "s" | "min" | "h" => Ok(word + NO_BREAK_SPACE + next),
@@ -237,6 +281,7 @@ pub(super) fn wrapped_lines(text: &str, options: Options<'_>) -> Vec<String> {
         }
     });
     let text = words.collect_vec().join(" ");
+
     let lines = textwrap::wrap(&text, options.word_splitter(WordSplitter::NoHyphenation));
     lines
         .iter()
@@ -253,8 +298,8 @@ mod tests {
     fn columns_line_up() {
         let mut builder = TableBuilder::new("", [("pre-4485", 6), ("é", 12)]);
         builder
-            .text("criterion", |row| row.0)
-            .number("UnderReplicated", |row| Cell::count(row.1));
+            .text("criterion", |&(name, _)| name)
+            .number("UnderReplicated", |&(_, count)| Cell::count(count));
         let wanted = "                Under\ncriterion  Replicated\n─────────  ──────────\npre-4485            6\n\
                       é                  12\n";
         assert_eq!(table(&builder.table), wanted);

@@ -1,4 +1,9 @@
-//! Draws a [`Figure`] as SVG. This is the only file that uses kuva. Lengths are pixels (1/96 inch).
+//! Draws a [`Figure`] as SVG. This is the only file that uses the plotting library kuva.
+//!
+//! A `Sheet` is filled from top to bottom: the title, the legend, the panels and the caption. kuva draws the axes
+//! and the data of each row, and this file places all other text. A *strip* is a compact figure without a title.
+//!
+//! Lengths are pixels (1/96 inch), and y grows downwards. No font is measured: widths of text are estimates.
 
 use std::sync::Arc;
 
@@ -14,21 +19,31 @@ use kuva::render::render::{Primitive, Scene, TextAnchor, render_legend_at, rende
 use serde::Serialize;
 
 use super::model::{
-    ALL, ColourBar, Data, Figure, GREY, INK, Marker, Panel, Point, Row, Series, Span, extent,
+    ALL, ColourBar, Data, Figure, GREY, INK, Marker, Panel, Point, Row, Series, Span, by_start,
+    extent,
 };
-use super::reduce::{clipped, envelope};
+use super::reduce::{BandPoint, clipped, envelope};
 use super::scale::Scale;
 use crate::human;
 
 /// 180 mm, the text width of a printed page.
 pub(crate) const WIDTH: f64 = 680.0;
+/// The narrowest and the widest drawing, whatever a caller asks for.
+const WIDTH_MIN: f64 = 320.0;
+const WIDTH_MAX: f64 = 4_000.0;
+/// A shorter range of x counts as empty. On a time axis it is a microsecond.
+const X_RANGE_MIN: f64 = 1e-3;
+/// Each margin takes at most this share of a panel's width, so that long labels leave room for the plot.
+const MARGIN_SHARE_MAX: f64 = 0.35;
 /// A narrower figure has its panels below each other, and no legends beside them.
 const COLUMNS_WIDTH_MIN: f64 = 480.0;
 const PADDING: f64 = 10.0;
 const FONT_SIZE: u32 = 10;
+const TITLE_FONT_SIZE: u32 = 13;
 /// The mean width of a character, in font sizes. It is generous for Helvetica.
 const CHARACTER_WIDTH: f64 = 0.53;
-/// Text at the edge of a figure gets this much more room, because the reader may only have a wide font, such as DejaVu Sans.
+/// Text at the edge of a figure gets this much more room, because the reader may only have a wide font,
+/// such as DejaVu Sans.
 const WIDE_FONT: f64 = 1.1;
 /// Bold text is this much wider.
 const BOLD: f64 = 1.1;
@@ -36,6 +51,18 @@ const LINE_HEIGHT: f64 = 14.0;
 /// The width of the symbol in front of a legend's text.
 const SYMBOL_WIDTH: f64 = 25.0;
 const FAULT_COLOUR: &str = "#e6e8eb";
+const FAULT_START_COLOUR: &str = "#b9c0c7";
+const GRID_COLOUR: &str = "#d5d9dd";
+/// With more periods of faults, no lines mark their starts, because the lines would merge.
+const FAULT_STARTS_MAX: usize = 30;
+/// The least distance between the ticks of a numeric x axis, which leaves room for their labels.
+const X_TICK_DISTANCE_MIN: f64 = 55.0;
+/// The free space between the labels of two ticks.
+const LABEL_GAP: f64 = 7.0;
+/// A series with more markers gets smaller ones, so that they overlap less.
+const LARGE_MARKERS_MAX: usize = 50;
+/// A legend shows a bar as a line if the bar fills less than this share of its lane.
+const THIN_BAR: f64 = 0.5;
 /// The maximum number of lines for the names of faults.
 const FAULT_LINES_MAX: usize = 8;
 const LIMIT_DASH: &str = "4 3";
@@ -65,120 +92,99 @@ impl Figure {
         (format!("{}.svg", self.name), self.draw(WIDTH, ALL).svg)
     }
 
-    fn has_one_legend(&self, width: f64) -> bool {
-        self.title.is_empty() || !self.legend_title.is_empty() || width < COLUMNS_WIDTH_MIN
+    fn is_strip(&self) -> bool {
+        self.title.is_empty()
     }
 
-    /// Draws the part within a range of x, or the whole figure if that part is empty. `width` is in pixels, at least 320.
-    pub fn draw(&self, width: f64, (from, to): Span) -> Drawing {
-        let x = Some((from.max(self.x_range.0), to.min(self.x_range.1)));
-        let x = x.filter(|x| x.1 - x.0 >= 1e-3).unwrap_or(self.x_range);
-        let width = width.clamp(320.0, 4_000.0);
-        let is_strip = self.title.is_empty();
+    /// Whether the legend at the top also names the lines. Otherwise each row names its own, on its right.
+    fn has_one_legend(&self, width: f64) -> bool {
+        self.is_strip() || !self.legend_title.is_empty() || width < COLUMNS_WIDTH_MIN
+    }
+
+    /// Draws the part within a range of x, or the whole figure if that part is empty.
+    ///
+    /// `width` is in pixels, and is clamped to the range from 320 to 4,000.
+    pub fn draw(&self, width: f64, range: Span) -> Drawing {
+        let width = width.clamp(WIDTH_MIN, WIDTH_MAX);
         let columns = if width < COLUMNS_WIDTH_MIN {
             1
         } else {
             self.columns.min(self.panels.len()).max(1)
         };
-        let rows = || self.panels.iter().flat_map(|panel| &panel.rows);
-        let extents = rows().map(|row| (row, row.extent(x))).collect();
-        let mut sheet = Sheet {
-            scene: Scene::new(width, 0.0),
-            figure: self,
-            extents,
-            x,
-            origin: 0.0,
-            width,
-            left: 0.0,
-            right: 0.0,
-            y: 0.0,
-            has_envelope: false,
-            plots: Vec::new(),
-        };
-        let series = rows()
-            .flat_map(|row| &row.series)
-            .filter(|it| !it.name.is_empty());
-        let (lines, mut legend): (Vec<_>, Vec<_>) = series.partition(|it| is_line(it));
         let panel_width = width / columns as f64;
-        let ticks = rows().flat_map(|row| row.y.ticks(sheet.y_range(row), row.height));
-        sheet.left =
-            (extent(ticks.map(|it| text_width(&it.1))).1 + 2.0 * PADDING).min(0.35 * panel_width);
-        sheet.right = 2.0 * PADDING;
-        if self.has_one_legend(width) {
-            legend.extend(lines);
-        } else {
-            let names = lines
-                .iter()
-                .map(|it| WIDE_FONT * text_width(&it.name) + SYMBOL_WIDTH + PADDING);
-            sheet.right = names.fold(sheet.right, f64::max).min(0.35 * panel_width);
-        }
-        if !is_strip {
-            sheet.y = 4.0;
-            sheet.paragraph(&self.title, 13);
-        }
-        let fault = Series::new("fault", FAULT_COLOUR, Data::Spans(ALL, Vec::new()));
-        if self.panels.iter().any(|it| !it.faults.is_empty()) {
-            legend.push(&fault);
-        }
-        if let Some(bar) = &self.colour_bar {
-            sheet.colour_bar(bar);
-        }
-        sheet.legend(self.legend.iter().chain(legend));
+        let mut sheet = Sheet::new(self, width, self.visible_range(range));
+        sheet.choose_margins(panel_width);
+        sheet.header();
+
+        // All headings of a line of panels come first, so that the panels start at the same height.
         sheet.width = panel_width;
         for panels in self.panels.chunks(columns) {
             sheet.side_by_side(panels, Sheet::heading);
             sheet.side_by_side(panels, Sheet::panel);
         }
+
         sheet.origin = 0.0;
         sheet.width = width;
-        if !is_strip {
-            let note = "Shading below a line: the range from minimum to maximum.";
-            let sentences = self.caption.iter().map(String::as_str);
-            sheet.y += 6.0;
-            sheet.paragraph(
-                &sentences
-                    .chain(sheet.has_envelope.then_some(note))
-                    .join(" "),
-                FONT_SIZE,
-            );
+        if !self.is_strip() {
+            sheet.caption();
         }
+
         let height = sheet.y.ceil() + 6.0;
+        Drawing {
+            svg: self.svg_of(sheet.scene, width, height),
+            left: sheet.left / panel_width,
+            right: sheet.right / panel_width,
+            range: sheet.x,
+            plots: sheet.plots,
+        }
+    }
+
+    /// Returns the part of the x axis within a range, or the whole axis if that part is empty.
+    fn visible_range(&self, (from, to): Span) -> Span {
+        let (first, last) = self.x_range;
+        let from = from.max(first);
+        let to = to.min(last);
+        if to - from >= X_RANGE_MIN {
+            (from, to)
+        } else {
+            self.x_range
+        }
+    }
+
+    /// Converts the finished scene to an SVG document that a page can scale.
+    fn svg_of(&self, scene: Scene, width: f64, height: f64) -> String {
         let scene = Scene {
             height,
             font_family: Some("Helvetica, Arial, Liberation Sans, sans-serif".into()),
             text_color: Some(INK.into()),
-            ..sheet.scene
+            ..scene
         };
         let svg = SvgBackend::new().with_pretty(true).render_scene(&scene);
+
         // These attributes have no effect.
         let svg = escape(&svg)
             .replace(r#" stroke="none" stroke-width="0""#, "")
             .replace(r#" fill-opacity="1""#, "");
-        let stretch = if is_strip {
+
+        let stretch = if self.is_strip() {
             " preserveAspectRatio=\"none\""
         } else {
             ""
         };
-        Drawing {
-            svg: svg.replacen(
-                "<svg",
-                &format!("<svg viewBox=\"0 0 {width} {height}\"{stretch}"),
-                1,
-            ),
-            left: sheet.left / panel_width,
-            right: sheet.right / panel_width,
-            range: x,
-            plots: sheet.plots,
-        }
+        let opening = format!("<svg viewBox=\"0 0 {width} {height}\"{stretch}");
+        svg.replacen("<svg", &opening, 1)
     }
 }
 
-fn is_line(series: &Series) -> bool {
-    matches!(series.data, Data::Line { .. }) && !series.name.is_empty()
-}
-
+/// Estimates the width of a text at [`FONT_SIZE`].
 fn text_width(text: &str) -> f64 {
     textwrap::core::display_width(text) as f64 * CHARACTER_WIDTH * f64::from(FONT_SIZE)
+}
+
+/// Returns the width of the widest text; 0 without any.
+fn widest(texts: impl IntoIterator<Item: AsRef<str>>) -> f64 {
+    let (_, widest) = extent(texts.into_iter().map(|text| text_width(text.as_ref())));
+    widest
 }
 
 /// Breaks a text into lines. XML allows no control characters, and kuva reads `$` as the start of a formula.
@@ -190,9 +196,16 @@ fn wrapped(text: &str, width: f64, size: u32) -> Vec<String> {
     );
     lines
         .iter()
-        .filter(|it| !it.is_empty())
-        .map(|it| it.replace('$', "\\$"))
+        .filter(|line| !line.is_empty())
+        .map(|line| line.replace('$', "\\$"))
         .collect()
+}
+
+/// Whether a row labels its x axis. Only the last row of a panel does.
+#[derive(Clone, Copy, PartialEq)]
+enum XLabels {
+    Shown,
+    Hidden,
 }
 
 /// A figure that is being drawn from top to bottom.
@@ -211,9 +224,83 @@ struct Sheet<'a> {
     right: f64,
     /// The top of the free space.
     y: f64,
+    /// Whether some line was too dense, and was drawn with a shaded band. The caption then explains that.
     has_envelope: bool,
     /// See [`Drawing::plots`].
     plots: Vec<[f64; 4]>,
+}
+
+impl<'a> Sheet<'a> {
+    /// Creates an empty sheet for the part of a figure within the range `x`.
+    fn new(figure: &'a Figure, width: f64, x: Span) -> Self {
+        Sheet {
+            scene: Scene::new(width, 0.0),
+            figure,
+            extents: figure.rows().map(|row| (row, row.extent(x))).collect(),
+            x,
+            origin: 0.0,
+            width,
+            left: 0.0,
+            right: 0.0,
+            y: 0.0,
+            has_envelope: false,
+            plots: Vec::new(),
+        }
+    }
+
+    /// Makes room for the labels of the y axes and the names of lines. All rows get the same margins, to stay aligned.
+    fn choose_margins(&mut self, panel_width: f64) {
+        let figure = self.figure;
+        let margin_max = MARGIN_SHARE_MAX * panel_width;
+
+        let ticks = figure
+            .rows()
+            .flat_map(|row| row.y.ticks(self.y_range(row), row.height));
+        let label_width = widest(ticks.map(|(_, label)| label));
+        self.left = (label_width + 2.0 * PADDING).min(margin_max);
+
+        self.right = 2.0 * PADDING;
+        if !figure.has_one_legend(self.width) {
+            let lines = figure.series().filter(|series| series.is_named_line());
+            let widths =
+                lines.map(|line| WIDE_FONT * text_width(&line.name) + SYMBOL_WIDTH + PADDING);
+            self.right = widths.fold(self.right, f64::max).min(margin_max);
+        }
+    }
+
+    /// Draws everything above the panels: the title, the colour bar and the legend.
+    fn header(&mut self) {
+        let figure = self.figure;
+        if !figure.is_strip() {
+            self.y = 4.0;
+            self.paragraph(&figure.title, TITLE_FONT_SIZE);
+        }
+        if let Some(bar) = &figure.colour_bar {
+            self.colour_bar(bar);
+        }
+
+        let fault = Series::new("fault", FAULT_COLOUR, Data::Spans(ALL, Vec::new()));
+        let named = figure.series().filter(|series| !series.name.is_empty());
+        let (lines, mut entries): (Vec<&Series>, Vec<&Series>) =
+            named.partition(|series| series.is_named_line());
+        if figure.has_one_legend(self.width) {
+            entries.extend(lines);
+        }
+        if figure.panels.iter().any(|panel| !panel.faults.is_empty()) {
+            entries.push(&fault);
+        }
+        self.legend(figure.legend.iter().chain(entries));
+    }
+
+    fn caption(&mut self) {
+        let figure = self.figure;
+        let mut sentences = figure.caption.iter().map(String::as_str).collect_vec();
+        if self.has_envelope {
+            sentences.push("Shading below a line: the range from minimum to maximum.");
+        }
+        self.y += 6.0;
+        self.paragraph(&sentences.join(" "), FONT_SIZE);
+    }
 }
 
 impl Sheet<'_> {
@@ -223,36 +310,48 @@ impl Sheet<'_> {
 
     /// Returns the distance of a value from the left edge of the panel.
     fn x_of(&self, x: f64) -> f64 {
-        self.left + self.plot_width() * (x - self.x.0) / (self.x.1 - self.x.0)
+        let (from, to) = self.x;
+        self.left + self.plot_width() * (x - from) / (to - from)
     }
 
-    /// Returns the visible parts of ranges of x, each at least a pixel wide.
+    /// Returns the visible parts of ranges of x, each at least a pixel wide. Parts that touch are merged.
     fn visible(&self, spans: &[Span]) -> Vec<Span> {
         let (from, to) = self.x;
         let pixel = (to - from) / self.plot_width();
-        let visible = spans.iter().filter(|it| it.1 >= from && it.0 <= to);
-        let widened = visible.map(|it| (it.0.max(from), it.1.min(to).max(it.0 + pixel)));
-        let merged = widened.coalesce(|a, b| {
-            if b.0 <= a.1 {
-                Ok((a.0, a.1.max(b.1)))
-            } else {
-                Err((a, b))
+
+        let mut merged: Vec<Span> = Vec::new();
+        for &(start, end) in spans
+            .iter()
+            .filter(|&&(start, end)| end >= from && start <= to)
+        {
+            let left = start.max(from);
+            let right = end.min(to).max(start + pixel);
+            match merged.last_mut() {
+                Some((_, last_right)) if left <= *last_right => *last_right = last_right.max(right),
+                _ => merged.push((left, right)),
             }
-        });
-        merged.collect()
+        }
+        merged
     }
 
+    /// Returns the range of a row's y axis, in data units. Rows with the same title get the same range.
     fn y_range(&self, row: &Row) -> Span {
         if let Scale::Named(lanes) = &row.y {
             return (-0.5, lanes.len() as f64 - 0.5);
         }
-        let shared = self.extents.iter().filter(|it| it.0.title == row.title);
-        let (low, high) = extent(shared.flat_map(|(row, (low, high))| {
-            [*low, high.min(row.cap), row.includes.0, row.includes.1]
+
+        let shared = self
+            .extents
+            .iter()
+            .filter(|(other, _)| other.title == row.title);
+        let (low, high) = extent(shared.flat_map(|(other, (low, high))| {
+            let (included_low, included_high) = other.includes;
+            [*low, high.min(other.cap), included_low, included_high]
         }));
         (low, if high > low { high } else { 1.0 })
     }
 
+    /// Writes one line of text. `x` counts from the left edge of the panel, and `y` is the baseline.
     fn text(
         &mut self,
         (x, y): Point,
@@ -296,8 +395,8 @@ impl Sheet<'_> {
             width,
             height,
             fill: fill.into(),
-            stroke: stroke.map(|it| it.0.into()),
-            stroke_width: stroke.map(|it| it.1),
+            stroke: stroke.map(|(colour, _)| colour.into()),
+            stroke_width: stroke.map(|(_, width)| width),
             opacity: None,
         });
     }
@@ -311,17 +410,21 @@ impl Sheet<'_> {
 
     /// Draws one row of ticks, given in pixels. It wraps labels at `label_width`, and skips those that have no room.
     fn ticks<'a>(&mut self, ticks: impl Iterator<Item = (f64, &'a String)>, label_width: f64) {
-        let (top, mut free) = (self.y, 0.0);
-        let ticks = Vec::from_iter(ticks.map(|it| (it.0, wrapped(it.1, label_width, FONT_SIZE))));
+        let top = self.y;
+        let ticks =
+            Vec::from_iter(ticks.map(|(x, label)| (x, wrapped(label, label_width, FONT_SIZE))));
         // Each label gets the room of the widest, so that even ticks are skipped evenly.
-        let room = extent(ticks.iter().flat_map(|it| &it.1).map(|it| text_width(it))).1 + 7.0;
+        let room = widest(ticks.iter().flat_map(|(_, lines)| lines)) + LABEL_GAP;
+
+        let mut free_from = 0.0;
         for (tick, lines) in ticks {
-            let half = extent(lines.iter().map(|it| text_width(it))).1 / 2.0;
+            let half = widest(&lines) / 2.0;
             let x = tick.max(half).min(self.width - half);
-            if x < free {
+            if x < free_from {
                 continue;
             }
-            free = x + room;
+            free_from = x + room;
+
             self.rectangle((tick - 0.5, top), (1.0, 3.0), GREY, None);
             for (number, line) in (1..).zip(lines) {
                 let y = top + f64::from(number) * LINE_HEIGHT;
@@ -331,32 +434,49 @@ impl Sheet<'_> {
         }
     }
 
+    /// Draws the key to the colours of a heat map, with its title and its ticks.
     fn colour_bar(&mut self, bar: &ColourBar) {
         const STEPS: u32 = 65;
-        const SIZE: Point = (260.0, 10.0);
+        const BAR_WIDTH: f64 = 260.0;
+        const BAR_HEIGHT: f64 = 10.0;
+
         self.y += 5.0;
         self.paragraph(&bar.title, FONT_SIZE);
         self.y += 5.0;
+
         // Each step reaches the right end, so that no seams show between them.
         for step in 0..STEPS {
-            let x = SIZE.0 * f64::from(step) / f64::from(STEPS);
+            let x = BAR_WIDTH * f64::from(step) / f64::from(STEPS);
             let colour = heat(f64::from(step) / f64::from(STEPS - 1));
-            self.rectangle((PADDING + x, self.y), (SIZE.0 - x, SIZE.1), &colour, None);
+            self.rectangle(
+                (PADDING + x, self.y),
+                (BAR_WIDTH - x, BAR_HEIGHT),
+                &colour,
+                None,
+            );
         }
-        self.y += SIZE.1;
-        self.ticks(
-            bar.ticks.iter().map(|it| (PADDING + SIZE.0 * it.0, &it.1)),
-            self.width,
-        );
+        self.y += BAR_HEIGHT;
+
+        let ticks = bar
+            .ticks
+            .iter()
+            .map(|(fraction, label)| (PADDING + BAR_WIDTH * fraction, label));
+        self.ticks(ticks, self.width);
     }
 
     /// Draws the numbers and the frame of a heat map. It shows numbers only if those of all panels fit.
+    /// `height` is that of one cell.
     fn cell_marks(&mut self, row: &Row, height: f64) {
         let width = self.x_of(1.0) - self.x_of(0.0);
-        let is_long = |it: &Series| matches!(&it.data, Data::Cell { text, .. } if 0.9 * text_width(text) + 3.0 > width);
+        let is_too_long = |series: &Series| match &series.data {
+            // The numbers have a font of 90 % of the normal size.
+            Data::Cell { text, .. } => 0.9 * text_width(text) + 3.0 > width,
+            _ => false,
+        };
         let has_numbers = self.figure.colour_bar.is_some()
-            && height >= 10.0
-            && !self.extents.iter().flat_map(|it| &it.0.series).any(is_long);
+            && height >= f64::from(FONT_SIZE)
+            && !self.figure.series().any(is_too_long);
+
         for series in &row.series {
             let Data::Cell {
                 at,
@@ -368,10 +488,14 @@ impl Sheet<'_> {
             else {
                 continue;
             };
-            let (x, y) = (self.x_of(at.0), self.y + (at.1 + 0.5) * height);
+
+            let (column, lane) = *at;
+            let x = self.x_of(column);
+            let y = self.y + (lane + 0.5) * height;
             if *is_marked {
                 self.frame((x - width / 2.0, y - height / 2.0), (width, height));
             }
+
             // The mark of a violation is always drawn.
             let (text, baseline) = match text {
                 _ if has_numbers => (text.as_str(), y + 3.0),
@@ -389,42 +513,46 @@ impl Sheet<'_> {
         }
     }
 
+    /// Draws an entry for each name from left to right, on as many lines as they need.
     fn legend<'a>(&mut self, series: impl Iterator<Item = &'a Series>) {
         let title = &self.figure.legend_title;
         if !title.is_empty() {
             self.y += 5.0;
             self.paragraph(&format!("{title}:"), FONT_SIZE);
         }
-        let mut x = None;
-        for series in series.unique_by(|it| &it.name) {
+
+        let mut next_x: Option<f64> = None;
+        for series in series.unique_by(|series| &series.name) {
             let width = SYMBOL_WIDTH + text_width(&series.name) + 4.0;
-            // A strip has room for only one line.
-            let fitting = x.filter(|x| x + width < self.width || self.figure.title.is_empty());
-            let at = fitting.unwrap_or_else(|| {
-                self.y += LINE_HEIGHT + 3.0;
-                PADDING / 2.0
-            });
+            let at = match next_x {
+                // A strip has room for only one line.
+                Some(x) if x + width < self.width || self.figure.is_strip() => x,
+                _ => {
+                    self.y += LINE_HEIGHT + 3.0;
+                    PADDING / 2.0
+                }
+            };
+
             let height = self.legend_entry((at, self.y - 9.0), self.width, series);
-            if let Data::Cell {
-                is_marked: true, ..
-            } = series.data
-            {
+            if series.is_marked_cell() {
                 self.frame((at + 6.0, self.y - 9.0), (10.0, 10.0));
             }
             self.y += height - LINE_HEIGHT;
-            x = Some(at + width + if title.is_empty() { 0.0 } else { PADDING });
+            next_x = Some(at + width + if title.is_empty() { 0.0 } else { PADDING });
         }
     }
 
-    /// Returns the height of the entry.
+    /// Draws the symbol and the name of a series. Returns the height of the entry.
     fn legend_entry(&mut self, (x, y): Point, width: f64, series: &Series) -> f64 {
         let (shape, dash) = match series.data {
             Data::Line { dash, .. } => (LegendShape::Line, dash),
             Data::Limit(_) => (LegendShape::Line, LIMIT_DASH),
             Data::Points(marker, _) => (LegendShape::Marker(shape(marker)), ""),
-            Data::Spans((low, high), _) if high - low < 0.5 => (LegendShape::Line, ""),
+            Data::Spans((low, high), _) if high - low < THIN_BAR => (LegendShape::Line, ""),
             _ => (LegendShape::Rect, ""),
         };
+
+        // Each further line of a long name is an entry with an invisible symbol.
         let entries = wrapped(&series.name, width - SYMBOL_WIDTH, FONT_SIZE)
             .into_iter()
             .enumerate();
@@ -434,6 +562,7 @@ impl Sheet<'_> {
             shape,
             dasharray: (!dash.is_empty()).then(|| dash.into()),
         }));
+
         render_legend_at(
             &entries,
             None,
@@ -449,8 +578,10 @@ impl Sheet<'_> {
         LINE_HEIGHT * entries.len() as f64
     }
 
+    /// Calls `draw` for each panel in its own column, and continues below the tallest.
     fn side_by_side(&mut self, panels: &[Panel], draw: fn(&mut Self, &Panel)) {
-        let (top, mut bottom) = (self.y, self.y);
+        let top = self.y;
+        let mut bottom = top;
         for (column, panel) in panels.iter().enumerate() {
             self.origin = self.width * column as f64;
             self.y = top;
@@ -460,14 +591,18 @@ impl Sheet<'_> {
         self.y = bottom;
     }
 
+    /// Writes the title of a panel. The summary stands on its right if it fits, or else below it.
     fn heading(&mut self, panel: &Panel) {
         if panel.title.is_empty() {
             return;
         }
         self.y += 8.0;
         self.paragraph(&panel.title, FONT_SIZE + 1);
+
         let end = self.width - self.right;
-        if 1.2 * text_width(&panel.title) + text_width(&panel.summary) + PADDING < end {
+        // The title is bold and has a larger font.
+        let title_width = 1.2 * text_width(&panel.title);
+        if title_width + text_width(&panel.summary) + PADDING < end {
             self.text(
                 (end, self.y),
                 panel.summary.clone(),
@@ -482,21 +617,30 @@ impl Sheet<'_> {
 
     /// Writes the name of each fault above bars for its periods. Faults that overlap get separate lines.
     fn fault_names(&mut self, panel: &Panel) {
-        let mut faults = Vec::from_iter(panel.faults.iter().map(|it| (&it.0, self.visible(&it.1))));
-        faults.retain(|it| !it.1.is_empty());
-        faults.sort_by(|a, b| a.1[0].0.total_cmp(&b.1[0].0));
+        let mut faults = Vec::from_iter(
+            panel
+                .faults
+                .iter()
+                .map(|(name, spans)| (name, self.visible(spans))),
+        );
+        faults.retain(|(_, spans)| !spans.is_empty());
+        faults.sort_by(|(_, one), (_, other)| by_start(&one[0], &other[0]));
+
         // The x from which each line is free.
         let mut free = [0.0; FAULT_LINES_MAX];
         let mut omitted = 0_usize;
         let top = self.y;
         for (name, spans) in faults {
             let width = text_width(name);
-            let x = self.x_of(spans[0].0).min(self.width - width).max(0.0);
+            let (first_start, _) = spans[0];
+            let (_, last_end) = spans[spans.len() - 1];
+            let x = self.x_of(first_start).min(self.width - width).max(0.0);
             let Some(line) = free.iter().position(|&free| free <= x) else {
                 omitted += 1;
                 continue;
             };
-            free[line] = self.x_of(spans[spans.len() - 1].1).max(x + width) + 5.0;
+            free[line] = self.x_of(last_end).max(x + width) + 5.0;
+
             let y = top + (line + 1) as f64 * (LINE_HEIGHT + 2.0);
             let name = wrapped(name, self.width, FONT_SIZE).join(" ");
             self.text((x, y - 4.0), name, FONT_SIZE, TextAnchor::Start, INK);
@@ -513,34 +657,34 @@ impl Sheet<'_> {
             }
             self.y = self.y.max(y);
         }
+
         if omitted > 0 {
             let more = human::counted(omitted, "more fault");
             self.paragraph(&format!("and {more}"), FONT_SIZE);
         }
     }
 
+    /// Draws a panel below its heading: the names of its faults, its rows, and the title of the x axis.
     fn panel(&mut self, panel: &Panel) {
-        let (figure, (from, to)) = (self.figure, self.x);
+        let figure = self.figure;
         self.fault_names(panel);
-        let spans = panel.faults.iter().flat_map(|it| it.1.clone());
-        let spans = spans.sorted_by(|a, b| a.0.total_cmp(&b.0)).collect_vec();
-        // A line marks each start, unless the lines would merge.
-        let starts = spans
-            .iter()
-            .filter(|_| spans.len() <= 30)
-            .map(|it| (it.0, it.0))
-            .collect();
-        let faults = [(FAULT_COLOUR, spans), ("#b9c0c7", starts)]
-            .map(|(colour, spans)| Series::new("", colour, Data::Spans(ALL, spans)));
+
+        let faults = fault_shading(panel);
         for (index, row) in panel.rows.iter().enumerate() {
-            self.row(row, &faults, index + 1 == panel.rows.len());
+            let x_labels = if index + 1 == panel.rows.len() {
+                XLabels::Shown
+            } else {
+                XLabels::Hidden
+            };
+            self.row(row, &faults, x_labels);
         }
-        if figure.columns > 1
-            || figure
-                .panels
-                .last()
-                .is_some_and(|it| std::ptr::eq(it, panel))
-        {
+
+        let is_last = figure
+            .panels
+            .last()
+            .is_some_and(|last| std::ptr::eq(last, panel));
+        if figure.columns > 1 || is_last {
+            let (from, to) = self.x;
             for line in wrapped(
                 &figure.x_title,
                 self.plot_width() + 4.0 * PADDING,
@@ -558,121 +702,150 @@ impl Sheet<'_> {
         }
     }
 
-    fn row(&mut self, row: &Row, faults: &[Series], is_last: bool) {
-        let (figure, range) = (self.figure, self.y_range(row));
-        let mut title = format!("{}{}", row.title, row.note);
-        if !title.is_empty()
-            && row.cap.is_finite()
-            && let peak = row.extent(self.x).1
-            && peak > range.1
-        {
-            title += &format!(" (the peak of {} is off the scale)", row.y.label(peak));
-        }
-        self.y += if title.is_empty() { 2.0 } else { 5.0 };
-        self.paragraph(&title, FONT_SIZE);
-        self.y += 5.0;
+    /// Draws one row with its title and labels. `faults` are shaded behind its data.
+    fn row(&mut self, row: &Row, faults: &[Series], x_labels: XLabels) {
+        let range = self.y_range(row);
+        self.row_title(row, range);
+
         let top = self.y;
         self.plots
             .push([self.origin + self.left, top, self.plot_width(), row.height]);
-        let has_lanes = matches!(row.y, Scale::Named(_));
-        let [low, high] = [range.0, range.1].map(|y| row.y.position(y));
-        // The padding keeps a line at 0 off the axis.
-        let padding = 3.0 * (high - low) / row.height;
-        let (low, high) = if has_lanes {
-            (high, low)
-        } else {
-            (low - padding, high + padding)
-        };
-        let (ticks, labels): (Vec<_>, Vec<_>) = row.y.ticks(range, row.height).into_iter().unzip();
+        let (low, high) = y_axis_ends(row, range);
+        self.axes_and_data(row, faults, range, x_labels);
+        self.cell_marks(row, row.height / (high - low));
+
+        let mut legend_bottom = top;
+        if !self.figure.has_one_legend(self.scene.width) {
+            for line in row.series.iter().filter(|series| series.is_named_line()) {
+                let corner = (self.width - self.right + 4.0, legend_bottom);
+                legend_bottom += self.legend_entry(corner, self.right - PADDING, line);
+            }
+        }
+        if row.labels_peak {
+            self.label_peak(row, (low, high));
+        }
+
+        self.y += row.height;
+        if x_labels == XLabels::Shown {
+            self.label_x_axis();
+        }
+        self.y = self.y.max(legend_bottom);
+    }
+
+    /// Writes the title of a row. If the peak lies above the range of the y axis, the title gives its value.
+    fn row_title(&mut self, row: &Row, (_, axis_max): Span) {
+        let mut title = format!("{}{}", row.title, row.note);
+        if !title.is_empty() && row.cap.is_finite() {
+            let (_, peak) = row.extent(self.x);
+            if peak > axis_max {
+                title += &format!(" (the peak of {} is off the scale)", row.y.label(peak));
+            }
+        }
+
+        self.y += if title.is_empty() { 2.0 } else { 5.0 };
+        self.paragraph(&title, FONT_SIZE);
+        self.y += 5.0;
+    }
+
+    /// Lets kuva draw a row, from back to front: faults, grid lines and data. `range` is that of the y axis.
+    fn axes_and_data(&mut self, row: &Row, faults: &[Series], range: Span, x_labels: XLabels) {
+        let (from, to) = self.x;
+        let y_ends = y_axis_ends(row, range);
+        let (ticks, labels): (Vec<f64>, Vec<String>) =
+            row.y.ticks(range, row.height).into_iter().unzip();
         let ticks = ticks.into_iter().map(|y| row.y.position(y)).collect_vec();
-        let mut plots = faults
-            .iter()
-            .flat_map(|it| self.plots(it, row, (low, high)))
-            .collect_vec();
+
+        let mut plots: Vec<Plot> = Vec::new();
+        for fault in faults {
+            plots.extend(self.plots(fault, row, y_ends));
+        }
         // kuva draws axes only if there is a plot.
         plots.push(LinePlot::new().into());
-        plots.extend(
-            ticks
-                .iter()
-                .filter(|_| !has_lanes)
-                .map(|&y| line([(self.x.0, y), (self.x.1, y)], "#d5d9dd", 0.5, "")),
-        );
-        for series in &row.series {
-            plots.extend(self.plots(series, row, (low, high)));
+        if !matches!(row.y, Scale::Named(_)) {
+            for &y in &ticks {
+                plots.push(line([(from, y), (to, y)], GRID_COLOUR, 0.5, ""));
+            }
         }
-        let (step, format) = figure.x.step(self.x, self.plot_width() / 55.0);
-        let mut layout = Layout::new(self.x, (low, high))
+        for series in &row.series {
+            plots.extend(self.plots(series, row, y_ends));
+        }
+
+        let mut layout = self.layout(row, y_ends, &labels);
+        layout.y_category_positions = Some(ticks);
+        layout.suppress_x_ticks =
+            x_labels == XLabels::Hidden || matches!(self.figure.x, Scale::Named(_));
+
+        // The ids of clip paths come from a global counter, so they would differ between runs.
+        // The data is already clipped.
+        let mut elements = render_multiple(plots, layout).elements;
+        elements
+            .retain(|element| !matches!(element, Primitive::ClipStart { .. } | Primitive::ClipEnd));
+        self.scene.elements.extend(elements);
+    }
+
+    /// Returns kuva's settings for a row. Their margins move the plot to the current place on the sheet.
+    fn layout(&self, row: &Row, (low, high): Span, y_labels: &[String]) -> Layout {
+        let top = self.y;
+        let (from, to) = self.x;
+        let (step, format) = self
+            .figure
+            .x
+            .step(self.x, self.plot_width() / X_TICK_DISTANCE_MIN);
+        let y_labels = y_labels
+            .iter()
+            .map(|label| wrapped(label, self.width, FONT_SIZE).join(" "));
+
+        Layout::new(self.x, (low, high))
             .with_width(self.origin + self.width)
             .with_height(top + row.height)
             .with_force_margins(self.origin + self.left, self.right)
             .with_force_margins_y(top, 0.0)
-            .with_x_axis_min(self.x.0)
-            .with_x_axis_max(self.x.1)
+            .with_x_axis_min(from)
+            .with_x_axis_max(to)
             .with_y_axis_min(low)
             .with_y_axis_max(high)
             .with_x_tick_step(step)
             .with_x_tick_format(TickFormat::Custom(Arc::new(format)))
-            .with_y_categories(
-                labels
-                    .iter()
-                    .map(|it| wrapped(it, self.width, FONT_SIZE).join(" "))
-                    .collect(),
-            )
+            .with_y_categories(y_labels.collect())
             .with_tick_size(FONT_SIZE)
             .with_tick_length(3.0)
             .with_theme(Theme {
                 axis_color: GREY.into(),
                 tick_color: GREY.into(),
                 ..Theme::light()
-            });
-        layout.y_category_positions = Some(ticks);
-        layout.suppress_x_ticks = !is_last || matches!(figure.x, Scale::Named(_));
-        // The ids of clip paths come from a global counter, so they would differ between runs. The data is already clipped.
-        let elements = render_multiple(plots, layout).elements.into_iter();
-        self.scene.elements.extend(
-            elements.filter(|it| !matches!(it, Primitive::ClipStart { .. } | Primitive::ClipEnd)),
-        );
-        let mut legend_bottom = top;
-        self.cell_marks(row, row.height / (high - low));
-        for series in &row.series {
-            if is_line(series) && !figure.has_one_legend(self.scene.width) {
-                legend_bottom += self.legend_entry(
-                    (self.width - self.right + 4.0, legend_bottom),
-                    self.right - PADDING,
-                    series,
-                );
-            }
-        }
-        if row.labels_peak {
-            self.label_peak(row, (low, high));
-        }
-        self.y += row.height;
-        match &figure.x {
-            _ if !is_last => {}
-            Scale::Named(ticks) => {
-                let label_width = if figure.has_categories {
-                    0.85 * self.plot_width() / ticks.len() as f64 - 7.0
-                } else {
-                    self.width
-                };
-                let ticks = Vec::from_iter(ticks.iter().map(|it| (self.x_of(it.0), &it.1)));
-                self.ticks(ticks.into_iter(), label_width);
-            }
-            _ => self.y += LINE_HEIGHT,
-        }
-        self.y = self.y.max(legend_bottom);
+            })
+    }
+
+    /// Draws the ticks of a named x axis. kuva has drawn those of a numeric one, so they only need room.
+    fn label_x_axis(&mut self) {
+        let figure = self.figure;
+        let Scale::Named(ticks) = &figure.x else {
+            self.y += LINE_HEIGHT;
+            return;
+        };
+
+        let label_width = if figure.has_categories {
+            0.85 * self.plot_width() / ticks.len() as f64 - LABEL_GAP
+        } else {
+            self.width
+        };
+        let ticks = Vec::from_iter(ticks.iter().map(|(x, label)| (self.x_of(*x), label)));
+        self.ticks(ticks.into_iter(), label_width);
     }
 
     /// Writes the highest visible value of a row's lines above its point.
     fn label_peak(&mut self, row: &Row, (low, high): Span) {
-        let parts = row.series.iter().flat_map(|it| match &it.data {
+        let parts = row.series.iter().flat_map(|series| match &series.data {
             Data::Line { parts, .. } => parts.as_slice(),
             _ => &[],
         });
         let points = parts.flat_map(|part| clipped(part, self.x));
-        let Some((x, peak)) = points.reduce(|a, b| if b.1 > a.1 { b } else { a }) else {
+        let higher =
+            |best @ (_, best_y): Point, next @ (_, y): Point| if y > best_y { next } else { best };
+        let Some((x, peak)) = points.reduce(higher) else {
             return;
         };
+
         let text = format!("peak: {}", row.y.label(peak));
         let half = text_width(&text) / 2.0;
         let x = self
@@ -691,61 +864,52 @@ impl Sheet<'_> {
         (low, high): Span,
     ) -> Vec<Plot> {
         let (from, to) = self.x;
-        let pixel = ((to - from) / self.plot_width(), (high - low) / row.height);
-        let y = |value| row.y.position(value).max(low).min(high);
-        let band = |points: &[(f64, f64, f64)], opacity| -> Plot {
-            let (x, low, high): (Vec<_>, Vec<_>, Vec<_>) = points.iter().copied().multiunzip();
-            BandPlot::new(x, low, high)
-                .with_color(colour)
-                .with_opacity(opacity)
-                .into()
+        let pixel_width = (to - from) / self.plot_width();
+        let pixel_height = (high - low) / row.height;
+        let pixel = (pixel_width, pixel_height);
+        let y = |value: f64| row.y.position(value).max(low).min(high);
+        let rectangle = |(left, right): Span, (bottom, top): Span| {
+            let edge = |x| BandPoint {
+                x,
+                low: y(bottom),
+                high: y(top),
+            };
+            band(&[edge(left), edge(right)], colour, 1.0)
         };
-        let rectangle = |x: Span, (a, b): Span| band(&[(x.0, y(a), y(b)), (x.1, y(a), y(b))], 1.0);
+
         match data {
             Data::Line { parts, width, dash } => {
                 let mut plots = Vec::new();
                 for part in parts {
-                    let points = clipped(part, self.x).into_iter().map(|it| (it.0, y(it.1)));
-                    let points = envelope(&points.collect_vec(), pixel);
-                    if points.iter().any(|it| it.2 - it.1 > pixel.1) {
+                    let visible = clipped(part, self.x).into_iter();
+                    let points = envelope(
+                        &visible.map(|(x, value)| (x, y(value))).collect_vec(),
+                        pixel,
+                    );
+                    if points
+                        .iter()
+                        .any(|point| point.high - point.low > pixel_height)
+                    {
                         self.has_envelope = true;
-                        plots.push(band(&points, 0.1 * width));
+                        plots.push(band(&points, colour, 0.1 * width));
                     }
-                    plots.push(line(
-                        points.iter().map(|it| (it.0, it.2)),
-                        colour,
-                        *width,
-                        dash,
-                    ));
+                    let upper_edge = points.iter().map(|point| (point.x, point.high));
+                    plots.push(line(upper_edge, colour, *width, dash));
                 }
                 plots
             }
             Data::Intervals(bars) => Vec::from_iter(bars.iter().map(|&(x, bottom, top)| {
                 // An end that is cut off has no cap.
                 let cap = |end: f64| {
-                    let half = if end > high { 0.0 } else { 3.0 * pixel.0 };
+                    let half = if end > high { 0.0 } else { 3.0 * pixel_width };
                     [x, x - half, x + half, x].map(|x| (x, y(end)))
                 };
                 line([cap(bottom), cap(top)].concat(), colour, 0.7, "")
             })),
             Data::Points(marker, points) => {
-                let points = points
-                    .iter()
-                    .filter(|it| (from..=to).contains(&it.0))
-                    .map(|it| (it.0, y(it.1)));
-                let points = points
-                    .unique_by(|it| ((it.0 / pixel.0 / 2.0) as i64, (it.1 / pixel.1) as i64))
-                    .collect_vec();
-                let size = if points.len() > 50 { 2.2 } else { 3.2 }
-                    * if *marker == Marker::Dot { 0.7 } else { 1.0 };
-                vec![
-                    ScatterPlot::new()
-                        .with_data(points)
-                        .with_marker(shape(*marker))
-                        .with_size(size)
-                        .with_color(colour)
-                        .into(),
-                ]
+                let visible = points.iter().filter(|(x, _)| (from..=to).contains(x));
+                let points = visible.map(|&(x, value)| (x, y(value)));
+                vec![scatter(points, *marker, colour, pixel)]
             }
             Data::Spans(heights, spans) => {
                 let spans = self.visible(spans).into_iter();
@@ -759,13 +923,82 @@ impl Sheet<'_> {
             )],
             // kuva's own heat map cannot share its colour scale between panels, and has no empty cells.
             Data::Cell { at: (x, y), .. } => vec![rectangle(
-                (x - 0.5, x + 0.5 - pixel.0 / 2.0),
+                (x - 0.5, x + 0.5 - pixel_width / 2.0),
                 (y - 0.48, y + 0.48),
             )],
         }
     }
 }
 
+/// Returns the positions of the bottom and the top of a y axis that shows this range of values.
+fn y_axis_ends(row: &Row, (min, max): Span) -> Span {
+    let low = row.y.position(min);
+    let high = row.y.position(max);
+    if matches!(row.y, Scale::Named(_)) {
+        // Lanes count from the top.
+        return (high, low);
+    }
+
+    // Three pixels keep a line at 0 off the axis.
+    let padding = 3.0 * (high - low) / row.height;
+    (low - padding, high + padding)
+}
+
+/// Returns the shaded periods of a panel's faults, and the lines that mark their starts.
+fn fault_shading(panel: &Panel) -> [Series; 2] {
+    let periods = panel.faults.iter().flat_map(|(_, spans)| spans.clone());
+    let periods = periods.sorted_by(by_start).collect_vec();
+    let starts = if periods.len() <= FAULT_STARTS_MAX {
+        periods.iter().map(|&(start, _)| (start, start)).collect()
+    } else {
+        Vec::new()
+    };
+    [
+        Series::new("", FAULT_COLOUR, Data::Spans(ALL, periods)),
+        Series::new("", FAULT_START_COLOUR, Data::Spans(ALL, starts)),
+    ]
+}
+
+/// Fills the area between the low and the high values.
+fn band(points: &[BandPoint], colour: &str, opacity: f64) -> Plot {
+    let x = points.iter().map(|point| point.x).collect_vec();
+    let low = points.iter().map(|point| point.low).collect_vec();
+    let high = points.iter().map(|point| point.high).collect_vec();
+    BandPlot::new(x, low, high)
+        .with_color(colour)
+        .with_opacity(opacity)
+        .into()
+}
+
+/// Draws markers, at most one in each area of 2 × 1 pixels. The size of a pixel is in the units of the points.
+fn scatter(
+    points: impl Iterator<Item = Point>,
+    marker: Marker,
+    colour: &str,
+    (pixel_width, pixel_height): Point,
+) -> Plot {
+    let points = points
+        .unique_by(|&(x, y)| ((x / pixel_width / 2.0) as i64, (y / pixel_height) as i64))
+        .collect_vec();
+
+    let mut size: f64 = if points.len() > LARGE_MARKERS_MAX {
+        2.2
+    } else {
+        3.2
+    };
+    if marker == Marker::Dot {
+        size *= 0.7;
+    }
+
+    ScatterPlot::new()
+        .with_data(points)
+        .with_marker(shape(marker))
+        .with_size(size)
+        .with_color(colour)
+        .into()
+}
+
+/// Connects the points. `dash` is an SVG dash array; empty for a solid line.
 fn line(points: impl IntoIterator<Item = Point>, colour: &str, width: f64, dash: &str) -> Plot {
     let style = if dash.is_empty() {
         LineStyle::Solid

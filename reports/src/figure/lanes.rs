@@ -1,4 +1,7 @@
-//! A row with one *lane*, a horizontal strip, for each replica. It shows when the replica was in the ISR and when it led.
+//! A row with one *lane*, a horizontal strip, for each replica of a partition.
+//!
+//! A lane shows when the replica was in the ISR, when its broker was down, and when it led.
+//! Lane `n` is centred on y = `n`, and is 1 high. The times of periods are milliseconds.
 
 use super::downtime::without;
 use super::model::{Data, GREY, INK, Marker, PALE_BLUE, RED, Row, Series, Span, spans_where};
@@ -8,6 +11,19 @@ use crate::run_log::PartitionHistory;
 
 /// The colour of a replica outside the ISR, and of a partition that has one.
 pub(super) const OUT_OF_SYNC: &str = "#f0a860";
+const STALE_LEADER_COLOUR: &str = "#aa3377";
+const LEAVE_COLOUR: &str = "#7a4100";
+const JOIN_COLOUR: &str = "#004f7c";
+
+/// The height of a lane, in pixels.
+const LANE_HEIGHT: f64 = 19.0;
+// The heights of bars, as fractions of a lane. They differ so that overlapping bars stay visible.
+pub(super) const FULL_BAR: f64 = 0.8;
+const DOWN_BAR: f64 = 0.52;
+const STALE_LEADER_BAR: f64 = 0.36;
+const LEADER_BAR: f64 = 0.16;
+/// The distance of a marker from the middle of its lane. A removal is above it, and a join below.
+const MARKER_OFFSET: f64 = 0.25;
 
 /// Fills a lane during `spans`. `height` is a fraction of the lane.
 pub(crate) fn bars(name: &str, colour: &str, lane: usize, height: f64, spans: Vec<Span>) -> Series {
@@ -19,9 +35,10 @@ pub(crate) fn bars(name: &str, colour: &str, lane: usize, height: f64, spans: Ve
     )
 }
 
-/// `brokers` has the broker in each slot, and `down` the periods in which it was down. The legend calls those `down_name`.
+/// Builds the row of one partition, up to the time `end`.
 ///
-/// The periods of `trouble` get a lane with its name, if there are any. Times are milliseconds.
+/// `brokers` has the broker of each replica, and `down` the periods in which it was down. The legend calls those
+/// `down_name`. The periods of `trouble` get an extra lane called `trouble_name`, if there are any.
 pub(crate) fn lanes(
     brokers: &[i32],
     history: &PartitionHistory,
@@ -29,50 +46,80 @@ pub(crate) fn lanes(
     (trouble_name, trouble): (&str, Vec<Span>),
     end: f64,
 ) -> Row {
-    let (mut series, mut labels) = (Vec::new(), Vec::new());
+    let mut series = Vec::new();
+    let mut labels = Vec::new();
     for (lane, (&broker, isr)) in brokers.iter().zip(&history.isr).enumerate() {
-        let membership =
-            |is_in| spans_where(isr.iter().map(|it| (ms(it.0), it.1 == Some(is_in))), end);
-        let leaders = history.leaders.iter();
-        let leads = spans_where(leaders.map(|it| (ms(it.0), it.1 == Some(broker))), end);
+        let inside = periods_with(isr, Some(true), end);
+        let outside = periods_with(isr, Some(false), end);
+        let leads = without(
+            periods_with(&history.leaders, Some(broker), end),
+            &down[lane],
+        );
         let stale = history
             .stale_leaders
             .iter()
-            .filter(|it| it.broker == broker);
-        let stale = stale.map(|it| (ms(it.from_ns), ms(it.until_ns))).collect();
-        let changes = |joined: bool, marker, offset: f64| {
-            // A new replica starts outside the ISR, which is not a removal.
-            let pairs = isr.array_windows().filter(|[old, new]| {
-                new.1 == Some(joined) && old.1 != new.1 && (joined || old.1.is_some())
-            });
-            Data::Points(
-                marker,
-                pairs
-                    .map(|[_, new]| (ms(new.0), lane as f64 + offset))
-                    .collect(),
-            )
-        };
+            .filter(|period| period.broker == broker);
+        let stale = stale
+            .map(|period| (ms(period.from_ns), ms(period.until_ns)))
+            .collect();
+
         series.extend([
-            bars("in the ISR", PALE_BLUE, lane, 0.8, membership(true)),
-            bars("out of the ISR", OUT_OF_SYNC, lane, 0.8, membership(false)),
-            bars(down_name, GREY, lane, 0.52, down[lane].clone()),
-            bars("leader", INK, lane, 0.16, without(leads, &down[lane])),
-            bars("replaced, but acts as leader", "#aa3377", lane, 0.36, stale),
-            Series::new(
-                "leaves the ISR",
-                "#7a4100",
-                changes(false, Marker::Down, -0.25),
+            bars("in the ISR", PALE_BLUE, lane, FULL_BAR, inside),
+            bars("out of the ISR", OUT_OF_SYNC, lane, FULL_BAR, outside),
+            bars(down_name, GREY, lane, DOWN_BAR, down[lane].clone()),
+            bars("leader", INK, lane, LEADER_BAR, leads),
+            bars(
+                "replaced, but acts as leader",
+                STALE_LEADER_COLOUR,
+                lane,
+                STALE_LEADER_BAR,
+                stale,
             ),
-            Series::new("joins the ISR", "#004f7c", changes(true, Marker::Up, 0.25)),
         ]);
+        series.extend(isr_markers(isr, lane));
         labels.push(format!("broker {broker}"));
     }
+
     if !trouble.is_empty() {
-        series.push(bars("", RED, labels.len(), 0.8, trouble));
+        series.push(bars("", RED, labels.len(), FULL_BAR, trouble));
         labels.push(trouble_name.into());
     }
+
     Row {
-        height: 19.0 * labels.len() as f64,
+        height: LANE_HEIGHT * labels.len() as f64,
         ..Row::new("", Scale::categories(labels), series)
     }
+}
+
+/// Returns the periods in which a step function has the value `wanted`. The times of `steps` are nanoseconds.
+pub(super) fn periods_with<T: PartialEq>(steps: &[(u64, T)], wanted: T, end: f64) -> Vec<Span> {
+    let states = steps.iter().map(|(at, value)| (ms(*at), *value == wanted));
+    spans_where(states, end)
+}
+
+/// Marks the times at which a replica left and joined the ISR. `isr` is its entry of [`PartitionHistory::isr`].
+fn isr_markers(isr: &[(u64, Option<bool>)], lane: usize) -> [Series; 2] {
+    let mut leaves = Vec::new();
+    let mut joins = Vec::new();
+    for &[(_, was_in), (at, is_in)] in isr.array_windows::<2>() {
+        match (was_in, is_in) {
+            (Some(true), Some(false)) => leaves.push((ms(at), lane as f64 - MARKER_OFFSET)),
+            (Some(false) | None, Some(true)) => joins.push((ms(at), lane as f64 + MARKER_OFFSET)),
+            // A new replica starts outside the ISR, which is not a removal.
+            _ => {}
+        }
+    }
+
+    [
+        Series::new(
+            "leaves the ISR",
+            LEAVE_COLOUR,
+            Data::Points(Marker::Down, leaves),
+        ),
+        Series::new(
+            "joins the ISR",
+            JOIN_COLOUR,
+            Data::Points(Marker::Up, joins),
+        ),
+    ]
 }

@@ -1,4 +1,7 @@
 //! The cumulative distribution function (CDF) of produce latency, with a line for each profile.
+//!
+//! For each latency, a line shows the share of the records that were acknowledged within that time.
+//! Values of x are decimal logarithms of nanoseconds, so 6 is a millisecond.
 
 use isrlab_sim::history::LatencyDistribution;
 use itertools::Itertools;
@@ -12,19 +15,24 @@ use crate::run_log::Details;
 /// Latencies up to this one share the left end of the axis, because a logarithmic axis has no 0.
 const FLOOR_NS: u64 = 10_000;
 
-/// Returns `None` if there is nothing to see, because every record was acknowledged in no time.
+/// Builds the figure. Returns `None` if every record was acknowledged in no time.
 pub(crate) fn figure(details: &Details) -> Option<Figure> {
+    // Profiles with equal distributions share a line.
     let runs = details.runs.iter().map(|run| {
         let latencies = &run.summary.history.latency_distribution;
         (latencies, run.spec.profile.name())
     });
     let groups = grouped(runs.filter(|(latencies, _)| latencies.records() > 0));
+
     let all = groups.iter().flat_map(|(latencies, _)| latencies.steps());
     let all_ns = all.map(|step| step.latency_ns).collect_vec();
-    if all_ns.iter().all(|&ns| ns == 0) && groups.iter().all(|(it, _)| it.failed + it.pending == 0)
-    {
+    let are_all_acknowledged = groups
+        .iter()
+        .all(|(latencies, _)| latencies.failed + latencies.pending == 0);
+    if are_all_acknowledged && all_ns.iter().all(|&ns| ns == 0) {
         return None;
     }
+
     let (start, end) = axis(&all_ns);
     let lines = groups.iter().zip(LINES.into_iter().cycle());
     let lines = lines.map(|((latencies, profiles), style)| {
@@ -35,6 +43,7 @@ pub(crate) fn figure(details: &Details) -> Option<Figure> {
         let points = std::iter::once((start, Some(0.0))).chain(points);
         Series::line(profiles.join(", "), style, steps(points, end))
     });
+
     let row = Row {
         height: 180.0,
         includes: (0.0, 1.0),
@@ -53,7 +62,7 @@ pub(crate) fn figure(details: &Details) -> Option<Figure> {
         caption: Vec::from_iter(
             groups
                 .iter()
-                .map(|(it, profiles)| describe_end(it, profiles)),
+                .map(|(latencies, profiles)| describe_end(latencies, profiles)),
         ),
         ..Figure::default()
     })
@@ -72,11 +81,10 @@ fn axis(latencies_ns: &[u64]) -> Span {
 
 /// Says where a line ends. A few slow or failed records are too few to see.
 fn describe_end(latencies: &LatencyDistribution, profiles: &[&str]) -> String {
-    let (profiles, records) = (listed(profiles), counted(latencies.records(), "record"));
-    match (
-        latencies.failed + latencies.pending,
-        latencies.steps().last(),
-    ) {
+    let profiles = listed(profiles);
+    let records = counted(latencies.records(), "record");
+    let unacknowledged = latencies.failed + latencies.pending;
+    match (unacknowledged, latencies.steps().last()) {
         (0, Some(last)) => format!(
             "Under {profiles}, the slowest of {records} took {}.",
             duration(ms(last.latency_ns))

@@ -1,7 +1,8 @@
 //! Figures in four forms: rows over time, a distribution, lines over a varied key, and heat maps.
 //!
 //! A [`Figure`] has panels, a panel has rows that share the x axis, and a row has series in data units.
-//! `chart.rs` draws it. To add a figure of a replay, write a function that builds its rows, and add it to [`figures`].
+//! `chart.rs` draws it. To add a figure of a replay, write a function that builds its rows, and add it to
+//! [`figures`].
 
 mod chart;
 mod downtime;
@@ -20,7 +21,7 @@ mod timestamps;
 
 pub use chart::Drawing;
 pub(crate) use chart::WIDTH;
-use isrlab_runner::Results;
+use isrlab_runner::{Plan, Results};
 pub use model::{Data, Figure, Marker, Panel, Point, Row, Series, Span};
 pub use overview::slider;
 pub use timeline::observed;
@@ -40,26 +41,22 @@ pub fn figures(results: &Results, details: &Details) -> Vec<Figure> {
     ];
 
     let mut figures = Vec::from_iter(of_replay.iter().filter_map(|figure| figure(details)));
-    let mut seeds = crate::human::seeds(plan.seeds.first, plan.seeds.count);
-    if !figures.is_empty() && plan.seeds.count > 1 {
-        seeds = format!(
+    // The figures of a replay show only one seed.
+    let mut inputs = if !figures.is_empty() && plan.seeds.count > 1 {
+        format!(
             "seed {} (of {} seeds, the one with the worst result)",
             details.runs[0].record.seed, plan.seeds.count
-        );
-    }
+        )
+    } else {
+        crate::human::seeds(plan.seeds.first, plan.seeds.count)
+    };
     figures.extend(sweep::figures(&Grid::new(results)));
+
+    // Each figure is also a file of its own, so it names its scenario and its inputs.
     let mut overrides = plan.overrides();
-    // A varied value replaces that of a properties file.
-    overrides.retain(|text| {
-        let key = text.split('=').next().unwrap_or(text);
-        let name = key.trim_start_matches("properties.");
-        !plan
-            .axes
-            .iter()
-            .any(|axis| axis.key().trim_start_matches("settings.") == name)
-    });
+    overrides.retain(|assignment| !is_varied(plan, assignment));
     if !overrides.is_empty() {
-        seeds += &format!(", with {}", overrides.join(", "));
+        inputs += &format!(", with {}", overrides.join(", "));
     }
     let scenario = plan.scenario.name();
     let version = isrlab_runner::VERSION;
@@ -67,7 +64,16 @@ pub fn figures(results: &Results, details: &Details) -> Vec<Figure> {
         figure.title = format!("{scenario}: {}", figure.title);
         figure
             .caption
-            .push(format!("Scenario {scenario}, {seeds}, isrlab {version}."));
+            .push(format!("Scenario {scenario}, {inputs}, isrlab {version}."));
     }
     figures
+}
+
+/// Whether the plan varies the key of a `key=value` text. A varied value replaces that of a properties file.
+fn is_varied(plan: &Plan, assignment: &str) -> bool {
+    let key = assignment.split('=').next().unwrap_or(assignment);
+    let name = key.trim_start_matches("properties.");
+    plan.axes
+        .iter()
+        .any(|axis| axis.key().trim_start_matches("settings.") == name)
 }

@@ -1,4 +1,9 @@
 //! The content of a figure, in data units. Times are milliseconds, and lengths are pixels (1/96 inch).
+//!
+//! A [`Figure`] has [`Panel`]s, such as one for each partition. A panel has [`Row`]s, which are plots that share
+//! the x axis. A row has [`Series`], each of which is one line or one set of bars or markers. `chart.rs` draws them.
+
+use std::cmp::Ordering;
 
 use itertools::Itertools;
 
@@ -26,7 +31,14 @@ pub(crate) const LINES: [(&str, &str); 8] = [
     (GREY, "3 3"),
 ];
 
-/// x and y.
+/// The default heights of a numeric row, and of each lane in a row with named lanes.
+const ROW_HEIGHT: f64 = 60.0;
+const LANE_HEIGHT: f64 = 15.0;
+/// The widths of a normal line, and of one that shows on both sides of a normal one.
+const STROKE_WIDTH: f64 = 1.3;
+const WIDE_STROKE_WIDTH: f64 = 3.8;
+
+/// A pair of coordinates: x and y.
 pub type Point = (f64, f64);
 /// The start and the end of a range.
 pub type Span = (f64, f64);
@@ -53,9 +65,9 @@ pub struct Figure {
     pub(crate) has_categories: bool,
     /// The maximum number of panels side by side; 0 is like 1.
     pub(crate) columns: usize,
-    /// From left to right, and then from top to bottom.
+    /// The panels, from left to right, and then from top to bottom.
     pub panels: Vec<Panel>,
-    /// Sentences.
+    /// The sentences below the panels.
     pub caption: Vec<String>,
 }
 
@@ -75,7 +87,7 @@ pub struct Panel {
     pub(crate) summary: String,
     /// The name and the times of each fault. They are shaded in all rows.
     pub faults: Vec<(String, Vec<Span>)>,
-    /// From top to bottom. They share the x axis.
+    /// The plots, from top to bottom. They share the x axis.
     pub rows: Vec<Row>,
 }
 
@@ -84,7 +96,7 @@ pub struct Panel {
 pub struct Row {
     /// The quantity. All rows of a figure with the same title have the same y axis.
     pub title: String,
-    /// Follows the title.
+    /// A text that follows the title, but does not affect which rows share an axis.
     pub(crate) note: String,
     pub(crate) height: f64,
     pub(crate) y: Scale,
@@ -94,16 +106,16 @@ pub struct Row {
     pub(crate) cap: f64,
     /// Whether the highest point of its lines is labelled with its value.
     pub(crate) labels_peak: bool,
-    /// From back to front.
+    /// The data, from back to front.
     pub series: Vec<Series>,
 }
 
 /// Data with one colour and at most one entry in a legend.
 #[derive(Clone, PartialEq)]
 pub struct Series {
-    /// Empty if it has no entry in a legend.
+    /// The entry in the legend; empty for none.
     pub name: String,
-    /// `#rrggbb`.
+    /// The colour, as `#rrggbb`.
     pub colour: String,
     /// The shape and its coordinates.
     pub data: Data,
@@ -157,6 +169,18 @@ pub enum Marker {
     Up,
 }
 
+impl Figure {
+    /// Returns the rows of all panels.
+    pub(super) fn rows(&self) -> impl Iterator<Item = &Row> {
+        self.panels.iter().flat_map(|panel| &panel.rows)
+    }
+
+    /// Returns the series of all rows.
+    pub(super) fn series(&self) -> impl Iterator<Item = &Series> {
+        self.rows().flat_map(|row| &row.series)
+    }
+}
+
 impl Panel {
     /// Whether the panels are equal, except for lines that are less than half a pixel apart.
     pub(super) fn looks_like(&self, other: &Panel) -> bool {
@@ -171,35 +195,43 @@ fn all_pairs<T>(left: &[T], right: &[T], matches: impl Fn(&T, &T) -> bool) -> bo
 }
 
 impl Row {
+    /// Whether the rows are equal, except for lines that are less than half a pixel apart.
     fn looks_like(&self, other: &Row) -> bool {
         // An axis that is shared with other rows can only bring the lines closer.
         let (low, high) = self.extent(ALL);
         let distance = |a, b| (self.y.position(a) - self.y.position(b)).abs();
         let pixel = distance(low, high.min(self.cap)) / self.height;
-        let is_near = |a: &Point, b: &Point| a.0 == b.0 && distance(a.1, b.1) <= pixel / 2.0;
-        let is_alike = |a: &Series, b: &Series| match (&a.data, &b.data) {
-            (Data::Line { parts: left, .. }, Data::Line { parts: right, .. }) => {
-                a.name == b.name && all_pairs(left, right, |a, b| all_pairs(a, b, is_near))
-            }
-            _ => a == b,
+
+        let is_near = |&(x, y): &Point, &(other_x, other_y): &Point| {
+            x == other_x && distance(y, other_y) <= pixel / 2.0
         };
+        let is_near_part =
+            |ours: &Vec<Point>, theirs: &Vec<Point>| all_pairs(ours, theirs, is_near);
+        let is_alike = |ours: &Series, theirs: &Series| match (&ours.data, &theirs.data) {
+            (Data::Line { parts: left, .. }, Data::Line { parts: right, .. }) => {
+                ours.name == theirs.name && all_pairs(left, right, is_near_part)
+            }
+            _ => ours == theirs,
+        };
+
         (&self.title, &self.note, &self.y) == (&other.title, &other.note, &other.y)
             && all_pairs(&self.series, &other.series, is_alike)
     }
 
-    /// Leaves out the series without data.
+    /// Creates a row of the default height. Leaves out the series without data.
     pub(super) fn new(title: &str, y: Scale, series: impl IntoIterator<Item = Series>) -> Row {
         let has_data = |series: &Series| match &series.data {
             Data::Line { parts, .. } => !parts.is_empty(),
             Data::Points(_, list) | Data::Spans(_, list) => !list.is_empty(),
             _ => true,
         };
+
         Row {
             title: title.into(),
             note: String::new(),
             height: match &y {
-                Scale::Named(lanes) => 15.0 * lanes.len() as f64,
-                _ => 60.0,
+                Scale::Named(lanes) => LANE_HEIGHT * lanes.len() as f64,
+                _ => ROW_HEIGHT,
             },
             y,
             includes: (0.0, 0.0),
@@ -210,35 +242,49 @@ impl Row {
     }
 
     /// Returns the smallest range of y that contains 0 and the data within a range of x.
-    pub(super) fn extent(&self, x: Span) -> Span {
+    pub(super) fn extent(&self, (from, to): Span) -> Span {
         extent(self.series.iter().flat_map(|series| {
             match &series.data {
                 Data::Line { parts, .. } => parts
                     .iter()
-                    .flat_map(|part| super::reduce::clipped(part, x))
-                    .map(|it| it.1)
+                    .flat_map(|part| super::reduce::clipped(part, (from, to)))
+                    .map(|(_, y)| y)
                     .collect(),
                 Data::Points(_, points) => points
                     .iter()
-                    .filter(|it| (x.0..=x.1).contains(&it.0))
-                    .map(|it| it.1)
+                    .filter(|(x, _)| (from..=to).contains(x))
+                    .map(|&(_, y)| y)
                     .collect(),
-                Data::Intervals(bars) => bars.iter().flat_map(|it| [it.1, it.2]).collect(),
+                Data::Intervals(bars) => bars
+                    .iter()
+                    .flat_map(|&(_, low, high)| [low, high])
+                    .collect(),
                 Data::Limit(y) => vec![*y],
                 Data::Spans(..) | Data::Cell { .. } => Vec::new(),
             }
         }))
+    }
+
+    /// Returns the highest value of the whole row, at least 0.
+    pub(super) fn peak(&self) -> f64 {
+        let (_, peak) = self.extent(ALL);
+        peak
     }
 }
 
 /// The whole of an axis.
 pub(crate) const ALL: Span = (f64::MIN, f64::MAX);
 
+/// Orders two ranges by their start.
+pub(super) fn by_start((start, _): &Span, (other_start, _): &Span) -> Ordering {
+    start.total_cmp(other_start)
+}
+
 /// Returns the smallest range that contains 0 and the values.
 pub(crate) fn extent(values: impl IntoIterator<Item = f64>) -> Span {
-    values
-        .into_iter()
-        .fold((0.0, 0.0), |(low, high), it| (it.min(low), it.max(high)))
+    values.into_iter().fold((0.0, 0.0), |(low, high), value| {
+        (value.min(low), value.max(high))
+    })
 }
 
 impl Series {
@@ -263,12 +309,13 @@ impl Series {
         let parts = parts
             .map(|part| part.iter().flatten().copied().collect())
             .collect();
+
         Series::new(
             name,
             colour,
             Data::Line {
                 parts,
-                width: 1.3,
+                width: STROKE_WIDTH,
                 dash,
             },
         )
@@ -277,9 +324,19 @@ impl Series {
     /// Widens a line, so that it remains visible under an equal one.
     pub fn wide(mut self) -> Series {
         if let Data::Line { width, .. } = &mut self.data {
-            *width = 3.8;
+            *width = WIDE_STROKE_WIDTH;
         }
         self
+    }
+
+    /// Whether the series is a line with an entry in a legend.
+    pub(super) fn is_named_line(&self) -> bool {
+        matches!(self.data, Data::Line { .. }) && !self.name.is_empty()
+    }
+
+    /// Whether the series is a cell of a heat map that has a frame.
+    pub(super) fn is_marked_cell(&self) -> bool {
+        matches!(self.data, Data::Cell { is_marked, .. } if is_marked)
     }
 }
 
@@ -288,15 +345,19 @@ pub(crate) fn steps(
     values: impl Iterator<Item = (f64, Option<f64>)>,
     end: f64,
 ) -> impl Iterator<Item = (f64, Option<f64>)> {
-    let changes = values.dedup_by(|a, b| a.1 == b.1).chain([(end, None)]);
+    let changes = values
+        .dedup_by(|(_, old), (_, new)| old == new)
+        .chain([(end, None)]);
     changes
         .tuple_windows()
         .flat_map(|((from, y), (to, _))| [(from, y), (to.max(from), y)])
 }
 
-/// Returns the ranges in which a step function is true.
+/// Returns the ranges in which a state is true. Each state lasts until the next, and the last until `end`.
 pub(crate) fn spans_where(states: impl Iterator<Item = (f64, bool)>, end: f64) -> Vec<Span> {
-    let changes = states.dedup_by(|a, b| a.1 == b.1).chain([(end, false)]);
+    let changes = states
+        .dedup_by(|(_, old), (_, new)| old == new)
+        .chain([(end, false)]);
     changes
         .tuple_windows()
         .filter_map(|((from, is_true), (to, _))| is_true.then_some((from, to)))

@@ -1,14 +1,15 @@
 //! The whole cluster over time: throughput, waits, unhealthy partitions, and the fullest resources.
 //!
 //! A record is *offered* when the application passes it to a producer.
+//! The values come from the history checker, which divides a run into [`Interval`]s and keeps totals for each.
 
 use isrlab_sim::event::Resource;
 use isrlab_sim::history::Interval;
 use itertools::Itertools;
 
-use super::lanes::{OUT_OF_SYNC, bars};
+use super::lanes::{FULL_BAR, OUT_OF_SYNC, bars};
 use super::model::{
-    ALL, BLUE, Data, Figure, INK, Marker, PALE_BLUE, Panel, RED, Row, Series, spans_where, steps,
+    BLUE, Data, Figure, INK, Marker, PALE_BLUE, Panel, RED, Row, Series, spans_where, steps,
 };
 use super::replay::{self, BY_NAME, STYLES};
 use super::scale::Scale;
@@ -22,7 +23,22 @@ const PARTITIONS: &str = "unhealthy partitions";
 const RESOURCES_MAX: usize = 4;
 /// A load that starts or stops more often than this would be drawn as a block, so its rates are averaged.
 const SWITCHES_MAX: usize = 80;
+/// The number of intervals over which such a load is averaged.
+const AVERAGED_INTERVALS: usize = 10;
+/// The throughput axis ends at this multiple of the highest offered rate, in the figure and in the lower slider.
+const FIGURE_RATE_CAP: f64 = 3.0;
+const SLIDER_RATE_CAP: f64 = 1.5;
+/// Losses are marked at this multiple of the highest offered rate: above the normal lines, but below both caps.
+const LOSS_MARKER_LEVEL: f64 = 1.3;
+/// The axis of waits reaches this multiple of their peak, because the label of the peak needs room above it.
+const WAIT_HEADROOM: f64 = 8.0;
+/// The axis of waits reaches at least this, so that negligible waits look small.
+const WAIT_AXIS_MS_MIN: f64 = 10.0;
+/// The height of both rows of the slider together, and the most that its lanes take of it, in pixels.
+const SLIDER_HEIGHT: f64 = 62.0;
+const SLIDER_LANES_HEIGHT_MAX: f64 = 44.0;
 
+/// Builds a panel for each run. Returns `None` without runs, or if all values are 0.
 pub(crate) fn figure(details: &Details) -> Option<Figure> {
     let texts = ("overview", "throughput, waits and partitions");
     let mut figure = replay::figure(details, texts, vec![String::new()], 1, |run, _| {
@@ -31,9 +47,11 @@ pub(crate) fn figure(details: &Details) -> Option<Figure> {
     for title in [THROUGHPUT, WAIT, PARTITIONS] {
         figure.omit_if_zero(title);
     }
+
     let interval = length(details.runs[0].summary.history.overview.interval);
     figure.style_by_name(&STYLES);
-    let terms = "A record is offered when the application passes it to a producer. It waits until it is acknowledged and committed. \
+    let terms = "A record is offered when the application passes it to a producer. \
+                 It waits until it is acknowledged and committed. \
         A failed leader stays elected until the controller notices.";
     figure
         .caption
@@ -41,6 +59,7 @@ pub(crate) fn figure(details: &Details) -> Option<Figure> {
     (!figure.panels[0].rows.is_empty()).then_some(figure)
 }
 
+/// Creates a line with one step for each interval. A `value` of `None` leaves a gap.
 fn line(
     run: &RunDetails,
     name: &str,
@@ -52,114 +71,128 @@ fn line(
         .history
         .overview
         .iter()
-        .map(|(time, it)| (ms(time.start), value(&it)));
+        .map(|(time, interval)| (ms(time.start), value(&interval)));
     Series::line(name, style, steps(values, run.end_ms()))
 }
 
+/// Returns the corners of a line of records per second. Each step is the mean of `averaged` intervals.
+fn rates(
+    run: &RunDetails,
+    averaged: usize,
+    records: fn(&Interval) -> u64,
+) -> Vec<(f64, Option<f64>)> {
+    let intervals = run.summary.history.overview.iter().collect_vec();
+    let rates = intervals.chunks(averaged).map(|chunk| {
+        let (first, _) = &chunk[0];
+        let (last, _) = &chunk[chunk.len() - 1];
+        let seconds = ms(last.end - first.start) / 1e3;
+        let total: u64 = chunk.iter().map(|(_, interval)| records(interval)).sum();
+        (ms(first.start), Some(total as f64 / seconds))
+    });
+    steps(rates, run.end_ms()).collect_vec()
+}
+
+/// Builds a row with the offered rate of the first run, and the acknowledged rate of each run under its given name.
+///
 /// A backlog is acknowledged in one burst, so the axis ends at `cap` times the offered rate.
 fn throughput(runs: &[(&RunDetails, String)], cap: f64) -> Row {
     let is_sparse = runs.iter().any(|(run, _)| {
         let intervals = run.summary.history.overview.iter();
-        intervals.map(|it| it.1.offered == 0).dedup().count() > SWITCHES_MAX
+        let is_idle = intervals.map(|(_, interval)| interval.offered == 0);
+        is_idle.dedup().count() > SWITCHES_MAX
     });
-    let (merged, note) = if is_sparse {
-        (10, ", mean of 10 intervals")
-    } else {
-        (1, "")
-    };
-    let rates = |run: &RunDetails, records: fn(&Interval) -> u64| {
-        let intervals = run.summary.history.overview.iter().collect_vec();
-        let rates = intervals.chunks(merged).map(|chunk| {
-            let from = chunk[0].0.start;
-            let to = chunk[chunk.len() - 1].0.end;
-            let records: u64 = chunk.iter().map(|it| records(&it.1)).sum();
-            (ms(from), Some(records as f64 / (ms(to - from) / 1e3)))
-        });
-        steps(rates, run.end_ms()).collect_vec()
-    };
+    let averaged = if is_sparse { AVERAGED_INTERVALS } else { 1 };
+
     let offered = runs.first().map(|(run, _)| {
-        Series::line("offered", ("#c3b5ee", ""), rates(run, |it| it.offered)).wide()
+        let points = rates(run, averaged, |interval| interval.offered);
+        Series::line("offered", ("#c3b5ee", ""), points).wide()
     });
     let offered = Row::new("", Scale::Count, offered);
-    let rate = offered.extent(ALL).1;
+    let offered_peak = offered.peak();
+
     let mut series = offered.series;
     let styles = [(BLUE, "")].into_iter().chain(STYLES.into_iter().rev());
     for ((run, name), style) in runs.iter().zip(styles.cycle()) {
-        let lost = run
-            .summary
-            .history
-            .overview
-            .iter()
-            .filter(|it| it.1.lost > 0)
-            .map(|it| (ms(it.0.start), 1.3 * rate));
-        series.extend([
-            Series::line(name, style, rates(run, |it| it.acknowledged)),
-            Series::new(
-                "records lost",
-                INK,
-                Data::Points(Marker::Cross, lost.collect()),
-            ),
-        ]);
+        let acknowledged = rates(run, averaged, |interval| interval.acknowledged);
+        series.push(Series::line(name, style, acknowledged));
+
+        let intervals = run.summary.history.overview.iter();
+        let losses = intervals
+            .filter(|(_, interval)| interval.lost > 0)
+            .map(|(time, _)| (ms(time.start), LOSS_MARKER_LEVEL * offered_peak));
+        let crosses = Data::Points(Marker::Cross, losses.collect());
+        series.push(Series::new("records lost", INK, crosses));
     }
-    Row {
-        cap: cap * rate,
-        note: note.into(),
-        ..Row::new(THROUGHPUT, Scale::Count, series)
+
+    let mut row = Row::new(THROUGHPUT, Scale::Count, series);
+    row.cap = cap * offered_peak;
+    if is_sparse {
+        row.note = format!(", mean of {averaged} intervals");
     }
+    row
 }
 
-fn panel(run: &RunDetails) -> Panel {
+/// Builds the row with the longest and the mean wait of the records of each interval.
+fn waits(run: &RunDetails) -> Row {
     let mut waits = vec![
-        line(run, "maximum", ("#ecdf7a", ""), |it| {
-            it.wait_mean().map(|_| ms(it.wait_max.as_nanos()))
+        line(run, "maximum", ("#ecdf7a", ""), |interval| {
+            let has_waits = interval.wait_mean().is_some();
+            has_waits.then(|| ms(interval.wait_max.as_nanos()))
         })
         .wide(),
-        line(run, "mean", ("#5f5410", ""), |it| {
-            Some(ms(it.wait_mean()?.as_nanos()))
+        line(run, "mean", ("#5f5410", ""), |interval| {
+            Some(ms(interval.wait_mean()?.as_nanos()))
         }),
     ];
+
     if run.summary.history.records.pending > 0 {
         waits.push(
             line(
                 run,
                 "lower bound (still waiting)",
                 ("#aa3377", "2 2"),
-                |it| (it.pending > 0).then(|| ms(it.wait_max.as_nanos())),
+                |interval| (interval.pending > 0).then(|| ms(interval.wait_max.as_nanos())),
             )
             .wide(),
         );
     }
+
+    let row = Row::new(WAIT, Scale::LogTime(0.5), waits);
+    Row {
+        includes: (0.0, (WAIT_HEADROOM * row.peak()).max(WAIT_AXIS_MS_MIN)),
+        labels_peak: true,
+        height: 90.0,
+        ..row
+    }
+}
+
+/// Builds the row that counts the partitions in each bad state.
+fn unhealthy_partitions(run: &RunDetails) -> Row {
     let partitions = [
-        line(run, "under-replicated", (OUT_OF_SYNC, ""), |it| {
-            Some(it.partitions.under_replicated.into())
+        line(run, "under-replicated", (OUT_OF_SYNC, ""), |interval| {
+            Some(interval.partitions.under_replicated.into())
         })
         .wide(),
-        line(run, "outage", (RED, ""), |it| Some(it.unavailable.into())),
-        line(run, "no elected leader", ("#57606a", "2 2"), |it| {
-            Some(it.partitions.offline.into())
+        line(run, "outage", (RED, ""), |interval| {
+            Some(interval.unavailable.into())
+        }),
+        line(run, "no elected leader", ("#57606a", "2 2"), |interval| {
+            Some(interval.partitions.offline.into())
         }),
     ];
-    let waits = Row::new(WAIT, Scale::LogTime(0.5), waits);
+    Row::new(PARTITIONS, Scale::Count, partitions)
+}
+
+fn panel(run: &RunDetails) -> Panel {
     let mut rows = vec![
-        throughput(&[(run, "acknowledged".into())], 3.0),
-        Row {
-            // The label of the peak needs room above it.
-            includes: (0.0, (8.0 * waits.extent(ALL).1).max(10.0)),
-            labels_peak: true,
-            height: 90.0,
-            ..waits
-        },
-        Row::new(PARTITIONS, Scale::Count, partitions),
+        throughput(&[(run, "acknowledged".into())], FIGURE_RATE_CAP),
+        waits(run),
+        unhealthy_partitions(run),
     ];
     rows.extend(utilisation(run));
-    let summary = match run
-        .summary
-        .history
-        .losses
-        .iter()
-        .map(|loss| loss.records)
-        .sum::<u64>()
-    {
+
+    let losses = run.summary.history.losses.iter();
+    let summary = match losses.map(|loss| loss.records).sum::<u64>() {
         0 => String::new(),
         lost => counted(lost, "acknowledged record") + " lost",
     };
@@ -174,6 +207,7 @@ fn utilisation(run: &RunDetails) -> Option<Row> {
         1..=RESOURCES_MAX => String::new(),
         total => format!(" of the {RESOURCES_MAX} fullest of {total} resources"),
     };
+
     let lines = resources.iter().take(RESOURCES_MAX).map(|series| {
         let name = match &series.resource {
             Resource::Inbound(node) => format!("{node} in"),
@@ -183,12 +217,12 @@ fn utilisation(run: &RunDetails) -> Option<Row> {
             other => other.to_string(),
         };
         // Each point ends an interval.
-        let starts = [0.0]
-            .into_iter()
-            .chain(series.points.iter().map(|it| ms(it.0)));
-        let shares = starts.zip(series.points.iter().map(|it| Some(it.1)));
+        let ends = series.points.iter().map(|&(end_ns, _)| ms(end_ns));
+        let starts = [0.0].into_iter().chain(ends);
+        let shares = starts.zip(series.points.iter().map(|&(_, share)| Some(share)));
         Series::line(name, BY_NAME, steps(shares, run.end_ms()))
     });
+
     Some(Row {
         note,
         includes: (0.0, 1.0),
@@ -196,47 +230,70 @@ fn utilisation(run: &RunDetails) -> Option<Row> {
     })
 }
 
-/// Builds the strip behind the playground's time slider: the throughput and the state of the cluster, for each profile.
-pub fn slider(details: &Details) -> Figure {
-    const STATES: [(&str, &str); 3] = [
-        ("healthy", PALE_BLUE),
-        ("under-replicated", OUT_OF_SYNC),
-        ("outage", RED),
-    ];
-    let state = |it: &Interval| {
-        let holds = [true, it.partitions.under_replicated > 0, it.unavailable > 0];
-        holds.iter().rposition(|&holds| holds)
-    };
-    let (mut runs, mut series) = (Vec::new(), Vec::new());
-    for (lane, run) in details.runs.iter().enumerate() {
-        runs.push((run, format!("acknowledged/s, {}", run.spec.profile.name())));
-        series.extend(STATES.iter().enumerate().map(|(index, (name, colour))| {
-            let states = run
-                .summary
-                .history
-                .overview
-                .iter()
-                .map(|(time, it)| (ms(time.start), state(&it) == Some(index)));
-            bars(name, colour, lane, 0.8, spans_where(states, run.end_ms()))
-        }));
+/// The worst state of any partition in an interval.
+#[derive(Clone, Copy, PartialEq)]
+enum ClusterState {
+    Healthy,
+    UnderReplicated,
+    Outage,
+}
+
+impl ClusterState {
+    const ALL: [Self; 3] = [Self::Healthy, Self::UnderReplicated, Self::Outage];
+
+    fn of(interval: &Interval) -> Self {
+        if interval.unavailable > 0 {
+            Self::Outage
+        } else if interval.partitions.under_replicated > 0 {
+            Self::UnderReplicated
+        } else {
+            Self::Healthy
+        }
     }
-    let profiles = Vec::from_iter(
-        details
-            .runs
-            .iter()
-            .map(|run| run.spec.profile.name().to_owned()),
-    );
+
+    /// Fills a lane during the intervals in which the run was in this state.
+    fn bars(self, run: &RunDetails, lane: usize) -> Series {
+        let (name, colour) = match self {
+            Self::Healthy => ("healthy", PALE_BLUE),
+            Self::UnderReplicated => ("under-replicated", OUT_OF_SYNC),
+            Self::Outage => ("outage", RED),
+        };
+        let intervals = run.summary.history.overview.iter();
+        let holds = intervals.map(|(time, interval)| (ms(time.start), Self::of(&interval) == self));
+        bars(
+            name,
+            colour,
+            lane,
+            FULL_BAR,
+            spans_where(holds, run.end_ms()),
+        )
+    }
+}
+
+/// Builds the strip behind the playground's time slider: each profile's throughput, and the state of its cluster.
+pub fn slider(details: &Details) -> Figure {
+    let mut runs = Vec::new();
+    let mut series = Vec::new();
+    let mut profiles = Vec::new();
+    for (lane, run) in details.runs.iter().enumerate() {
+        let profile = run.spec.profile.name();
+        runs.push((run, format!("acknowledged/s, {profile}")));
+        series.extend(ClusterState::ALL.map(|state| state.bars(run, lane)));
+        profiles.push(profile.to_owned());
+    }
+
     let lanes = Row::new("", Scale::categories(profiles), series);
     let lanes = Row {
-        height: lanes.height.min(44.0),
+        height: lanes.height.min(SLIDER_LANES_HEIGHT_MAX),
         ..lanes
     };
     let rates = Row {
         title: String::new(),
         note: String::new(),
-        height: 62.0 - lanes.height,
-        ..throughput(&runs, 1.5)
+        height: SLIDER_HEIGHT - lanes.height,
+        ..throughput(&runs, SLIDER_RATE_CAP)
     };
+
     Figure {
         x_range: (0.0, ms(replay::duration_ns(details))),
         panels: vec![Panel {

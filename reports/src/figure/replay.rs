@@ -1,4 +1,7 @@
-//! Rows over virtual time: the form that all figures of a replay have.
+//! The parts that the figures of a replay share: panels over virtual time, with the faults shaded.
+//!
+//! A replay has one run for each profile. A *subject* is what a panel is about, such as a partition or a mirror.
+//! Each figure builds its own rows, wraps them with [`panel`], and lets [`figure`] merge and arrange the panels.
 
 use std::collections::BTreeMap;
 
@@ -36,75 +39,83 @@ pub(crate) fn panel(
     summary: String,
     rows: Vec<Row>,
 ) -> Panel {
-    let periods = run
-        .spec
-        .faults
-        .iter()
-        .zip(&run.faults)
-        .filter(|(fault, _)| match fault.effect {
+    let mut faults: Vec<(String, Vec<Span>)> = Vec::new();
+    let mut add = |name: &str, periods: Vec<Span>| match periods.len() {
+        0 => {}
+        1 => faults.push((name.to_owned(), periods)),
+        count => faults.push((format!("{name} ({count}×)"), periods)),
+    };
+
+    for (fault, occurrences) in run.spec.faults.iter().zip(&run.faults) {
+        let is_shown = match fault.effect {
             Effect::ShareWrites(group, ..) => actor == Some(&run.spec.lag.share_groups[group].name),
             _ => true,
-        });
-    let periods =
-        periods.map(|(fault, all)| (fault.name.as_str(), fault_periods(run, &fault.effect, all)));
-    let moments = scripted(&run.spec, actor).into_iter().map(|(name, times)| {
-        let times = times.into_iter().map(SimTime::as_nanos).sorted();
-        (
-            name,
-            times
-                .filter(|&at| at <= run.end_of_load().duration_ns)
-                .map(|at| (ms(at), ms(at)))
-                .collect(),
-        )
-    });
-    let faults = periods.chain(moments).filter_map(|(name, periods)| {
-        let name = match periods.len() {
-            0 => return None,
-            1 => name.to_owned(),
-            count => format!("{name} ({count}×)"),
         };
-        Some((name, periods))
-    });
+        if is_shown {
+            add(&fault.name, fault_periods(run, &fault.effect, occurrences));
+        }
+    }
+
+    for (name, times) in scripted(&run.spec, actor) {
+        let times = times.into_iter().map(SimTime::as_nanos).sorted();
+        let visible = times.filter(|&at| at <= run.end_of_load().duration_ns);
+        add(name, visible.map(|at| (ms(at), ms(at))).collect());
+    }
+
     Panel {
         title: String::new(),
         summary,
-        faults: faults.collect(),
+        faults,
         rows,
     }
 }
 
-/// Returns the periods to shade. A shutdown and a stop without a restart have no length of their own, so they last until their brokers run again.
+/// Returns the periods to shade for one fault, in milliseconds.
 fn fault_periods(run: &RunDetails, effect: &Effect, occurrences: &[Occurrence]) -> Vec<Span> {
-    let mut stops = BTreeMap::new();
-    let periods = occurrences.iter().map(|it| {
-        let (from, until) = (ms(it.period.0), ms(it.period.1));
-        match (effect, &it.scope) {
-            (Effect::Brokers(_, BrokerFault::Stop(..)), Scope::Brokers(ids)) if from == until => {
-                let restarts = ids.iter().map(|&id| {
-                    let stops = stops
-                        .entry(id)
-                        .or_insert_with(|| downtime::simulated(run, id, &[STOPPED]));
-                    let stop = stops.iter().find(|stop| stop.1 > from || stop.0 == from);
-                    stop.map_or(run.end_ms(), |stop| stop.1)
-                });
-                (from, restarts.fold(until, f64::max))
+    let is_stop = matches!(effect, Effect::Brokers(_, BrokerFault::Stop(..)));
+    let mut stops_by_broker: BTreeMap<i32, Vec<Span>> = BTreeMap::new();
+    let mut periods = Vec::new();
+    for occurrence in occurrences {
+        let from = ms(occurrence.start_ns());
+        let mut until = ms(occurrence.end_ns());
+
+        // A shutdown and a stop without a restart have no length of their own,
+        // so they last until their brokers run again.
+        if is_stop
+            && from == until
+            && let Scope::Brokers(ids) = &occurrence.scope
+        {
+            for &id in ids.iter() {
+                let stops = stops_by_broker
+                    .entry(id)
+                    .or_insert_with(|| downtime::simulated(run, id, &[STOPPED]));
+                let stop = stops
+                    .iter()
+                    .find(|&&(start, end)| end > from || start == from);
+                let restart = stop.map_or(run.end_ms(), |&(_, end)| end);
+                until = until.max(restart);
             }
-            _ => (from, until),
         }
-    });
-    periods.collect()
+        periods.push((from, until));
+    }
+    periods
 }
 
 /// Returns the events that the scenario schedules for a mirror or share group.
 fn scripted(spec: &ClusterSpec, actor: Option<&str>) -> Vec<(&'static str, Vec<SimTime>)> {
-    let times = |list: &[(SimTime, i64)]| list.iter().map(|it| it.0).collect();
-    if let Some(mirror) = spec.lag.mirrors.iter().find(|it| actor == Some(&it.name)) {
+    let times = |list: &[(SimTime, i64)]| list.iter().map(|&(at, _)| at).collect();
+    if let Some(mirror) = spec
+        .lag
+        .mirrors
+        .iter()
+        .find(|mirror| actor == Some(&mirror.name))
+    {
         vec![("source recreated", Vec::from_iter(mirror.source_recreated))]
     } else if let Some(group) = spec
         .lag
         .share_groups
         .iter()
-        .find(|it| actor == Some(&it.name))
+        .find(|group| actor == Some(&group.name))
     {
         vec![
             ("fail-over", group.fail_overs.clone()),
@@ -125,10 +136,10 @@ pub(crate) fn duration_ns(details: &Details) -> u64 {
         .fold(1, Ord::max)
 }
 
-/// Builds a figure with a panel for each subject, such as a partition, in each run. Runs that look alike share a panel, and so do equal subjects.
+/// Builds a figure with a panel for each subject in each run. Returns `None` without panels.
 ///
-/// `subjects` has their names, the most important first. `panel` gets an index into it. `total` counts those
-/// without a name too. Returns `None` without panels.
+/// Runs that look alike share a panel, and so do equal subjects. `subjects` has the names of the candidates, the most
+/// important first, and `panel` gets an index into it. `total` also counts the subjects that the caller left out.
 pub(crate) fn figure(
     details: &Details,
     (name, title): (&str, &str),
@@ -141,45 +152,49 @@ pub(crate) fn figure(
         let panels = runs.filter_map(|run| Some((panel(run, index)?, run.spec.profile.name())));
         (grouped_by(panels, Panel::looks_like), name)
     });
-    let (mut panels, mut omitted) = (Vec::new(), total);
-    let mut shared = None;
+
+    let mut panels: Vec<Panel> = Vec::new();
+    let mut omitted = total;
+    let mut has_shared_panel = false;
     for (runs, names) in grouped(subjects) {
         if !panels.is_empty() && panels.len() + runs.len() > PANELS_MAX {
             break;
         }
         omitted = omitted.saturating_sub(names.len());
-        if runs.iter().any(|(_, profiles)| profiles.len() > 1) {
-            shared = Some(
-                "Profiles that look the same have one panel, with the values of the first."
-                    .to_owned(),
-            );
+        for (panel, profiles) in runs {
+            has_shared_panel |= profiles.len() > 1;
+            let parts = profiles.into_iter().chain(names.iter().map(String::as_str));
+            let title = parts.filter(|part| !part.is_empty()).join(", ");
+            panels.push(Panel { title, ..panel });
         }
-        panels.extend(runs.into_iter().map(|(panel, profiles)| {
-            Panel {
-                title: profiles
-                    .into_iter()
-                    .chain(names.iter().map(String::as_str))
-                    .filter(|it| !it.is_empty())
-                    .join(", "),
-                ..panel
-            }
-        }));
     }
-    let omitted = (omitted > 0).then(|| {
-        let panels = counted(omitted, "more panel");
-        format!("Not shown: {panels} of each run; see {name}.csv.")
-    });
-    let cut = details.cut_at().map(|at| {
+    if panels.is_empty() {
+        return None;
+    }
+
+    let mut caption = Vec::new();
+    if has_shared_panel {
+        let note = "Profiles that look the same have one panel, with the values of the first.";
+        caption.push(note.to_owned());
+    }
+    if omitted > 0 {
+        let more = counted(omitted, "more panel");
+        caption.push(format!("Not shown: {more} of each run; see {name}.csv."));
+    }
+    if let Some(at) = details.cut_at() {
         let at = moment(ms(at.as_nanos()));
-        format!("Incomplete: changes and faults after {at} are only in events.csv.")
-    });
-    (!panels.is_empty()).then(|| Figure {
+        caption.push(format!(
+            "Incomplete: changes and faults after {at} are only in events.csv."
+        ));
+    }
+
+    Some(Figure {
         name: name.into(),
         title: title.into(),
         x_title: "virtual time".into(),
         x_range: (0.0, ms(duration_ns(details))),
         panels,
-        caption: shared.into_iter().chain(omitted).chain(cut).collect(),
+        caption,
         ..Figure::default()
     })
 }
@@ -188,36 +203,39 @@ impl Figure {
     /// Gives each [`BY_NAME`] line a style, which is the same for one name in all panels.
     /// If there are more names than styles, the colours repeat with other dashes.
     pub(super) fn style_by_name(&mut self, styles: &[(&str, &'static str)]) {
+        let (no_colour, _) = BY_NAME;
         let mut indexes = BTreeMap::new();
-        let rows = self.panels.iter_mut().flat_map(|it| &mut it.rows);
-        for series in rows.flat_map(|it| &mut it.series) {
+        let rows = self.panels.iter_mut().flat_map(|panel| &mut panel.rows);
+        for series in rows.flat_map(|row| &mut row.series) {
             if let Data::Line { dash, .. } = &mut series.data
-                && series.colour == BY_NAME.0
+                && series.colour == no_colour
             {
                 let next = indexes.len();
                 let index = *indexes.entry(series.name.clone()).or_insert(next);
-                series.colour = styles[index % styles.len()].0.into();
-                *dash = styles[(index + index / styles.len()) % styles.len()].1;
+                let round = index / styles.len();
+                let (colour, _) = styles[index % styles.len()];
+                let (_, shifted_dash) = styles[(index + round) % styles.len()];
+                series.colour = colour.into();
+                *dash = shifted_dash;
             }
         }
     }
 
     /// Replaces the rows with this title by a sentence, if all their values are 0.
     pub(super) fn omit_if_zero(&mut self, title: &str) {
-        let mut rows = self
-            .panels
-            .iter()
-            .flat_map(|it| &it.rows)
-            .filter(|row| row.title == title);
-        let has_data = rows.clone().any(|row| !row.series.is_empty());
-        if rows.all(|row| row.extent(self.x_range) == (0.0, 0.0)) {
-            self.panels
-                .iter_mut()
-                .for_each(|it| it.rows.retain(|row| row.title != title));
-            if has_data {
-                self.caption
-                    .push(format!("Not drawn, because it is always 0: {title}."));
-            }
+        let rows = || self.rows().filter(|row| row.title == title);
+        let has_data = rows().any(|row| !row.series.is_empty());
+        let is_zero = rows().all(|row| row.extent(self.x_range) == (0.0, 0.0));
+        if !is_zero {
+            return;
+        }
+
+        for panel in &mut self.panels {
+            panel.rows.retain(|row| row.title != title);
+        }
+        if has_data {
+            self.caption
+                .push(format!("Not drawn, because it is always 0: {title}."));
         }
     }
 }

@@ -1,11 +1,43 @@
-//! The units and ticks of axes. The library's own ticks and logarithms depend on the platform's maths, and know no minutes.
+//! The units and ticks of axes.
+//!
+//! The plotting library's own ticks and logarithms depend on the platform's maths, and have no minutes or hours.
+//! A *value* is in data units. Its *position* is its place on a linear axis, after any logarithm.
 
 use itertools::Itertools;
 
 use crate::human;
 
+const SECOND_MS: f64 = 1e3;
+const MINUTE_MS: f64 = 6e4;
+const HOUR_MS: f64 = 3.6e6;
+const DAY_MS: f64 = 8.64e7;
 const YEAR_MS: f64 = 3.155_76e10;
 
+/// The candidates for the ticks of [`Scale::LogTime`].
+const ROUND_TIMES_MS: [f64; 12] = [
+    0.0,
+    1.0,
+    10.0,
+    100.0,
+    SECOND_MS,
+    10.0 * SECOND_MS,
+    MINUTE_MS,
+    HOUR_MS,
+    DAY_MS,
+    10.0 * YEAR_MS,
+    1e4 * YEAR_MS,
+    1e7 * YEAR_MS,
+];
+
+/// The height of a label in pixels. Of two ticks that are closer together, the second is dropped.
+const LABEL_HEIGHT: f64 = 10.0;
+/// A linear y axis has at most one step for this many pixels, within the two bounds below.
+const STEP_HEIGHT: f64 = 14.0;
+/// A low row still needs ticks, and a high one should not fill with grid lines.
+const STEPS_MIN: f64 = 1.5;
+const STEPS_MAX: f64 = 7.0;
+
+/// The unit of an axis, and how its values are placed.
 #[derive(Clone, Default, PartialEq)]
 pub(crate) enum Scale {
     /// Milliseconds.
@@ -15,6 +47,7 @@ pub(crate) enum Scale {
     LogTime(f64),
     /// An x axis whose values are the decimal logarithms of nanoseconds.
     LogNanos,
+    /// A plain number, such as records.
     Count,
     /// A fraction, shown as a percentage.
     Share,
@@ -41,8 +74,8 @@ impl Scale {
         match self {
             Scale::Named(ticks) => ticks
                 .iter()
-                .find(|it| it.0 == value)
-                .map_or_else(String::new, |it| it.1.clone()),
+                .find(|(tick, _)| *tick == value)
+                .map_or_else(String::new, |(_, label)| label.clone()),
             _ if value < 0.0 => format!("-{}", self.label(-value)),
             Scale::Time | Scale::LogTime(_) => human::duration(value),
             Scale::LogNanos => log_nanos(value),
@@ -64,28 +97,41 @@ impl Scale {
         }
     }
 
+    /// Returns the size and the suffix of the unit in which the ticks of a range have short labels.
+    fn unit(&self, (low, high): (f64, f64)) -> (f64, &'static str) {
+        let length = high - low;
+        match self {
+            Scale::Share => (0.01, " %"),
+            Scale::Count if length >= 1e9 => (1e9, " G"),
+            Scale::Count if length >= 1e6 => (1e6, " M"),
+            Scale::Count | Scale::LogNanos => (1.0, ""),
+            _ if length >= 3.0 * HOUR_MS => (HOUR_MS, " h"),
+            _ if length >= 10.0 * MINUTE_MS => (MINUTE_MS, " min"),
+            _ if high.max(-low) >= 2.0 * SECOND_MS => (SECOND_MS, " s"),
+            _ => (1.0, " ms"),
+        }
+    }
+
     /// Returns a round step that fits at most `count` times into a linear range, and the format of its ticks.
+    ///
+    /// A round step is 1, 2 or 5 times a power of ten. For example, at most 6 steps from 0 to 70 s are 20 s each.
     pub(super) fn step(
         &self,
         (low, high): (f64, f64),
         count: f64,
     ) -> (f64, impl Fn(f64) -> String + use<>) {
-        let (unit, suffix) = match (self, high - low) {
-            (Scale::Share, _) => (0.01, " %"),
-            (Scale::Count, 1e9..) => (1e9, " G"),
-            (Scale::Count, 1e6..) => (1e6, " M"),
-            (Scale::Count | Scale::LogNanos, _) => (1.0, ""),
-            (_, 1.08e7..) => (3.6e6, " h"),
-            (_, 6e5..) => (6e4, " min"),
-            _ if high.max(-low) >= 2e3 => (1e3, " s"),
-            _ => (1.0, " ms"),
-        };
+        let (unit, suffix) = self.unit((low, high));
         let mut least = (high - low) / count / unit;
         if suffix.is_empty() && high >= 1.0 {
+            // Counts and exponents get whole steps.
             least = least.max(1.0);
         }
+
         let power = libm::exp10(libm::log10(least).floor());
-        let digit = [1.0, 2.0, 5.0].into_iter().find(|it| it * power >= least);
+        let digit = [1.0, 2.0, 5.0]
+            .into_iter()
+            .find(|digit| digit * power >= least);
+
         let is_logarithm = *self == Scale::LogNanos;
         let format = move |value: f64| match value / unit {
             value if is_logarithm => log_nanos(value),
@@ -99,42 +145,35 @@ impl Scale {
     /// Returns the values and labels of the ticks of a y axis that is `height` pixels high.
     pub(super) fn ticks(&self, (low, high): (f64, f64), height: f64) -> Vec<(f64, String)> {
         let pixel = (self.position(high) - self.position(low)).abs() / height;
-        let is_close = |a: f64, b: f64| (self.position(a) - self.position(b)).abs() < 10.0 * pixel;
+        let is_close = |one: f64, other: f64| {
+            (self.position(one) - self.position(other)).abs() < LABEL_HEIGHT * pixel
+        };
+
         match self {
             Scale::Named(ticks) => ticks
                 .iter()
-                .dedup_by(|a, b| is_close(a.0, b.0))
+                .dedup_by(|(tick, _), (next, _)| is_close(*tick, *next))
                 .cloned()
                 .collect(),
             Scale::LogTime(_) => {
-                let round = [
-                    0.0,
-                    1.0,
-                    10.0,
-                    1e2,
-                    1e3,
-                    1e4,
-                    6e4,
-                    3.6e6,
-                    8.64e7,
-                    10.0 * YEAR_MS,
-                    1e4 * YEAR_MS,
-                    1e7 * YEAR_MS,
-                ];
-                let round = round.into_iter().dedup_by(|&a, &b| is_close(a, b));
+                let round = ROUND_TIMES_MS
+                    .into_iter()
+                    .dedup_by(|&tick, &next| is_close(tick, next));
                 let signed = round.flat_map(|ms| {
                     [
                         (ms, human::duration(ms)),
                         (-ms, format!("-{}", human::duration(ms))),
                     ]
                 });
+                // 0 and −0 are one tick.
                 signed
-                    .dedup_by(|a, b| a.0 == b.0)
-                    .filter(|it| (low..=high).contains(&it.0))
+                    .dedup_by(|(tick, _), (next, _)| tick == next)
+                    .filter(|(tick, _)| (low..=high).contains(tick))
                     .collect()
             }
             _ => {
-                let (step, format) = self.step((low, high), (height / 14.0).clamp(1.5, 7.0));
+                let count = (height / STEP_HEIGHT).clamp(STEPS_MIN, STEPS_MAX);
+                let (step, format) = self.step((low, high), count);
                 let indexes = (low / step).ceil() as i32..=(high / step).floor() as i32;
                 indexes
                     .map(|index| f64::from(index) * step)

@@ -2,6 +2,9 @@
 //! With several profiles, the lines are the profiles and their differences from the first.
 //!
 //! A *cell* is one profile with one value of each varied key, over all seeds.
+//! Its *point* lists the index of each key's value: `[0, 2]` is the first value of one key and the third of the next.
+//! The *own point* has the values that the scenario sets without a sweep. An *estimate* is the value of a metric
+//! in one cell, with its confidence interval.
 
 use isrlab_runner::{CellResult, CheckId, Results, Statistic};
 use isrlab_sim::summary::metric::Unit;
@@ -17,22 +20,81 @@ use crate::grid::{ByPoint, Estimate, Grid, Quantity, Region};
 use crate::group::grouped;
 use crate::{human, wording};
 
+/// The maximum number of panels in a figure. The caption counts the others.
 const PANELS_MAX: usize = 12;
+/// The maximum number of panels or lines that are built. It exceeds [`PANELS_MAX`], because equal ones are merged.
+const COMBINATIONS_MAX: usize = 10 * PANELS_MAX;
 /// The number of panels in a row.
 const COLUMNS: usize = 3;
 /// The name and the colour of each [`Region`], in the order of its variants. They get darker, for printing in grey.
-const REGIONS: [(&str, &str); 3] = [
-    ("stay in the ISR", PALE_BLUE),
-    ("flap (leave and rejoin)", "#e69f00"),
-    ("leave and stay out", RED),
+const REGIONS: [Swatch; 3] = [
+    Swatch::new("stay in the ISR", PALE_BLUE),
+    Swatch::new("flap (leave and rejoin)", "#e69f00"),
+    Swatch::new("leave and stay out", RED),
 ];
-const BEYOND_LIMIT: (&str, &str) = ("fails the expected limit", VERMILION);
-const NO_VALUE: (&str, &str) = ("no value", "#c9b99b");
+const BEYOND_LIMIT: Swatch = Swatch::new("fails the expected limit", VERMILION);
+const NO_VALUE: Swatch = Swatch::new("no value", "#c9b99b");
+/// The range of a metric is divided into at most this many round steps.
+const VALUE_STEPS: f64 = 6.0;
+/// Above this fraction of the colour bar, a cell is dark enough for white text.
+const DARK_FRACTION: f64 = 0.55;
+/// The preferred height of a heat map, and the bounds for that of one cell, in pixels.
+const MAP_HEIGHT: f64 = 260.0;
+const CELL_HEIGHT_MIN: f64 = 5.0;
+const CELL_HEIGHT_MAX: f64 = 30.0;
+/// Neighbouring steps between the values of a key count as equal if they differ by less than this fraction.
+const STEP_TOLERANCE: f64 = 0.1;
+/// A limit above this multiple of the highest value is not drawn, because it would flatten the lines.
+const LIMIT_MULTIPLE_MAX: f64 = 4.0;
+/// The wide intervals of a few seeds would also flatten them, so they are cut off at this multiple.
+const INTERVAL_MULTIPLE_MAX: f64 = 2.0;
+/// Values that span a larger factor get a logarithmic x axis, so that the small ones stay apart.
+const LINEAR_FACTOR_MAX: f64 = 20.0;
+/// The curves of one category stand side by side in this share of its width.
+const CATEGORY_SHARE: f64 = 0.6;
+
+/// A colour of a heat map that the legend explains.
+#[derive(Clone, Copy)]
+struct Swatch {
+    name: &'static str,
+    colour: &'static str,
+}
+
+impl Swatch {
+    const fn new(name: &'static str, colour: &'static str) -> Self {
+        Swatch { name, colour }
+    }
+
+    fn legend_entry(self) -> Series {
+        Series::new(self.name, self.colour, Data::Spans(ALL, Vec::new()))
+    }
+}
+
+/// The background of one cell of a heat map.
+struct Fill {
+    colour: String,
+    /// Whether text on it must be white.
+    is_dark: bool,
+}
+
+/// How the values of a cell's seeds are combined.
+#[derive(Clone, Copy)]
+enum Aggregate {
+    /// The maximum or the mean, whichever the metric is usually shown by.
+    Usual,
+    /// The mean, whatever the metric.
+    Mean,
+}
 
 /// Builds the heat maps and the line charts of a sweep. A metric that is equal in all cells gets none.
 pub(super) fn figures(grid: &Grid<'_>) -> Vec<Figure> {
-    let own_point = (grid.keys.len() > 1).then(|| grid.own_point()).flatten();
+    let own_point = if grid.keys.len() > 1 {
+        grid.own_point()
+    } else {
+        None
+    };
     let own_point = own_point.as_deref();
+
     let figures = grid.metrics().into_iter().flat_map(|metric| {
         let format = |value| wording::value(metric, value);
         let plot = || MetricPlot::new(grid, metric, |cell| Estimate::of(cell, metric), &format);
@@ -43,6 +105,7 @@ pub(super) fn figures(grid: &Grid<'_>) -> Vec<Figure> {
         };
         [plot().heat_map(own_point), lines]
     });
+
     [regions(grid, own_point)]
         .into_iter()
         .chain(figures)
@@ -56,17 +119,20 @@ fn regions(grid: &Grid<'_>, own_point: Option<&[usize]>) -> Option<Figure> {
     if !grid.has_regions() {
         return None;
     }
+
     // The value is an index into `REGIONS`.
     let region = |cell: &CellResult| Estimate {
-        value: Region::of(cell).map(|it| f64::from(it as u8)),
+        value: Region::of(cell).map(|region| f64::from(region as u8)),
         interval: None,
     };
-    let format = |region: f64| format!("followers {}", REGIONS[region as usize].0);
+    let format = |region: f64| format!("followers {}", REGIONS[region as usize].name);
     let plot = MetricPlot::new(grid, Statistic::FLAPPED, region, &format);
-    let mut map = plot.map(own_point, |region| {
-        (REGIONS[region as usize].1.into(), false)
+    let mut map = plot.map(own_point, |region| Fill {
+        colour: REGIONS[region as usize].colour.into(),
+        is_dark: false,
     })?;
-    map.legend.splice(..0, REGIONS.map(swatch));
+
+    map.legend.splice(..0, REGIONS.map(Swatch::legend_entry));
     map.caption.insert(
         0,
         "The ISR is the set of in-sync replicas. map.csv has the plotted values.".into(),
@@ -84,10 +150,11 @@ fn description(metric: Statistic) -> String {
     let doc = wording::doc(metric);
     let ends = [". ", ": ", "; ", " (", ", within "]
         .into_iter()
-        .filter_map(|it| doc.find(it));
+        .filter_map(|separator| doc.find(separator));
     let mut clause = doc[..ends.min().unwrap_or(doc.len())]
         .trim_end_matches('.')
         .to_owned();
+
     // An abbreviation keeps its capital.
     if let [b'A'..=b'Z', b'a'..=b'z', ..] = clause.as_bytes() {
         clause[..1].make_ascii_lowercase();
@@ -97,9 +164,9 @@ fn description(metric: Statistic) -> String {
 
 /// Profiles whose results are equal in every cell.
 struct ProfileGroup {
-    /// Separated by commas.
+    /// The names of the profiles, separated by commas.
     names: String,
-    /// By the coordinates of the cell: the index of each key's value.
+    /// The estimate of each cell, by its point.
     values: ByPoint<Estimate>,
     /// Whether the mean is the same in every cell.
     is_constant: bool,
@@ -109,9 +176,10 @@ struct ProfileGroup {
 struct MetricPlot<'a> {
     grid: &'a Grid<'a>,
     metric: Statistic,
+    /// Formats a value with its unit.
     format: &'a dyn Fn(f64) -> String,
-    /// A note describes each group whose mean is the same in every cell. Such groups are here only
-    /// for comparison with one that varies, and only if all fit into one row.
+    /// The profiles to draw. A constant group has a note instead. It is drawn only for comparison with
+    /// a group that varies, and only if all groups fit into one row.
     groups: Vec<ProfileGroup>,
     /// Sentences for the caption.
     notes: Vec<String>,
@@ -122,27 +190,30 @@ struct MetricPlot<'a> {
 }
 
 impl<'a> MetricPlot<'a> {
+    /// Collects the values of a metric. `estimate` reads the value of one cell.
     fn new(
         grid: &'a Grid<'a>,
         metric: Statistic,
         estimate: impl Fn(&CellResult) -> Estimate,
         format: &'a dyn Fn(f64) -> String,
     ) -> Self {
-        let (mut groups, mut notes) = (Vec::new(), Vec::new());
+        let mut groups = Vec::new();
+        let mut notes = Vec::new();
         for (values, names) in grid.by_profile(&estimate) {
             let constant = values
                 .values()
                 .map(|estimate| estimate.value)
                 .all_equal_value()
                 .ok();
-            notes.extend(constant.map(|value| {
-                format!(
+            if let Some(value) = constant {
+                notes.push(format!(
                     "Under {}, the result is the same everywhere: {}.",
                     human::listed(&names),
-                    value.map_or(NO_VALUE.0.into(), format)
-                )
-            }));
-            if constant != Some(None) {
+                    value.map_or(NO_VALUE.name.into(), format)
+                ));
+            }
+            let has_any_value = constant != Some(None);
+            if has_any_value {
                 groups.push(ProfileGroup {
                     names: names.join(", "),
                     values,
@@ -150,11 +221,14 @@ impl<'a> MetricPlot<'a> {
                 });
             }
         }
+
         if groups.len() > COLUMNS || groups.iter().all(|group| group.is_constant) {
             groups.retain(|group| !group.is_constant);
         }
+
         let Results { plan, cells, .. } = grid.results;
         let range = extent(cells.iter().filter_map(|cell| estimate(cell).value));
+        // A limit applies to the whole figure only if its expectation was checked in every cell.
         let expectations = plan.scenario.expectations().iter().filter(|expectation| {
             let checked = grid
                 .results
@@ -162,8 +236,9 @@ impl<'a> MetricPlot<'a> {
             checked.filter_map(|total| total.cell).dedup().count() == cells.len()
         });
         let limits = expectations
-            .filter_map(|it| it.bounds(metric.metric()?.id))
+            .filter_map(|expectation| expectation.bounds(metric.metric()?.id))
             .collect();
+
         MetricPlot {
             grid,
             metric,
@@ -176,7 +251,7 @@ impl<'a> MetricPlot<'a> {
     }
 
     fn scale(&self) -> Scale {
-        match self.metric.metric().map(|it| it.unit) {
+        match self.metric.metric().map(|metric| metric.unit) {
             Some(Unit::Milliseconds | Unit::Moment) => Scale::Time,
             None => Scale::Share,
             _ => Scale::Count,
@@ -189,31 +264,34 @@ impl<'a> MetricPlot<'a> {
         (low, if high > low { high } else { 1.0 })
     }
 
+    /// Returns the finite ends of the expected limits.
     fn bounds(&self) -> impl Iterator<Item = f64> {
         self.limits
             .iter()
-            .flat_map(|it| [it.0, it.1])
-            .filter(|it| it.is_finite())
+            .flat_map(|&(low, high)| [low, high])
+            .filter(|bound| bound.is_finite())
             .dedup()
     }
 
     /// Returns the title of the y axis or the colour bar. The ticks have the unit.
-    fn value_title(&self, is_maximum: bool) -> String {
+    fn value_title(&self, aggregate: Aggregate) -> String {
+        let is_maximum = matches!(aggregate, Aggregate::Usual) && wording::is_maximum(self.metric);
         match self.metric {
             Statistic::Share(_) => "percentage of runs".to_owned(),
             metric => description(metric) + &self.grid.over_seeds(metric, is_maximum),
         }
     }
 
-    /// `skipped` counts the panels that were not built.
-    fn figure(mut self, kind: &str, panels: Vec<Panel>, skipped: usize) -> Figure {
+    /// Creates a figure whose file name starts with `prefix`. `skipped` counts the panels that were not built.
+    fn figure(mut self, prefix: &str, panels: Vec<Panel>, skipped: usize) -> Figure {
         let (panels, omitted) = spread(panels, PANELS_MAX);
-        if let omitted @ 1.. = omitted + skipped {
+        let omitted = omitted + skipped;
+        if omitted > 0 {
             self.notes
                 .push(format!("{omitted} more panels are in cells.csv."));
         }
         Figure {
-            name: format!("{kind}-{}", self.metric.name()),
+            name: format!("{prefix}-{}", self.metric.name()),
             title: description(self.metric),
             panels,
             caption: self.notes,
@@ -224,95 +302,72 @@ impl<'a> MetricPlot<'a> {
     /// Builds a map with a colour bar, which ends at round values.
     fn heat_map(self, own_point: Option<&[usize]>) -> Option<Figure> {
         let (low, high) = self.scale_range();
-        let (step, format) = self.scale().step((low, high), 6.0);
-        let (first, last) = ((low / step).floor(), (high / step).ceil());
+        let (step, format) = self.scale().step((low, high), VALUE_STEPS);
+        // The ends of the bar, in steps from 0.
+        let first = (low / step).floor();
+        let last = (high / step).ceil();
         let fraction = |value: f64| (value / step - first) / (last - first);
-        let ticks = (first as i32..=last as i32).map(|it| f64::from(it) * step);
+        let ticks = (first as i32..=last as i32).map(|index| f64::from(index) * step);
         let colour_bar = ColourBar {
-            title: self.value_title(wording::is_maximum(self.metric)),
-            ticks: ticks.map(|it| (fraction(it), format(it))).collect(),
+            title: self.value_title(Aggregate::Usual),
+            ticks: ticks.map(|tick| (fraction(tick), format(tick))).collect(),
+        };
+
+        let paint = |value: f64| Fill {
+            colour: heat(fraction(value)),
+            is_dark: fraction(value) > DARK_FRACTION,
         };
         Some(Figure {
             colour_bar: Some(colour_bar),
-            ..self.map(own_point, |it| (heat(fraction(it)), fraction(it) > 0.55))?
+            ..self.map(own_point, paint)?
         })
     }
 
-    /// Draws a panel for each profile group and each combination of the keys before the last two. Equal panels are merged.
+    /// Builds a map over the last two keys; `None` with fewer keys. `paint` chooses the background for a value.
     ///
-    /// `paint` returns the colour of a value, and whether it is dark.
-    fn map(
-        mut self,
-        own_point: Option<&[usize]>,
-        paint: impl Fn(f64) -> (String, bool),
-    ) -> Option<Figure> {
+    /// Each profile group has a panel for each combination of the other keys. Equal panels are merged.
+    fn map(mut self, own_point: Option<&[usize]>, paint: impl Fn(f64) -> Fill) -> Option<Figure> {
         let (other_keys, [up, across]) = self.grid.keys.split_last_chunk()?;
-        let [(y_title, y_labels), (x_title, x_labels)] =
-            [up, across].map(|key| key.axis(key.has_equal_ratios()));
+        let (y_title, y_labels) = up.axis(up.has_equal_ratios());
+        let (x_title, x_labels) = across.axis(across.has_equal_ratios());
+
         // Rows count from the top, and values grow upwards.
         let rows = up.ascending().into_iter().rev().collect_vec();
         let y = Scale::categories(y_labels.into_iter().rev());
         let columns = across.ascending();
-        let height = (260.0 / rows.len() as f64).clamp(5.0, 30.0) * rows.len() as f64;
+        let cell_height = (MAP_HEIGHT / rows.len() as f64).clamp(CELL_HEIGHT_MIN, CELL_HEIGHT_MAX);
+        let height = cell_height * rows.len() as f64;
+
         let (combinations, skipped) = combinations(other_keys);
         let skipped = skipped * self.groups.len();
-        let maps = self
-            .groups
-            .iter()
-            .cartesian_product(&combinations)
-            .map(|(group, fixed)| {
-                let cells = rows
-                    .iter()
-                    .enumerate()
-                    .cartesian_product(columns.iter().enumerate());
-                let cells = cells.map(|((y, &row), (x, &column))| {
+        let mut maps = Vec::new();
+        for (group, fixed) in self.groups.iter().cartesian_product(&combinations) {
+            let mut cells = Vec::new();
+            for (y, &row) in rows.iter().enumerate() {
+                for (x, &column) in columns.iter().enumerate() {
                     let point = [fixed.as_slice(), &[row, column]].concat();
+                    let value = estimate_at(&group.values, &point).value;
                     let is_marked = own_point == Some(&point);
-                    self.cell(
-                        (x as f64, y as f64),
-                        group.at(&[&point]).value,
-                        is_marked,
-                        &paint,
-                    )
-                });
-                let settings = other_keys
-                    .iter()
-                    .zip(fixed)
-                    .map(|(key, &value)| format!(", {} = {}", key.title, key.values[value]))
-                    .join("");
-                (
-                    Row {
-                        height,
-                        ..Row::new(&y_title, y.clone(), cells)
-                    },
-                    group.names.clone() + &settings,
-                )
-            });
+                    cells.push(self.cell((x as f64, y as f64), value, is_marked, &paint));
+                }
+            }
+
+            let mut name = group.names.clone();
+            for (key, &value) in other_keys.iter().zip(fixed) {
+                name += &format!(", {} = {}", key.title, key.values[value]);
+            }
+            let map = Row {
+                height,
+                ..Row::new(&y_title, y.clone(), cells)
+            };
+            maps.push((map, name));
+        }
         let panels = grouped(maps)
             .into_iter()
             .map(|(row, names)| panel(names.join("; "), row))
             .collect();
-        if !self.limits.is_empty() {
-            self.notes.push(format!(
-                "* Beyond the expected limit of {}.",
-                human::listed(self.bounds().map(self.format))
-            ));
-        }
-        let is_to_scale = |key: &Quantity| {
-            let numbers = key
-                .numbers
-                .iter()
-                .flatten()
-                .copied()
-                .sorted_by(f64::total_cmp);
-            let mut steps = numbers.tuple_windows().map(|(a, b, c)| (c - b) / (b - a));
-            key.has_equal_ratios() || steps.all(|ratio| (ratio - 1.0).abs() < 0.1)
-        };
-        for (name, key) in [("x", across), ("y", up)] {
-            if !is_to_scale(key) {
-                self.notes.push(format!("The {name} axis is not to scale."));
-            }
-        }
+
+        self.add_map_notes(across, up);
         let mut figure = Figure {
             x: Scale::categories(x_labels),
             x_title,
@@ -321,74 +376,83 @@ impl<'a> MetricPlot<'a> {
             columns: COLUMNS,
             ..self.figure("heat-map", panels, skipped)
         };
-        let mut cells = figure.panels.iter().flat_map(|it| &it.rows[0].series);
-        for entry in [BEYOND_LIMIT, NO_VALUE] {
-            if cells.clone().any(|cell| cell.colour == entry.1) {
-                figure.legend.push(swatch(entry));
-            }
-        }
-        let marked = cells.find(|it| {
-            matches!(
-                it.data,
-                Data::Cell {
-                    is_marked: true,
-                    ..
-                }
-            )
-        });
-        let entry = marked.map(|it| {
-            Series::new(
-                "the scenario's original setting",
-                "#ffffff",
-                it.data.clone(),
-            )
-        });
-        figure.legend.extend(entry);
+        add_map_legend(&mut figure);
         Some(figure)
     }
 
+    /// Explains the mark of a violated limit, and warns of each axis whose equal cells stand for unequal steps.
+    fn add_map_notes(&mut self, across: &Quantity, up: &Quantity) {
+        if !self.limits.is_empty() {
+            let bounds = human::listed(self.bounds().map(self.format));
+            self.notes
+                .push(format!("* Beyond the expected limit of {bounds}."));
+        }
+        for (name, key) in [("x", across), ("y", up)] {
+            if !is_to_scale(key) {
+                self.notes.push(format!("The {name} axis is not to scale."));
+            }
+        }
+    }
+
+    /// Builds one square of a map. `is_marked` says that it is at the own point.
     fn cell(
         &self,
         at: (f64, f64),
         value: Option<f64>,
         is_marked: bool,
-        paint: impl Fn(f64) -> (String, bool),
+        paint: impl Fn(f64) -> Fill,
     ) -> Series {
-        let data = |text, is_dark| Data::Cell {
+        let is_beyond = |value: f64| {
+            self.limits
+                .iter()
+                .any(|&(low, high)| value < low || value > high)
+        };
+        let (text, fill) = match value {
+            None => (
+                "–".to_owned(),
+                Fill {
+                    colour: NO_VALUE.colour.into(),
+                    is_dark: false,
+                },
+            ),
+            Some(value) if is_beyond(value) => (
+                (self.format)(value) + "*",
+                Fill {
+                    colour: BEYOND_LIMIT.colour.into(),
+                    is_dark: true,
+                },
+            ),
+            Some(value) => ((self.format)(value), paint(value)),
+        };
+
+        let data = Data::Cell {
             at,
             value,
             text,
-            is_dark,
+            is_dark: fill.is_dark,
             is_marked,
         };
-        let Some(value) = value else {
-            return Series::new("", NO_VALUE.1, data("–".into(), false));
-        };
-        let is_beyond = self.limits.iter().any(|it| value < it.0 || value > it.1);
-        let (colour, is_dark) = if is_beyond {
-            (BEYOND_LIMIT.1.to_owned(), true)
-        } else {
-            paint(value)
-        };
-        let text = (self.format)(value) + if is_beyond { "*" } else { "" };
-        Series::new("", &colour, data(text, is_dark))
+        Series::new("", &fill.colour, data)
     }
 
-    /// Builds the plot of a line chart, with the expected limits. `is_maximum` says that the curves are not means.
-    fn row(&self, is_maximum: bool, curves: impl Iterator<Item = Series>) -> Row {
-        // A limit far above all values would flatten them.
-        let limits = || self.bounds().filter(|&it| it <= 4.0 * self.range.1);
-        // So would the wide intervals of a few seeds.
-        let cap = limits().fold(2.0 * self.range.1, f64::max);
-        let limits = limits().map(|it| Series::new("expected limit", INK, Data::Limit(it)));
+    /// Builds the plot of a line chart, with the expected limits.
+    fn row(&self, aggregate: Aggregate, curves: impl Iterator<Item = Series>) -> Row {
+        let (_, highest) = self.range;
+        let limits = || {
+            self.bounds()
+                .filter(move |&bound| bound <= LIMIT_MULTIPLE_MAX * highest)
+        };
+        let cap = limits().fold(INTERVAL_MULTIPLE_MAX * highest, f64::max);
+        let limits = limits().map(|bound| Series::new("expected limit", INK, Data::Limit(bound)));
+
         // The axis reaches the next round value.
-        let (step, _) = self.scale().step(self.scale_range(), 6.0);
+        let (step, _) = self.scale().step(self.scale_range(), VALUE_STEPS);
         Row {
-            includes: (0.0, (self.range.1 / step).ceil() * step),
+            includes: (0.0, (highest / step).ceil() * step),
             height: 160.0,
             cap,
             ..Row::new(
-                &self.value_title(is_maximum),
+                &self.value_title(aggregate),
                 self.scale(),
                 curves.chain(limits),
             )
@@ -415,9 +479,11 @@ impl<'a> MetricPlot<'a> {
             });
         let panels = vec![panel(
             group.names.clone(),
-            self.row(wording::is_maximum(self.metric), curves),
+            self.row(Aggregate::Usual, curves),
         )];
-        if let omitted @ 1.. = omitted + skipped {
+
+        let omitted = omitted + skipped;
+        if omitted > 0 {
             self.notes
                 .push(format!("{omitted} more lines are in cells.csv."));
         }
@@ -425,13 +491,11 @@ impl<'a> MetricPlot<'a> {
         Some(axis.finish(self.figure("lines", panels, 0), legend_title))
     }
 
-    /// Draws the means of each profile, and below them their paired differences from the first.
-    /// Each combination of the keys that are not on the x axis has a panel.
-    fn differences(mut self) -> Option<Figure> {
+    /// Returns the mean of each cell, by profile. The profiles of one point have consecutive cell numbers.
+    fn means(&self) -> Vec<ByPoint<Estimate>> {
         let results = self.grid.results;
         let profiles = &results.plan.profiles;
         let mut values = vec![ByPoint::new(); profiles.len()];
-        let mut differences = values.clone();
         for number in 0..results.plan.cells() {
             if let Some(cell) = results.cell(number) {
                 values[number % profiles.len()].insert(
@@ -440,6 +504,14 @@ impl<'a> MetricPlot<'a> {
                 );
             }
         }
+        values
+    }
+
+    /// Returns the mean difference of each cell from the first profile's, by profile.
+    fn paired_differences(&self) -> Vec<ByPoint<Estimate>> {
+        let results = self.grid.results;
+        let profiles = &results.plan.profiles;
+        let mut differences = vec![ByPoint::new(); profiles.len()];
         for comparison in &results.differences {
             let pairs = comparison.metric(self.metric);
             let estimate = Estimate {
@@ -449,6 +521,16 @@ impl<'a> MetricPlot<'a> {
             differences[comparison.cell % profiles.len()]
                 .insert(self.grid.point_of(comparison.cell), estimate);
         }
+        differences
+    }
+
+    /// Draws the means of each profile, and below them their paired differences from the first.
+    /// Each combination of the keys that are not on the x axis has a panel.
+    fn differences(mut self) -> Option<Figure> {
+        let results = self.grid.results;
+        let profiles = &results.plan.profiles;
+        let means = self.means();
+        let differences = self.paired_differences();
 
         // A replay has no comparisons, and no varied keys.
         let differ = results
@@ -474,8 +556,8 @@ impl<'a> MetricPlot<'a> {
                 }))
             };
 
-            // The line at 0 has the colour of the baseline.
-            let mut series = vec![Series::new("", LINES[0].0, Data::Limit(0.0))];
+            let (baseline_colour, _) = LINES[0];
+            let mut series = vec![Series::new("", baseline_colour, Data::Limit(0.0))];
             series.extend(curves(&differences));
             let below = Row {
                 height: 110.0,
@@ -487,7 +569,7 @@ impl<'a> MetricPlot<'a> {
                 settings.map(|(key, &value)| format!("{} = {}", key.title, key.values[value]));
             Panel {
                 title: settings.join(", "),
-                rows: vec![self.row(false, curves(&values).into_iter()), below],
+                rows: vec![self.row(Aggregate::Mean, curves(&means).into_iter()), below],
                 ..Panel::default()
             }
         });
@@ -514,7 +596,7 @@ impl<'a> MetricPlot<'a> {
 
 /// The x axis of a line chart. Without varied keys it has one category, which has no name.
 struct XAxis<'a> {
-    /// The key on the axis, after its position among all keys.
+    /// The position among all keys of the key on the axis, and that key.
     key: Option<(usize, &'a Quantity)>,
     other_keys: Vec<&'a Quantity>,
     /// The x of each value, in ascending order.
@@ -524,7 +606,7 @@ struct XAxis<'a> {
 }
 
 impl<'a> XAxis<'a> {
-    /// Prefers the last key that has several numbers.
+    /// Chooses the key for the axis. Prefers the last key that has several numbers.
     fn of(grid: &'a Grid<'_>) -> Self {
         let mut other_keys = grid.keys.iter().collect_vec();
         let position = other_keys
@@ -543,7 +625,7 @@ impl<'a> XAxis<'a> {
 
     /// Returns the estimates along the axis. `fixed` has the index of a value of each other key.
     fn estimates(&self, values: &ByPoint<Estimate>, fixed: &[usize]) -> Vec<Estimate> {
-        let at = |point: &[usize]| values.get(point).copied().unwrap_or_default();
+        let at = |point: &[usize]| estimate_at(values, point);
         let Some((position, key)) = self.key else {
             return vec![at(&[])];
         };
@@ -568,22 +650,24 @@ impl<'a> XAxis<'a> {
 
     /// Adds the axis, the legend and the notes on lines to a figure.
     fn finish(self, mut figure: Figure, legend_title: String) -> Figure {
-        let rows = || figure.panels.iter().flat_map(|panel| &panel.rows);
-        let series = || rows().flat_map(|row| &row.series);
-        let lines =
-            series().filter(|line| matches!(line.data, Data::Line { .. }) && !line.name.is_empty());
+        let lines = figure.series().filter(|series| series.is_named_line());
         let legend = lines.unique_by(|line| &line.name).cloned().collect();
 
         let are_equal = |[first, second]: [&Series; 2]| {
             matches!(first.data, Data::Points(..)) && first.data == second.data
         };
-        if rows().any(|row| row.series.iter().array_combinations().any(are_equal)) {
+        let has_equal_lines = figure
+            .rows()
+            .any(|row| row.series.iter().array_combinations().any(are_equal));
+        if has_equal_lines {
             figure
                 .caption
                 .push("Some lines are equal, and cover each other.".into());
         }
-        if series().any(|series| matches!(&series.data, Data::Intervals(bars) if !bars.is_empty()))
-        {
+        let has_error_bars = figure
+            .series()
+            .any(|series| matches!(&series.data, Data::Intervals(bars) if !bars.is_empty()));
+        if has_error_bars {
             figure
                 .caption
                 .push("Error bars are 95 % confidence intervals.".into());
@@ -595,6 +679,7 @@ impl<'a> XAxis<'a> {
         };
         let first = self.x[0];
         let last = self.x[self.x.len() - 1];
+        // The padding keeps the outer points off the edges. A category needs half its width.
         let padding = if last > first && !self.has_categories {
             (last - first) * 0.03
         } else {
@@ -613,14 +698,34 @@ impl<'a> XAxis<'a> {
     }
 }
 
-impl ProfileGroup {
-    /// Returns the estimate of the cell whose coordinates are these parts, joined.
-    fn at(&self, parts: &[&[usize]]) -> Estimate {
-        self.values
-            .get(&parts.concat())
-            .copied()
-            .unwrap_or_default()
+/// Returns the estimate at a point, or one without a value if the cell has no result.
+fn estimate_at(values: &ByPoint<Estimate>, point: &[usize]) -> Estimate {
+    values.get(point).copied().unwrap_or_default()
+}
+
+/// Whether evenly spaced cells show a key's values faithfully: they have equal ratios, or nearly equal steps.
+fn is_to_scale(key: &Quantity) -> bool {
+    let numbers = key.numbers.iter().flatten().copied();
+    let mut step_ratios = numbers
+        .sorted_by(f64::total_cmp)
+        .tuple_windows()
+        .map(|(low, middle, high)| (high - middle) / (middle - low));
+    key.has_equal_ratios() || step_ratios.all(|ratio| (ratio - 1.0).abs() < STEP_TOLERANCE)
+}
+
+/// Explains the special colours and the frame of a map, if its cells have them.
+fn add_map_legend(figure: &mut Figure) {
+    let mut entries = Vec::new();
+    for swatch in [BEYOND_LIMIT, NO_VALUE] {
+        if figure.series().any(|cell| cell.colour == swatch.colour) {
+            entries.push(swatch.legend_entry());
+        }
     }
+    if let Some(cell) = figure.series().find(|cell| cell.is_marked_cell()) {
+        let name = "the scenario's original setting";
+        entries.push(Series::new(name, "#ffffff", cell.data.clone()));
+    }
+    figure.legend.extend(entries);
 }
 
 /// Returns the error bars, the line and the dots of estimates.
@@ -635,25 +740,29 @@ fn curve(
     place: Option<(usize, usize)>,
 ) -> [Series; 3] {
     let (index, count) = place.unwrap_or((0, 1));
-    let width = 0.6 / count as f64;
+    let width = CATEGORY_SHARE / count as f64;
     let shift = width * (index as f64 - (count - 1) as f64 / 2.0);
     let points = || x.iter().map(|x| x + shift).zip(estimates);
-    let bars = points().filter_map(|(x, it)| Some((x, it.interval?.low, it.interval?.high)));
-    let dots = points().filter_map(|(x, it)| Some((x, it.value?)));
-    let half = 0.4 * width;
-    let line = points().flat_map(|(x, it)| match place {
-        Some(_) => vec![(x - half, it.value), (x + half, it.value), (x, None)],
-        None => vec![(x, it.value)],
-    });
-    [
-        Series::new("", style.0, Data::Intervals(bars.collect())),
-        Series::line(name, style, line),
-        Series::new("", style.0, Data::Points(Marker::Dot, dots.collect())),
-    ]
-}
 
-fn swatch((name, colour): (&str, &str)) -> Series {
-    Series::new(name, colour, Data::Spans(ALL, Vec::new()))
+    let bars = points()
+        .filter_map(|(x, estimate)| Some((x, estimate.interval?.low, estimate.interval?.high)));
+    let dots = points().filter_map(|(x, estimate)| Some((x, estimate.value?)));
+    let half = 0.4 * width;
+    let line = points().flat_map(|(x, estimate)| match place {
+        Some(_) => vec![
+            (x - half, estimate.value),
+            (x + half, estimate.value),
+            (x, None),
+        ],
+        None => vec![(x, estimate.value)],
+    });
+
+    let (colour, _) = style;
+    [
+        Series::new("", colour, Data::Intervals(bars.collect())),
+        Series::line(name, style, line),
+        Series::new("", colour, Data::Points(Marker::Dot, dots.collect())),
+    ]
 }
 
 fn panel(title: String, row: Row) -> Panel {
@@ -668,7 +777,7 @@ fn panel(title: String, row: Row) -> Panel {
 /// Without keys there is one combination, which is empty.
 fn combinations<'a>(keys: impl IntoIterator<Item = &'a Quantity>) -> (Vec<Vec<usize>>, usize) {
     let values = keys.into_iter().map(Quantity::ascending);
-    spread(values.multi_cartesian_product().collect(), 10 * PANELS_MAX)
+    spread(values.multi_cartesian_product().collect(), COMBINATIONS_MAX)
 }
 
 /// Returns up to `max` evenly spaced items, including both ends, and the number of the others.
@@ -678,26 +787,32 @@ fn spread<T>(items: Vec<T>, max: usize) -> (Vec<T>, usize) {
     let kept = items
         .into_iter()
         .enumerate()
-        .dedup_by(|a, b| bucket(a.0) == bucket(b.0));
-    (kept.map(|it| it.1).collect(), total.saturating_sub(max))
+        .dedup_by(|(index, _), (next, _)| bucket(*index) == bucket(*next));
+    (
+        kept.map(|(_, kept)| kept).collect(),
+        total.saturating_sub(max),
+    )
 }
 
 /// Returns the x of each value in ascending order, and whether it is a logarithm. It is if the values span
-/// a factor of more than 20, or have equal ratios. Values that are not numbers are evenly spaced.
+/// more than [`LINEAR_FACTOR_MAX`], or have equal ratios. Values that are not numbers are evenly spaced.
 fn positions(key: &Quantity) -> (Vec<f64>, bool) {
-    let Some(numbers) = key.numbers.as_ref().filter(|it| it.len() > 1) else {
+    let Some(numbers) = key.numbers.as_ref().filter(|numbers| numbers.len() > 1) else {
         return (
             (0..key.values.len()).map(|rank| rank as f64).collect(),
             false,
         );
     };
+
     let x = key
         .ascending()
         .into_iter()
-        .map(|it| numbers[it])
+        .map(|index| numbers[index])
         .collect_vec();
     match x[..] {
-        [low, .., high] if low > 0.0 && (high > 20.0 * low || key.has_equal_ratios()) => {
+        [low, .., high]
+            if low > 0.0 && (high > LINEAR_FACTOR_MAX * low || key.has_equal_ratios()) =>
+        {
             (x.into_iter().map(libm::log10).collect(), true)
         }
         _ => (x, false),

@@ -1,4 +1,8 @@
 //! The timeline of partitions: their leaders, their ISR, and the lag of their followers.
+//!
+//! A cluster can have far more partitions than a figure has panels. So the partitions are ranked by what happened
+//! to them, and one panel stands for each group of similar ones. [`figure`] draws a replay, and [`observed()`]
+//! draws the logs of a real cluster.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -10,8 +14,8 @@ use isrlab_sim::protocol::{IsrProfile, TimeMs};
 use itertools::Itertools;
 
 use super::downtime::{self, PAUSED, STOPPED, without};
-use super::lanes::lanes;
-use super::model::{ALL, Data, Figure, INK, Panel, Row, Series, spans_where};
+use super::lanes::{lanes, periods_with};
+use super::model::{Data, Figure, INK, Panel, Row, Series, by_start};
 use super::replay::{self, BY_NAME, PANELS_MAX, STYLES};
 use super::scale::Scale;
 use crate::human::{self, counted, ms};
@@ -22,59 +26,100 @@ const ISR: &str =
 const RECORD_LAG: &str = "records behind the leader (sampled; peaks can be higher)";
 /// The axis of a lag ends at this multiple of its limit, so that the limit stays visible.
 const LIMIT_MULTIPLE_MAX: f64 = 8.0;
+/// A limit in records above this multiple of the highest lag is not drawn, because it would flatten the lines.
+const PEAK_MULTIPLE_MAX: f64 = 4.0;
+/// The axis of a lag in records reaches at least this, so that a lag of one record looks small.
+const RECORD_AXIS_MIN: f64 = 4.0;
 
-/// Draws one of each group of similar partitions that something happened to, or else the partition with the highest lag.
-pub(crate) fn figure(details: &Details) -> Option<Figure> {
-    let in_runs = |index: usize| details.runs.iter().map(move |run| &run.partitions[index]);
-    let events = |index| {
-        in_runs(index)
-            .map(|it| it.changes() + it.outages.len() as u64)
-            .sum::<u64>()
-    };
-    // For each run: whether records were lost, and the magnitude of the outages.
-    let harms = |index: usize| {
+/// The harm to one partition in one run. A loss ranks above any outage.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Harm {
+    has_loss: bool,
+    /// The binary logarithm of the seconds of all outages; `None` below a second.
+    outage_magnitude: Option<u32>,
+}
+
+impl Harm {
+    /// Returns the harm to the partition with this index in each run.
+    fn in_runs(details: &Details, index: usize) -> impl Iterator<Item = Harm> {
         details.runs.iter().map(move |run| {
             let mut losses = run.summary.history.losses.iter();
             let outages = run.partitions[index].outages.iter();
-            let outage_ns: u64 = outages.map(|it| it.until_ns - it.from_ns).sum();
-            (
-                losses.any(|it| it.partition.index() == index),
-                (outage_ns / 1_000_000_000).checked_ilog2(),
-            )
+            let outage_ns: u64 = outages.map(|outage| outage.until_ns - outage.from_ns).sum();
+            Harm {
+                has_loss: losses.any(|loss| loss.partition.index() == index),
+                outage_magnitude: (outage_ns / 1_000_000_000).checked_ilog2(),
+            }
         })
-    };
-    let log = &details.runs.first()?.log;
-    let total = log.layout.partitions.len();
-    let affected = (0..total).filter(|&index| events(index) > 0).count();
-    // A scenario about mirrors, share groups or timestamps needs no timeline if nothing happened.
-    if affected == 0 && log.series.lags.len() + log.series.timestamps.len() > 0 {
-        return None;
     }
-    let ranked = (0..total).sorted_by_cached_key(|&index| {
+}
+
+/// How much a partition deserves a panel. Earlier fields count more.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Importance {
+    is_affected: bool,
+    worst_harm: Option<Harm>,
+    events: u64,
+    /// The binary logarithm of the highest lag in records: `None` without samples, and `Some(None)` without lag.
+    lag_magnitude: Option<Option<u32>>,
+}
+
+impl Importance {
+    fn of(details: &Details, index: usize) -> Self {
         let samples = details
             .runs
             .iter()
             .flat_map(|run| run.log.samples[index].iter());
         let lags = samples
-            .flat_map(|it| &it.replicas)
-            .map(|it| it.lag_messages);
-        Reverse((
-            events(index) > 0,
-            harms(index).max(),
-            events(index),
-            lags.max().map(|lag| lag.max(0).checked_ilog2()),
-        ))
-    });
+            .flat_map(|sample| &sample.replicas)
+            .map(|replica| replica.lag_messages);
+        let events = count_events(details, index);
+        Importance {
+            is_affected: events > 0,
+            worst_harm: Harm::in_runs(details, index).max(),
+            events,
+            lag_magnitude: lags.max().map(|lag| lag.max(0).checked_ilog2()),
+        }
+    }
+}
+
+/// Counts a partition's ISR changes, elections and phases of outages, in all runs.
+fn count_events(details: &Details, index: usize) -> u64 {
+    let histories = details.runs.iter().map(|run| &run.partitions[index]);
+    histories
+        .map(|history| history.changes() + history.outages.len() as u64)
+        .sum()
+}
+
+/// Draws one of each group of similar partitions that something happened to.
+/// If nothing happened, it draws the partition with the highest lag.
+pub(crate) fn figure(details: &Details) -> Option<Figure> {
+    let log = &details.runs.first()?.log;
+    let total = log.layout.partitions.len();
+    let affected = (0..total)
+        .filter(|&index| count_events(details, index) > 0)
+        .count();
+    // A scenario about mirrors, share groups or timestamps needs no timeline if nothing happened.
+    if affected == 0 && log.series.lags.len() + log.series.timestamps.len() > 0 {
+        return None;
+    }
+
+    let ranked = (0..total).sorted_by_cached_key(|&index| Reverse(Importance::of(details, index)));
+    let end_ns = replay::duration_ns(details);
     let similar = groups(ranked.take(affected.max(1)), |index| {
-        let shapes = in_runs(index).map(|it| shape(it, replay::duration_ns(details)));
-        shapes.zip(harms(index)).collect_vec()
+        let shapes = details
+            .runs
+            .iter()
+            .map(|run| Shape::of(&run.partitions[index], end_ns));
+        shapes.zip(Harm::in_runs(details, index)).collect_vec()
     });
+
     let names = similar
         .iter()
         .take(PANELS_MAX)
-        .map(|&(index, size)| match total {
+        .map(|&Group { first, size }| match total {
             1 => String::new(),
-            _ => title(&log.layout.partitions[index], size),
+            _ => title(&log.layout.partitions[first], size),
         });
     let texts = ("timeline", "leaders, ISR and follower lag");
     let mut figure = replay::figure(
@@ -82,9 +127,10 @@ pub(crate) fn figure(details: &Details) -> Option<Figure> {
         texts,
         names.collect(),
         similar.len(),
-        |run, group| panel(run, similar[group].0),
+        |run, group| panel(run, similar[group].first),
     )?;
     figure.style_by_name(&STYLES);
+
     if total > 1 {
         figure.caption.insert(
             0,
@@ -95,7 +141,7 @@ pub(crate) fn figure(details: &Details) -> Option<Figure> {
     }
     figure.caption.insert(0, ISR.into());
     let mut samples = details.runs.iter().flat_map(|run| &run.log.samples);
-    if samples.any(|it| it.total() > it.iter().count() as u64) {
+    if samples.any(|series| series.total() > series.iter().count() as u64) {
         let note = "The lines skip some samples, but keep the peaks. timeline.csv has all samples.";
         figure.caption.push(note.into());
     }
@@ -109,27 +155,37 @@ pub fn observed(logs: &Logs) -> Option<Figure> {
     let partitions = &logs.history.partitions;
     let end = observed::since_start(logs, period.last_ms).filter(|&end| end > 0)?;
     let (brokers, histories) = observed::partitions(logs);
+
     let ranked = (0..histories.len())
         .filter(|&index| histories[index].changes() > 0 && !brokers[index].is_empty())
         .sorted_by_key(|&index| (Reverse(histories[index].changes()), &partitions[index].name));
     let affected = counted(ranked.len(), "partition");
     let similar = groups(ranked, |index| {
-        let it = &histories[index];
-        let was_offline = it.leaders.iter().any(|it| it.1 == Some(NO_LEADER));
-        (shape(it, end), was_offline)
+        let history = &histories[index];
+        let was_offline = history
+            .leaders
+            .iter()
+            .any(|&(_, leader)| leader == Some(NO_LEADER));
+        (Shape::of(history, end), was_offline)
     });
-    let panels = Vec::from_iter(similar.iter().take(PANELS_MAX).map(|&(index, size)| Panel {
-        title: title(&partitions[index].name, size),
-        summary: summary(&histories[index], ""),
+
+    let shown = similar.iter().take(PANELS_MAX);
+    let panels = Vec::from_iter(shown.map(|&Group { first, size }| Panel {
+        title: title(&partitions[first].name, size),
+        summary: summary(&histories[first], ""),
         rows: vec![logged_lanes(
             logs,
-            &brokers[index],
-            &histories[index],
+            &brokers[first],
+            &histories[first],
             ms(end),
         )],
         ..Panel::default()
     }));
-    (!panels.is_empty()).then(|| Figure {
+    if panels.is_empty() {
+        return None;
+    }
+
+    Some(Figure {
         name: "timeline".into(),
         title: "Leaders and ISR in the logs".into(),
         x_title: format!("time since {}", format_time(period.first_ms)),
@@ -144,22 +200,29 @@ pub fn observed(logs: &Logs) -> Option<Figure> {
     })
 }
 
+/// Builds the lanes of a real partition, up to `end` in milliseconds.
 /// Logs do not show what producers experienced, so the last lane has the time without a leader.
 fn logged_lanes(logs: &Logs, brokers: &[i32], history: &PartitionHistory, end: f64) -> Row {
-    let led_by = |broker| {
-        let leaders = history.leaders.iter();
-        spans_where(leaders.map(|it| (ms(it.0), it.1 == Some(broker))), end)
-    };
-    let (mut leaderless, mut down) = (led_by(NO_LEADER), Vec::new());
+    let led_by = |broker: i32| periods_with(&history.leaders, Some(broker), end);
+
+    // A partition also has no leader while its elected one is down.
+    let mut leaderless = led_by(NO_LEADER);
+    let mut down = Vec::new();
     for (slot, &broker) in brokers.iter().enumerate() {
         let periods = downtime::logged(logs, history, slot, broker, end);
         let running = without(vec![(0.0, end)], &periods);
         leaderless.extend(without(led_by(broker), &running));
         down.push(periods);
     }
-    leaderless.sort_by(|a, b| a.0.total_cmp(&b.0));
-    let leaderless = leaderless.chunk_by(|a, b| a.1 == b.0);
-    let leaderless = leaderless.map(|parts| (parts[0].0, parts[parts.len() - 1].1));
+
+    leaderless.sort_by(by_start);
+    let adjacent = leaderless.chunk_by(|(_, until), (next_from, _)| until == next_from);
+    let leaderless = adjacent.map(|parts| {
+        let (from, _) = parts[0];
+        let (_, until) = parts[parts.len() - 1];
+        (from, until)
+    });
+
     lanes(
         brokers,
         history,
@@ -169,25 +232,54 @@ fn logged_lanes(logs: &Logs, brokers: &[i32], history: &PartitionHistory, end: f
     )
 }
 
-/// Returns a key that is equal for similar partitions.
-fn shape(it: &PartitionHistory, end_ns: u64) -> impl Ord + use<> {
-    let tenth = it.first_shrink_ns.map(|at| at / (end_ns / 10).max(1));
-    let outages = it.joined_outages().count();
-    (it.shrinks, it.expands, it.elections, outages, tenth)
+/// The outline of a partition's history. Similar partitions have the same one.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Shape {
+    shrinks: u64,
+    expands: u64,
+    elections: u64,
+    outages: usize,
+    /// The tenth of the run in which the ISR first shrank, from 0.
+    first_shrink_tenth: Option<u64>,
 }
 
-/// Groups partitions by a key. Returns the first one and the size of each group, in the order of `ranked`.
-fn groups<K: Ord>(
-    ranked: impl Iterator<Item = usize>,
-    key: impl Fn(usize) -> K,
-) -> Vec<(usize, usize)> {
-    let mut groups = BTreeMap::new();
-    for (rank, index) in ranked.enumerate() {
-        groups.entry(key(index)).or_insert((rank, index, 0)).2 += 1;
+impl Shape {
+    fn of(history: &PartitionHistory, end_ns: u64) -> Self {
+        Shape {
+            shrinks: history.shrinks,
+            expands: history.expands,
+            elections: history.elections,
+            outages: history.joined_outages().count(),
+            first_shrink_tenth: history.first_shrink_ns.map(|at| at / (end_ns / 10).max(1)),
+        }
     }
-    Vec::from_iter(groups.into_values().sorted().map(|it| (it.1, it.2)))
 }
 
+/// Similar partitions, which share a panel.
+struct Group {
+    /// The index of the partition that is drawn.
+    first: usize,
+    size: usize,
+}
+
+/// Groups partition indexes by a key. The groups are in the order of their first members in `ranked`.
+fn groups<K: Ord>(ranked: impl Iterator<Item = usize>, key: impl Fn(usize) -> K) -> Vec<Group> {
+    let mut groups: Vec<Group> = Vec::new();
+    let mut positions = BTreeMap::new();
+    for index in ranked {
+        let position = *positions.entry(key(index)).or_insert(groups.len());
+        if position == groups.len() {
+            groups.push(Group {
+                first: index,
+                size: 0,
+            });
+        }
+        groups[position].size += 1;
+    }
+    groups
+}
+
+/// Names a group after the partition that is drawn.
 fn title(name: impl Display, group_size: usize) -> String {
     match group_size - 1 {
         0 => name.to_string(),
@@ -195,9 +287,9 @@ fn title(name: impl Display, group_size: usize) -> String {
     }
 }
 
+/// Builds the lanes and the lags of one partition. Returns `None` if the run kept no samples.
 fn panel(run: &RunDetails, index: usize) -> Option<Panel> {
     let partition = &run.partitions[index];
-    let samples = run.log.samples.get(index)?;
     let brokers = &run.log.layout.partitions[index].brokers;
     let down = brokers
         .iter()
@@ -206,6 +298,7 @@ fn panel(run: &RunDetails, index: usize) -> Option<Panel> {
     let outages = partition
         .joined_outages()
         .map(|parts| (ms(parts[0].from_ns), ms(parts[parts.len() - 1].until_ns)));
+
     let mut rows = vec![lanes(
         brokers,
         partition,
@@ -213,63 +306,73 @@ fn panel(run: &RunDetails, index: usize) -> Option<Panel> {
         ("outage", outages.collect()),
         run.end_ms(),
     )];
+    rows.extend(lag_rows(run, index)?);
+    rows.retain(|row| !row.series.is_empty());
+
+    let summary = summary(partition, "no replica left the ISR");
+    Some(replay::panel(run, None, summary, rows))
+}
+
+/// Builds the rows with the lags of a partition's followers, and the limit that the profile's ISR rule applies.
+fn lag_rows(run: &RunDetails, index: usize) -> Option<Vec<Row>> {
+    let samples = run.log.samples.get(index)?;
+    let brokers = &run.log.layout.partitions[index].brokers;
     let followers = |title, scale, lag: fn(&ReplicaSample) -> Option<i64>| {
         let lines = brokers.iter().enumerate().map(|(slot, &broker)| {
             let lags = samples.iter().map(|sample| {
-                let follower = sample
-                    .replicas
-                    .get(slot)
-                    .filter(|_| sample.leader != broker);
-                (
-                    ms(sample.at.as_nanos()),
-                    follower.and_then(lag).map(|lag| lag as f64),
-                )
+                // A line has a gap while its broker leads.
+                let value = if sample.leader == broker {
+                    None
+                } else {
+                    sample.replicas.get(slot).and_then(lag)
+                };
+                (ms(sample.at.as_nanos()), value.map(|value| value as f64))
             });
             Series::line(format!("broker {broker}"), BY_NAME, lags)
         });
         Row::new(title, scale, lines)
     };
-    let limited = |mut row: Row, setting, limit: f64| {
-        if !row.series.is_empty() {
-            row.series
-                .push(Series::new(setting, INK, Data::Limit(limit)));
-        }
-        Row {
-            cap: LIMIT_MULTIPLE_MAX * limit.max(1.0),
-            ..row
-        }
-    };
-    let records = followers(RECORD_LAG, Scale::Count, |it| Some(it.lag_messages));
-    let records = Row {
-        includes: (0.0, 4.0),
-        ..records
-    };
+
+    let mut records = followers(RECORD_LAG, Scale::Count, |replica| {
+        Some(replica.lag_messages)
+    });
+    records.includes = (0.0, RECORD_AXIS_MIN);
+
     let settings = &run.spec.replication;
     let records_max = settings.replica_lag_max_messages as f64;
     if !matches!(run.spec.profile.isr_profile, IsrProfile::MaxMessages) {
         let times = followers(
             "time since the leader last counted the follower as caught up",
             Scale::Time,
-            |it| it.lag_ms.map(TimeMs::as_millis),
+            |replica| replica.lag_ms.map(TimeMs::as_millis),
         );
         let limit = ms(settings.replica_lag_time_max.as_nanos());
-        rows.extend([limited(times, "replica.lag.time.max.ms", limit), records]);
-    } else if records_max > 4.0 * records.extent(ALL).1 {
-        // A limit far above all lags would flatten them.
-        rows.push(records);
+        Some(vec![
+            with_limit(times, "replica.lag.time.max.ms", limit),
+            records,
+        ])
+    } else if records_max > PEAK_MULTIPLE_MAX * records.peak() {
+        Some(vec![records])
     } else {
-        rows.push(limited(records, "replica.lag.max.messages", records_max));
+        Some(vec![with_limit(
+            records,
+            "replica.lag.max.messages",
+            records_max,
+        )])
     }
-    rows.retain(|row| !row.series.is_empty());
-    Some(replay::panel(
-        run,
-        None,
-        summary(partition, "no replica left the ISR"),
-        rows,
-    ))
 }
 
-/// `otherwise` is the text for a partition without a shrink.
+/// Adds a line for the limit that `setting` sets, unless the row is empty, and caps the axis.
+fn with_limit(mut row: Row, setting: &str, limit: f64) -> Row {
+    if !row.series.is_empty() {
+        row.series
+            .push(Series::new(setting, INK, Data::Limit(limit)));
+    }
+    row.cap = LIMIT_MULTIPLE_MAX * limit.max(1.0);
+    row
+}
+
+/// Says how often and from when replicas left the ISR. Returns `otherwise` if none did.
 fn summary(partition: &PartitionHistory, otherwise: &str) -> String {
     partition.first_shrink_ns.map_or(otherwise.into(), |first| {
         let first = human::time(ms(first));

@@ -1,4 +1,8 @@
 //! The cells of a sweep by their varied keys, for grids and figures.
+//!
+//! A *varied key* is a setting for which the sweep tries several values. A *point* has the index of one value of each
+//! key. With `a=1,2` and `b=x,y,z`, the point `[1, 0]` means `a=2` and `b=x`. A *cell* has the runs of one profile at
+//! one point, with all seeds.
 
 mod quantity;
 mod region;
@@ -20,10 +24,13 @@ pub(crate) type ByPoint<T> = BTreeMap<Vec<usize>, T>;
 
 /// Without `--plot`, metrics that differ between cells are added up to this number, or one less in a large grid.
 const METRICS_MAX: usize = 3;
+/// A grid with more points takes much of a screen, so reports show less about it.
+const SMALL_GRID_POINTS_MAX: usize = 50;
 
+/// The results of a plan, with its varied keys. A replay is a grid without keys.
 pub(crate) struct Grid<'a> {
     pub results: &'a Results,
-    /// In the order of the plan's axes.
+    /// The varied keys, in the order of the plan's axes.
     pub keys: Vec<Quantity>,
 }
 
@@ -35,6 +42,7 @@ pub(crate) struct Estimate {
 }
 
 impl Estimate {
+    /// Returns the maximum or the mean over the seeds, whichever suits the metric.
     pub(crate) fn of(cell: &CellResult, metric: Statistic) -> Self {
         if wording::is_maximum(metric) {
             Estimate {
@@ -55,7 +63,8 @@ impl Estimate {
         }
     }
 
-    /// Formats it as `6.2 ± 1.2`, as `0.4 (0 to 1.1)` if the interval is not symmetric, or as a dash without a value.
+    /// Formats the estimate as `6.2 ± 1.2`, or as `0.4 (0 to 1.1)` if the interval is not symmetric.
+    /// Without a value it returns a dash.
     pub(crate) fn text(self, metric: Statistic) -> String {
         let format = |value| wording::value(metric, value);
         let Some(value) = self.value else {
@@ -79,7 +88,7 @@ impl<'a> Grid<'a> {
     pub(crate) fn new(results: &'a Results) -> Self {
         let plan = &results.plan;
         let producers = plan.scenario.file().producers.len();
-        let keys = plan.axes.iter().map(|it| Quantity::new(it, producers));
+        let keys = plan.axes.iter().map(|axis| Quantity::new(axis, producers));
         Grid {
             results,
             keys: keys.collect(),
@@ -113,7 +122,8 @@ impl<'a> Grid<'a> {
         point.into_iter().map(|(_, value)| value).collect()
     }
 
-    /// Whether the runs of a cell stand for a value of a varied key. Both are indexes.
+    /// Whether the runs of a cell stand for a value of a varied key. `key` and `value` are indexes.
+    /// If the key cannot affect the cell's profile, they stand for every value.
     pub(crate) fn covers(&self, cell: &CellResult, key: usize, value: usize) -> bool {
         let plan = &self.results.plan;
         let (axis, own) = plan.point(cell.cell)[key];
@@ -129,60 +139,82 @@ impl<'a> Grid<'a> {
             let cell = self.results.cell(number)?;
             Some((&*cell.profile, (self.point_of(number), value(cell))))
         });
-        grouped(
-            grouped(points)
-                .into_iter()
-                .map(|(profile, values)| (BTreeMap::from_iter(values), profile)),
-        )
+        let per_profile = grouped(points).into_iter();
+        grouped(per_profile.map(|(profile, values)| (BTreeMap::from_iter(values), profile)))
     }
 
     /// Whether one grid takes much of a screen.
     pub(crate) fn is_large(&self) -> bool {
-        self.results.plan.points() > 50
+        self.results.plan.points() > SMALL_GRID_POINTS_MAX
     }
 
-    /// Returns the metrics of `--plot` and of the expectations, and then the most serious ones that differ between cells.
+    /// Whether the [`Estimate`] of a metric differs between cells.
+    pub(crate) fn varies(&self, metric: Statistic) -> bool {
+        let cells = self.results.cells.iter();
+        !cells
+            .map(|cell| Estimate::of(cell, metric).value)
+            .all_equal()
+    }
+
+    /// Returns the metrics to show: those of `--plot` and of the expectations.
+    /// Without `--plot`, the most serious ones that differ between cells follow.
     pub(crate) fn metrics(&self) -> Vec<Statistic> {
         let plan = &self.results.plan;
-        let is_checked = |id: CheckId| self.results.about(id).any(|total| total.cell.is_some());
         let expected = plan
             .scenario
             .expectations()
             .iter()
-            .filter(|expectation| is_checked(CheckId::Expectation(expectation.index())));
+            .filter(|expectation| self.has_check(CheckId::Expectation(expectation.index())))
+            .flat_map(|expectation| expectation.metrics())
+            .map(|metric| Statistic::from(metric.id));
         let mut metrics = plan
             .plots
             .iter()
             .copied()
-            .chain(expected.flat_map(|it| it.metrics()).map(|it| it.id.into()))
+            .chain(expected)
             .unique()
             .collect_vec();
-        let is_set = |id| (self.results.cells.iter()).any(|it| it.metric(id).max() > Some(0.0));
-        let has_limits =
-            is_set(MetricId::UtilisationPercentMax) || is_set(MetricId::ThrottledMaxMs);
-        let serious = HEADLINES
-            .iter()
-            .filter(|row| row.harm.is_none() || is_checked(CheckId::Harm(row.metric)));
-        for metric in has_limits
-            .then_some(MetricId::RecoveryMs)
-            .into_iter()
-            .chain(serious.map(|it| it.metric))
-            .map(Statistic::from)
-        {
-            if plan.plots.is_empty()
-                && metrics.len() < METRICS_MAX - usize::from(self.is_large())
-                && !metrics.contains(&metric)
-                && !self
-                    .results
-                    .cells
-                    .iter()
-                    .map(|cell| Estimate::of(cell, metric).value)
-                    .all_equal()
-            {
+        if !plan.plots.is_empty() {
+            return metrics;
+        }
+
+        let room = if self.is_large() {
+            METRICS_MAX - 1
+        } else {
+            METRICS_MAX
+        };
+        for metric in self.serious_metrics() {
+            if metrics.len() < room && !metrics.contains(&metric) && self.varies(metric) {
                 metrics.push(metric);
             }
         }
         metrics
+    }
+
+    /// Returns the metrics of [`HEADLINES`], without the harms that no cell has.
+    /// If the runs used a limited resource or were throttled, the time to recover comes first.
+    fn serious_metrics(&self) -> Vec<Statistic> {
+        let cells = &self.results.cells;
+        let is_positive = |metric: MetricId| {
+            cells
+                .iter()
+                .any(|cell| cell.metric(metric).max() > Some(0.0))
+        };
+
+        let mut metrics = Vec::new();
+        if is_positive(MetricId::UtilisationPercentMax) || is_positive(MetricId::ThrottledMaxMs) {
+            metrics.push(Statistic::from(MetricId::RecoveryMs));
+        }
+        let rows = HEADLINES
+            .iter()
+            .filter(|row| row.harm.is_none() || self.has_check(CheckId::Harm(row.metric)));
+        metrics.extend(rows.map(|row| Statistic::from(row.metric)));
+        metrics
+    }
+
+    /// Whether any cell has a result for this check.
+    fn has_check(&self, id: CheckId) -> bool {
+        self.results.about(id).any(|total| total.cell.is_some())
     }
 
     /// Returns the label of a metric, and its statistic over the seeds.

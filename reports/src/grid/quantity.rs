@@ -1,6 +1,7 @@
 //! Presents a varied key of a sweep as the quantity that a reader thinks in, such as a request rate.
 //!
 //! A *varied key* is a scenario setting for which the sweep tries several values.
+//! For example, `producer.p.arrivals.mean=2ms,100us` is shown as a request rate of 500 and 10,000 per second.
 
 use isrlab_scenarios::Axis;
 use itertools::Itertools;
@@ -9,10 +10,14 @@ use crate::human;
 
 /// The end of the title of a logarithmic axis.
 pub(crate) const LOG_SCALE: &str = ", log scale";
+/// A logarithmic axis must span at least this factor. Over a smaller span it looks much like a linear one.
+const LOG_SPAN_MIN: f64 = 4.0;
+/// A step on a logarithmic axis may differ from the mean step by less than this share, because values are rounded.
+const LOG_STEP_TOLERANCE: f64 = 0.1;
 
 /// A varied key as it is shown on an axis.
 pub(crate) struct Quantity {
-    /// Includes the unit, unless the values do: `request rate (requests/s)`.
+    /// The name, with the unit unless the values have it: `request rate (requests/s)`.
     pub title: String,
     /// The formatted values, in the order of the axis.
     pub values: Vec<String>,
@@ -23,21 +28,27 @@ pub(crate) struct Quantity {
 }
 
 impl Quantity {
-    /// The title names a producer only if the scenario has several `producers`.
+    /// Chooses the title, the unit and the format for a varied key.
+    ///
+    /// `producers` is the number of producers in the scenario. The title names one only if there are several.
     pub(crate) fn new(key: &Axis, producers: usize) -> Quantity {
-        let mut numbers: Option<Vec<f64>> = key.values().iter().map(|it| it.number()).collect();
+        let mut numbers: Option<Vec<f64>> =
+            key.values().iter().map(|value| value.number()).collect();
         let mut converted_column = None;
         let mut format: Option<human::Format> = key.unit().map(|unit| match unit {
             "ms" => human::duration,
             _ => human::count,
         });
+
         let of_producer = |quantity: &str, name: &str, unit: &str| match producers {
             1 => format!("{quantity}{unit}"),
             _ => format!("{quantity} of producer \"{name}\"{unit}"),
         };
         let request_rate = |name| of_producer("request rate", name, " (requests/s)");
-        let is_positive = numbers.iter().flatten().all(|it| *it > 0.0);
+        let is_positive = numbers.iter().flatten().all(|number| *number > 0.0);
+
         let parts = key.key().split('.').collect_vec();
+        // Each arm returns the title. Some also convert the numbers, or change their format.
         let title = match (parts.as_slice(), key.unit()) {
             // The scenario has the time between requests, but people compare rates.
             (["producer", name, "arrivals", "mean" | "interval"], Some("ms")) if is_positive => {
@@ -53,6 +64,7 @@ impl Quantity {
                 converted_column = Some("round_trip_ms".to_owned());
                 "round trip of a fetch".to_owned()
             }
+            // These keys are in bytes per second.
             ([.., "throttled", "rate"] | [.., "network", _] | [.., "disk", "throughput"], None)
             | (
                 [.., "rate" | "bandwidth" | "capacity" | "throughput"] | [.., "network", _],
@@ -62,14 +74,7 @@ impl Quantity {
                 key.key().to_owned()
             }
             (["link", name, "latency", statistic @ ..], Some("ms")) => {
-                let link = match *name {
-                    "follower" => "of followers",
-                    "producer" => "of clients",
-                    "controller" => "to the controller",
-                    "rack" => "between racks",
-                    _ => &format!("of the link \"{name}\""),
-                };
-                statistic.iter().chain(&["one-way latency", link]).join(" ")
+                latency_title(name, statistic)
             }
             (["fault", name, "at"], _) => format!("start of the fault \"{name}\""),
             (["fault", name, "for"], _) => format!("length of the fault \"{name}\""),
@@ -81,9 +86,14 @@ impl Quantity {
             (_, Some("per_s")) => format!("{} (per s)", key.key()),
             _ => key.key().to_owned(),
         };
+
         let values = match numbers.as_ref().zip(format) {
             Some((numbers, format)) => numbers.iter().copied().map(format).collect(),
-            None => key.values().iter().map(|it| it.text().to_owned()).collect(),
+            None => key
+                .values()
+                .iter()
+                .map(|value| value.text().to_owned())
+                .collect(),
         };
         Quantity {
             title,
@@ -100,31 +110,43 @@ impl Quantity {
         let mut labels = Vec::from_iter(
             self.ascending()
                 .into_iter()
-                .map(|it| self.values[it].clone()),
+                .map(|index| self.values[index].clone()),
         );
-        let mut units = self.values.iter().map(|it| Some(it.split_once(' ')?.1));
-        if let (Some(_), Ok(Some(unit))) = (&self.numbers, units.all_equal_value()) {
+
+        let mut units = self
+            .values
+            .iter()
+            .map(|value| value.split_once(' ').map(|(_number, unit)| unit));
+        if self.numbers.is_some()
+            && let Ok(Some(unit)) = units.all_equal_value()
+        {
             title += &format!(" ({unit})");
             for label in &mut labels {
-                label.truncate(label.len() - unit.len() - 1);
+                label.truncate(label.len() - unit.len() - " ".len());
             }
         }
+
         if is_logarithmic {
             title += LOG_SCALE;
         }
         (title, labels)
     }
 
-    /// Whether the values are evenly spaced on a logarithmic axis, apart from rounding, and span a factor of at least 4.
+    /// Whether the values suit a logarithmic axis, as 1, 10 and 100 do.
+    /// At least three must be evenly spaced on it, and span a factor of [`LOG_SPAN_MIN`].
     pub(crate) fn has_equal_ratios(&self) -> bool {
         let numbers = self.numbers.iter().flatten().copied();
         let numbers = numbers.sorted_by(f64::total_cmp).collect_vec();
         let [first, _, .., last] = numbers[..] else {
             return false;
         };
-        let step = libm::log(last / first) / (numbers.len() - 1) as f64;
-        let is_even = |pair: &[f64]| (libm::log(pair[1] / pair[0]) / step - 1.0).abs() < 0.1;
-        first > 0.0 && last >= 4.0 * first && numbers.windows(2).all(is_even)
+
+        let mean_step = libm::log(last / first) / (numbers.len() - 1) as f64;
+        let is_even = |pair: &[f64]| {
+            let step = libm::log(pair[1] / pair[0]);
+            (step / mean_step - 1.0).abs() < LOG_STEP_TOLERANCE
+        };
+        first > 0.0 && last >= LOG_SPAN_MIN * first && numbers.windows(2).all(is_even)
     }
 
     /// Returns the indexes of the values in ascending order. Values that are not numbers keep their order.
@@ -135,6 +157,18 @@ impl Quantity {
         }
         order
     }
+}
+
+/// Returns the title for the key `link.NAME.latency.STATISTIC`, such as `median one-way latency of clients`.
+fn latency_title(name: &str, statistic: &[&str]) -> String {
+    let link = match name {
+        "follower" => "of followers",
+        "producer" => "of clients",
+        "controller" => "to the controller",
+        "rack" => "between racks",
+        _ => &format!("of the link \"{name}\""),
+    };
+    statistic.iter().chain(&["one-way latency", link]).join(" ")
 }
 
 #[cfg(test)]
@@ -178,8 +212,9 @@ mod tests {
             ("a b,c b", "k", "a b|c b"),
         ] {
             let key = Quantity::new(&format!("k={values}").parse().unwrap(), 1);
-            let axis = key.axis(key.has_equal_ratios());
-            assert_eq!((&*axis.0, &*axis.1.join("|")), (title, labels));
+            let (actual_title, actual_labels) = key.axis(key.has_equal_ratios());
+            assert_eq!(actual_title, title);
+            assert_eq!(actual_labels.join("|"), labels);
         }
     }
 }

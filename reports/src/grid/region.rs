@@ -1,4 +1,6 @@
 //! Classifies the cells of a sweep by what happened to the ISR.
+//!
+//! Cells of the same class form a *region* of the sweep's map. `map.csv` names the region of each cell.
 
 use isrlab_runner::{CellResult, Statistic};
 use serde::Serialize;
@@ -16,7 +18,7 @@ pub(crate) enum Region {
 }
 
 impl Region {
-    /// Returns `None` if no run measured ISR changes.
+    /// Classifies a cell. Returns `None` if no run measured ISR changes.
     pub(crate) fn of(cell: &CellResult) -> Option<Region> {
         // A mean has rounding errors, which must not decide a tie.
         let runs_with = |event| {
@@ -25,10 +27,15 @@ impl Region {
         };
         let shrunk = runs_with(Statistic::SHRUNK)?;
         let flapped = runs_with(Statistic::FLAPPED)?;
-        Some(match (2 * shrunk > cell.runs, 2 * flapped > shrunk) {
-            (false, _) => Region::Stays,
-            (true, true) => Region::Flaps,
-            (true, false) => Region::StaysOut,
+
+        let most_shrunk = 2 * shrunk > cell.runs;
+        let most_of_those_flapped = 2 * flapped > shrunk;
+        Some(if !most_shrunk {
+            Region::Stays
+        } else if most_of_those_flapped {
+            Region::Flaps
+        } else {
+            Region::StaysOut
         })
     }
 }

@@ -1,4 +1,11 @@
 //! Explains an event with a chain of causes that leads back to a fault. Times are nanoseconds.
+//!
+//! For example, the chain for an election can be: the controller fenced broker 1; it got no heartbeat from broker 1;
+//! broker 1 stopped; the scenario has a fault at this time. Each `of_*` method of [`Causes`] writes one link,
+//! and calls the method for the event before it.
+//!
+//! An *obstacle* is a state of the brokers that blocks writes, such as a stopped leader. The *ELR* is the set of
+//! eligible leader replicas, which have left the ISR but may still be elected. A broker is given by its `broker.id`.
 
 use std::collections::BTreeMap;
 
@@ -34,7 +41,7 @@ pub(crate) fn explain_timeout(kind: BrokerChangeKind, spec: &ClusterSpec) -> Opt
 /// A finished run.
 #[derive(Clone, Copy)]
 pub struct LoggedRun<'a> {
-    /// Steps about single batches need [`RunLog::with_writes`].
+    /// The events of the run. Steps about single batches need [`RunLog::with_writes`].
     pub log: &'a RunLog,
     /// The cluster that was simulated.
     pub spec: &'a ClusterSpec,
@@ -44,16 +51,27 @@ pub struct LoggedRun<'a> {
     pub summary: &'a RunSummary,
 }
 
-/// Each `of_*` method returns sentences, the immediate cause first.
+/// An index of a run's events, in which causes are looked up.
+///
+/// Each `of_*` method explains an event at the time `at`. It returns sentences, the immediate cause first.
 pub(super) struct Causes<'a> {
     pub run: LoggedRun<'a>,
     pub partitions: Vec<PartitionHistory>,
     incidents: Vec<Incident>,
-    /// By fault.
+    /// The occurrences of each fault, by its index.
     occurrences: Vec<Vec<Occurrence>>,
-    /// By partition, each with whether the new leader was in the ELR.
-    elections: Vec<Vec<(u64, &'a LeaderChange, bool)>>,
+    /// The elections of each partition, in order of time.
+    elections: Vec<Vec<Election<'a>>>,
+    /// The changes of each broker, with their times.
     broker_changes: BTreeMap<i32, Vec<(u64, BrokerChangeKind)>>,
+}
+
+#[derive(Clone, Copy)]
+struct Election<'a> {
+    at: u64,
+    change: &'a LeaderChange,
+    /// Whether the new leader was in the ELR.
+    is_from_elr: bool,
 }
 
 /// Returns the immediate cause, followed by the earlier causes that led to it.
@@ -65,9 +83,9 @@ fn name_fault(name: &str) -> String {
     format!("The scenario has a fault at this time: \"{name}\".")
 }
 
-/// Returns the items up to and including a time. They must be in order of time.
-fn up_to<T>(items: &[T], at: u64, time: impl Fn(&T) -> u64) -> &[T] {
-    &items[..items.partition_point(|it| time(it) <= at)]
+/// Returns the events up to and including a time. The events must be in order of time.
+fn up_to<T>(events: &[T], at: u64, time: impl Fn(&T) -> u64) -> &[T] {
+    &events[..events.partition_point(|event| time(event) <= at)]
 }
 
 impl<'a> Causes<'a> {
@@ -82,6 +100,7 @@ impl<'a> Causes<'a> {
             elections: vec![Vec::new(); count],
             broker_changes: BTreeMap::new(),
         };
+
         let mut elrs: Vec<&[i32]> = vec![&[]; count];
         for (at, change) in &run.log.changes {
             let at = at.as_nanos();
@@ -89,38 +108,49 @@ impl<'a> Causes<'a> {
                 Change::Elr {
                     partition, new_elr, ..
                 } => elrs[*partition] = new_elr,
-                Change::Election(it) => {
-                    let is_from_elr = it.to.is_some_and(|id| elrs[it.partition].contains(&id));
-                    causes.elections[it.partition].push((at, it, is_from_elr));
+                Change::Election(change) => {
+                    let is_from_elr = change
+                        .to
+                        .is_some_and(|id| elrs[change.partition].contains(&id));
+                    causes.elections[change.partition].push(Election {
+                        at,
+                        change,
+                        is_from_elr,
+                    });
                 }
-                Change::Broker(it) => causes
+                Change::Broker(change) => causes
                     .broker_changes
-                    .entry(it.broker)
+                    .entry(change.broker)
                     .or_default()
-                    .push((at, it.kind)),
+                    .push((at, change.kind)),
                 _ => {}
             }
         }
         causes
     }
 
-    pub(crate) fn is_from_elr(&self, at: u64, election: &LeaderChange) -> bool {
-        let earlier = up_to(&self.elections[election.partition], at, |it| it.0);
+    /// Whether this election, which happened at `at`, chose a member of the ELR.
+    pub(crate) fn is_from_elr(&self, at: u64, change: &LeaderChange) -> bool {
+        let earlier = up_to(&self.elections[change.partition], at, |election| {
+            election.at
+        });
         earlier
             .iter()
-            .rfind(|it| it.1 == election)
-            .is_some_and(|it| it.2)
+            .rfind(|election| election.change == change)
+            .is_some_and(|election| election.is_from_elr)
     }
 
+    /// Returns the elected leader at this time; `None` if the partition has none.
     pub(crate) fn leader(&self, at: u64, partition: PartitionIndex) -> Option<i32> {
         let leaders = &self.partitions[partition].leaders;
-        up_to(leaders, at, |it| it.0).last()?.1
+        let &(_, leader) = up_to(leaders, at, |&(since, _)| since).last()?;
+        leader
     }
 
     /// Returns the replaced leader that still acts at this time.
     pub(crate) fn stale_leader(&self, at: u64, partition: PartitionIndex) -> Option<StaleLeader> {
         let mut periods = self.partitions[partition].stale_leaders.iter().copied();
-        periods.find(|it| (it.from_ns..it.until_ns).contains(&at))
+        periods.find(|period| (period.from_ns..period.until_ns).contains(&at))
     }
 
     /// Returns the broker's latest change of one of these kinds.
@@ -130,18 +160,21 @@ impl<'a> Causes<'a> {
         broker: i32,
         kinds: &[BrokerChangeKind],
     ) -> Option<(u64, BrokerChangeKind)> {
-        let changes = up_to(self.broker_changes.get(&broker)?, at, |it| it.0);
-        changes.iter().copied().rfind(|it| kinds.contains(&it.1))
+        let changes = up_to(self.broker_changes.get(&broker)?, at, |&(since, _)| since);
+        changes
+            .iter()
+            .copied()
+            .rfind(|(_, kind)| kinds.contains(kind))
     }
 
-    /// Names the faults that affect a broker, if `selects` accepts them with a start and an end.
+    /// Names the faults that affect a broker. `selects` gets the effect, the start and the end of each occurrence.
     fn faults(&self, broker: i32, selects: impl Fn(&Effect, u64, u64) -> bool) -> Vec<String> {
         let faults = self.run.spec.faults.iter().zip(&self.occurrences);
         faults
             .filter(|(fault, occurrences)| {
-                occurrences.iter().any(|it| {
-                    selects(&fault.effect, it.period.0, it.period.1)
-                        && it.scope.affects_broker(broker)
+                occurrences.iter().any(|occurrence| {
+                    selects(&fault.effect, occurrence.start_ns(), occurrence.end_ns())
+                        && occurrence.scope.affects_broker(broker)
                 })
             })
             .map(|(fault, _)| name_fault(&fault.name))
@@ -150,7 +183,9 @@ impl<'a> Causes<'a> {
 
     /// Names the faults that have asked the broker's current process to shut down.
     fn shutdowns(&self, at: u64, broker: i32) -> Vec<String> {
-        let started = self.latest(at, broker, &[Started]).map_or(0, |it| it.0);
+        let started = self
+            .latest(at, broker, &[Started])
+            .map_or(0, |(since, _)| since);
         self.faults(broker, |effect, from, _| {
             effect.stop() == Some(Stop::Shutdown) && (started..=at).contains(&from)
         })
@@ -168,11 +203,8 @@ impl<'a> Causes<'a> {
 
     /// Explains why a broker is down, paused or slow. Returns nothing for a healthy broker.
     fn of_unresponsive(&self, at: u64, broker: i32) -> Vec<String> {
-        let (since, verb) = match self.latest(
-            at,
-            broker,
-            &[Stopped, Paused, ShuttingDown, Unfenced, Resumed],
-        ) {
+        let kinds = [Stopped, Paused, ShuttingDown, Unfenced, Resumed];
+        let (since, verb) = match self.latest(at, broker, &kinds) {
             Some((since, Stopped)) => (since, "stopped"),
             Some((since, Paused)) => (since, "paused"),
             Some((since, ShuttingDown)) => (since, "began to shut down"),
@@ -192,6 +224,7 @@ impl<'a> Causes<'a> {
             .collect()
     }
 
+    /// Explains a step in the lifecycle of a broker. Routine steps, such as a start, get no sentence.
     pub(crate) fn of_broker(&self, at: u64, broker: i32, kind: BrokerChangeKind) -> Vec<String> {
         let ClusterSpec {
             profile,
@@ -207,6 +240,7 @@ impl<'a> Causes<'a> {
         } else {
             ("The controller", "broker")
         };
+
         match kind {
             Halted => vec!["Its log is longer than its leader's (KAFKA-3410).".to_owned()],
             Stopped | Paused | ShuttingDown => self.of_failure(at, broker),
@@ -215,7 +249,8 @@ impl<'a> Causes<'a> {
                 self.of_unresponsive(at, broker),
             ),
             Unfenced => vec![format!(
-                "{coordinator} gets heartbeats from broker {broker} again. The broker may lead partitions and join ISRs."
+                "{coordinator} gets heartbeats from broker {broker} again. \
+                 The broker may lead partitions and join ISRs."
             )],
             Fenced if is_shutting_down || !self.shutdowns(at, broker).is_empty() => because(
                 format!("Broker {broker} asked for a controlled shutdown."),
@@ -228,7 +263,9 @@ impl<'a> Causes<'a> {
                 );
                 because(sentence, self.of_unresponsive(at, broker))
             }
-            _ => Vec::from_iter(explain_timeout(kind, self.run.spec).map(|it| it + ".")),
+            _ => {
+                Vec::from_iter(explain_timeout(kind, self.run.spec).map(|sentence| sentence + "."))
+            }
         }
     }
 
@@ -255,6 +292,7 @@ impl<'a> Causes<'a> {
         }
     }
 
+    /// Explains why the new leader was chosen, and why the partition needed one.
     pub(crate) fn of_election(&self, at: u64, election: &LeaderChange) -> Vec<String> {
         let earlier = match election.by.zip(election.from) {
             Some((by, from)) => self.of_controller(at, by, from),
@@ -266,6 +304,7 @@ impl<'a> Causes<'a> {
         let Some(to) = election.to else {
             return because("No replica that may lead is available.", earlier);
         };
+
         let reason = match election.allowed_by {
             Some(Allowance::RequestedUncleanElection) => {
                 "was not in the ISR. An operator requested an unclean election"
@@ -285,10 +324,16 @@ impl<'a> Causes<'a> {
 
     /// Names the partition's current leader, and explains its election.
     pub(crate) fn of_leader(&self, at: u64, partition: PartitionIndex) -> Vec<String> {
-        let Some(&(since, election, _)) = up_to(&self.elections[partition], at, |it| it.0).last()
+        let earlier = up_to(&self.elections[partition], at, |election| election.at);
+        let Some(&Election {
+            at: since,
+            change: election,
+            ..
+        }) = earlier.last()
         else {
             return self.of_replicas(at, partition);
         };
+
         let leader = election
             .to
             .map_or("No broker".to_owned(), |to| format!("Broker {to}"));
@@ -299,6 +344,7 @@ impl<'a> Causes<'a> {
         )
     }
 
+    /// Explains why a broker removed records from its log.
     pub(crate) fn of_removal(
         &self,
         at: u64,
@@ -321,7 +367,7 @@ impl<'a> Causes<'a> {
         }
     }
 
-    /// Explains the phase of an outage that begins at `at`: first its obstacle, then the other reasons of its episode.
+    /// Explains the phase of an outage that begins at `at`: first its obstacle, then the episode's other reasons.
     pub(crate) fn of_outage(
         &self,
         at: u64,
@@ -362,13 +408,15 @@ impl<'a> Causes<'a> {
         match (reason, self.leader(at, partition)) {
             (Unavailability::WaitsForFollower(broker), leader) => because(
                 format!(
-                    "With acks=all a write waits for the high watermark, and the leader holds that back for broker {broker}."
+                    "With acks=all a write waits for the high watermark, \
+                     and the leader holds that back for broker {broker}."
                 ),
+                // If the follower is healthy, the leader may be the unresponsive one.
                 [broker]
                     .into_iter()
                     .chain(leader)
                     .map(|id| self.of_unresponsive(at, id))
-                    .find(|it| !it.is_empty())
+                    .find(|sentences| !sentences.is_empty())
                     .unwrap_or_default(),
             ),
             (Unavailability::ProducersRetransmit | Unavailability::FollowerRetransmits(_), _) => {
@@ -381,7 +429,8 @@ impl<'a> Causes<'a> {
                 if self.run.spec.profile.high_watermark_frozen_below_min_isr =>
             {
                 because(
-                    "In this version the high watermark does not advance while the ISR is too small. A request that waits for it blocks \
+                    "In this version the high watermark does not advance while the ISR is too small. \
+                     A request that waits for it blocks \
                  its connection, so producers may get no error before request.timeout.ms.",
                     self.of_replicas(at, partition),
                 )
@@ -390,7 +439,7 @@ impl<'a> Causes<'a> {
             // An unfenced broker may not have finished starting.
             (Unavailability::LeaderStopped, Some(leader)) => {
                 let stop = self.latest(at, leader, &[Stopped]);
-                self.of_unresponsive(stop.map_or(at, |it| it.0), leader)
+                self.of_unresponsive(stop.map_or(at, |(since, _)| since), leader)
             }
             (_, Some(leader)) => self.of_unresponsive(at, leader),
         }
@@ -398,14 +447,18 @@ impl<'a> Causes<'a> {
 
     /// Explains why the first batch of a burst failed.
     pub(crate) fn of_burst(&self, burst: &Burst) -> Vec<String> {
-        let (at, partition) = (burst.from.as_nanos(), burst.partition);
+        let at = burst.from.as_nanos();
+        let partition = burst.partition;
         let history = &self.partitions[partition];
-        let is = |error: ProduceError| {
+        let has_error = |error: ProduceError| {
             burst
                 .error
                 .is_some_and(|name| name.starts_with(error.name()))
         };
-        let is_under_min = is(ProduceError::NotEnoughReplicas);
+        let is_under_min = has_error(ProduceError::NotEnoughReplicas);
+
+        // Only a period between the batch's creation and its failure can be the cause.
+        // An obstacle that matches the error is preferred, and then the one with the longest overlap.
         let overlap = |from: u64, until: u64| {
             until
                 .min(at)
@@ -414,19 +467,20 @@ impl<'a> Causes<'a> {
         let outages = history
             .obstacles
             .iter()
-            .filter(|it| overlap(it.from_ns, it.until_ns).is_some());
-        let outage = outages.max_by_key(|it| {
+            .filter(|obstacle| overlap(obstacle.from_ns, obstacle.until_ns).is_some());
+        let outage = outages.max_by_key(|obstacle| {
             (
-                is_under_min && it.reason == Some(Unavailability::UnderMinIsr),
-                overlap(it.from_ns, it.until_ns),
+                is_under_min && obstacle.reason == Some(Unavailability::UnderMinIsr),
+                overlap(obstacle.from_ns, obstacle.until_ns),
             )
         });
         let stale = history
             .stale_leaders
             .iter()
-            .find(|it| overlap(it.from_ns, it.until_ns).is_some());
+            .find(|period| overlap(period.from_ns, period.until_ns).is_some());
+
         let earlier = match (stale, outage) {
-            _ if is(ProduceError::NotLeaderOrFollower) => self.of_leader(at, partition),
+            _ if has_error(ProduceError::NotLeaderOrFollower) => self.of_leader(at, partition),
             (Some(stale), _) if !is_under_min => because(
                 format!("Broker {} still acted as the leader.", stale.broker),
                 self.of_leader(stale.from_ns, partition),
@@ -452,6 +506,7 @@ impl<'a> Causes<'a> {
         because(explain_produce_error(burst.error), earlier)
     }
 
+    /// Explains why one replica left or joined the ISR.
     pub(crate) fn of_isr_change(
         &self,
         at: u64,
@@ -463,6 +518,7 @@ impl<'a> Causes<'a> {
             replication,
             ..
         } = self.run.spec;
+
         let behind = replica.known_leo.map(|own| change.leo - own);
         let records = behind.map_or("some records".to_owned(), |behind| {
             counted(behind, "record")
@@ -472,13 +528,15 @@ impl<'a> Causes<'a> {
             .map_or("under this leader".to_owned(), |lag| {
                 format!("for {}", duration(lag.as_millis() as f64))
             });
+
         let limit = replication.replica_lag_time_max;
         let default_ms = profile.rules().check_period(limit.into()).as_millis() as f64;
         let period = duration(
             replication
                 .isr_check_period
-                .map_or(default_ms, |it| ms(it.0.as_nanos())),
+                .map_or(default_ms, |period| ms(period.0.as_nanos())),
         );
+
         let mut sentence = match replica.cause {
             IsrCause::Controller if change.new_isr.contains(&replica.broker) => {
                 return self.of_leader(at, change.partition);
@@ -505,6 +563,7 @@ impl<'a> Causes<'a> {
                 "It had not been caught up {lag}, and replica.lag.time.max.ms allows {limit}."
             ),
         };
+
         sentence += &format!(" The leader checks every {period}.");
         if replica.cause == IsrCause::LagTime && profile.isr_profile == IsrProfile::Pre4485 {
             sentence += &format!(

@@ -1,4 +1,7 @@
-//! Describes a fault in words.
+//! Describes a fault of a scenario in words, such as "the network separates broker 1 from the controller for 5 s".
+//!
+//! Most kinds of faults have a fixed wording in [`FaultKind::clause`]. This file fills in the names, words the
+//! kinds that depend on other keys, and adds the length.
 
 use isrlab_runner::layout::PartitionName;
 use isrlab_scenarios::file::{FailoverCause, Fault, FaultKind, ListedBroker, Node};
@@ -14,34 +17,25 @@ pub(crate) fn describe_fault(
     followed: &PartitionName,
 ) -> String {
     use FaultKind::*;
-    let ids = fault.brokers.iter().map(|listed| match listed {
-        ListedBroker::Id(id) => Some(id),
-        ListedBroker::All => None,
-    });
-    let subject = match (broker, &fault.rack, ids.collect::<Option<Vec<_>>>()) {
-        (Some(id), ..) => format!("broker {id}"),
-        (_, Some(rack), _) => format!("each broker in rack {rack}"),
-        (.., Some(ids)) if ids.len() == 1 => format!("broker {}", ids[0]),
-        (.., Some(ids)) if ids.len() > 1 => format!("each of the brokers {}", listed(ids)),
-        (.., Some(_)) if fault.kind != RollingRestart => "a broker".to_owned(),
-        _ => "each broker".to_owned(),
-    };
+    let subject = brokers(fault, broker);
     let topic = fault.topic.as_ref().unwrap_or(&followed.topic);
     let partition = format!("{topic}-{}", fault.partition.unwrap_or(0));
+
     // Only the clauses that depend on other keys are here.
     let action = match fault.kind {
         ControllerFailover if fault.how == Some(FailoverCause::Pause) => {
             "the controller pauses".to_owned()
         }
         Partition => {
-            let (from, to) = (nodes(&fault.from), nodes(&fault.to));
+            let from = nodes(&fault.from);
+            let to = nodes(&fault.to);
             match fault.both_ways {
                 Some(false) => format!("messages from {from} to {to} are blocked"),
                 _ => format!("the network separates {from} from {to}"),
             }
         }
         Hold => {
-            let kind = fault.message.map_or("", |it| it.name());
+            let kind = fault.message.map_or("", |message| message.name());
             format!("one {kind} message of {subject} is held back")
         }
         RollingRestart => return format!("an operator begins to restart {subject}"),
@@ -65,9 +59,38 @@ pub(crate) fn describe_fault(
             (None, None) => format!("the fault {} happens", fault.name),
         },
     };
+    with_length(action, fault)
+}
+
+/// Names the brokers of a fault. The one that it has `affected` is preferred to those that the scenario lists.
+fn brokers(fault: &Fault, affected: Option<i32>) -> String {
+    if let Some(id) = affected {
+        return format!("broker {id}");
+    }
+    if let Some(rack) = &fault.rack {
+        return format!("each broker in rack {rack}");
+    }
+
+    let mut ids = Vec::new();
+    for broker in fault.brokers.iter() {
+        match broker {
+            ListedBroker::Id(id) => ids.push(id),
+            ListedBroker::All => return "each broker".to_owned(),
+        }
+    }
+    match ids.as_slice() {
+        [] if fault.kind == FaultKind::RollingRestart => "each broker".to_owned(),
+        [] => "a broker".to_owned(),
+        [id] => format!("broker {id}"),
+        several => format!("each of the brokers {}", listed(several)),
+    }
+}
+
+/// Appends how long the fault lasts, or how long its broker stays down.
+fn with_length(action: String, fault: &Fault) -> String {
     match (fault.length, fault.restart_after) {
         (Some(lasts), _) => format!("{action} for {}", length(lasts.0)),
-        (_, Some(down)) if fault.kind == Shutdown => {
+        (_, Some(down)) if fault.kind == FaultKind::Shutdown => {
             format!(
                 "{action}, and starts again {} after it has stopped",
                 length(down.0)

@@ -3,13 +3,14 @@
 use isrlab_sim::protocol::ProduceError;
 use isrlab_sim::protocol::controller::kraft::ControllerError;
 
-/// Takes Kafka's name of the error, or `None` for a batch that the producer gave up on.
+/// Explains why a batch failed. `name` is Kafka's name of the error, or `None` if the producer gave the batch up.
 pub(crate) fn explain_produce_error(name: Option<&str>) -> &'static str {
     use ProduceError::*;
-    match ProduceError::ALL
+    let error = ProduceError::ALL
         .into_iter()
-        .find(|error| Some(error.name()) == name)
-    {
+        .find(|error| Some(error.name()) == name);
+
+    match error {
         None => {
             "The batch ran out of time or retries, or its error cannot be retried. The application gets an exception."
         }

@@ -1,5 +1,9 @@
 //! Explains a run in words: [`explain`] turns its log into steps with their causes.
 //!
+//! A *step* is one event in words, such as "broker 2 leaves the ISR". `sentences.rs` writes a *draft* of each step.
+//! This file sorts, merges and limits the drafts. Only for those that remain does `causes.rs` look up the causes.
+//! A *key step* shows a violation, or the step that went wrong.
+//!
 //! A new kind of `Change` is shown with its fields. `sentences.rs` can give it a sentence.
 
 mod causes;
@@ -23,6 +27,7 @@ pub use step::{Actor, Step, Tone, Weight};
 use crate::human::{counted, joined, listed, ms, time};
 use crate::run_log::RunDetails;
 
+/// Limits the length of an explanation, and the time spent on finding causes.
 const STEPS_MAX: usize = 1_000;
 /// The maximum number of partitions that one step names.
 const NAMES_MAX: usize = 4;
@@ -45,41 +50,54 @@ pub struct Focus {
 /// Otherwise they are the first 1,000 of the cluster, in less detail. If any are left out, a step says so.
 pub fn explain(run: LoggedRun<'_>, focus: Option<Focus>) -> Vec<Step> {
     let causes = Causes::new(run);
-    let mut drafts = sentences::drafts(&causes, focus.map(|it| it.partition));
-    let note = |at, which| {
-        Draft::new(
-            at,
-            Weight::Key,
-            format!("{which} events are left out; isrlab trace shows them"),
-        )
-    };
-    drafts.extend(run.log.cut_at.map(|at| note(at, "later")));
-    drafts.sort_by_key(|it| it.step.at);
+    let mut drafts = sentences::drafts(&causes, focus.map(|focus| focus.partition));
+    drafts.extend(run.log.cut_at.map(|at| omission_note(at, "later")));
+    drafts.sort_by_key(|draft| draft.step.at);
+
     if let Some(Focus { until, .. }) = focus {
-        // A loss dates from an election. The replaced leader can cause it after that.
-        let mut keys = drafts
-            .iter()
-            .filter(|it| it.step.weight == Weight::Key && it.partition.is_some());
-        let until = keys.next().map_or(until, |it| until.max(it.step.at));
-        drafts.retain(|it| {
-            it.step.at <= until
-                || (it.step.weight == Weight::Key && it.step.at <= until + MERGE_WINDOW)
-        });
-        if let Some(last) = drafts.len().checked_sub(STEPS_MAX + 1) {
-            let note = note(drafts[last].step.at, "some earlier");
-            let keys = drafts
-                .drain(..=last)
-                .filter(|it| it.step.weight == Weight::Key);
-            let kept = keys.take(STEPS_MAX).chain([note]).collect_vec();
-            drafts.splice(..0, kept);
-        }
+        drop_later(&mut drafts, until);
+        drop_earliest(&mut drafts);
     } else {
         drafts = merge_partitions(drafts, run);
-        if let Some(at) = drafts.get(STEPS_MAX).map(|it| it.step.at) {
-            drafts.splice(STEPS_MAX.., [note(at, "later")]);
+        if let Some(at) = drafts.get(STEPS_MAX).map(|draft| draft.step.at) {
+            drafts.truncate(STEPS_MAX);
+            drafts.push(omission_note(at, "later"));
         }
     }
+
     drafts.into_iter().map(Draft::finish).collect()
+}
+
+/// Returns a step that says that events are missing. `which` begins its text.
+fn omission_note<'a>(at: SimTime, which: &str) -> Draft<'a> {
+    let text = format!("{which} events are left out; isrlab trace shows them");
+    Draft::new(at, Weight::Key, text)
+}
+
+/// Drops the steps after `until`, or after the partition's first key step if that is later.
+/// Key steps stay for another [`MERGE_WINDOW`].
+fn drop_later(drafts: &mut Vec<Draft<'_>>, until: SimTime) {
+    // A loss dates from an election. The replaced leader can cause it after that.
+    let first_key = drafts
+        .iter()
+        .find(|draft| draft.is_key() && draft.partition.is_some());
+    let until = first_key.map_or(until, |draft| until.max(draft.step.at));
+
+    drafts.retain(|draft| {
+        draft.step.at <= until || (draft.is_key() && draft.step.at <= until + MERGE_WINDOW)
+    });
+}
+
+/// Keeps the last [`STEPS_MAX`] steps. Replaces the earlier ones by their key steps and a note.
+fn drop_earliest(drafts: &mut Vec<Draft<'_>>) {
+    let Some(last_dropped) = drafts.len().checked_sub(STEPS_MAX + 1) else {
+        return;
+    };
+
+    let note = omission_note(drafts[last_dropped].step.at, "some earlier");
+    let keys = drafts.drain(..=last_dropped).filter(Draft::is_key);
+    let kept = keys.take(STEPS_MAX).chain([note]).collect_vec();
+    drafts.splice(..0, kept);
 }
 
 /// Equal steps of different partitions.
@@ -96,7 +114,8 @@ impl<'a> Group<'a> {
         let mut draft = self.first;
         let count = self.partitions.len();
         if count > 1 {
-            let [first, last] = [draft.step.at, self.last_at].map(|at| time(ms(at.as_nanos())));
+            let first = time(ms(draft.step.at.as_nanos()));
+            let last = time(ms(self.last_at.as_nanos()));
             draft.values = if first == last {
                 String::new()
             } else {
@@ -119,6 +138,7 @@ impl<'a> Group<'a> {
 fn merge_partitions<'a>(drafts: Vec<Draft<'a>>, run: LoggedRun<'_>) -> Vec<Draft<'a>> {
     let is_large = run.log.layout.partitions.len() > SMALL_CLUSTER_PARTITIONS;
     let mut groups: Vec<Group<'_>> = Vec::new();
+    // The index of the latest group with each text and origin.
     let mut latest = BTreeMap::<_, usize>::new();
 
     for draft in drafts {
@@ -126,10 +146,13 @@ fn merge_partitions<'a>(drafts: Vec<Draft<'a>>, run: LoggedRun<'_>) -> Vec<Draft
         let key = (draft.step.text.clone(), draft.origin);
         let is_close = |first: SimTime| first == at || (is_large && at - first < MERGE_WINDOW);
 
-        if let Some((&index, partition)) = latest.get(&key).zip(draft.partition)
+        // A step that repeats in one partition starts a new group.
+        if let Some(&index) = latest.get(&key)
+            && let Some(partition) = draft.partition
             && is_close(groups[index].first.step.at)
-            && groups[index].partitions.insert(partition)
+            && !groups[index].partitions.contains(&partition)
         {
+            groups[index].partitions.insert(partition);
             groups[index].last_at = at;
         } else {
             latest.insert(key, groups.len());

@@ -1,13 +1,20 @@
-//! The sentence for each kind of event.
+//! Writes the sentence for each kind of event, as the [`Draft`] of a step.
+//!
+//! [`drafts`] makes one pass over each source: the changes of the cluster, notable writes, outages, produce errors,
+//! and the history checker's findings. To give a new [`Change`] a sentence, add an arm to `Narrator::change`.
+//!
+//! The *focus* is the one partition that a story is about. Without one, the steps cover the whole cluster in less
+//! detail. A *stall* is a defect that keeps a partition from recovering. Brokers are given by their `broker.id`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use isrlab_scenarios::file::FaultKind;
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::event::{
-    Batch, BrokerChange, BrokerChangeKind, Cause, Change, Evidence, IsrAuthor, IsrChangeKind,
-    PartitionIndex, QuorumState, Removal, Truncation,
+    Batch, BrokerChange, BrokerChangeKind, Cause, Change, Evidence, IsrAuthor, IsrChange,
+    IsrChangeKind, LeaderChange, LocalRoleChange, PartitionIndex, QuorumState, Removal, Truncation,
 };
+use isrlab_sim::history::Violation;
 use isrlab_sim::properties::Property;
 use isrlab_sim::protocol::Acks;
 use isrlab_sim::protocol::controller::kraft::ControllerError;
@@ -22,7 +29,9 @@ use super::step::Weight::{Background, Key, Major, Minor, Process};
 use super::step::{Draft, Tone, Weight};
 use crate::fields::{Field, describe};
 use crate::human::{counted, duration, listed, ms, plural, time};
-use crate::run_log::{Append, Burst, Outage, StaleLeader, Write, describe_outage};
+use crate::run_log::{
+    Append, Burst, LoggedWrite, Outage, Retry, StaleLeader, Write, describe_outage,
+};
 
 /// Shorter phases of an outage are omitted, because every leader change causes one.
 const PHASE_MIN_NS: u64 = 20_000_000;
@@ -31,6 +40,7 @@ const REPEAT_GAP: SimDuration = SimDuration::from_secs(5);
 /// An ISR change that comes later than this after its proposal also has the time of the proposal.
 const PROPOSAL_DELAY: SimDuration = SimDuration::from_millis(100);
 
+/// Collects the drafts, and remembers what a later sentence needs from earlier events.
 struct Narrator<'a> {
     run: LoggedRun<'a>,
     causes: &'a Causes<'a>,
@@ -38,19 +48,74 @@ struct Narrator<'a> {
     drafts: Vec<Draft<'a>>,
     /// The partition that new steps are about.
     partition: Option<PartitionIndex>,
-    /// By partition and broker: the appends of [`Write::First`] that are not deleted yet.
+    /// The appends of [`Write::First`] that are not deleted yet, by partition and broker.
     appends: BTreeMap<(PartitionIndex, i32), Vec<Append>>,
-    /// By broker, from its first failure on.
+    /// Whether each broker is fenced. A broker has an entry only from its first failure on.
     is_fenced: BTreeMap<i32, bool>,
     /// The partitions and brokers of the elections that the broker has not acted on yet.
     elected: BTreeSet<(PartitionIndex, i32)>,
-    /// The partition, offset and start of each difference between logs. Each new leader reports it again.
-    differences: BTreeSet<(PartitionIndex, i64, SimTime)>,
-    /// By partition, leader and follower: the time of the latest proposal that has not taken effect.
-    proposals: BTreeMap<(PartitionIndex, i32, i32), SimTime>,
+    /// The differences between logs that have a step. Each new leader reports them again.
+    differences: BTreeSet<Difference>,
+    /// The latest time of each proposal that has not taken effect.
+    proposals: BTreeMap<Proposal, SimTime>,
+    /// The latest time of each kind of write in each partition.
+    latest_writes: BTreeMap<(PartitionIndex, WriteKind), SimTime>,
 }
 
-/// Returns the steps of one partition, or of all. Only those at equal times are in order.
+/// Two logs of a partition have had different records at an offset since some time.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Difference {
+    partition: PartitionIndex,
+    offset: i64,
+    since: SimTime,
+}
+
+/// A leader has asked to add a follower to the ISR, or to remove it.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Proposal {
+    partition: PartitionIndex,
+    leader: i32,
+    follower: i32,
+}
+
+/// The kinds of writes of which only the first in a series gets a step; see [`REPEAT_GAP`].
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum WriteKind {
+    /// A retried batch was appended at the time of a violation.
+    ViolatingRetry,
+    /// A retried batch was acknowledged before it was committed.
+    EarlyAcknowledgement,
+    OrdinaryRetry,
+    Unrecognised,
+    Renumbered,
+    SequenceUnchecked,
+    LeaderEpochFell,
+}
+
+/// The violations of one partition. They decide which of its writes deserve a step.
+#[derive(Clone, Default)]
+struct Violations<'a>(Vec<&'a Violation>);
+
+impl Violations<'_> {
+    fn any(&self, matches: impl Fn(&Violation) -> bool) -> bool {
+        self.0.iter().copied().any(matches)
+    }
+
+    fn has_property(&self, property: Property) -> bool {
+        self.any(|violation| violation.property == property)
+    }
+
+    fn has_cause(&self, cause: Cause) -> bool {
+        self.any(|violation| violation.cause == cause)
+    }
+
+    /// Whether records were duplicated or reordered.
+    fn has_disorder(&self) -> bool {
+        self.has_property(Property::NoDuplicates) || self.has_property(Property::NoReordering)
+    }
+}
+
+/// Returns the steps of one partition, or of all. The caller must sort them by time, with a stable sort.
 pub(super) fn drafts<'a>(causes: &'a Causes<'a>, focus: Option<PartitionIndex>) -> Vec<Draft<'a>> {
     let run = causes.run;
     let mut narrator = Narrator {
@@ -64,8 +129,12 @@ pub(super) fn drafts<'a>(causes: &'a Causes<'a>, focus: Option<PartitionIndex>) 
         elected: BTreeSet::new(),
         differences: BTreeSet::new(),
         proposals: BTreeMap::new(),
+        latest_writes: BTreeMap::new(),
     };
-    for (_, partition, write) in &run.log.writes {
+    for LoggedWrite {
+        partition, write, ..
+    } in &run.log.writes
+    {
         if let Write::First(append) = write {
             narrator
                 .appends
@@ -74,6 +143,7 @@ pub(super) fn drafts<'a>(causes: &'a Causes<'a>, focus: Option<PartitionIndex>) 
                 .push(*append);
         }
     }
+
     for (at, change) in &run.log.changes {
         narrator.change(*at, change);
     }
@@ -82,14 +152,16 @@ pub(super) fn drafts<'a>(causes: &'a Causes<'a>, focus: Option<PartitionIndex>) 
     narrator.errors();
     narrator.incomplete_candidates();
     narrator.losses();
-    narrator.drafts.retain(|it| {
-        it.partition
-            .zip(focus)
-            .is_none_or(|(own, wanted)| own == wanted)
-    });
+
+    if let Some(wanted) = focus {
+        narrator
+            .drafts
+            .retain(|draft| draft.partition.is_none_or(|own| own == wanted));
+    }
     narrator.drafts
 }
 
+/// Formats broker ids as `{1,2,3}`.
 fn set(brokers: &[i32]) -> String {
     format!("{{{}}}", brokers.iter().sorted().join(","))
 }
@@ -111,20 +183,26 @@ fn describe_stall(cause: Cause) -> &'static str {
 }
 
 impl<'a> Narrator<'a> {
+    /// Adds a step about the current partition, and returns it so that the caller can add details.
     fn add(&mut self, at: SimTime, weight: Weight, text: String) -> &mut Draft<'a> {
         let mut draft = Draft::new(at, weight, text);
         draft.partition = self.partition;
         self.drafts.push_mut(draft)
     }
 
+    /// Sets the partition of the following steps.
     fn about(&mut self, partition: PartitionIndex) -> &mut Self {
         self.partition = Some(partition);
         self
     }
 
+    /// Whether the broker has a replica of the focus. Without a focus, every broker matters.
     fn concerns(&self, broker: i32) -> bool {
-        self.focus
-            .is_none_or(|it| self.run.log.layout.partitions[it].brokers.contains(&broker))
+        self.focus.is_none_or(|focus| {
+            self.run.log.layout.partitions[focus]
+                .brokers
+                .contains(&broker)
+        })
     }
 
     /// Returns `weight` if the partition violates the property, or else `Minor`.
@@ -135,7 +213,9 @@ impl<'a> Narrator<'a> {
         weight: Weight,
     ) -> Weight {
         let mut violations = self.run.summary.history.violations.iter();
-        if violations.any(|it| Some(it.partition) == partition && it.property == property) {
+        if violations.any(|violation| {
+            Some(violation.partition) == partition && violation.property == property
+        }) {
             weight
         } else {
             Minor
@@ -152,21 +232,24 @@ impl<'a> Narrator<'a> {
     ) {
         let changes = &self.run.log.changes;
         let is_involved = |index, broker| index == partition && pair.contains(&broker);
-        for (at, change) in &changes[changes.partition_point(|it| it.0 <= since)..] {
+
+        let later = &changes[changes.partition_point(|&(at, _)| at <= since)..];
+        for (at, change) in later {
             match *change {
-                Change::Truncation(it)
-                    if is_involved(it.partition, it.broker) && it.to <= offset =>
+                Change::Truncation(truncation)
+                    if is_involved(truncation.partition, truncation.broker)
+                        && truncation.to <= offset =>
                 {
                     return;
                 }
                 Change::LogDeleted {
                     partition, broker, ..
                 } if is_involved(partition, broker) => return,
-                Change::Isr(ref it)
-                    if it.partition == partition
-                        && pair.iter().all(|id| it.new_isr.contains(id)) =>
+                Change::Isr(ref change)
+                    if change.partition == partition
+                        && pair.iter().all(|id| change.new_isr.contains(id)) =>
                 {
-                    if let Some(&id) = pair.iter().find(|id| !it.old_isr.contains(id)) {
+                    if let Some(&id) = pair.iter().find(|id| !change.old_isr.contains(id)) {
                         let text = format!(
                             "broker {id} has not truncated its different record at offset {offset}"
                         );
@@ -179,154 +262,38 @@ impl<'a> Narrator<'a> {
         }
     }
 
+    /// Adds the steps for one change, if it deserves any.
     fn change(&mut self, at: SimTime, change: &'a Change) {
-        let (causes, ns) = (self.causes, at.as_nanos());
         self.partition = None;
+
         match *change {
             Change::FaultStarted { fault, broker, .. } => self.fault(at, fault, broker),
-            Change::FaultEnded { fault } => {
-                if let Some(fault) = self.run.faults.get(fault)
-                    && fault.length.is_some()
-                    && fault.every.is_none()
-                    && fault.kind != FaultKind::Pause
-                {
-                    self.add(at, Background, format!("the fault \"{}\" ends", fault.name));
-                }
-            }
+            Change::FaultEnded { fault } => self.fault_ended(at, fault),
             Change::Broker(change) => self.broker(at, change),
-            Change::Controller { state, ref voter } => {
-                let (text, tone) = match state {
-                    QuorumState::Active => {
-                        (format!("{voter} is the active controller"), Tone::Neutral)
-                    }
-                    QuorumState::Lost => (
-                        format!("the voters lose their active controller, {voter}"),
-                        Tone::Bad,
-                    ),
-                    QuorumState::NoMajority => (
-                        "the voters lose their majority, so no controller is active".to_owned(),
-                        Tone::Bad,
-                    ),
-                };
-                self.add(at, Major, text).by([Controller]).tone(tone);
-            }
-            Change::Election(ref it) => {
-                self.elected.extend(it.to.map(|id| (it.partition, id)));
-                let (text, tone) = match it.to {
-                    Some(id) if it.unclean => {
-                        (format!("broker {id} is elected uncleanly"), Tone::Bad)
-                    }
-                    Some(id) if causes.is_from_elr(ns, it) => (
-                        format!("broker {id} is elected from the ELR"),
-                        Tone::Neutral,
-                    ),
-                    Some(id) => (format!("broker {id} is elected"), Tone::Neutral),
-                    None => ("no broker leads".to_owned(), Tone::Bad),
-                };
-                self.about(it.partition)
-                    .add(at, Major, text)
-                    .by([Controller])
-                    .by(it.to.map(Broker))
-                    .tone(tone)
-                    .origin(it.from)
-                    .because(move || causes.of_election(ns, it));
-            }
-            Change::Isr(ref it) => {
-                let (verb, tone) = match it.kind {
-                    IsrChangeKind::Shrink => ("leaves", Tone::Bad),
-                    IsrChangeKind::Expand => ("joins", Tone::Good),
-                };
-                let proposer = causes
-                    .leader(ns.saturating_sub(1), it.partition)
-                    .filter(|_| it.by == IsrAuthor::Leader);
-                for replica in &it.replicas {
-                    let proposed = proposer
-                        .and_then(|id| self.proposals.remove(&(it.partition, id, replica.broker)))
-                        .filter(|&since| at - since > PROPOSAL_DELAY)
-                        .map(|since| format!(", proposed at {}", time(ms(since.as_nanos()))));
-                    let draft = self.about(it.partition).add(
-                        at,
-                        Major,
-                        format!("broker {} {verb} the ISR", replica.broker),
-                    );
-                    draft
-                        .by(proposer.map(Broker))
-                        .by([Controller])
-                        .tone(tone)
-                        .because(move || causes.of_isr_change(ns, it, replica));
-                    if Some(replica) == it.replicas.last() {
-                        draft.values(format!(
-                            "now {}{}",
-                            set(&it.new_isr),
-                            proposed.unwrap_or_default()
-                        ));
-                    }
-                }
-            }
+            Change::Controller { state, ref voter } => self.quorum(at, state, voter),
+            Change::Election(ref election) => self.election(at, election),
+            Change::Isr(ref change) => self.isr_change(at, change),
             Change::Elr {
                 partition,
                 ref new_elr,
                 ..
             } => {
-                self.about(partition)
-                    .add(at, Major, format!("the ELR becomes {}", set(new_elr)))
-                    .by([Controller]);
+                let text = format!("the ELR becomes {}", set(new_elr));
+                self.about(partition).add(at, Major, text).by([Controller]);
             }
+            // Only the story of one partition has this much detail.
             Change::IsrProposed { .. } | Change::Role(_) if self.focus.is_none() => {}
             Change::IsrProposed {
                 partition,
                 broker,
                 ref followers,
-            } => {
-                self.proposals
-                    .extend(followers.iter().map(|&id| ((partition, broker, id), at)));
-                let text = format!(
-                    "broker {broker} proposes an ISR change for broker {}",
-                    listed(followers)
-                );
-                self.about(partition)
-                    .add(at, Background, text)
-                    .by([Broker(broker), Controller]);
-            }
-            Change::Role(it) => {
-                let is_new = it.leads && self.elected.remove(&(it.partition, it.broker));
-                let verb = if it.leads {
-                    format!("starts epoch {} at offset {}", it.leader_epoch, it.leo)
-                } else {
-                    "stops leading".to_owned()
-                };
-                let weight = if is_new { Major } else { Background };
-                self.about(it.partition)
-                    .add(at, weight, format!("broker {} {verb}", it.broker))
-                    .by([Broker(it.broker)]);
-            }
-            // The controller has made this change, and has moved the leadership with it.
-            Change::IsrRefused {
-                error: ControllerError::NewLeaderElected,
-                ..
-            } => {}
+            } => self.isr_proposed(at, partition, broker, followers),
+            Change::Role(role) => self.role(at, role),
             Change::IsrRefused {
                 partition,
                 broker,
                 error,
-            } => {
-                let is_replaced = causes.leader(ns, partition) != Some(broker);
-                let weight = self.weight_if(self.focus, Property::Recovers, Major);
-                self.about(partition)
-                    .add(
-                        at,
-                        weight,
-                        format!("the ISR change of broker {broker} is refused with {error}"),
-                    )
-                    .by([Controller, Broker(broker)])
-                    .because(move || {
-                        let election = is_replaced.then(|| causes.of_leader(ns, partition));
-                        because(
-                            explain_controller_error(error),
-                            election.unwrap_or_default(),
-                        )
-                    });
-            }
+            } => self.isr_refused(at, partition, broker, error),
             Change::Reassigned {
                 partition,
                 ref added,
@@ -337,43 +304,12 @@ impl<'a> Narrator<'a> {
                     .by([Controller])
                     .values(format!("adds {}, removes {}", set(added), set(removed)));
             }
-            Change::Truncation(Truncation {
-                partition,
-                broker,
-                from,
-                to,
-                reason,
-            }) => {
-                let verb = match reason {
-                    Removal::PowerLoss | Removal::DiskLoss => "loses records",
-                    _ => "truncates its log",
-                };
-                self.about(partition)
-                    .add(at, Major, format!("broker {broker} {verb}"))
-                    .by([Broker(broker)])
-                    .values(format!("log end {from} → {to}"))
-                    .because(move || causes.of_removal(ns, partition, broker, reason));
-            }
+            Change::Truncation(truncation) => self.truncation(at, truncation),
             Change::LogDeleted {
                 partition,
                 broker,
                 reason,
-            } => {
-                // A follower that skips to its leader's log start offset reports this even if its log was empty.
-                let appends = self.appends.entry((partition, broker)).or_default();
-                let has_appended = appends.extract_if(.., |append| append.at <= at).count() > 0;
-                if has_appended || !matches!(reason, Removal::Truncation(_)) {
-                    let verb = if reason == Removal::DiskLoss {
-                        "loses"
-                    } else {
-                        "deletes"
-                    };
-                    self.about(partition)
-                        .add(at, Major, format!("broker {broker} {verb} its replica"))
-                        .by([Broker(broker)])
-                        .because(move || causes.of_removal(ns, partition, broker, reason));
-                }
-            }
+            } => self.log_deleted(at, partition, broker, reason),
             Change::LogsDiffer {
                 partition,
                 broker,
@@ -382,24 +318,11 @@ impl<'a> Narrator<'a> {
                 epoch,
                 epoch_on_leader,
             } => {
-                // Logs are compared rarely. They have differed since the later one got this offset.
-                let appends = [broker, leader]
-                    .into_iter()
-                    .filter_map(|id| self.appends.get(&(partition, id)));
-                let of_offset = appends
-                    .flatten()
-                    .filter(|it| it.at <= at && (it.span.start..it.span.end).contains(&offset));
-                let since = of_offset.map(|it| it.at).max().unwrap_or(at);
-                if !self.differences.insert((partition, offset, since)) {
-                    return;
-                }
-                let weight = self.weight_if(Some(partition), Property::LogsAgree, Key);
-                self.about(partition).add(since, weight, format!("the logs of brokers {broker} and {leader} begin to differ"))
-                    .by([Broker(broker)])
-                    .values(format!("offset {offset} has epoch {epoch} on broker {broker}, and epoch {epoch_on_leader} on broker {leader}"));
-                if weight == Key {
-                    self.missed_truncation(since, partition, [broker, leader], offset);
-                }
+                let values = format!(
+                    "offset {offset} has epoch {epoch} on broker {broker}, \
+                     and epoch {epoch_on_leader} on broker {leader}"
+                );
+                self.logs_differ(at, partition, [broker, leader], offset, values);
             }
             Change::MinIsr { partition, value } => {
                 let text = format!("the lowest min.insync.replicas in use becomes {value}");
@@ -408,19 +331,276 @@ impl<'a> Narrator<'a> {
             // `outages` joins these periods.
             Change::Unavailable(_) => {}
             #[allow(unreachable_patterns, reason = "a new change needs no sentence")]
-            _ => {
-                let mut it = describe(change, &self.run.log.layout, Some(self.run.spec));
-                it.fields.retain(|(name, _)| name != "partition");
-                self.partition = it.partitions.first().map(|&it| PartitionIndex(it as u32));
-                self.add(
-                    at,
-                    Minor,
-                    format!("the run reports {} {:#}", it.kind, Field::Object(it.fields)),
-                );
+            _ => self.list_fields(at, change),
+        }
+    }
+
+    /// Shows a change that has no sentence by its kind and its fields.
+    fn list_fields(&mut self, at: SimTime, change: &Change) {
+        let mut description = describe(change, &self.run.log.layout, Some(self.run.spec));
+        description.fields.retain(|(name, _)| name != "partition");
+        self.partition = description
+            .partitions
+            .first()
+            .map(|&index| PartitionIndex(index as u32));
+
+        let fields = Field::Object(description.fields);
+        let text = format!("the run reports {} {fields:#}", description.kind);
+        self.add(at, Minor, text);
+    }
+
+    /// Says that the voters got or lost their active controller.
+    fn quorum(&mut self, at: SimTime, state: QuorumState, voter: &str) {
+        let (text, tone) = match state {
+            QuorumState::Active => (format!("{voter} is the active controller"), Tone::Neutral),
+            QuorumState::Lost => (
+                format!("the voters lose their active controller, {voter}"),
+                Tone::Bad,
+            ),
+            QuorumState::NoMajority => (
+                "the voters lose their majority, so no controller is active".to_owned(),
+                Tone::Bad,
+            ),
+        };
+        self.add(at, Major, text).by([Controller]).tone(tone);
+    }
+
+    fn election(&mut self, at: SimTime, election: &'a LeaderChange) {
+        let causes = self.causes;
+        if let Some(id) = election.to {
+            self.elected.insert((election.partition, id));
+        }
+
+        let (text, tone) = match election.to {
+            Some(id) if election.unclean => {
+                (format!("broker {id} is elected uncleanly"), Tone::Bad)
+            }
+            Some(id) if causes.is_from_elr(at.as_nanos(), election) => (
+                format!("broker {id} is elected from the ELR"),
+                Tone::Neutral,
+            ),
+            Some(id) => (format!("broker {id} is elected"), Tone::Neutral),
+            None => ("no broker leads".to_owned(), Tone::Bad),
+        };
+        self.about(election.partition)
+            .add(at, Major, text)
+            .by([Controller])
+            .by(election.to.map(Broker))
+            .tone(tone)
+            .origin(election.from)
+            .because(move || causes.of_election(at.as_nanos(), election));
+    }
+
+    /// Adds a step for each replica that left or joined. The last one also shows the new ISR.
+    fn isr_change(&mut self, at: SimTime, change: &'a IsrChange) {
+        let causes = self.causes;
+        let partition = change.partition;
+        let (verb, tone) = match change.kind {
+            IsrChangeKind::Shrink => ("leaves", Tone::Bad),
+            IsrChangeKind::Expand => ("joins", Tone::Good),
+        };
+        // The leader may change at the same time, so take the one from just before.
+        let proposer = if change.by == IsrAuthor::Leader {
+            causes.leader(at.as_nanos().saturating_sub(1), partition)
+        } else {
+            None
+        };
+
+        for replica in &change.replicas {
+            let follower = replica.broker;
+            let proposed_at = proposer.and_then(|leader| {
+                self.proposals.remove(&Proposal {
+                    partition,
+                    leader,
+                    follower,
+                })
+            });
+
+            let text = format!("broker {follower} {verb} the ISR");
+            let draft = self.about(partition).add(at, Major, text);
+            draft
+                .by(proposer.map(Broker))
+                .by([Controller])
+                .tone(tone)
+                .because(move || causes.of_isr_change(at.as_nanos(), change, replica));
+
+            if Some(replica) == change.replicas.last() {
+                let mut values = format!("now {}", set(&change.new_isr));
+                if let Some(since) = proposed_at
+                    && at - since > PROPOSAL_DELAY
+                {
+                    values += &format!(", proposed at {}", time(ms(since.as_nanos())));
+                }
+                draft.values(values);
             }
         }
     }
 
+    fn isr_proposed(
+        &mut self,
+        at: SimTime,
+        partition: PartitionIndex,
+        leader: i32,
+        followers: &[i32],
+    ) {
+        for &follower in followers {
+            let proposal = Proposal {
+                partition,
+                leader,
+                follower,
+            };
+            self.proposals.insert(proposal, at);
+        }
+
+        let text = format!(
+            "broker {leader} proposes an ISR change for broker {}",
+            listed(followers)
+        );
+        self.about(partition)
+            .add(at, Background, text)
+            .by([Broker(leader), Controller]);
+    }
+
+    fn isr_refused(
+        &mut self,
+        at: SimTime,
+        partition: PartitionIndex,
+        broker: i32,
+        error: ControllerError,
+    ) {
+        // The controller has made this change, and has moved the leadership with it.
+        if matches!(error, ControllerError::NewLeaderElected) {
+            return;
+        }
+
+        let causes = self.causes;
+        let is_replaced = causes.leader(at.as_nanos(), partition) != Some(broker);
+        let weight = self.weight_if(self.focus, Property::Recovers, Major);
+        let text = format!("the ISR change of broker {broker} is refused with {error}");
+        self.about(partition)
+            .add(at, weight, text)
+            .by([Controller, Broker(broker)])
+            .because(move || {
+                let election = if is_replaced {
+                    causes.of_leader(at.as_nanos(), partition)
+                } else {
+                    Vec::new()
+                };
+                because(explain_controller_error(error), election)
+            });
+    }
+
+    /// Says that a broker starts or stops acting as the leader. Only the first start after an election is major.
+    fn role(&mut self, at: SimTime, role: LocalRoleChange) {
+        let (verb, weight) = if role.leads {
+            let was_just_elected = self.elected.remove(&(role.partition, role.broker));
+            let verb = format!("starts epoch {} at offset {}", role.leader_epoch, role.leo);
+            (verb, if was_just_elected { Major } else { Background })
+        } else {
+            ("stops leading".to_owned(), Background)
+        };
+        self.about(role.partition)
+            .add(at, weight, format!("broker {} {verb}", role.broker))
+            .by([Broker(role.broker)]);
+    }
+
+    fn truncation(&mut self, at: SimTime, truncation: Truncation) {
+        let causes = self.causes;
+        let Truncation {
+            partition,
+            broker,
+            from,
+            to,
+            reason,
+        } = truncation;
+
+        let verb = match reason {
+            Removal::PowerLoss | Removal::DiskLoss => "loses records",
+            _ => "truncates its log",
+        };
+        self.about(partition)
+            .add(at, Major, format!("broker {broker} {verb}"))
+            .by([Broker(broker)])
+            .values(format!("log end {from} → {to}"))
+            .because(move || causes.of_removal(at.as_nanos(), partition, broker, reason));
+    }
+
+    fn log_deleted(
+        &mut self,
+        at: SimTime,
+        partition: PartitionIndex,
+        broker: i32,
+        reason: Removal,
+    ) {
+        // A follower that skips to its leader's log start offset reports this even if its log was empty.
+        let appends = self.appends.entry((partition, broker)).or_default();
+        let deleted = appends.extract_if(.., |append| append.at <= at).count();
+        if deleted == 0 && matches!(reason, Removal::Truncation(_)) {
+            return;
+        }
+
+        let causes = self.causes;
+        let verb = if reason == Removal::DiskLoss {
+            "loses"
+        } else {
+            "deletes"
+        };
+        self.about(partition)
+            .add(at, Major, format!("broker {broker} {verb} its replica"))
+            .by([Broker(broker)])
+            .because(move || causes.of_removal(at.as_nanos(), partition, broker, reason));
+    }
+
+    /// Adds a step at the time when two logs began to differ at `offset`. The run found the difference at `at`.
+    fn logs_differ(
+        &mut self,
+        at: SimTime,
+        partition: PartitionIndex,
+        [broker, leader]: [i32; 2],
+        offset: i64,
+        values: String,
+    ) {
+        // Logs are compared rarely. They have differed since the later one got this offset.
+        let appends = [broker, leader]
+            .into_iter()
+            .filter_map(|id| self.appends.get(&(partition, id)));
+        let of_offset = appends.flatten().filter(|append| {
+            append.at <= at && (append.span.start..append.span.end).contains(&offset)
+        });
+        let since = of_offset.map(|append| append.at).max().unwrap_or(at);
+
+        let is_new = self.differences.insert(Difference {
+            partition,
+            offset,
+            since,
+        });
+        if !is_new {
+            return;
+        }
+
+        let weight = self.weight_if(Some(partition), Property::LogsAgree, Key);
+        let text = format!("the logs of brokers {broker} and {leader} begin to differ");
+        self.about(partition)
+            .add(since, weight, text)
+            .by([Broker(broker)])
+            .values(values);
+        if weight == Key {
+            self.missed_truncation(since, partition, [broker, leader], offset);
+        }
+    }
+
+    /// Adds the end of a one-off fault with a length. The end of a pause has its own step: the broker continues.
+    fn fault_ended(&mut self, at: SimTime, index: usize) {
+        if let Some(fault) = self.run.faults.get(index)
+            && fault.length.is_some()
+            && fault.every.is_none()
+            && fault.kind != FaultKind::Pause
+        {
+            self.add(at, Background, format!("the fault \"{}\" ends", fault.name));
+        }
+    }
+
+    /// Adds the start of the fault with this index. `broker` is the one that it affected.
     fn fault(&mut self, at: SimTime, index: usize, broker: Option<i32>) {
         use FaultKind::*;
         let partition = self
@@ -432,15 +612,21 @@ impl<'a> Narrator<'a> {
         let Some((fault, partition)) = self.run.faults.get(index).zip(partition) else {
             return;
         };
+
+        // The steps of a whole cluster omit repeating faults, and those whose effect has a step.
         let has_own_step = matches!(fault.kind, Crash | Election | Pause | Shutdown);
         if self.focus.is_none() && (has_own_step || fault.every.is_some()) {
             return;
         }
+
         let weight = match fault.kind {
             _ if broker.is_some_and(|id| !self.concerns(id)) => Background,
             Crash | PowerLoss | DiskLoss | Reassignment | CancelReassignment | MinIsrChange
             | PreferredElection | UncleanElection
-                if fault.topic.as_ref().is_none_or(|it| *it == partition.topic) =>
+                if fault
+                    .topic
+                    .as_ref()
+                    .is_none_or(|topic| *topic == partition.topic) =>
             {
                 Major
             }
@@ -451,6 +637,7 @@ impl<'a> Narrator<'a> {
             .tone(Tone::Fault);
     }
 
+    /// Adds a step in the lifecycle of a broker, unless it is a repetition or part of its first start.
     fn broker(&mut self, at: SimTime, BrokerChange { broker, kind }: BrokerChange) {
         use BrokerChangeKind::*;
         let was_fenced = self.is_fenced.get(&broker).copied();
@@ -461,8 +648,9 @@ impl<'a> Narrator<'a> {
                 &[Started, RegistrationRefused],
             )
         };
+
         let (verb, weight, tone) = match kind {
-            RegistrationRefused if previous().is_some_and(|it| it.1 == kind) => return,
+            RegistrationRefused if previous().is_some_and(|(_, earlier)| earlier == kind) => return,
             _ if !self.concerns(broker) => return,
             // From Kafka 4.0 on, the controller fences a broker again when its session ends after a shutdown.
             Fenced if was_fenced == Some(true) => return,
@@ -484,252 +672,296 @@ impl<'a> Narrator<'a> {
             RegistrationRefused => ("may not register yet", Background, Tone::Neutral),
             ShuttingDown => ("begins to shut down", Background, Tone::Neutral),
         };
-        self.is_fenced.insert(
-            broker,
-            kind == Fenced || (kind != Unfenced && was_fenced == Some(true)),
-        );
-        // The controller reports a fencing or unfencing after the elections that it causes.
-        let is_effect = |it: &&Draft<'_>| {
-            matches!(kind, Fenced | Unfenced) && it.step.at == at && it.partition.is_some()
+
+        let is_fenced = match kind {
+            Fenced => true,
+            Unfenced => false,
+            _ => was_fenced == Some(true),
         };
-        let first = self.drafts.len() - self.drafts.iter().rev().take_while(is_effect).count();
+        self.is_fenced.insert(broker, is_fenced);
+
+        // The controller reports a fencing or unfencing after the elections that it causes.
+        // So the new step moves in front of those.
+        let is_effect = |draft: &&Draft<'_>| {
+            matches!(kind, Fenced | Unfenced) && draft.step.at == at && draft.partition.is_some()
+        };
+        let first_effect =
+            self.drafts.len() - self.drafts.iter().rev().take_while(is_effect).count();
         let causes = self.causes;
         self.add(at, weight, format!("broker {broker} {verb}"))
             .by([Broker(broker)])
             .tone(tone)
             .because(move || causes.of_broker(at.as_nanos(), broker, kind));
-        self.drafts[first..].rotate_right(1);
+        self.drafts[first_effect..].rotate_right(1);
     }
 
-    /// Adds the retries and the evidence. A batch is named after the number of its first record.
+    /// Adds the retries, and the writes that are evidence for a violation.
     fn writes(&mut self) {
-        let LoggedRun {
-            log, spec, summary, ..
-        } = self.run;
-        let producer = |batch: Batch| &spec.producers[batch.stream.producer as usize];
-        let name = |batch: Batch| format!("batch {} of {}", batch.first, producer(batch).name);
-        let mut latest = BTreeMap::new();
-        let mut stalls = BTreeMap::new();
-        let mut by_partition = vec![Vec::new(); log.layout.partitions.len()];
+        let LoggedRun { log, summary, .. } = self.run;
+        let mut by_partition = vec![Violations::default(); log.layout.partitions.len()];
         for violation in &summary.history.violations {
-            by_partition[violation.partition].push(violation);
+            let Violations(own) = &mut by_partition[violation.partition];
+            own.push(violation);
         }
-        for &(at, partition, ref write) in &log.writes {
-            let mut is_new = |kind| {
-                latest
-                    .insert((partition, kind), at)
-                    .is_none_or(|last| at - last > REPEAT_GAP)
-            };
-            let mut violations = by_partition[partition].iter();
-            let is_disordered = violations
-                .clone()
-                .any(|it| matches!(it.property, Property::NoDuplicates | Property::NoReordering));
-            let (weight, text) = match *write {
-                Write::Retried {
-                    batch,
-                    retries,
-                    ref appends,
-                    ref high_watermarks,
-                } => {
-                    // A broker that committed the batch may have been replaced before its response arrived.
-                    let committed = appends
-                        .iter()
-                        .rfind(|it| high_watermarks.get(&it.broker) >= Some(&it.span.end));
-                    let leader = committed
-                        .map(|it| it.broker)
-                        .or(self.causes.leader(at.as_nanos(), partition));
-                    let Some(leader) = leader.or(appends.last().map(|it| it.broker)) else {
-                        continue;
-                    };
-                    let hw = high_watermarks.get(&leader).copied().unwrap_or(0);
-                    let is_early = producer(batch).settings.acks == Acks::All
-                        && appends.iter().map(|it| it.span.end).min() > Some(hw)
-                        && violations
-                            .clone()
-                            .any(|it| it.property == Property::AcknowledgedIsKept);
-                    let is_violation = is_disordered
-                        && violations.any(|it| appends.iter().any(|append| append.at == it.at));
-                    let weight =
-                        if (is_violation && is_new("violation")) || (is_early && is_new("early")) {
-                            Key
-                        } else if self.focus.is_some() && is_new("retry") {
-                            Background
-                        } else {
-                            continue;
-                        };
-                    for (index, &Append { at, broker, span }) in appends.iter().enumerate() {
-                        let retry = if index > 0 { "a retry of " } else { "" };
-                        let text = format!(
-                            "broker {broker} appends {retry}{} at offset {}",
-                            name(batch),
-                            span.start
-                        );
-                        self.about(partition)
-                            .add(at, weight, text)
-                            .by([Broker(broker)]);
+
+        let mut stalls = BTreeMap::new();
+        for &LoggedWrite {
+            at,
+            partition,
+            ref write,
+        } in &log.writes
+        {
+            let violations = &by_partition[partition];
+            match *write {
+                Write::Retried(ref retry) => self.retry(at, partition, retry, violations),
+                Write::Stalled(cause) => {
+                    let prevented_recovery = violations.any(|violation| {
+                        violation.property == Property::Recovers && violation.cause == cause
+                    });
+                    if prevented_recovery {
+                        stalls.insert(partition, (at, cause));
                     }
-                    let retries = plural(retries, "retry", "retries");
-                    let only = if is_early { "only " } else { "" };
-                    (
-                        weight,
-                        format!(
-                            "{} is acknowledged after {retries}, while the high watermark of broker {leader} is {only}{hw}",
-                            name(batch)
-                        ),
-                    )
                 }
-                Write::Evidence(Evidence::AssumedReplicated {
-                    replica,
-                    span,
-                    cause,
-                }) if cause != Cause::Unknown && violations.any(|it| it.cause == cause) => (
-                    Key,
-                    format!(
-                        "a leader treats offset {} as replicated, although broker {} may lack it",
-                        span.start, replica.broker
-                    ),
-                ),
-                Write::Unrecognised(batch, Append { broker, .. })
-                    if is_disordered && is_new("unrecognised") =>
-                {
-                    (
-                        Key,
-                        format!(
-                            "a retry of {} gets a sequence error, although broker {broker} has appended the batch",
-                            name(batch)
-                        ),
-                    )
+                Write::First(_) => {}
+                Write::Unrecognised(..) | Write::Evidence(_) => {
+                    self.evidence(at, partition, write, violations)
                 }
-                Write::Stalled(cause)
-                    if violations
-                        .any(|it| (it.property, it.cause) == (Property::Recovers, cause)) =>
-                {
-                    stalls.insert(partition, (at, cause));
-                    continue;
-                }
-                Write::Evidence(Evidence::ReassignedBelowMinIsr { .. })
-                    if violations
-                        .any(|it| it.cause == Cause::Defect(Defect::ReassignedBelowMinIsr)) =>
-                {
-                    (
-                        Key,
-                        "fewer than min.insync.replicas electable replicas remain".to_owned(),
-                    )
-                }
-                Write::Evidence(Evidence::Renumbered { batch })
-                    if is_disordered && is_new("renumbered") =>
-                {
-                    (Key, format!("{} gets new sequence numbers", name(batch)))
-                }
-                Write::Evidence(Evidence::SequenceUnchecked { batch })
-                    if is_disordered && is_new("unchecked") =>
-                {
-                    (
-                        Key,
-                        format!(
-                            "a leader without state of the producer accepts {}",
-                            name(batch)
-                        ),
-                    )
-                }
-                Write::Evidence(Evidence::LeaderEpochFell { stream })
-                    if is_disordered && is_new("fell") =>
-                {
-                    (
-                        Key,
-                        format!(
-                            "producer {} returns to a former leader",
-                            spec.producers[stream.producer as usize].name
-                        ),
-                    )
-                }
-                _ => continue,
-            };
-            self.about(partition).add(at, weight, text);
+            }
         }
+
         // A partition may have recovered from all stalls but its last.
         for (partition, (at, cause)) in stalls {
+            let (_, explanation) = cause.describe();
             self.about(partition)
                 .add(at, Key, describe_stall(cause).to_owned())
                 .values(cause.name().to_owned())
                 .tone(Tone::Bad)
-                .because(move || vec![cause.describe().1.to_owned()]);
+                .because(move || vec![explanation.to_owned()]);
+        }
+    }
+
+    /// Records the time of a write. Returns whether none of its kind came within [`REPEAT_GAP`] before it.
+    fn note_write(&mut self, at: SimTime, partition: PartitionIndex, kind: WriteKind) -> bool {
+        let previous = self.latest_writes.insert((partition, kind), at);
+        previous.is_none_or(|previous| at - previous > REPEAT_GAP)
+    }
+
+    /// Names a batch after the number of its first record, and its producer.
+    fn batch_name(&self, batch: Batch) -> String {
+        let producer = &self.run.spec.producers[batch.stream.producer as usize];
+        format!("batch {} of {}", batch.first, producer.name)
+    }
+
+    /// Adds each append of a retried batch, and its acknowledgement at `at`.
+    fn retry(
+        &mut self,
+        at: SimTime,
+        partition: PartitionIndex,
+        retry: &Retry,
+        violations: &Violations<'_>,
+    ) {
+        let Retry {
+            batch,
+            retries,
+            ref appends,
+            ref high_watermarks,
+        } = *retry;
+
+        // A broker that committed the batch may have been replaced before its response arrived.
+        let committed = appends
+            .iter()
+            .rfind(|append| high_watermarks.get(&append.broker) >= Some(&append.span.end));
+        let leader = committed
+            .map(|append| append.broker)
+            .or(self.causes.leader(at.as_nanos(), partition))
+            .or(appends.last().map(|append| append.broker));
+        let Some(leader) = leader else {
+            return;
+        };
+        let high_watermark = high_watermarks.get(&leader).copied().unwrap_or(0);
+
+        let producer = &self.run.spec.producers[batch.stream.producer as usize];
+        let is_early = producer.settings.acks == Acks::All
+            && appends.iter().map(|append| append.span.end).min() > Some(high_watermark)
+            && violations.has_property(Property::AcknowledgedIsKept);
+        let is_violation = violations.has_disorder()
+            && violations.any(|violation| appends.iter().any(|append| append.at == violation.at));
+
+        // The retry counts as the first of these kinds that applies, and that is not a repetition.
+        let mut note = |kind| self.note_write(at, partition, kind);
+        let is_key = (is_violation && note(WriteKind::ViolatingRetry))
+            || (is_early && note(WriteKind::EarlyAcknowledgement));
+        let is_shown = is_key
+            || (self.focus.is_some() && self.note_write(at, partition, WriteKind::OrdinaryRetry));
+        if !is_shown {
+            return;
+        }
+
+        let weight = if is_key { Key } else { Background };
+        let name = self.batch_name(batch);
+        self.about(partition);
+        for (index, &Append { at, broker, span }) in appends.iter().enumerate() {
+            let prefix = if index > 0 { "a retry of " } else { "" };
+            let text = format!(
+                "broker {broker} appends {prefix}{name} at offset {}",
+                span.start
+            );
+            self.add(at, weight, text).by([Broker(broker)]);
+        }
+
+        let retries = plural(retries, "retry", "retries");
+        let only = if is_early { "only " } else { "" };
+        let text = format!(
+            "{name} is acknowledged after {retries}, \
+             while the high watermark of broker {leader} is {only}{high_watermark}"
+        );
+        self.add(at, weight, text);
+    }
+
+    /// Adds a key step for a write that can explain one of the partition's violations.
+    fn evidence(
+        &mut self,
+        at: SimTime,
+        partition: PartitionIndex,
+        write: &Write,
+        violations: &Violations<'_>,
+    ) {
+        let text = match *write {
+            Write::Evidence(Evidence::AssumedReplicated {
+                replica,
+                span,
+                cause,
+            }) if cause != Cause::Unknown && violations.has_cause(cause) => format!(
+                "a leader treats offset {} as replicated, although broker {} may lack it",
+                span.start, replica.broker
+            ),
+            Write::Evidence(Evidence::ReassignedBelowMinIsr { .. })
+                if violations.has_cause(Cause::Defect(Defect::ReassignedBelowMinIsr)) =>
+            {
+                "fewer than min.insync.replicas electable replicas remain".to_owned()
+            }
+            _ if violations.has_disorder() => return self.disorder(at, partition, write),
+            _ => return,
+        };
+        self.about(partition).add(at, Key, text);
+    }
+
+    /// Adds a key step for a write that can explain duplicated or reordered records, unless it is a repetition.
+    fn disorder(&mut self, at: SimTime, partition: PartitionIndex, write: &Write) {
+        let (kind, text) = match *write {
+            Write::Unrecognised(batch, Append { broker, .. }) => {
+                let name = self.batch_name(batch);
+                let text = format!(
+                    "a retry of {name} gets a sequence error, although broker {broker} has appended the batch"
+                );
+                (WriteKind::Unrecognised, text)
+            }
+            Write::Evidence(Evidence::Renumbered { batch }) => {
+                let text = format!("{} gets new sequence numbers", self.batch_name(batch));
+                (WriteKind::Renumbered, text)
+            }
+            Write::Evidence(Evidence::SequenceUnchecked { batch }) => {
+                let name = self.batch_name(batch);
+                let text = format!("a leader without state of the producer accepts {name}");
+                (WriteKind::SequenceUnchecked, text)
+            }
+            Write::Evidence(Evidence::LeaderEpochFell { stream }) => {
+                let name = &self.run.spec.producers[stream.producer as usize].name;
+                let text = format!("producer {name} returns to a former leader");
+                (WriteKind::LeaderEpochFell, text)
+            }
+            _ => return,
+        };
+
+        let is_new = self.note_write(at, partition, kind);
+        if is_new {
+            self.about(partition).add(at, Key, text);
         }
     }
 
     /// Adds the stale leaders, and the periods in which producers cannot write.
     fn outages(&mut self) {
-        let (causes, at) = (self.causes, SimTime::from_nanos);
+        let causes = self.causes;
         for (partition, history) in PartitionIndex::enumerate(&causes.partitions) {
             self.about(partition);
             for &StaleLeader {
                 from_ns, broker, ..
             } in &history.stale_leaders
             {
-                self.add(
-                    at(from_ns),
-                    Minor,
-                    format!("broker {broker} still acts as the leader"),
-                )
-                .by([Broker(broker)])
-                .tone(Tone::Bad)
-                .because(move || {
-                    because(
-                        "It has not received the controller's decision yet.",
-                        causes.of_leader(from_ns, partition),
-                    )
-                });
+                let text = format!("broker {broker} still acts as the leader");
+                self.add(SimTime::from_nanos(from_ns), Minor, text)
+                    .by([Broker(broker)])
+                    .tone(Tone::Bad)
+                    .because(move || {
+                        because(
+                            "It has not received the controller's decision yet.",
+                            causes.of_leader(from_ns, partition),
+                        )
+                    });
             }
+
             // Adjacent periods form one outage. A new phase starts when the reason changes.
             for phases in history.joined_outages() {
-                // Producers always need a moment to notice that an obstacle has gone.
-                let threshold_ns = self.run.spec.outage_threshold.as_nanos();
-                let long = phases.iter().filter(|it| {
-                    it.until_ns - it.from_ns >= it.reason.map_or(threshold_ns, |_| PHASE_MIN_NS)
-                });
-                for &Outage {
-                    from_ns, reason, ..
-                } in long
-                {
-                    let acks = if blocks_only_acks_all(reason) {
-                        " with acks=all"
-                    } else {
-                        ""
-                    };
-                    self.add(
-                        at(from_ns),
-                        Background,
-                        format!("producers cannot write{acks}: {}", describe_outage(reason)),
-                    )
-                    .tone(Tone::Bad)
-                    .origin(causes.leader(from_ns, partition))
-                    .because(move || causes.of_outage(from_ns, partition, reason));
+                for &phase in phases {
+                    self.outage_phase(partition, phase);
                 }
+
                 let began = phases[0].from_ns;
                 let ended = phases[phases.len() - 1].until_ns;
-                let is_open = self.run.summary.history.open_outages.contains(&partition)
-                    && history
-                        .outages
-                        .last()
-                        .is_some_and(|it| it.until_ns == ended);
+                let is_last = history
+                    .outages
+                    .last()
+                    .is_some_and(|last| last.until_ns == ended);
+                let is_open = is_last && self.run.summary.history.open_outages.contains(&partition);
                 if !is_open {
                     let text = format!("the outage ends after {}", duration(ms(ended - began)));
-                    self.add(at(ended), Background, text).tone(Tone::Good);
+                    self.add(SimTime::from_nanos(ended), Background, text)
+                        .tone(Tone::Good);
                 }
             }
         }
     }
 
+    /// Adds the start of one phase of an outage, unless the phase is brief.
+    fn outage_phase(&mut self, partition: PartitionIndex, phase: Outage) {
+        let Outage {
+            from_ns,
+            until_ns,
+            reason,
+        } = phase;
+        let length_min_ns = match reason {
+            Some(_) => PHASE_MIN_NS,
+            // Producers always need a moment to notice that an obstacle has gone.
+            None => self.run.spec.outage_threshold.as_nanos(),
+        };
+        if until_ns - from_ns < length_min_ns {
+            return;
+        }
+
+        let causes = self.causes;
+        let acks = if blocks_only_acks_all(reason) {
+            " with acks=all"
+        } else {
+            ""
+        };
+        let text = format!("producers cannot write{acks}: {}", describe_outage(reason));
+        self.add(SimTime::from_nanos(from_ns), Background, text)
+            .tone(Tone::Bad)
+            .origin(causes.leader(from_ns, partition))
+            .because(move || causes.of_outage(from_ns, partition, reason));
+    }
+
+    /// Adds the produce errors. Bursts of one error within [`REPEAT_GAP`] are one step, even across partitions.
     fn errors(&mut self) {
-        let (causes, mut merged) = (self.causes, Vec::<Burst>::new());
-        for burst in self
-            .run
-            .log
-            .bursts
-            .iter()
-            .filter(|it| self.focus.is_none_or(|wanted| wanted == it.partition))
-        {
-            match merged.iter_mut().rfind(|it| it.error == burst.error) {
+        let mut merged = Vec::<Burst>::new();
+        for burst in &self.run.log.bursts {
+            if self.focus.is_some_and(|wanted| wanted != burst.partition) {
+                continue;
+            }
+            match merged
+                .iter_mut()
+                .rfind(|earlier| earlier.error == burst.error)
+            {
                 Some(last) if burst.from <= last.until + REPEAT_GAP => {
                     last.until = last.until.max(burst.until);
                     last.count += burst.count;
@@ -737,6 +969,8 @@ impl<'a> Narrator<'a> {
                 _ => merged.push(*burst),
             }
         }
+
+        let causes = self.causes;
         self.partition = None;
         for burst in merged {
             let outcome = burst
@@ -753,10 +987,12 @@ impl<'a> Narrator<'a> {
         }
     }
 
+    /// Adds a step for each loss of acknowledged records.
     fn losses(&mut self) {
         let causes = self.causes;
         for loss in &self.run.summary.history.losses {
-            let (ns, partition) = (loss.at.as_nanos(), loss.partition);
+            let ns = loss.at.as_nanos();
+            let partition = loss.partition;
             let records = counted(loss.records, "acknowledged record");
             let name = &self.run.log.layout.partitions[partition];
             let outcome = match (causes.stale_leader(ns, partition), loss.leader) {
@@ -768,7 +1004,8 @@ impl<'a> Narrator<'a> {
                 (_, Some(leader)) => format!("lost: broker {leader} leads without them"),
                 _ => "lost".to_owned(),
             };
-            // The losses of different partitions are never merged.
+
+            // Without a focus the step gets no partition, so that the losses of different ones are never merged.
             self.partition = self.focus.and(Some(partition));
             self.add(
                 loss.at,
@@ -778,12 +1015,13 @@ impl<'a> Narrator<'a> {
             .tone(Tone::Bad)
             .because(move || {
                 let election = loss.leader.map(|_| causes.of_leader(ns, partition));
-                because(loss.cause.describe().1, election.unwrap_or_default())
+                let (_, explanation) = loss.cause.describe();
+                because(explanation, election.unwrap_or_default())
             });
         }
     }
 
-    /// Adds the brokers whose election would lose records. A partition with a loss has the story of that loss instead.
+    /// Adds the brokers whose election would lose records. A partition with a loss tells that story instead.
     fn incomplete_candidates(&mut self) {
         let findings = &self.run.summary.history;
         let forbidden = findings

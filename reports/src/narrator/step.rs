@@ -1,4 +1,6 @@
-//! One step of an explanation.
+//! One [`Step`] of an explanation, and the [`Draft`] from which the narrator builds it.
+//!
+//! A step is an event in words, such as "broker 2 leaves the ISR (now {1,3})".
 
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::PartitionIndex;
@@ -14,11 +16,11 @@ pub struct Step {
     pub actors: Vec<Actor>,
     /// A clause in lower case. Names of partitions and most numbers follow in parentheses.
     pub text: String,
-    /// Sentences. The immediate cause comes first.
+    /// Why the event happened, in sentences. The immediate cause comes first.
     pub causes: Vec<String>,
-    /// Its importance for a story.
+    /// The importance of the step for a story.
     pub weight: Weight,
-    /// Decides its colour.
+    /// Whether the step is good or bad news, which decides its colour.
     pub tone: Tone,
 }
 
@@ -31,7 +33,7 @@ pub enum Actor {
     Broker(i32),
 }
 
-/// A shorter story leaves out the lighter steps.
+/// The importance of a step, from lowest to highest. A shorter story leaves out the lighter steps.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Weight {
     /// An effect on clients, or a routine step.
@@ -40,9 +42,9 @@ pub enum Weight {
     Process,
     /// Context that only a full story has, such as the fencing of a broker.
     Minor,
-    /// It changes who leads, who may lead, or who has the records.
+    /// A change of who leads, who may lead, or who has the records.
     Major,
-    /// It shows a violation, or the step that went wrong.
+    /// A violation, or the step that went wrong.
     Key,
 }
 
@@ -64,10 +66,11 @@ pub enum Tone {
 /// A step that may still be merged or dropped. Finding causes takes time, so that comes last.
 pub(super) struct Draft<'a> {
     pub step: Step,
+    /// The partition that the step is about; `None` for a broker or the whole cluster.
     pub partition: Option<PartitionIndex>,
     /// The part of the text that differs between partitions.
     pub values: String,
-    /// The broker that its causes are about, if the text does not name it. Steps with different ones are never merged.
+    /// The broker that the causes are about, if the text does not name it. Steps with different ones are not merged.
     pub origin: Option<i32>,
     causes: Box<dyn FnOnce() -> Vec<String> + 'a>,
 }
@@ -90,6 +93,11 @@ impl<'a> Draft<'a> {
         }
     }
 
+    pub(crate) fn is_key(&self) -> bool {
+        self.step.weight == Weight::Key
+    }
+
+    /// Adds actors. The sender comes before the receiver.
     pub(crate) fn by(&mut self, actors: impl IntoIterator<Item = Actor>) -> &mut Self {
         self.step.actors.extend(actors);
         self
@@ -110,11 +118,13 @@ impl<'a> Draft<'a> {
         self
     }
 
+    /// Sets the function that finds the causes. It runs only if the draft is finished.
     pub(crate) fn because(&mut self, causes: impl FnOnce() -> Vec<String> + 'a) -> &mut Self {
         self.causes = Box::new(causes);
         self
     }
 
+    /// Appends the values to the text, and finds the causes. A repeated cause is listed once.
     pub(crate) fn finish(mut self) -> Step {
         if !self.values.is_empty() {
             self.step.text += &format!(" ({})", self.values);

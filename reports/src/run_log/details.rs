@@ -1,4 +1,7 @@
-//! Finished runs with their logs.
+//! Finished runs with their logs: the input of a replay's figures and reports.
+//!
+//! A run goes on after its *load* has ended at the scenario's `duration`, so that the cluster can settle.
+//! Figures end with the load, while incidents cover the whole run.
 
 use isrlab_runner::{Cell, Run, RunRecord};
 use isrlab_sim::engine::SimTime;
@@ -19,10 +22,10 @@ pub struct RunDetails {
     pub spec: ClusterSpec,
     /// The changes and the samples.
     pub log: RunLog,
-    /// In the order of [`RunLog::layout`]. They end with the load, as do `faults`.
+    /// The history of each partition up to the end of the load, in the order of [`RunLog::layout`].
     pub partitions: Vec<PartitionHistory>,
     pub(crate) incidents: Vec<Incident>,
-    /// The occurrences of each fault.
+    /// The occurrences of each fault up to the end of the load.
     pub faults: Vec<Vec<Occurrence>>,
 }
 
@@ -55,7 +58,7 @@ impl RunDetails {
 /// The runs of one seed under each profile, with samples. A sweep and a search have none.
 #[derive(Default)]
 pub struct Details {
-    /// In the order of the plan's profiles.
+    /// One run for each of the plan's profiles, in their order.
     pub runs: Vec<RunDetails>,
 }
 

@@ -2,6 +2,10 @@
 //!
 //! A *score* is a number that the caller gives for each point, such as a lag. Points are numbered
 //! by their position in the input, from 0.
+//!
+//! For example, take buckets of four points and the scores `1 5 2 3 | 4 0 1 2`. The first bucket keeps its first
+//! point, 1, and its highest, 5. The second keeps only 4, which is both. When there are too many buckets,
+//! neighbours merge. The merged bucket then keeps 1 and 5.
 
 use std::collections::BTreeSet;
 
@@ -13,7 +17,7 @@ pub struct Downsampler<T, const SCORES: usize> {
     bucket_length: u64,
     /// The number of input points so far.
     seen: u64,
-    /// In order.
+    /// The kept points, in the order of their numbers.
     points: Vec<Kept<T, SCORES>>,
 }
 
@@ -37,6 +41,8 @@ impl<T, const SCORES: usize> Downsampler<T, SCORES> {
     pub(crate) fn push(&mut self, scores: [Option<f64>; SCORES], point: impl FnOnce() -> T) {
         let number = self.seen;
         self.seen += 1;
+
+        // A series that fits stays whole. Beyond that, each bucket needs room for up to `1 + SCORES` points.
         let buckets_max = (self.capacity / (1 + SCORES)).max(2);
         while number >= self.capacity as u64
             && number.div_ceil(self.bucket_length) >= buckets_max as u64
@@ -44,12 +50,13 @@ impl<T, const SCORES: usize> Downsampler<T, SCORES> {
             self.bucket_length *= 2;
             self.prune(0);
         }
+
         let first = number - number % self.bucket_length;
-        let start = self.points.partition_point(|it| it.number < first);
+        let start = self.points.partition_point(|kept| kept.number < first);
         let is_highest = |score: usize| {
             self.points[start..]
                 .iter()
-                .all(|it| scores[score] > it.scores[score])
+                .all(|kept| scores[score] > kept.scores[score])
         };
         if number == first || (0..SCORES).any(is_highest) {
             self.points.push(Kept {
@@ -63,27 +70,30 @@ impl<T, const SCORES: usize> Downsampler<T, SCORES> {
 
     /// Drops the points that their bucket no longer keeps, from the bucket at index `start` of `points` on.
     fn prune(&mut self, start: usize) {
-        let (length, mut kept) = (self.bucket_length, BTreeSet::new());
-        for bucket in self.points[start..].chunk_by(|a, b| a.number / length == b.number / length) {
-            let highest = (0..SCORES).filter_map(|score| {
-                bucket.iter().reduce(|a, b| {
-                    if b.scores[score] > a.scores[score] {
-                        b
-                    } else {
-                        a
+        let bucket_of = |kept: &Kept<T, SCORES>| kept.number / self.bucket_length;
+        let mut needed = BTreeSet::new();
+        for bucket in self.points[start..].chunk_by(|one, next| bucket_of(one) == bucket_of(next)) {
+            needed.insert(bucket[0].number);
+            for score in 0..SCORES {
+                // Of equal scores, the earliest stays.
+                let mut highest = &bucket[0];
+                for candidate in &bucket[1..] {
+                    if candidate.scores[score] > highest.scores[score] {
+                        highest = candidate;
                     }
-                })
-            });
-            kept.extend(highest.chain(bucket.first()).map(|it| it.number));
+                }
+                needed.insert(highest.number);
+            }
         }
+
         self.points
-            .extract_if(start.., |it| !kept.contains(&it.number))
+            .extract_if(start.., |kept| !needed.contains(&kept.number))
             .for_each(drop);
     }
 
     /// Returns the kept points in order.
     pub(crate) fn iter(&self) -> impl DoubleEndedIterator<Item = &T> + Clone {
-        self.points.iter().map(|it| &it.point)
+        self.points.iter().map(|kept| &kept.point)
     }
 
     /// Returns the first point of each bucket. Series of equal length and capacity return the same positions.
@@ -91,8 +101,8 @@ impl<T, const SCORES: usize> Downsampler<T, SCORES> {
         let firsts = self
             .points
             .iter()
-            .filter(|it| it.number.is_multiple_of(self.bucket_length));
-        firsts.map(|it| &it.point)
+            .filter(|kept| kept.number.is_multiple_of(self.bucket_length));
+        firsts.map(|kept| &kept.point)
     }
 
     /// Returns the length of the series before downsampling.

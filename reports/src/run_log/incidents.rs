@@ -1,6 +1,11 @@
 //! Groups what happened to clients into episodes, and episodes that are close in time into *incidents*.
 //!
-//! An episode starts with the reasons that the run reported. `reasons.rs` finds the others.
+//! 1. Each burst of errors, outage, loss, duplicate and election of a partition is an [`Impact`]. So is a nearby
+//!    *obstacle*, a state of the brokers that blocked commits.
+//! 2. The impacts on one partition that are at most a second apart merge into an [`Episode`]. It starts with the
+//!    reasons that the run reported, and `reasons.rs` finds the others.
+//! 3. The episodes of all partitions that are at most ten seconds apart form an [`Incident`], which also lists the
+//!    events of the brokers involved. For example, one crash causes an episode in each partition that the broker led.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -23,13 +28,16 @@ const INCIDENT_GAP_NS: u64 = 10_000_000_000;
 const EPISODE_GAP_NS: u64 = BURST_GAP.as_nanos();
 /// Broker events up to this long before an incident belong to it, because a session may take that long to expire.
 const LOOKBACK_NS: u64 = 30_000_000_000;
+/// An obstacle is a reason only if it took at least one of this many parts of a blocked period.
+/// That omits brief ones, such as a new leader learning of its election.
+const REASON_PARTS: u64 = 100;
 
 /// Episodes that follow each other closely.
 #[derive(Default)]
 pub(crate) struct Incident {
     /// The broker events that may have caused it, and the recovery of those brokers.
     pub events: Vec<BrokerEvent>,
-    /// Sorted by start time; never empty.
+    /// The episodes, sorted by start time; never empty.
     pub episodes: Vec<Episode>,
 }
 
@@ -44,6 +52,7 @@ impl RunLog {
                 ..Impact::during(burst.from, burst.until)
             }));
         }
+
         for (partition, outage) in findings.outages.observed.iter() {
             let reasons = outage
                 .blocked_by
@@ -61,6 +70,7 @@ impl RunLog {
                 ..Impact::during(outage.from, outage.until)
             });
         }
+
         for loss in &findings.losses {
             let lost = [(loss.cause.name(), loss.records)].into();
             impacts[loss.partition].push(Impact {
@@ -79,27 +89,51 @@ impl RunLog {
 
     /// Combines the log of a finished run with the history checker's findings.
     pub(crate) fn incidents(&self, spec: &ClusterSpec, summary: &RunSummary) -> Vec<Incident> {
-        let partitions = &self.partitions(summary);
+        let partitions = self.partitions(summary);
+        let facts = RunFacts::new(self, spec, summary, &partitions);
+        let mut incidents = group_episodes(self.episodes(summary, &partitions, &facts));
+
+        let mut previous_end_ns = 0;
+        for incident in &mut incidents {
+            let time = Impact::of(&incident.episodes).time;
+            incident.events = events_of(&facts.events, &time, previous_end_ns);
+            previous_end_ns = time.end;
+        }
+        add_recoveries(&mut incidents, &facts.events);
+        incidents
+    }
+
+    /// Returns the episodes of all partitions with their reasons, sorted by start time.
+    fn episodes<'a>(
+        &self,
+        summary: &RunSummary,
+        partitions: &'a [PartitionHistory],
+        facts: &'a RunFacts<'a>,
+    ) -> Vec<Episode> {
         let names = &self.layout.partitions;
         let by_partition = izip!(self.impacts(summary), partitions, names)
             .map(|(impacts, history, name)| episodes_of(&name.to_string(), history, impacts))
             .collect_vec();
 
-        let facts = RunFacts::new(self, spec, summary, partitions);
         let mut episodes = Vec::new();
         for (index, mut own, history, name) in
             izip!((0..).map(PartitionIndex), by_partition, partitions, names)
         {
+            // An outage that never ended belongs to the partition's last harmful episode.
             let last_harm = own
                 .iter_mut()
-                .map(|it| &mut it.impact)
-                .rfind(|it| it.unavailable_ns > 0 || !it.errors.is_empty() || !it.lost.is_empty());
+                .map(|episode| &mut episode.impact)
+                .rfind(|impact| {
+                    impact.unavailable_ns > 0
+                        || !impact.errors.is_empty()
+                        || !impact.lost.is_empty()
+                });
             if let Some(impact) = last_harm {
                 impact.is_open = summary.history.open_outages.contains(&index);
             }
 
             let partition = PartitionFacts {
-                run: &facts,
+                run: facts,
                 index,
                 history,
             };
@@ -115,37 +149,31 @@ impl RunLog {
         }
 
         episodes.sort_by_key(|episode| episode.impact.time.start);
-        if let Some(last) = episodes
-            .last_mut()
-            .filter(|_| self.changes_cut_at.is_some())
+        if self.changes_cut_at.is_some()
+            && let Some(last) = episodes.last_mut()
         {
             last.impact.add_reason(Reason::EventLimit);
         }
-
-        let mut incidents: Vec<Incident> = Vec::new();
-        let mut until = 0;
-        for episode in episodes {
-            let is_new = episode.impact.time.start > until + INCIDENT_GAP_NS;
-            if is_new || incidents.is_empty() {
-                incidents.push(Incident::default());
-            }
-            until = until.max(episode.impact.time.end);
-            incidents
-                .last_mut()
-                .expect("there is one now")
-                .episodes
-                .push(episode);
-        }
-
-        let mut previous_end_ns = 0;
-        for incident in &mut incidents {
-            let time = Impact::of(&incident.episodes).time;
-            incident.events = events_of(&facts.events, &time, previous_end_ns);
-            previous_end_ns = time.end;
-        }
-        add_recoveries(&mut incidents, &facts.events);
-        incidents
+        episodes
     }
+}
+
+/// Groups episodes, which must be sorted by start time. The incidents have no broker events yet.
+fn group_episodes(episodes: Vec<Episode>) -> Vec<Incident> {
+    let mut incidents: Vec<Incident> = Vec::new();
+    let mut until: u64 = 0;
+    for episode in episodes {
+        let is_close = episode.impact.time.start <= until + INCIDENT_GAP_NS;
+        until = until.max(episode.impact.time.end);
+        match incidents.last_mut() {
+            Some(incident) if is_close => incident.episodes.push(episode),
+            _ => incidents.push(Incident {
+                events: Vec::new(),
+                episodes: vec![episode],
+            }),
+        }
+    }
+    incidents
 }
 
 /// Returns the periods in which a consumer of `partition` got no records, unless one of its `episodes` explains that.
@@ -155,35 +183,46 @@ fn consumer_waits(
     episodes: &[Episode],
 ) -> Vec<Impact> {
     let slack = 2 * EPISODE_GAP_NS;
-    let gaps = summary.consumer_gaps.iter().filter(|it| it.0 == partition);
+    let gaps = summary
+        .consumer_gaps
+        .iter()
+        .filter(|(index, _)| *index == partition);
     let waits = gaps.map(|(_, time)| Impact {
         reasons: vec![Reason::ConsumerWaits],
         ..Impact::during(time.start, time.end)
     });
+
     let is_explained = |wait: &Range<u64>| {
-        let mut times = episodes.iter().map(|it| &it.impact.time);
-        times.any(|it| it.start <= wait.start + slack && wait.end <= it.end + slack)
+        let mut times = episodes.iter().map(|episode| &episode.impact.time);
+        times.any(|time| time.start <= wait.start + slack && wait.end <= time.end + slack)
     };
-    waits.filter(|it| !is_explained(&it.time)).collect()
+    waits.filter(|wait| !is_explained(&wait.time)).collect()
+}
+
+/// Whether the list has an event of the same kind and broker.
+fn has_similar(events: &[BrokerEvent], event: BrokerEvent) -> bool {
+    events
+        .iter()
+        .any(|other| other.broker == event.broker && other.kind == event.kind)
 }
 
 /// Follows each broker of an incident beyond its end, until the broker is unfenced or fails again.
 fn add_recoveries(incidents: &mut [Incident], all: &[BrokerEvent]) {
+    // The index of the incident that lists each event.
     let listed = incidents
         .iter()
         .enumerate()
         .flat_map(|(index, incident)| incident.events.iter().map(move |&event| (event, index)));
     let listed = BTreeMap::from_iter(listed);
+
+    // The index of the incident that each broker is recovering from.
     let mut followed = BTreeMap::new();
     for &event @ BrokerEvent { broker, kind, .. } in all {
         if let Some(&index) = listed.get(&event) {
             followed.insert(broker, index);
         } else if let Some(&index) = followed.get(&broker) {
             let events = &mut incidents[index].events;
-            if !events
-                .iter()
-                .any(|it| (it.broker, it.kind) == (broker, kind))
-            {
+            if !has_similar(events, event) {
                 events.push(event);
             } else if matches!(kind, Stopped | Paused) {
                 followed.remove(&broker);
@@ -202,16 +241,13 @@ fn events_of(all: &[BrokerEvent], time: &Range<u64>, previous_end_ns: u64) -> Ve
     let mut events: Vec<BrokerEvent> = Vec::new();
     for &event in all
         .iter()
-        .filter(|it| (begin..=time.end).contains(&it.at_ns))
+        .filter(|event| (begin..=time.end).contains(&event.at_ns))
     {
         let BrokerEvent { broker, kind, .. } = event;
         // A broker that recovered before the incident is not involved.
         if event.at_ns < time.start && matches!(kind, Unfenced | Resumed) {
             events.retain(|other| other.broker != broker);
-        } else if !events
-            .iter()
-            .any(|other| (other.broker, other.kind) == (broker, kind))
-        {
+        } else if !has_similar(&events, event) {
             events.push(event);
         }
     }
@@ -224,20 +260,26 @@ fn episodes_of(name: &str, history: &PartitionHistory, mut impacts: Vec<Impact>)
         time: at..at,
         ..Impact::default()
     }));
+
+    // Adjacent obstacles form one blocked period. It counts only if something was observed near it.
     let observed = impacts.len();
-    for obstacles in (history.obstacles).chunk_by(|one, next| one.until_ns == next.from_ns) {
+    for obstacles in history
+        .obstacles
+        .chunk_by(|one, next| one.until_ns == next.from_ns)
+    {
         let time = obstacles[0].from_ns..obstacles[obstacles.len() - 1].until_ns;
-        let is_near =
-            |it: &Impact| it.time.start <= time.end + EPISODE_GAP_NS && time.start <= it.time.end;
+        let is_near = |impact: &Impact| {
+            impact.time.start <= time.end + EPISODE_GAP_NS && time.start <= impact.time.end
+        };
         if !impacts[..observed].iter().any(is_near) {
             continue;
         }
+
         let explained_ns = time.end - time.start;
-        // Ignore reasons that lasted less than 1 % of the time, such as a new leader learning of its election.
         let reasons = obstacles
             .iter()
-            .filter(|it| (it.until_ns - it.from_ns) * 100 >= explained_ns)
-            .filter_map(|it| it.reason);
+            .filter(|obstacle| obstacle.length_ns() * REASON_PARTS >= explained_ns)
+            .filter_map(|obstacle| obstacle.reason);
         impacts.push(Impact {
             time,
             explained_ns,
@@ -245,16 +287,18 @@ fn episodes_of(name: &str, history: &PartitionHistory, mut impacts: Vec<Impact>)
             ..Impact::default()
         });
     }
+
     impacts.sort_by_key(|impact| (impact.time.start, impact.wait_ns));
-    impacts.dedup_by(|next, impact| {
-        let is_close = next.time.start <= impact.time.end + EPISODE_GAP_NS;
-        if is_close {
-            impact.add(next);
+    let mut merged: Vec<Impact> = Vec::new();
+    for impact in impacts {
+        match merged.last_mut() {
+            Some(last) if impact.time.start <= last.time.end + EPISODE_GAP_NS => last.add(&impact),
+            _ => merged.push(impact),
         }
-        is_close
-    });
-    impacts
+    }
+
+    merged
         .into_iter()
-        .map(|it| Episode::new(name, history, it))
+        .map(|impact| Episode::new(name, history, impact))
         .collect()
 }

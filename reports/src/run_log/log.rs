@@ -1,4 +1,8 @@
-//! Collects the events of a run.
+//! Collects the events of a run in bounded memory. A [`RunLog`] is an [`Observer`] of the simulator.
+//!
+//! It always keeps the *changes*, such as elections, and the *bursts* of produce errors. Its `with_*` methods add
+//! samples, notable writes and messages. Samples are thinned out as they grow. Any other list stops at its limit,
+//! and the log is then *cut*. A *slot* is the index of a replica in its partition's assignment.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -15,11 +19,24 @@ use isrlab_sim::spec::Node;
 
 use super::downsampler::Downsampler;
 use super::series::Series;
-use super::writes::{Write, WriteFilter};
+use super::writes::{LoggedWrite, WriteFilter};
 
 /// The maximum length of each list of events in a [`RunLog`].
 /// Logs that share a memory budget divide it, but each gets at least a fifth.
 pub const EVENTS_MAX: usize = 500_000;
+/// [`EVENTS_MAX`] is divided among at most this many logs.
+const SHARING_LOGS_MAX: usize = 5;
+// The following limits trade memory for detail in figures.
+/// The number of samples that all partitions of all logs share, and the least that one partition gets.
+const SAMPLES_BUDGET: usize = 600_000;
+const SAMPLES_MIN: usize = 30;
+/// The number of points that all logs share for each other series, and the least that one log gets.
+const POINTS_BUDGET: usize = 150_000;
+const POINTS_MIN: usize = 600;
+/// The most points that a partition or another series gets.
+const POINTS_MAX: usize = 6_000;
+/// The utilisation of a resource is averaged over about this many intervals of a long run.
+const UTILISATION_INTERVALS: u64 = 240;
 /// Errors that are closer together than this form one burst.
 pub(super) const BURST_GAP: SimDuration = SimDuration::from_secs(1);
 
@@ -37,26 +54,34 @@ pub struct RunLog {
     pub(super) changes_cut_at: Option<SimTime>,
     /// The number of logs that share the memory budget; 0 is like 1.
     runs: usize,
-    /// By partition. Downsampling keeps the highest lags.
+    /// The samples of each partition. Downsampling keeps the highest lags in time and in records.
     pub samples: Vec<Downsampler<PartitionSample, 2>>,
-    /// Empty without [`RunLog::with_samples`].
+    /// The samples of readers, timestamps and resources. Empty without [`RunLog::with_samples`].
     pub series: Series,
-    /// By broker id: the milliseconds since the controller last heard from it.
+    /// The milliseconds since the controller last heard from each broker, by broker id.
     pub sessions: BTreeMap<i32, Downsampler<(SimTime, TimeMs), 1>>,
-    /// Each with its partition. Empty without [`RunLog::with_writes`].
-    pub(crate) writes: Vec<(SimTime, PartitionIndex, Write)>,
+    /// The notable events about records. Empty without [`RunLog::with_writes`].
+    pub(crate) writes: Vec<LoggedWrite>,
     write_filter: Option<WriteFilter>,
-    /// Only those that a [`Window`] selects.
+    /// The messages that the [`Window`] selects.
     pub messages: Vec<Message>,
-    /// The samples that found another membership than the one before: time, partition, slot, and the new one.
-    pub(super) memberships: Vec<(SimTime, PartitionIndex, usize, Option<bool>)>,
-    /// The latest membership, by partition and slot.
+    pub(super) memberships: Vec<MembershipChange>,
+    /// The latest [`MembershipChange::is_in`] of each replica, by partition and slot.
     members: Vec<Vec<Option<bool>>>,
     window: Option<Window>,
     /// Indexes into `bursts`, by partition and error.
     latest_bursts: BTreeMap<(PartitionIndex, Option<&'static str>), usize>,
     /// Indexes into `messages`, by message id.
     in_flight: BTreeMap<u32, usize>,
+}
+
+/// A sample found that a replica's place in the ISR differs from that in the previous sample.
+pub(super) struct MembershipChange {
+    pub at: SimTime,
+    pub partition: PartitionIndex,
+    pub slot: usize,
+    /// Whether the replica is in the ISR; `None` if its broker has no replica now.
+    pub is_in: Option<bool>,
 }
 
 /// A part of a run that is recorded in detail. Sampling starts with it.
@@ -73,9 +98,9 @@ type MessageFilter =
 /// A message in a [`Window`].
 #[derive(Clone, Debug)]
 pub struct Message {
-    /// When it left its node.
+    /// The time at which the message left its node.
     pub sent: SimTime,
-    /// `None` if it was dropped, or was still in flight at the end.
+    /// The time of its arrival; `None` if it was dropped, or was still in flight at the end.
     pub arrived: Option<SimTime>,
     /// The sender.
     pub from: Node,
@@ -90,11 +115,11 @@ pub struct Message {
 pub struct PartitionSample {
     /// The virtual time of the sample.
     pub at: SimTime,
-    /// −1 if the partition has no leader.
+    /// The leader's broker id; −1 if the partition has none.
     pub(crate) leader: i32,
     /// The leader's high watermark.
     pub high_watermark: Offset,
-    /// By slot, including the leader.
+    /// The state of each replica by slot, including the leader.
     pub replicas: Vec<ReplicaSample>,
 }
 
@@ -123,18 +148,20 @@ impl RunLog {
     /// Also keeps the samples of a run of this length. `runs` logs share one memory budget.
     pub fn with_samples(mut self, duration: SimDuration, runs: usize) -> Self {
         self.runs = runs;
-        self.series.interval_ns = duration.as_nanos() / 240;
+        self.series.interval_ns = duration.as_nanos() / UTILISATION_INTERVALS;
+        self.series.points_max = (POINTS_BUDGET / runs.max(1)).clamp(POINTS_MIN, POINTS_MAX);
+
         let partitions = &self.layout.partitions;
-        let samples_max = (600_000 / (runs * partitions.len()).max(1)).clamp(30, 6_000);
+        let samples_max =
+            (SAMPLES_BUDGET / (runs * partitions.len()).max(1)).clamp(SAMPLES_MIN, POINTS_MAX);
         self.samples = partitions
             .iter()
             .map(|_| Downsampler::new(samples_max))
             .collect();
         self.members = partitions
             .iter()
-            .map(|it| vec![Some(true); it.brokers.len()])
+            .map(|partition| vec![Some(true); partition.brokers.len()])
             .collect();
-        self.series.points_max = (150_000 / runs.max(1)).clamp(600, 6_000);
         self
     }
 
@@ -153,11 +180,11 @@ impl RunLog {
     }
 
     fn events_max(&self) -> usize {
-        EVENTS_MAX / self.runs.clamp(1, 5)
+        EVENTS_MAX / self.runs.clamp(1, SHARING_LOGS_MAX)
     }
 
-    /// Returns whether a list of this length may grow. If not, the log is cut.
-    fn has_room(&mut self, at: SimTime, length: usize) -> bool {
+    /// Returns whether a list of this length may take one more event. If not, marks the log as cut at `at`.
+    fn admit(&mut self, at: SimTime, length: usize) -> bool {
         if length >= self.events_max() {
             self.changes_cut_at.get_or_insert(at);
             self.cut_at.get_or_insert(at);
@@ -165,6 +192,7 @@ impl RunLog {
         length < self.events_max()
     }
 
+    /// Adds a failed batch or attempt to the latest burst of its partition and error, or starts a new burst.
     fn add_record(&mut self, at: SimTime, record: &RecordEvent) {
         let (batch, error, age_ns) = match *record {
             RecordEvent::Failed { batch, age_ns, .. } => (batch, None, age_ns),
@@ -176,6 +204,7 @@ impl RunLog {
             } => (batch, Some(error.name()), age_ns),
             _ => return,
         };
+
         let partition = batch.stream.partition;
         let latest = self
             .latest_bursts
@@ -184,7 +213,7 @@ impl RunLog {
         if let Some(burst) = latest.filter(|burst| at - burst.until <= BURST_GAP) {
             burst.until = at;
             burst.count += 1;
-        } else if self.has_room(at, self.bursts.len()) {
+        } else if self.admit(at, self.bursts.len()) {
             self.latest_bursts
                 .insert((partition, error), self.bursts.len());
             let created = SimTime::from_nanos(at.as_nanos().saturating_sub(age_ns));
@@ -199,16 +228,18 @@ impl RunLog {
         }
     }
 
+    /// Keeps a message if the window selects it.
     fn add_message(&mut self, sent: SimTime, message: &SentMessage<'_>) {
         // The message that had this id before was dropped.
         self.in_flight.remove(&message.id);
+
         if let Some(Window {
             time,
             messages: kind_of,
         }) = &mut self.window
             && time.contains(&sent)
             && let Some(kind) = kind_of(sent, message)
-            && self.has_room(sent, self.messages.len())
+            && self.admit(sent, self.messages.len())
         {
             self.in_flight.insert(message.id, self.messages.len());
             self.messages.push(Message {
@@ -221,26 +252,31 @@ impl RunLog {
         }
     }
 
+    /// Keeps each change of membership, which downsampling could lose, and offers the sample to the downsampler.
     fn add_sample(&mut self, at: SimTime, sample: &Sample<'_>) {
         let partition = sample.partition;
         let replicas = sample.replicas;
         for (slot, replica) in replicas.iter().enumerate() {
             let is_in = (replica.is_assigned || replica.in_isr).then_some(replica.in_isr);
-            let member = self.members[partition].get_mut(slot);
-            if member.is_some_and(|it| std::mem::replace(it, is_in) != is_in)
-                && self.has_room(at, self.memberships.len())
-            {
-                self.memberships.push((at, partition, slot, is_in));
+            let Some(was_in) = self.members[partition].get_mut(slot) else {
+                continue;
+            };
+            if *was_in != is_in {
+                *was_in = is_in;
+                if self.admit(at, self.memberships.len()) {
+                    self.memberships.push(MembershipChange {
+                        at,
+                        partition,
+                        slot,
+                        is_in,
+                    });
+                }
             }
         }
-        let lags = [
-            replicas
-                .iter()
-                .filter_map(|it| it.lag_ms)
-                .max()
-                .map(TimeMs::as_millis),
-            replicas.iter().map(|it| it.lag_messages).max(),
-        ];
+
+        let time_lag = replicas.iter().filter_map(|replica| replica.lag_ms).max();
+        let record_lag = replicas.iter().map(|replica| replica.lag_messages).max();
+        let lags = [time_lag.map(TimeMs::as_millis), record_lag];
         self.samples[partition].push(lags.map(|lag| Some(lag? as f64)), || PartitionSample {
             at,
             leader: sample.leader,
@@ -257,7 +293,7 @@ impl Observer for RunLog {
             records: self.write_filter.is_some(),
             divergence: true,
             messages: window.is_some(),
-            samples_from: window.map_or(SimTime::ZERO, |it| it.time.start),
+            samples_from: window.map_or(SimTime::ZERO, |window| window.time.start),
             ..Interest::default()
         }
     }
@@ -267,13 +303,18 @@ impl Observer for RunLog {
             && let Some((partition, write)) = filter.select(at, event)
         {
             if self.writes.len() < self.events_max() {
-                self.writes.push((at, partition, write));
+                self.writes.push(LoggedWrite {
+                    at,
+                    partition,
+                    write,
+                });
             } else {
                 self.cut_at.get_or_insert(at);
             }
         }
+
         match event {
-            Event::Change(change) if self.has_room(at, self.changes.len()) => {
+            Event::Change(change) if self.admit(at, self.changes.len()) => {
                 self.changes.push((at, change.clone()))
             }
             Event::Record(record) => self.add_record(at, record),
@@ -283,6 +324,7 @@ impl Observer for RunLog {
                     self.messages[index].arrived = Some(at);
                 }
             }
+            // The remaining events are kept only after `with_samples`.
             _ if self.samples.is_empty() => {}
             Event::Sample(sample) => self.add_sample(at, sample),
             Event::Lag(sample) => self.series.add_lag(at.as_nanos(), sample),

@@ -1,4 +1,10 @@
 //! What happened in one run, in bounded memory. Incidents, figures and stories are functions of a [`RunLog`].
+//!
+//! - `log.rs` collects the events, with the help of `series.rs`, `writes.rs` and `downsampler.rs`.
+//! - `partition.rs` derives each partition's leaders, ISR and outages. `observed.rs` does that for real logs.
+//! - `incidents.rs` finds the *episodes*, the periods of trouble in one partition, and groups those that are close
+//!   in time into *incidents*. `reasons.rs` explains them.
+//! - `details.rs` bundles all of this for a finished run.
 
 mod details;
 mod downsampler;
@@ -20,6 +26,6 @@ pub(crate) use log::Burst;
 pub use log::{EVENTS_MAX, Message, PartitionSample, RunLog, Window};
 pub use partition::{Occurrence, Outage, PartitionHistory, StaleLeader};
 pub(crate) use reasons::oversized_topics;
-pub(crate) use series::{LagPoint, LagSeries};
+pub(crate) use series::{LagPoint, LagSeries, TimestampSeries};
 pub use series::{Series, UtilisationSeries};
-pub(crate) use writes::{Append, Write};
+pub(crate) use writes::{Append, LoggedWrite, Retry, Write};

@@ -3,7 +3,7 @@
 //! A line may lack its time, its broker or its offsets, all of which a `Change` requires.
 //! So changes have their serialised form, in which an unknown field is null.
 
-use isrlab_kafka::logs::{Logs, NO_LEADER, Name};
+use isrlab_kafka::logs::{Election, IsrChange, Logs, NO_LEADER, Name, Partition};
 use isrlab_sim::event::IsrChangeKind::{Expand, Shrink};
 use itertools::Itertools;
 use serde_json::{Value, json};
@@ -19,7 +19,8 @@ pub(crate) fn since_start(logs: &Logs, ms: i64) -> Option<u64> {
 
 /// Returns the time in nanoseconds, the partition, the name and the fields of each change, in order of time.
 pub(crate) fn changes(logs: &Logs) -> Vec<(Option<u64>, Option<&Name>, &'static str, Value)> {
-    let (history, mut changes) = (&logs.history, Vec::new());
+    let history = &logs.history;
+    let mut changes = Vec::new();
     let name = |index: usize| Some(&history.partitions[index].name);
     let mut add = |at: Option<i64>, partition, event, fields| {
         changes.push((
@@ -29,72 +30,142 @@ pub(crate) fn changes(logs: &Logs) -> Vec<(Option<u64>, Option<&Name>, &'static 
             fields,
         ));
     };
-    for it in &history.changes {
-        for (has_joined, replicas) in &it.replicas().chunk_by(|it| it.1) {
-            let replicas = replicas.map(|(broker, _)| {
-                let follower = it.offsets.followers.iter().find(|it| it.0 == broker);
-                json!({ "broker": broker, "known_leo": follower.map(|it| it.1) })
-            });
-            let fields = json!({
-                "kind": if has_joined { Expand } else { Shrink },
-                "replicas": replicas.collect_vec(),
-                "old_isr": it.old_isr,
-                "new_isr": it.new_isr,
-                "leo": it.offsets.leo,
-                "hw": it.offsets.high_watermark,
-                "by": it.author_of(has_joined),
-                "status": it.status,
-            });
-            add(it.time_ms, name(it.partition), "isr", fields);
+
+    for change in &history.changes {
+        for fields in isr_fields(change) {
+            add(change.time_ms, name(change.partition), "isr", fields);
         }
     }
-    for it in &history.elections {
-        let fields = json!({
-            "old_leader": it.from.filter(|&id| id != NO_LEADER),
-            "new_leader": it.to.filter(|&id| id != NO_LEADER),
-            "reason": it.to.is_none().then_some("new-leader-unknown"),
-            "leader_epoch": it.leader_epoch,
-            "partition_epoch": it.partition_epoch,
-            "unclean": it.is_unclean.then_some(true),
-        });
-        add(it.time_ms, name(it.partition), "election", fields);
+    for election in &history.elections {
+        let fields = election_fields(election);
+        add(
+            election.time_ms,
+            name(election.partition),
+            "election",
+            fields,
+        );
     }
-    for it in &logs.truncations {
-        add(it.time_ms, Some(&it.partition), "truncation", json!(it));
+    for truncation in &logs.truncations {
+        let partition = Some(&truncation.partition);
+        add(
+            truncation.time_ms,
+            partition,
+            "truncation",
+            json!(truncation),
+        );
     }
-    for it in &history.brokers {
-        let fields = json!({ "broker": it.broker, "kind": it.kind });
-        add(it.time_ms, None, "broker", fields);
+    for change in &history.brokers {
+        let fields = json!({ "broker": change.broker, "kind": change.kind });
+        add(change.time_ms, None, "broker", fields);
     }
-    changes.sort_by_key(|change| change.0);
+
+    changes.sort_by_key(|&(at, ..)| at);
     changes
 }
 
-/// Returns the broker in each slot, and the history, of each partition. A history starts with the first logged state.
+/// Serialises an ISR change. One that both removes and adds replicas becomes a shrink and an expand.
+fn isr_fields(change: &IsrChange) -> Vec<Value> {
+    let mut parts = Vec::new();
+    for (has_joined, replicas) in &change.replicas().chunk_by(|&(_, has_joined)| has_joined) {
+        let replicas = replicas.map(|(broker, _)| {
+            let follower = change
+                .offsets
+                .followers
+                .iter()
+                .find(|(id, _)| *id == broker);
+            json!({ "broker": broker, "known_leo": follower.map(|&(_, leo)| leo) })
+        });
+        parts.push(json!({
+            "kind": if has_joined { Expand } else { Shrink },
+            "replicas": replicas.collect_vec(),
+            "old_isr": change.old_isr,
+            "new_isr": change.new_isr,
+            "leo": change.offsets.leo,
+            "hw": change.offsets.high_watermark,
+            "by": change.author_of(has_joined),
+            "status": change.status,
+        }));
+    }
+    parts
+}
+
+/// Serialises an election. A leader is null both if there is none and if it is unknown, so `reason` marks the latter.
+fn election_fields(election: &Election) -> Value {
+    json!({
+        "old_leader": election.from.filter(|&id| id != NO_LEADER),
+        "new_leader": election.to.filter(|&id| id != NO_LEADER),
+        "reason": election.to.is_none().then_some("new-leader-unknown"),
+        "leader_epoch": election.leader_epoch,
+        "partition_epoch": election.partition_epoch,
+        "unclean": election.is_unclean.then_some(true),
+    })
+}
+
+/// Returns the brokers of each partition, and its history. A history starts with the first logged state.
 pub(crate) fn partitions(logs: &Logs) -> (Vec<Vec<i32>>, Vec<PartitionHistory>) {
     let history = &logs.history;
-    let time = |ms| since_start(logs, ms).unwrap_or(0);
-    let applied = history.changes.iter().filter(|it| it.status.is_applied());
-    let applied = applied.into_group_map_by(|it| it.partition);
-    let elections = history.elections.iter().counts_by(|it| it.partition);
-    let all = history.partitions.iter().enumerate().map(|(index, it)| {
-        let mut history = PartitionHistory {
-            leaders: it.leaders.iter().map(|it| (time(it.0), it.1)).collect(),
-            elections: *elections.get(&index).unwrap_or(&0) as u64,
-            ..PartitionHistory::default()
-        };
-        let mut isrs = Vec::from_iter(it.first_isr.iter().map(|it| (time(it.0), &it.1)));
-        for change in applied.get(&index).into_iter().flatten() {
-            let at = change.time_ms.map(time);
-            isrs.extend(at.zip(Some(&change.new_isr)));
-            change.replicas().for_each(|it| history.count(at, it.1));
-        }
-        let leaders = it.leaders.iter().flat_map(|it| &it.1);
-        let members = isrs.iter().flat_map(|it| it.1).chain(leaders).copied();
-        let brokers = members.filter(|&id| id >= 0).sorted().dedup().collect_vec();
-        let states = |id| isrs.iter().map(move |it| (it.0, Some(it.1.contains(id))));
-        history.isr = brokers.iter().map(|id| states(id).collect()).collect();
-        (brokers, history)
-    });
+    let applied = history
+        .changes
+        .iter()
+        .filter(|change| change.status.is_applied());
+    let applied = applied.into_group_map_by(|change| change.partition);
+    let elections = history
+        .elections
+        .iter()
+        .counts_by(|election| election.partition);
+
+    let all = history
+        .partitions
+        .iter()
+        .enumerate()
+        .map(|(index, partition)| {
+            let changes = applied.get(&index).map_or(&[][..], Vec::as_slice);
+            let (brokers, mut history) = partition_history(logs, partition, changes);
+            history.elections = *elections.get(&index).unwrap_or(&0) as u64;
+            (brokers, history)
+        });
     all.unzip()
+}
+
+/// Returns the brokers of one partition, and the history of its leaders and its ISR.
+fn partition_history(
+    logs: &Logs,
+    partition: &Partition,
+    changes: &[&IsrChange],
+) -> (Vec<i32>, PartitionHistory) {
+    let time = |ms: i64| since_start(logs, ms).unwrap_or(0);
+    let mut history = PartitionHistory {
+        leaders: partition
+            .leaders
+            .iter()
+            .map(|&(ms, leader)| (time(ms), leader))
+            .collect(),
+        ..PartitionHistory::default()
+    };
+
+    // A change without a time is counted, but has no place in the timeline.
+    let mut isrs = Vec::from_iter(partition.first_isr.iter().map(|(ms, isr)| (time(*ms), isr)));
+    for &change in changes {
+        let at = change.time_ms.map(time);
+        if let Some(at) = at {
+            isrs.push((at, &change.new_isr));
+        }
+        for (_, has_joined) in change.replicas() {
+            history.count(at, if has_joined { Expand } else { Shrink });
+        }
+    }
+
+    // Every broker that ever led or was in the ISR counts as a replica. `NO_LEADER` is negative.
+    let leaders = partition.leaders.iter().flat_map(|(_, leader)| leader);
+    let members = isrs
+        .iter()
+        .flat_map(|&(_, isr)| isr)
+        .chain(leaders)
+        .copied();
+    let brokers = members.filter(|&id| id >= 0).sorted().dedup().collect_vec();
+    for id in &brokers {
+        let states = isrs.iter().map(|&(at, isr)| (at, Some(isr.contains(id))));
+        history.isr.push(states.collect());
+    }
+    (brokers, history)
 }

@@ -1,8 +1,17 @@
 //! The history of each partition and fault, derived from the changes. Times are nanoseconds.
+//!
+//! An *outage* is a period in which records waited too long. An *obstacle* is a state of the brokers that blocks
+//! commits, whether or not a record waits. Obstacles divide an outage into *phases*. For example, an outage from
+//! 10 s to 20 s with a stopped leader until 19 s has two phases, and the second has no reason.
+//!
+//! A *stale* leader has been replaced, but still acts as the leader. A *slot* is the index of a replica in its
+//! partition's assignment.
 
 use std::ops::Range;
 
-use isrlab_sim::event::{Change, IsrChangeKind, Scope, Unavailability};
+use isrlab_sim::event::{
+    Change, IsrChange, IsrChangeKind, LeaderChange, LocalRoleChange, Scope, Unavailability,
+};
 use isrlab_sim::history::Timeline;
 use isrlab_sim::summary::RunSummary;
 
@@ -14,10 +23,22 @@ const STALE_NS: u64 = 100_000_000;
 /// One occurrence of a fault.
 #[derive(Clone)]
 pub struct Occurrence {
-    /// Its start and its end, in nanoseconds.
+    /// The start and the end, in nanoseconds.
     pub period: (u64, u64),
-    /// What it affected directly.
+    /// The brokers, links or partitions that the fault affected directly.
     pub scope: Scope,
+}
+
+impl Occurrence {
+    pub(crate) fn start_ns(&self) -> u64 {
+        let (start, _) = self.period;
+        start
+    }
+
+    pub(crate) fn end_ns(&self) -> u64 {
+        let (_, end) = self.period;
+        end
+    }
 }
 
 /// One partition in one run.
@@ -25,22 +46,31 @@ pub struct Occurrence {
 pub struct PartitionHistory {
     /// Each leader, with the time from which it led; `None` for no leader.
     pub leaders: Vec<(u64, Option<i32>)>,
+    /// The times of the unclean elections.
     pub(crate) unclean_elections: Vec<u64>,
-    /// By slot: whether the replica is in the ISR from each time on. `None` while the broker has no replica.
+    /// Whether the replica in each slot is in the ISR, from each time on. `None` while the broker has no replica.
     pub isr: Vec<Vec<(u64, Option<bool>)>>,
     /// The outages of the history checker, in order of time. Each is split where its reason changes.
     pub outages: Vec<Outage>,
     /// The periods in which the brokers' state blocked commits, whether or not a record waited.
     pub(crate) obstacles: Vec<Outage>,
-    /// Only those that lasted at least 100 ms.
+    /// The periods with a stale leader that lasted at least 100 ms.
     pub stale_leaders: Vec<StaleLeader>,
     /// The number of replicas removed from the ISR. `expands` counts those added.
     pub(crate) shrinks: u64,
     pub(crate) expands: u64,
     pub(crate) elections: u64,
     pub(crate) first_shrink_ns: Option<u64>,
-    /// The brokers that act as leader, each with the time since which it is stale.
-    pub(super) acting: Vec<(i32, Option<u64>)>,
+    /// The brokers that act as leader. Only used while the history is built.
+    pub(super) acting: Vec<ActingLeader>,
+}
+
+/// A broker that acts as the leader, whether or not it is the elected one.
+#[derive(Clone, Debug)]
+pub(super) struct ActingLeader {
+    broker: i32,
+    /// The time since which the broker is stale; `None` while it is the elected leader.
+    stale_since: Option<u64>,
 }
 
 /// A period in which producers could not write to a partition.
@@ -50,7 +80,7 @@ pub struct Outage {
     pub from_ns: u64,
     /// The end, which is not part of it.
     pub until_ns: u64,
-    /// It is the same for the whole period; `None` if the brokers' state shows none.
+    /// The obstacle during the whole period; `None` if the brokers' state shows none.
     pub reason: Option<Unavailability>,
 }
 
@@ -79,6 +109,20 @@ pub struct StaleLeader {
 }
 
 impl PartitionHistory {
+    /// Creates the state at time 0: all of the `brokers` are in the ISR, and the first leads.
+    fn new(brokers: &[i32]) -> Self {
+        let leader = brokers.first().copied();
+        PartitionHistory {
+            leaders: vec![(0, leader)],
+            isr: vec![vec![(0, Some(true))]; brokers.len()],
+            acting: Vec::from_iter(leader.map(|broker| ActingLeader {
+                broker,
+                stale_since: None,
+            })),
+            ..PartitionHistory::default()
+        }
+    }
+
     /// Returns the number of ISR and leader changes.
     pub fn changes(&self) -> u64 {
         self.shrinks + self.expands + self.elections
@@ -108,15 +152,20 @@ impl PartitionHistory {
             .chunk_by(|one, next| one.until_ns == next.from_ns)
     }
 
-    /// Adds the outages, with the reasons of the obstacles that they overlap.
-    fn label(&mut self, outages: &Timeline) {
+    /// Adds the outages, divided into phases by the obstacles that they overlap.
+    fn add_outages(&mut self, outages: &Timeline) {
         for outage in outages.listed() {
-            let (mut from_ns, end_ns) = (outage.from.as_nanos(), outage.until.as_nanos());
+            let mut from_ns = outage.from.as_nanos();
+            let end_ns = outage.until.as_nanos();
             while from_ns < end_ns {
-                let next = self.obstacles.partition_point(|it| it.until_ns <= from_ns);
+                let next = self
+                    .obstacles
+                    .partition_point(|obstacle| obstacle.until_ns <= from_ns);
                 let (until_ns, reason) = match self.obstacles.get(next) {
-                    Some(it) if it.from_ns <= from_ns => (it.until_ns.min(end_ns), it.reason),
-                    Some(it) => (it.from_ns.min(end_ns), None),
+                    Some(obstacle) if obstacle.from_ns <= from_ns => {
+                        (obstacle.until_ns.min(end_ns), obstacle.reason)
+                    }
+                    Some(obstacle) => (obstacle.from_ns.min(end_ns), None),
                     None => (end_ns, None),
                 };
                 self.outages.push(Outage {
@@ -130,41 +179,102 @@ impl PartitionHistory {
     }
 
     /// Counts a replica that joined or left the ISR.
-    pub(super) fn count(&mut self, at: Option<u64>, has_joined: bool) {
-        if has_joined {
-            self.expands += 1;
-        } else {
-            self.shrinks += 1;
-            self.first_shrink_ns = self.first_shrink_ns.or(at);
+    pub(super) fn count(&mut self, at: Option<u64>, kind: IsrChangeKind) {
+        match kind {
+            IsrChangeKind::Expand => self.expands += 1,
+            IsrChangeKind::Shrink => {
+                self.shrinks += 1;
+                self.first_shrink_ns = self.first_shrink_ns.or(at);
+            }
         }
     }
 
-    /// Starts or ends the stale period of each acting leader.
+    /// Records the state of each old and new member. `brokers` has the broker in each slot.
+    fn add_isr_change(&mut self, at: u64, change: &IsrChange, brokers: &[i32]) {
+        for (isr, broker) in self.isr.iter_mut().zip(brokers) {
+            let is_in = change.new_isr.contains(broker);
+            if is_in || change.old_isr.contains(broker) {
+                isr.push((at, Some(is_in)));
+            }
+        }
+        for _ in &change.replicas {
+            self.count(Some(at), change.kind);
+        }
+    }
+
+    /// Records a new leader, which makes any other acting leader stale. `brokers` has the broker in each slot.
+    fn add_election(&mut self, at: u64, election: &LeaderChange, brokers: &[i32]) {
+        self.leaders.push((at, election.to));
+        if election.unclean {
+            self.unclean_elections.push(at);
+        }
+        self.update_acting(at, |_| true);
+
+        // A leader from outside the ISR joins it without an expand.
+        for (isr, &broker) in self.isr.iter_mut().zip(brokers) {
+            if election.to == Some(broker) {
+                isr.push((at, Some(true)));
+            }
+        }
+    }
+
+    /// Records that a broker starts or stops acting as the leader.
+    fn add_role(&mut self, at: u64, role: &LocalRoleChange) {
+        if self
+            .acting
+            .iter()
+            .all(|acting| acting.broker != role.broker)
+        {
+            self.acting.push(ActingLeader {
+                broker: role.broker,
+                stale_since: None,
+            });
+        }
+        self.update_acting(at, |broker| role.leads || broker != role.broker);
+    }
+
+    /// Starts or ends the stale period of each acting leader, and forgets those for which `still_leads` is false.
     fn update_acting(&mut self, at: u64, still_leads: impl Fn(i32) -> bool) {
-        let elected = self.leaders.last().and_then(|it| it.1);
-        self.acting.retain_mut(|(broker, since)| {
-            if still_leads(*broker) && Some(*broker) != elected {
-                since.get_or_insert(at);
-            } else if let Some(from) = since.take().filter(|from| at >= from + STALE_NS) {
+        let elected = self.leaders.last().and_then(|&(_, leader)| leader);
+        for acting in &mut self.acting {
+            let broker = acting.broker;
+            let is_stale = still_leads(broker) && Some(broker) != elected;
+            if is_stale {
+                acting.stale_since.get_or_insert(at);
+                continue;
+            }
+
+            if let Some(from_ns) = acting.stale_since
+                && at >= from_ns + STALE_NS
+            {
                 self.stale_leaders.push(StaleLeader {
-                    from_ns: from,
+                    from_ns,
                     until_ns: at,
-                    broker: *broker,
+                    broker,
                 });
             }
-            still_leads(*broker)
-        });
+            acting.stale_since = None;
+        }
+        self.acting.retain(|acting| still_leads(acting.broker));
+    }
+
+    /// Ends all stale periods, and drops the steps that change nothing.
+    fn finish(&mut self, end_ns: u64) {
+        self.update_acting(end_ns, |_| false);
+        simplify(&mut self.leaders);
+        self.elections = self.leaders.len() as u64 - 1;
+        self.isr.iter_mut().for_each(simplify);
     }
 }
 
 /// Sorts the values of a step function by time. Keeps the last one at each time, if it is a change.
 fn simplify<T: Copy + PartialEq>(steps: &mut Vec<(u64, T)>) {
-    steps.sort_by_key(|step| step.0);
+    steps.sort_by_key(|&(at, _)| at);
     *steps = steps
-        .chunk_by(|a, b| a.0 == b.0)
+        .chunk_by(|(at, _), (next_at, _)| at == next_at)
         .filter_map(|same| same.last().copied())
         .collect();
-    steps.dedup_by_key(|step| step.1);
+    steps.dedup_by_key(|(_, value)| *value);
 }
 
 impl RunLog {
@@ -172,95 +282,67 @@ impl RunLog {
     pub(crate) fn partitions(&self, summary: &RunSummary) -> Vec<PartitionHistory> {
         let end_ns = summary.duration_ns;
         let names = &self.layout.partitions;
-        let mut all = Vec::from_iter(names.iter().map(|name| PartitionHistory {
-            leaders: vec![(0, name.brokers.first().copied())],
-            isr: vec![vec![(0, Some(true))]; name.brokers.len()],
-            acting: Vec::from_iter(name.brokers.first().map(|&first| (first, None))),
-            ..PartitionHistory::default()
-        }));
-        // No change reports the first ISR, or the start of a reassignment.
-        for &(at, partition, slot, is_in) in self
-            .memberships
-            .iter()
-            .filter(|it| it.0.as_nanos() <= end_ns)
-        {
-            all[partition].isr[slot].push((at.as_nanos(), is_in));
+        let mut all = Vec::from_iter(
+            names
+                .iter()
+                .map(|name| PartitionHistory::new(&name.brokers)),
+        );
+
+        // No change reports the first ISR, or the start of a reassignment. So these come from the samples.
+        for change in &self.memberships {
+            let at = change.at.as_nanos();
+            if at <= end_ns {
+                all[change.partition].isr[change.slot].push((at, change.is_in));
+            }
         }
+
         for (at, change) in &self.changes {
             let at = at.as_nanos();
             // An obstacle is reported when it ends.
-            if at > end_ns
-                && !matches!(change, Change::Unavailable(it) if it.from.as_nanos() < end_ns)
-            {
+            let began_in_time = matches!(change, Change::Unavailable(obstacle) if obstacle.from.as_nanos() < end_ns);
+            if at > end_ns && !began_in_time {
                 continue;
             }
+
             match change {
                 Change::Isr(change) => {
-                    let history = &mut all[change.partition];
-                    for (isr, &broker) in
-                        history.isr.iter_mut().zip(&names[change.partition].brokers)
-                    {
-                        let is_in = change.new_isr.contains(&broker);
-                        if is_in || change.old_isr.contains(&broker) {
-                            isr.push((at, Some(is_in)));
-                        }
-                    }
-                    for _ in &change.replicas {
-                        history.count(Some(at), change.kind == IsrChangeKind::Expand);
-                    }
+                    let brokers = &names[change.partition].brokers;
+                    all[change.partition].add_isr_change(at, change, brokers);
                 }
-                Change::Election(change) => {
-                    let history = &mut all[change.partition];
-                    history.leaders.push((at, change.to));
-                    if change.unclean {
-                        history.unclean_elections.push(at);
-                    }
-                    history.update_acting(at, |_| true);
-                    // A leader from outside the ISR joins it without an expand.
-                    for (isr, &broker) in
-                        history.isr.iter_mut().zip(&names[change.partition].brokers)
-                    {
-                        if change.to == Some(broker) {
-                            isr.push((at, Some(true)));
-                        }
-                    }
+                Change::Election(election) => {
+                    let brokers = &names[election.partition].brokers;
+                    all[election.partition].add_election(at, election, brokers);
                 }
-                Change::Role(role) => {
-                    let history = &mut all[role.partition];
-                    if history.acting.iter().all(|it| it.0 != role.broker) {
-                        history.acting.push((role.broker, None));
-                    }
-                    history.update_acting(at, |broker| role.leads || broker != role.broker);
-                }
-                Change::Unavailable(it) => {
-                    all[it.partition].obstacles.push(Outage {
-                        from_ns: it.from.as_nanos(),
-                        until_ns: it.until.as_nanos(),
-                        reason: Some(it.reason),
+                Change::Role(role) => all[role.partition].add_role(at, role),
+                Change::Unavailable(obstacle) => {
+                    all[obstacle.partition].obstacles.push(Outage {
+                        from_ns: obstacle.from.as_nanos(),
+                        until_ns: obstacle.until.as_nanos(),
+                        reason: Some(obstacle.reason),
                     });
                 }
                 _ => {}
             }
         }
-        for (history, outages) in all
-            .iter_mut()
-            .zip(&summary.history.outages.observed.partitions)
-        {
-            history.label(outages);
+
+        let timelines = &summary.history.outages.observed.partitions;
+        for (history, outages) in all.iter_mut().zip(timelines) {
+            history.add_outages(outages);
         }
         for history in &mut all {
-            history.update_acting(end_ns, |_| false);
-            simplify(&mut history.leaders);
-            history.elections = history.leaders.len() as u64 - 1;
-            history.isr.iter_mut().for_each(simplify);
+            history.finish(end_ns);
         }
         all
     }
 
-    /// Returns the occurrences up to `end_ns`, for each of `faults` faults.
+    /// Returns the occurrences of each fault, of which there are `faults`. An open one ends at `end_ns`.
     pub(crate) fn occurrences(&self, faults: usize, end_ns: u64) -> Vec<Vec<Occurrence>> {
-        let mut by_fault = vec![Vec::new(); faults];
-        for (at, change) in self.changes.iter().filter(|it| it.0.as_nanos() <= end_ns) {
+        let mut by_fault: Vec<Vec<Occurrence>> = vec![Vec::new(); faults];
+        for (at, change) in self
+            .changes
+            .iter()
+            .filter(|(at, _)| at.as_nanos() <= end_ns)
+        {
             if let Change::FaultStarted { fault, scope, .. } = change {
                 by_fault[*fault].push(Occurrence {
                     period: (at.as_nanos(), end_ns),
@@ -269,7 +351,7 @@ impl RunLog {
             } else if let Change::FaultEnded { fault } = *change
                 && let Some(last) = by_fault[fault].last_mut()
             {
-                last.period.1 = at.as_nanos();
+                last.period = (last.start_ns(), at.as_nanos());
             }
         }
         by_fault

@@ -1,4 +1,15 @@
 //! Finds the reasons for an episode. Each function in [`RULES`] is one rule. Times are nanoseconds.
+//!
+//! - An *episode* is a period in which one partition affected clients.
+//! - An *obstacle* is a state of the brokers that blocks commits, such as a stopped leader.
+//! - A *phase* is a part of an outage with one obstacle, or with none.
+//! - The *threshold* is the scenario's `outage.threshold`.
+//!
+//! An episode arrives here with its obstacles as reasons. Most rules explain the time that those leave over.
+//! For example, the leader is down for 9 s and is then replaced, but a record waits for 30 s. `old_leader` adds that
+//! the record waited for the old leader, and `ending_setting` names the producer's timeout that ended the wait.
+//!
+//! The rules are heuristics. Their limits trade missed reasons against naming a coincidence.
 
 use std::collections::{BTreeSet, HashMap};
 use std::ops::Range;
@@ -24,6 +35,12 @@ use crate::human::{counted, listed};
 
 /// The maximum number of producers that a reason names.
 const NAMES_MAX: usize = 3;
+/// A removal that took more than this multiple of its timeout waited for something else, such as a controller.
+const TIMEOUT_MULTIPLE_MAX: u64 = 2;
+/// A resource explains an episode only partly if it was full for less than the episode's length divided by this.
+const BRIEFLY_FULL_DIVISOR: u64 = 4;
+/// The event that ends an outage may precede that end by the outage's length divided by this.
+const RECOVERY_DIVISOR: u64 = 10;
 
 /// The rules run in this order. Each sees the reasons that the earlier ones have found.
 const RULES: &[fn(&PartitionFacts<'_>, &mut Episode)] = &[
@@ -53,12 +70,15 @@ pub(super) struct RunFacts<'a> {
     threshold_ns: u64,
     /// The name and the occurrences of each fault.
     faults: Vec<(&'a String, Vec<Occurrence>)>,
+    /// The events of each broker from its first failure on, in order of time.
     pub events: Vec<BrokerEvent>,
+    /// The start and the end of each period without an active controller, and why there was none.
     quorum_outages: Vec<((u64, u64), QuorumState)>,
+    /// The topics with records that no follower can fetch.
     oversized_topics: BTreeSet<String>,
-    /// By partition: the replicas that left the ISR, in order of time.
+    /// The replicas that left the ISR of each partition, in order of time.
     removals: Vec<Vec<Removal>>,
-    /// By topic and leader: the long phases of outages that have an obstacle.
+    /// The long phases that have an obstacle, with their partition, by topic and leader.
     blocked: HashMap<TopicLeader<'a>, Vec<(PartitionIndex, Outage)>>,
 }
 
@@ -137,13 +157,13 @@ impl<'a> RunFacts<'a> {
     }
 
     /// Returns the setting or rule that decided the time of a removal, if one did.
-    /// An obstacle had lasted for `waited_ns`.
+    /// `waited_ns` is the length of the longest obstacle around the removal.
     fn setting_of(&self, removal: &Removal, waited_ns: u64) -> Option<&'static str> {
         // A fault can end a session before its timeout, or hold the controller back beyond it.
         let mut faults = self.faults.iter().flat_map(|(_, occurrences)| occurrences);
         let has_timed_out = removal.by == IsrAuthor::Controller("fence")
             && faults
-                .all(|fault| fault.period.0 != removal.at_ns && fault.period.1 != removal.at_ns);
+                .all(|fault| fault.start_ns() != removal.at_ns && fault.end_ns() != removal.at_ns);
 
         let ClusterSpec {
             replication,
@@ -160,8 +180,14 @@ impl<'a> RunFacts<'a> {
             _ => ("broker.session.timeout.ms", session),
         };
 
-        // A removal that took far longer than its timeout waited for something else, such as a controller.
-        (waited_ns.saturating_sub(self.threshold_ns) / 2 <= value.as_nanos()).then_some(setting)
+        let is_timely =
+            waited_ns.saturating_sub(self.threshold_ns) / TIMEOUT_MULTIPLE_MAX <= value.as_nanos();
+        is_timely.then_some(setting)
+    }
+
+    /// Returns whether a part of a wait is long enough for a reason of its own: more than half the threshold.
+    fn is_notable(&self, wait_ns: u64) -> bool {
+        wait_ns > self.threshold_ns / 2
     }
 
     /// Returns whether a record waited clearly longer than the brokers' state explains.
@@ -239,9 +265,11 @@ impl PartitionFacts<'_> {
         };
 
         let timelines = &found.waits.by_partition;
-        let position = timelines.binary_search_by_key(&self.index, |(index, _)| *index);
-        let outages = position.map_or(&[][..], |position| timelines[position].1.listed());
-        outages.iter().any(|outage| {
+        let Ok(position) = timelines.binary_search_by_key(&self.index, |(index, _)| *index) else {
+            return false;
+        };
+        let (_, timeline) = &timelines[position];
+        timeline.listed().iter().any(|outage| {
             impact.time.contains(&outage.from.as_nanos())
                 && outage.wait_max.as_nanos() >= impact.wait_ns / 2
         })
@@ -250,7 +278,8 @@ impl PartitionFacts<'_> {
     /// Returns for how long `cut` separated a producer from the leader, in the phases of `time` without an obstacle.
     /// It is 0 if an election ended the separation: then the producer waited for the old leader.
     fn cut_off_ns(&self, producer: &str, cut: &Occurrence, time: &Range<u64>) -> u64 {
-        let until = cut.period.1.min(time.end);
+        // Go back from the end of the cut, for as long as the leaders were on its other side.
+        let until = cut.end_ns().min(time.end);
         let leaders = self
             .history
             .leaders
@@ -266,12 +295,13 @@ impl PartitionFacts<'_> {
         let phases = self.history.phases(time).iter();
         phases
             .filter(|phase| phase.reason.is_none())
-            .map(|phase| phase.overlap_ns(elected.max(cut.period.0), until))
+            .map(|phase| phase.overlap_ns(elected.max(cut.start_ns()), until))
             .sum()
     }
 
     /// Returns the events that ended a wait in a producer during `time`, including its end.
     fn wait_ends(&self, time: Range<u64>) -> impl Iterator<Item = (u64, WaitEnd)> {
+        // The set is ordered by partition, time and kind, and `SlowConnect` is the first kind.
         let first_at = |at| (self.index, at, WaitEnd::SlowConnect);
         let ends = &self.run.summary.wait_ends;
         ends.range(first_at(time.start)..first_at(time.end + 1))
@@ -346,6 +376,7 @@ fn exhausted_limit(
         let time = usage.first_full.zip(usage.last_full);
         time.is_some_and(|(first, last)| touches(&impact.time, (first.as_nanos(), last.as_nanos())))
     });
+    // Prefer a resource on the path of the writes, then the one that was full longest, then the first.
     let usage = full
         .filter(|usage| is_blocked || can_delay(&usage.resource, leaders))
         .rev()
@@ -355,13 +386,14 @@ fn exhausted_limit(
         disk @ Resource::Disk(_) => format!("{disk} was saturated"),
         other => format!("{other} was full"),
     };
-    if usage.full_ns < (impact.time.end - impact.time.start) / 4 {
+    if usage.full_ns < (impact.time.end - impact.time.start) / BRIEFLY_FULL_DIVISOR {
         Some(Reason::BrieflyFull(state))
     } else {
         Some(Reason::Full(state))
     }
 }
 
+/// Returns whether a full resource can delay the writes to one of these leaders.
 /// A socket buffer delays only the writes that it carries to a leader, or from there to a follower.
 fn can_delay(resource: &Resource, leaders: &[Option<i32>]) -> bool {
     let Resource::SocketBuffer { from, to, .. } = resource else {
@@ -387,7 +419,7 @@ fn other_partition(facts: &PartitionFacts<'_>, episode: &mut Episode) {
         let neighbours = facts.blocked_neighbours(episode.leaders[0]);
         let overlaps = neighbours.map(|(_, other)| phase.overlap_ns(other.from_ns, other.until_ns));
         if let Some(ns) = overlaps.max()
-            && ns > facts.run.threshold_ns / 2
+            && facts.run.is_notable(ns)
         {
             impact.add_wait(Reason::OtherPartition, ns);
         }
@@ -427,7 +459,8 @@ fn follower_throttle(facts: &PartitionFacts<'_>, episode: &mut Episode) {
     impact.add_reason(longest.map_or(Reason::Unknown, |usage| Reason::Throttle(usage.broker)));
 }
 
-/// Names the latest fault of a mirror that writes to the partition, if it overlaps the episode or precedes its duplicates.
+/// Names the latest fault of a mirror that writes to the partition, if it overlaps the episode or precedes its
+/// duplicates.
 fn mirror_fault(facts: &PartitionFacts<'_>, episode: &mut Episode) {
     let impact = &mut episode.impact;
     if !impact.reasons.is_empty() {
@@ -437,11 +470,11 @@ fn mirror_fault(facts: &PartitionFacts<'_>, episode: &mut Episode) {
     let starts = facts.run.faults.iter().filter_map(|(name, occurrences)| {
         let last = occurrences
             .iter()
-            .rfind(|fault| fault.period.0 <= impact.time.end)?;
-        let is_near = impact.time.start <= last.period.1 || impact.duplicated > 0;
+            .rfind(|fault| fault.start_ns() <= impact.time.end)?;
+        let is_near = impact.time.start <= last.end_ns() || impact.duplicated > 0;
         let writes =
             matches!(&last.scope, Scope::Reader(targets) if targets.contains(&facts.index));
-        (is_near && writes).then_some((last.period.0, *name))
+        (is_near && writes).then_some((last.start_ns(), *name))
     });
     if let Some((_, name)) = starts.max() {
         impact.add_reason(Reason::AfterFault(name.clone()));
@@ -540,8 +573,11 @@ fn separates(scope: &Scope, producer: &str, broker: i32) -> bool {
             .any(|node| matches!(node, Node::Client(name) if name == producer))
     };
     let has_broker = |side: &Vec<Node>| side.contains(&Node::Broker(broker));
-    (from.as_ref().is_none_or(has_producer) && to.as_ref().is_none_or(has_broker))
-        || (from.as_ref().is_none_or(has_broker) && to.as_ref().is_some_and(has_producer))
+    let cuts_requests =
+        from.as_ref().is_none_or(has_producer) && to.as_ref().is_none_or(has_broker);
+    let cuts_responses =
+        from.as_ref().is_none_or(has_broker) && to.as_ref().is_some_and(has_producer);
+    cuts_requests || cuts_responses
 }
 
 /// A cut is no obstacle in the brokers' state while other producers reach the leader. This names its fault.
@@ -565,12 +601,13 @@ fn producer_cut_off(facts: &PartitionFacts<'_>, episode: &mut Episode) {
                 cuts.map(|cut| facts.cut_off_ns(&producer.name, cut, &impact.time))
                     .sum::<u64>()
             });
-        let Some(ns) = times.max().filter(|&ns| ns > run.threshold_ns / 2) else {
+        let Some(ns) = times.max().filter(|&ns| run.is_notable(ns)) else {
             continue;
         };
 
         impact.add_wait(Reason::ProducerCutOff(fault.name.clone()), ns);
-        if ns > impact.unavailable_ns.saturating_sub(impact.explained_ns) / 2 {
+        let unexplained_ns = impact.unavailable_ns.saturating_sub(impact.explained_ns);
+        if ns > unexplained_ns / 2 {
             impact.reasons.retain(|reason| {
                 !matches!(
                     reason,
@@ -581,6 +618,8 @@ fn producer_cut_off(facts: &PartitionFacts<'_>, episode: &mut Episode) {
     }
 }
 
+/// Gives each reason the time that records waited for it, so that the longest can be named first.
+///
 /// An obstacle took the time of its phases. Any other wait that has no time yet gets that of the phases without an
 /// obstacle, less the time for which a producer was cut off.
 fn time_of_each_wait(facts: &PartitionFacts<'_>, episode: &mut Episode) {
@@ -603,11 +642,11 @@ fn time_of_each_wait(facts: &PartitionFacts<'_>, episode: &mut Episode) {
             _ => (None, cut_ns),
         };
         let own = phases.iter().filter(|phase| phase.reason == obstacle);
-        impact.reason_ns.entry(reason.clone()).or_insert(
-            own.map(Outage::length_ns)
-                .sum::<u64>()
-                .saturating_sub(taken_ns),
-        );
+        let own_ns: u64 = own.map(Outage::length_ns).sum();
+        impact
+            .reason_ns
+            .entry(reason.clone())
+            .or_insert(own_ns.saturating_sub(taken_ns));
     }
 }
 
@@ -629,7 +668,7 @@ fn follower_outside_isr(facts: &PartitionFacts<'_>, episode: &mut Episode) {
         let outside_ns: u64 = waits
             .map(|phase| facts.history.outside_isr_ns(slot, phase))
             .sum();
-        if outside_ns <= facts.run.threshold_ns / 2 {
+        if !facts.run.is_notable(outside_ns) {
             continue;
         }
 
@@ -654,7 +693,10 @@ fn ending_setting(facts: &PartitionFacts<'_>, episode: &mut Episode) {
     }
 
     // Producers need time to find the leader and to send their backlog, which grows with the outage.
-    let recovery_ns = facts.run.threshold_ns.max((outage.end - outage.start) / 10);
+    let recovery_ns = facts
+        .run
+        .threshold_ns
+        .max((outage.end - outage.start) / RECOVERY_DIVISOR);
     let ending = outage.end.saturating_sub(recovery_ns).max(outage.start)..outage.end;
 
     if let Some(setting) = ending_removal(facts, episode, &ending)
@@ -675,13 +717,8 @@ fn ending_removal(
     ending: &Range<u64>,
 ) -> Option<&'static str> {
     let reasons = &episode.impact.reasons;
-    let mut phases = Vec::from_iter(
-        facts
-            .history
-            .phases(&episode.impact.time)
-            .iter()
-            .map(|&phase| (facts.index, phase)),
-    );
+    let own = facts.history.phases(&episode.impact.time);
+    let mut phases = Vec::from_iter(own.iter().map(|&phase| (facts.index, phase)));
     if reasons.contains(&Reason::OtherPartition) {
         phases.extend(facts.blocked_neighbours(episode.leaders[0]));
     }
@@ -775,12 +812,18 @@ fn some_producers(facts: &PartitionFacts<'_>, episode: &mut Episode) {
     impact.add_reason(Reason::Only(format!("{noun} {names}")));
 }
 
-/// Returns the topics with records that no follower can fetch; none if a size limit may have kept those out of the logs.
+/// Returns the topics with records that no follower can fetch.
+/// Returns none if a size limit may have kept those records out of the logs.
 pub(crate) fn oversized_topics(spec: &ClusterSpec, summary: &RunSummary) -> BTreeSet<String> {
     (0..spec.topics.len())
-        .filter(|&it| summary.too_large.is_empty() && spec.blocks_followers(it))
-        .map(|it| &spec.topics[it])
-        .filter(|topic| topic.partitions.iter().any(|it| it.replicas.len() > 1))
+        .filter(|&index| summary.too_large.is_empty() && spec.blocks_followers(index))
+        .map(|index| &spec.topics[index])
+        .filter(|topic| {
+            topic
+                .partitions
+                .iter()
+                .any(|partition| partition.replicas.len() > 1)
+        })
         .map(|topic| topic.name.clone())
         .collect()
 }
@@ -788,7 +831,8 @@ pub(crate) fn oversized_topics(spec: &ClusterSpec, summary: &RunSummary) -> BTre
 impl RunLog {
     /// Returns the events of each broker, from its first failure on.
     pub(crate) fn broker_events(&self) -> Vec<BrokerEvent> {
-        let (mut failed, mut events) = (BTreeSet::new(), Vec::new());
+        let mut failed = BTreeSet::new();
+        let mut events = Vec::new();
         for (at, change) in &self.changes {
             if let &Change::Broker(BrokerChange { broker, kind }) = change {
                 if matches!(

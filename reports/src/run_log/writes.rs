@@ -1,4 +1,8 @@
 //! Selects the few events about records that can explain a violation.
+//!
+//! A run has too many appends and acknowledgements to keep. [`WriteFilter`] sees them all, and returns a [`Write`]
+//! for the notable ones, such as a retried batch. The narrator turns those into the steps of a story.
+//! A *term* is the records that one leader appended in one epoch.
 
 use std::collections::BTreeMap;
 
@@ -20,48 +24,68 @@ pub(crate) struct Append {
     pub span: Span,
 }
 
+/// A batch that was acknowledged after failed attempts.
+#[derive(Clone, Debug)]
+pub(crate) struct Retry {
+    pub batch: Batch,
+    pub retries: u16,
+    /// Each time that a leader appended the batch.
+    pub appends: Vec<Append>,
+    /// The high watermark of each broker at the acknowledgement, by broker id.
+    pub high_watermarks: BTreeMap<i32, Offset>,
+}
+
+/// A [`Write`] with its time and its partition.
+pub(crate) struct LoggedWrite {
+    pub at: SimTime,
+    pub partition: PartitionIndex,
+    pub write: Write,
+}
+
 /// A notable event about the records of a partition.
 #[derive(Clone, Debug)]
 pub(crate) enum Write {
     /// A replica's first append in a term, or after an election or a truncation.
     First(Append),
     /// A batch was acknowledged after failed attempts.
-    Retried {
-        batch: Batch,
-        retries: u16,
-        /// Each time that a leader appended the batch.
-        appends: Vec<Append>,
-        /// By broker id.
-        high_watermarks: BTreeMap<i32, Offset>,
-    },
+    Retried(Retry),
     /// A batch got a sequence error after this append.
     Unrecognised(Batch, Append),
     /// A defect begins to keep the partition from recovering.
     Stalled(Cause),
+    /// The simulator reported something that can be the cause of a violation.
     Evidence(Evidence),
 }
 
+/// What the filter remembers of one partition.
 #[derive(Clone, Default)]
 struct PartitionState {
-    /// By broker id: its last append since the last election.
+    /// Each broker's last append since the last election, by broker id.
     last_spans: BTreeMap<i32, Span>,
     high_watermarks: BTreeMap<i32, Offset>,
-    /// By producer.
+    /// The appends that are not acknowledged yet, by the index of their producer.
     pending: BTreeMap<u32, Vec<(Batch, Append)>>,
-    /// The `AssumedReplicated` events since the last ISR change. They repeat with each commit.
+    /// The broker and cause of each `AssumedReplicated` since the last ISR change. They repeat with each commit.
     assumed: Vec<(i32, Cause)>,
     /// The latest `Stalled` event since the last ISR change.
     stalled_by: Option<Cause>,
+    /// Whether a reassignment is stuck, because the controller lists a replica as both added and removed.
     removes_added_replica: bool,
 }
 
-pub(super) struct WriteFilter(Vec<PartitionState>);
+/// Decides which events are notable. The state of each partition is at its index.
+pub(super) struct WriteFilter {
+    partitions: Vec<PartitionState>,
+}
 
 impl WriteFilter {
     pub(crate) fn new(partitions: usize) -> Self {
-        WriteFilter(vec![PartitionState::default(); partitions])
+        WriteFilter {
+            partitions: vec![PartitionState::default(); partitions],
+        }
     }
 
+    /// Notes an append, and selects it unless it continues the replica's last one. Only a leader's has a `batch`.
     fn append(
         &mut self,
         at: SimTime,
@@ -70,7 +94,7 @@ impl WriteFilter {
         batch: Option<Batch>,
     ) -> Option<(PartitionIndex, Write)> {
         let Replica { partition, broker } = replica;
-        let state = &mut self.0[partition];
+        let state = &mut self.partitions[partition];
         let append = Append { at, broker, span };
         if let Some(batch) = batch {
             let pending = state.pending.entry(batch.stream.producer).or_default();
@@ -79,9 +103,31 @@ impl WriteFilter {
             }
             pending.push((batch, append));
         }
+
         let last = state.last_spans.insert(broker, span);
-        last.is_none_or(|last| (last.term, last.end) != (span.term, span.start))
-            .then_some((partition, Write::First(append)))
+        let continues = last.is_some_and(|last| last.term == span.term && last.end == span.start);
+        (!continues).then_some((partition, Write::First(append)))
+    }
+
+    /// Forgets the appends of an acknowledged batch, and selects the batch if it was retried.
+    #[inline]
+    fn acknowledge(&mut self, batch: Batch, retries: u16) -> Option<(PartitionIndex, Write)> {
+        let partition = batch.stream.partition;
+        let state = &mut self.partitions[partition];
+        let pending = state.pending.get_mut(&batch.stream.producer)?;
+        if retries == 0 {
+            pending.retain(|(appended, _)| *appended != batch);
+            return None;
+        }
+
+        let own = pending.extract_if(.., |(appended, _)| *appended == batch);
+        let retry = Retry {
+            batch,
+            retries,
+            appends: own.map(|(_, append)| append).collect(),
+            high_watermarks: state.high_watermarks.clone(),
+        };
+        Some((partition, Write::Retried(retry)))
     }
 
     /// Takes every event of a run. Returns the notable ones, with their partition.
@@ -91,89 +137,95 @@ impl WriteFilter {
         event: &Event<'_>,
     ) -> Option<(PartitionIndex, Write)> {
         match *event {
-            Event::Record(RecordEvent::Appended {
+            Event::Record(ref record) => self.select_record(at, record),
+            Event::Evidence(evidence) => self.select_evidence(evidence),
+            Event::Change(Change::Election(election)) => {
+                self.partitions[election.partition].last_spans.clear();
+                None
+            }
+            Event::Change(Change::Isr(ref change)) => {
+                let state = &mut self.partitions[change.partition];
+                state.assumed.clear();
+                state.stalled_by = None;
+                None
+            }
+            _ => None,
+        }
+    }
+
+    #[inline]
+    fn select_record(
+        &mut self,
+        at: SimTime,
+        record: &RecordEvent,
+    ) -> Option<(PartitionIndex, Write)> {
+        match *record {
+            RecordEvent::Appended {
                 replica,
                 span,
                 batch,
-            }) => return self.append(at, replica, span, Some(batch)),
-            Event::Record(RecordEvent::Replicated { replica, span }) => {
-                return self.append(at, replica, span, None);
-            }
-            Event::Record(RecordEvent::HighWatermark {
+            } => self.append(at, replica, span, Some(batch)),
+            RecordEvent::Replicated { replica, span } => self.append(at, replica, span, None),
+            RecordEvent::HighWatermark {
                 replica, offset, ..
-            }) => {
-                self.0[replica.partition]
-                    .high_watermarks
-                    .insert(replica.broker, offset);
+            } => {
+                let state = &mut self.partitions[replica.partition];
+                state.high_watermarks.insert(replica.broker, offset);
+                None
             }
-            Event::Record(RecordEvent::Acknowledged { batch, retries }) => {
-                let state = &mut self.0[batch.stream.partition];
-                let pending = state.pending.get_mut(&batch.stream.producer)?;
-                let own = pending.extract_if(.., |it| it.0 == batch);
-                if retries > 0 {
-                    let appends = own.map(|it| it.1).collect();
-                    let high_watermarks = state.high_watermarks.clone();
-                    return Some((
-                        batch.stream.partition,
-                        Write::Retried {
-                            batch,
-                            retries,
-                            appends,
-                            high_watermarks,
-                        },
-                    ));
-                }
-                own.for_each(drop);
-            }
-            Event::Record(RecordEvent::AttemptFailed {
+            RecordEvent::Acknowledged { batch, retries } => self.acknowledge(batch, retries),
+
+            // A sequence error is notable only if a leader has already appended the batch.
+            RecordEvent::AttemptFailed {
                 batch,
                 error: Some(ProduceError::OutOfOrderSequenceNumber),
                 ..
-            }) => {
+            } => {
                 let partition = batch.stream.partition;
-                let pending = self.0[partition].pending.get(&batch.stream.producer)?;
-                let &(_, append) = pending.iter().find(|it| it.0 == batch)?;
-                return Some((partition, Write::Unrecognised(batch, append)));
+                let pending = self.partitions[partition]
+                    .pending
+                    .get(&batch.stream.producer)?;
+                let &(_, append) = pending.iter().find(|(appended, _)| *appended == batch)?;
+                Some((partition, Write::Unrecognised(batch, append)))
             }
-            Event::Evidence(Evidence::Stalled { partition, cause }) => {
-                let is_new = self.0[partition].stalled_by.replace(cause) != Some(cause);
-                return is_new.then_some((partition, Write::Stalled(cause)));
-            }
-            Event::Evidence(Evidence::StatusChanged { partition, status }) => {
-                let state = &mut self.0[partition];
-                let is_stuck = status.removes_added_replica;
-                if !std::mem::replace(&mut state.removes_added_replica, is_stuck) && is_stuck {
-                    let cause = Cause::Defect(Defect::StuckReassignment);
-                    return Some((partition, Write::Stalled(cause)));
-                }
-            }
-            Event::Evidence(evidence @ Evidence::ReassignedBelowMinIsr { partition }) => {
-                return Some((partition, Write::Evidence(evidence)));
-            }
-            Event::Evidence(evidence @ Evidence::AssumedReplicated { replica, cause, .. }) => {
-                let assumed = &mut self.0[replica.partition].assumed;
-                if !assumed.contains(&(replica.broker, cause)) {
-                    assumed.push((replica.broker, cause));
-                    return Some((replica.partition, Write::Evidence(evidence)));
-                }
-            }
-            Event::Evidence(
-                evidence @ (Evidence::LeaderEpochFell { stream }
-                | Evidence::Renumbered {
-                    batch: Batch { stream, .. },
-                }
-                | Evidence::SequenceUnchecked {
-                    batch: Batch { stream, .. },
-                }),
-            ) => return Some((stream.partition, Write::Evidence(evidence))),
-            Event::Change(Change::Election(it)) => self.0[it.partition].last_spans.clear(),
-            Event::Change(Change::Isr(ref it)) => {
-                let state = &mut self.0[it.partition];
-                state.assumed.clear();
-                state.stalled_by = None;
-            }
-            _ => {}
+            _ => None,
         }
-        None
+    }
+
+    #[inline]
+    fn select_evidence(&mut self, evidence: Evidence) -> Option<(PartitionIndex, Write)> {
+        match evidence {
+            // These three repeat while their state lasts, so only the first is selected.
+            Evidence::Stalled { partition, cause } => {
+                let previous = self.partitions[partition].stalled_by.replace(cause);
+                (previous != Some(cause)).then_some((partition, Write::Stalled(cause)))
+            }
+            Evidence::StatusChanged { partition, status } => {
+                let state = &mut self.partitions[partition];
+                let gets_stuck = status.removes_added_replica && !state.removes_added_replica;
+                state.removes_added_replica = status.removes_added_replica;
+                let cause = Cause::Defect(Defect::StuckReassignment);
+                gets_stuck.then_some((partition, Write::Stalled(cause)))
+            }
+            Evidence::AssumedReplicated { replica, cause, .. } => {
+                let assumed = &mut self.partitions[replica.partition].assumed;
+                if assumed.contains(&(replica.broker, cause)) {
+                    return None;
+                }
+                assumed.push((replica.broker, cause));
+                Some((replica.partition, Write::Evidence(evidence)))
+            }
+
+            Evidence::ReassignedBelowMinIsr { partition } => {
+                Some((partition, Write::Evidence(evidence)))
+            }
+            Evidence::LeaderEpochFell { stream } => {
+                Some((stream.partition, Write::Evidence(evidence)))
+            }
+            Evidence::Renumbered { batch } | Evidence::SequenceUnchecked { batch } => {
+                Some((batch.stream.partition, Write::Evidence(evidence)))
+            }
+            _ => None,
+        }
     }
 }

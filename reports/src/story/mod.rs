@@ -1,6 +1,9 @@
 //! Explains how a scenario fails, in sentences and as a sequence diagram.
 //!
 //! A story selects steps of the [narrator](crate::narrator) for the partition of a violation.
+//! Steps that are close in time form a *moment*, which becomes one paragraph: "At 20 s, broker 2 is elected and
+//! broker 1 leaves the ISR." A *key step* shows the violation, or the step that went wrong. If there are too many
+//! moments, a story keeps those with key steps and their *lead-up*, the moments just before the first.
 
 mod write;
 
@@ -24,11 +27,17 @@ use crate::wording::{evidence, time_label};
 
 /// The number of moments in a story. A moment is a series of steps within [`SENTENCE_WINDOW`].
 const MOMENTS_MAX: usize = 40;
+/// The number of moments in a [`short_story`].
 const SHORT_MOMENTS_MAX: usize = 8;
 /// The number of moments before the first key step that a story prefers to later ones.
 const LEAD_UP_MOMENTS: usize = 4;
+/// The most steps in one paragraph, and in one sentence. More would be hard to read.
 const MOMENT_STEPS_MAX: usize = 12;
 const CLAUSES_MAX: usize = 3;
+/// The length of a line in characters: in the text, in a diagram's label, and in a note across the whole diagram.
+const TEXT_WIDTH: usize = 100;
+const LABEL_WIDTH: usize = 32;
+const WIDE_NOTE_WIDTH: usize = 64;
 
 /// Steps that are closer together share a sentence.
 pub const SENTENCE_WINDOW: SimDuration = SimDuration::from_millis(100);
@@ -45,7 +54,9 @@ pub struct Story {
 }
 
 impl Story {
-    /// `checks` are those of the scenario's run. This repeats the run, to record its events.
+    /// Tells the story of one finding. This repeats the scenario's run, to record its events.
+    ///
+    /// `checks` are those of the first run. With `fails_without_faults`, the story of an expectation says so.
     ///
     /// # Errors
     /// If the scenario is invalid under its profile, or the checks do not have the finding.
@@ -64,6 +75,7 @@ impl Story {
             RunError::refused(format!("the run does not have the finding {finding}"))
         })?;
         let violation = check.violation.as_deref();
+
         let mut log = RunLog::new(Layout::of(&spec).into())
             .with_writes()
             .with_samples(spec.duration, 1);
@@ -75,15 +87,13 @@ impl Story {
             faults: &scenario.file().faults,
             summary: &summary,
         };
-        let incidents = violation.is_none().then(|| log.incidents(&spec, &summary));
-        let worst = incidents
-            .into_iter()
-            .flatten()
-            .flat_map(|incident| incident.episodes)
-            .min_by_key(|Episode { impact, .. }| {
-                let records = impact.lost.values().sum::<u64>() + impact.duplicated;
-                Reverse((impact.wait_ns, records, impact.unavailable_ns))
-            });
+
+        // A failed expectation has no partition of its own, so choose the one that shows the most.
+        let worst = if violation.is_none() {
+            worst_episode(run)
+        } else {
+            None
+        };
         let partition = &match violation {
             Some(violation) => violation.partition.clone(),
             None => named_partition(scenario, run, check)
@@ -92,6 +102,7 @@ impl Story {
                 .unwrap_or_default(),
         };
         let wait = worst.filter(|episode| episode.impact.wait_ns > 0);
+
         let steps = steps_to(run, check, partition);
         let (drawn, _) = moments(&steps, Weight::Process, 2 * MOMENTS_MAX);
         let (moments, omitted) = moments(&steps, Weight::Minor, MOMENTS_MAX);
@@ -101,12 +112,14 @@ impl Story {
         };
         let index = index_of(run, partition);
         ending += &other_partitions(run, index, violation);
+
         let mut paragraphs = Vec::from_iter(opening(run, index));
         if omitted > 0 {
             paragraphs.push("(Some earlier steps are left out.)".to_owned());
         }
         paragraphs.extend(moments.iter().map(|moment| sentences_of(moment)));
         paragraphs.push(ending);
+
         let brokers = spec.brokers.iter().map(|broker| Actor::Broker(broker.id));
         Ok(Story {
             diagram: diagram(&drawn.concat(), brokers, &headline),
@@ -115,7 +128,7 @@ impl Story {
         })
     }
 
-    /// Like [`Story::of`], for the result of the shrinker.
+    /// Tells the story of the shrinker's result, like [`Story::of`].
     ///
     /// # Errors
     /// If its run cannot be repeated.
@@ -131,8 +144,8 @@ impl Story {
 
     /// Returns the paragraphs in lines of at most 100 characters.
     pub fn text(&self) -> String {
-        let mut wrapped = (self.paragraphs.iter()).map(|paragraph| {
-            let options = textwrap::Options::new(100);
+        let mut wrapped = self.paragraphs.iter().map(|paragraph| {
+            let options = textwrap::Options::new(TEXT_WIDTH);
             textwrap::fill(
                 paragraph,
                 options.word_splitter(textwrap::WordSplitter::NoHyphenation),
@@ -153,6 +166,16 @@ pub fn needs_writes(check: &Check) -> bool {
     check.violation.is_some() && concerns_records
 }
 
+/// Returns the episode with the longest wait. Ties go to more lost or duplicated records, then to the longer outage.
+fn worst_episode(run: LoggedRun<'_>) -> Option<Episode> {
+    let incidents = run.log.incidents(run.spec, run.summary);
+    let episodes = incidents.into_iter().flat_map(|incident| incident.episodes);
+    episodes.min_by_key(|Episode { impact, .. }| {
+        let records = impact.lost.values().sum::<u64>() + impact.duplicated;
+        Reverse((impact.wait_ns, records, impact.unavailable_ns))
+    })
+}
+
 /// Returns the partition in the `of` of a failed expectation.
 fn named_partition(scenario: &Scenario, run: LoggedRun<'_>, check: &Check) -> Option<String> {
     let subject = scenario.expectations()[check.id.expectation()?].subject()?;
@@ -165,7 +188,7 @@ fn most_changed_partition(run: LoggedRun<'_>) -> Option<String> {
     let histories = run.log.partitions(run.summary);
     let index = histories
         .iter()
-        .position_min_by_key(|it| Reverse(it.changes()))?;
+        .position_min_by_key(|history| Reverse(history.changes()))?;
     Some(run.log.layout.partitions[index].to_string())
 }
 
@@ -180,20 +203,19 @@ fn index_of(run: LoggedRun<'_>, partition: &str) -> PartitionIndex {
 pub(crate) fn steps_to(run: LoggedRun<'_>, check: &Check, partition: &str) -> Vec<Step> {
     let partition = index_of(run, partition);
     let end = SimTime::from_nanos(run.summary.duration_ns);
-    let last = match check
+    let violated_at = check
         .violation
         .as_ref()
-        .map(|it| SimTime::from_nanos(it.at_ns))
-    {
+        .map(|violation| SimTime::from_nanos(violation.at_ns));
+    let last = match violated_at {
         // A loss is complete when a broker leads without the records.
         Some(at) if check.is(Property::AcknowledgedIsKept) => {
-            let mut later = run.log.changes.iter().filter(|it| it.0 >= at);
-            let takeover = later.find(|it| matches!(it.1, Change::Role(role) if role.leads && role.partition == partition));
-            takeover.map_or(end, |it| it.0)
+            next_takeover(run, partition, at).unwrap_or(end)
         }
         Some(at) if !check.is(Property::Recovers) => at,
         _ => end,
     };
+
     let until = last + SENTENCE_WINDOW;
     let mut steps = explain(run, Some(Focus { partition, until }));
     if check.violation.is_some() && check.is(Property::StaysInIsr) {
@@ -203,18 +225,29 @@ pub(crate) fn steps_to(run: LoggedRun<'_>, check: &Check, partition: &str) -> Ve
     steps
 }
 
+/// Returns the first time, from `since` on, at which a broker starts to act as the partition's leader.
+fn next_takeover(run: LoggedRun<'_>, partition: PartitionIndex, since: SimTime) -> Option<SimTime> {
+    let mut later = run.log.changes.iter().filter(|(at, _)| *at >= since);
+    later.find_map(|(at, change)| match change {
+        Change::Role(role) if role.leads && role.partition == partition => Some(*at),
+        _ => None,
+    })
+}
+
 /// Returns the leader's view of each follower that its ISR check removes at `at`. No fault explains such a removal.
 fn removal_reasons(run: LoggedRun<'_>, partition: PartitionIndex, at: SimTime) -> Vec<Step> {
     let mut steps = Vec::new();
     let window = at..at + SENTENCE_WINDOW;
-    for (_, change) in run.log.changes.iter().filter(|it| window.contains(&it.0)) {
+    for (_, change) in run.log.changes.iter().filter(|(at, _)| window.contains(at)) {
         let Change::Isr(change) = change else {
             continue;
         };
+
         for replica in &change.replicas {
             if change.partition == partition
                 && !change.new_isr.contains(&replica.broker)
-                && let Some((offset, lag)) = replica.known_leo.zip(replica.since_caught_up_ms)
+                && let Some(offset) = replica.known_leo
+                && let Some(lag) = replica.since_caught_up_ms
             {
                 steps.push(Step {
                     at,
@@ -262,18 +295,20 @@ fn other_partitions(
     violation: Option<&Violation>,
 ) -> String {
     let names = &run.log.layout.partitions;
-    let total = violation.map_or(names.len() as u64, |it| it.partitions);
+    let total = violation.map_or(names.len() as u64, |violation| violation.partitions);
     if total <= 1 {
         return String::new();
     }
+
     let others = counted(total - 1, "other partition");
     let start = format!(" The steps above show only {}", names[shown]);
     if violation.is_some() {
         return format!("{start}, but the result includes {others}.");
     }
+
     let mut histories = run.log.partitions(run.summary);
     histories.remove(shown.index());
-    let shrinks: u64 = histories.iter().map(|it| it.shrinks).sum();
+    let shrinks: u64 = histories.iter().map(|history| history.shrinks).sum();
     format!(
         "{start}. They leave out {others} with {}.",
         counted(shrinks, "ISR shrink")
@@ -291,6 +326,7 @@ fn describe_violation(check: &Check, violation: &Violation) -> (String, String) 
             format!("So \"{}\" is violated {}.", invariant.text, evidence(check)),
         );
     }
+
     let records = match violation.records {
         0 => String::new(),
         records => format!(" for {}", counted(records, "record")),
@@ -298,9 +334,14 @@ fn describe_violation(check: &Check, violation: &Violation) -> (String, String) 
     let is_destroyed = matches!(check.cause, Some(Cause::DiskLoss | Cause::PowerLoss));
     let allowance = match &violation.allowed_by {
         Some(setting) => format!(" {setting} allows this."),
-        None if is_destroyed && check.is(Property::AcknowledgedIsKept) => " But fewer than min.insync.replicas copies were destroyed, so the records should have survived.".to_owned(),
+        None if is_destroyed && check.is(Property::AcknowledgedIsKept) => {
+            " But fewer than min.insync.replicas copies were destroyed, \
+             so the records should have survived."
+                .to_owned()
+        }
         None => String::new(),
     };
+
     (
         format!("{property} is violated{records} (cause: {cause})"),
         format!(
@@ -313,6 +354,7 @@ fn describe_violation(check: &Check, violation: &Violation) -> (String, String) 
     )
 }
 
+/// Returns the headline and the last paragraph. `wait` is the episode with the longest wait, if a record waited.
 fn describe_expectation(
     check: &Check,
     fails_without_faults: bool,
@@ -335,42 +377,65 @@ fn describe_expectation(
     (headline, ending)
 }
 
-/// Groups the faults and the steps of at least `weight`. Keeps up to `max` groups: first those with a key step, then
-/// their lead-up and the outcome, then the latest others. Also returns the number of dropped groups.
-fn moments(steps: &[Step], weight: Weight, max: usize) -> (Vec<Vec<&Step>>, usize) {
-    let mut all: Vec<Vec<&Step>> = Vec::new();
+/// Groups the faults and the steps of at least `weight` into moments. Drops a step that repeats the one before.
+fn all_moments(steps: &[Step], weight: Weight) -> Vec<Vec<&Step>> {
     let shown = steps.iter().filter(|step| {
-        step.weight >= weight || step.tone == Tone::Fault && step.weight == Weight::Minor
+        let is_minor_fault = step.tone == Tone::Fault && step.weight == Weight::Minor;
+        step.weight >= weight || is_minor_fault
     });
+
+    let mut all: Vec<Vec<&Step>> = Vec::new();
     for step in shown.dedup_by(|one, next| one.text == next.text && one.tone != Tone::Fault) {
         match all.last_mut() {
-            Some(last)
-                if step.at - last[0].at < SENTENCE_WINDOW
-                    && last.len() < MOMENT_STEPS_MAX
-                    && (step.tone != Tone::Fault || step.at == last[0].at) =>
-            {
-                last.push(step)
-            }
+            Some(moment) if belongs_to(step, moment) => moment.push(step),
             _ => all.push(vec![step]),
         }
     }
+    all
+}
+
+/// Whether a step continues a moment. A later fault starts its own, so that the story gives its exact time.
+fn belongs_to(step: &Step, moment: &[&Step]) -> bool {
+    let start = moment[0].at;
+    let is_later_fault = step.tone == Tone::Fault && step.at != start;
+    step.at - start < SENTENCE_WINDOW && moment.len() < MOMENT_STEPS_MAX && !is_later_fault
+}
+
+/// How much a story needs a moment. Earlier fields count more.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Priority {
+    has_key_step: bool,
+    is_lead_up_or_outcome: bool,
+    /// Whether a step has the weight that the story asks for. Lighter faults are only context.
+    has_weight: bool,
+    /// After the first key step, the effects of a fault say more than the fault.
+    is_more_than_late_fault: bool,
+    /// The position among all moments, so that later ones win.
+    index: usize,
+}
+
+/// Returns the `max` moments of the highest [`Priority`] in order of time, and the number of the others.
+fn moments(steps: &[Step], weight: Weight, max: usize) -> (Vec<Vec<&Step>>, usize) {
+    let all = all_moments(steps, weight);
     let omitted = all.len().saturating_sub(max);
+
     let has = |index: usize, weight| all[index].iter().any(|step| step.weight >= weight);
     let first_key = (0..all.len()).find(|&index| has(index, Weight::Key));
     let before = |end| (0..end).rev().filter(|&index| has(index, weight));
     let lead_up = before(first_key.unwrap_or(0)).take(LEAD_UP_MOMENTS);
-    let preferred = lead_up.chain(before(all.len()).next()).collect_vec();
+    let outcome = before(all.len()).next();
+    let preferred = lead_up.chain(outcome).collect_vec();
+
     let ranked = (0..all.len()).sorted_by_key(|&index| {
-        // After the first key step, the effects of a fault say more than the fault.
         let is_late_fault = first_key.is_some_and(|key| key < index)
             && all[index].iter().all(|step| step.tone == Tone::Fault);
-        Reverse((
-            has(index, Weight::Key),
-            preferred.contains(&index),
-            has(index, weight),
-            !is_late_fault,
+        Reverse(Priority {
+            has_key_step: has(index, Weight::Key),
+            is_lead_up_or_outcome: preferred.contains(&index),
+            has_weight: has(index, weight),
+            is_more_than_late_fault: !is_late_fault,
             index,
-        ))
+        })
     });
     let kept = ranked.take(max).sorted();
     (kept.map(|index| all[index].clone()).collect(), omitted)
@@ -379,9 +444,11 @@ fn moments(steps: &[Step], weight: Weight, max: usize) -> (Vec<Vec<&Step>>, usiz
 /// Describes the steps of one moment. A fault or a key step gets its own sentence.
 fn sentences_of(moment: &[&Step]) -> String {
     let is_plain = |step: &Step| step.tone != Tone::Fault && step.weight < Weight::Key;
-    let mut sentences = (moment.chunk_by(|one, next| is_plain(one) && is_plain(next)))
+    let mut sentences = moment
+        .chunk_by(|one, next| is_plain(one) && is_plain(next))
         .flat_map(|steps| steps.chunks(CLAUSES_MAX))
         .map(|steps| listed(steps.iter().map(|step| &step.text)) + ".");
+
     let first = format!(
         "At {}, {}",
         time(moment[0].at),
@@ -391,6 +458,7 @@ fn sentences_of(moment: &[&Step]) -> String {
     [first].into_iter().chain(others).join(" ")
 }
 
+/// Writes a Mermaid sequence diagram. A step with two actors is an arrow, any other is a note, and faults are shaded.
 fn diagram(steps: &[&Step], brokers: impl Iterator<Item = Actor>, headline: &str) -> String {
     let id = |actor: &Actor| match actor {
         Actor::Controller => "C".to_owned(),
@@ -398,6 +466,7 @@ fn diagram(steps: &[&Step], brokers: impl Iterator<Item = Actor>, headline: &str
     };
     // Mermaid ends a statement at a semicolon, and begins an entity at a number sign.
     let escaped = |text: &str| text.replace([';', '#', '\n'], " ");
+
     let actors = [Actor::Controller].into_iter().chain(brokers).collect_vec();
     let all = format!("C,{}", id(&actors[actors.len() - 1]));
     let mut lines = vec!["sequenceDiagram".to_owned()];
@@ -405,15 +474,16 @@ fn diagram(steps: &[&Step], brokers: impl Iterator<Item = Actor>, headline: &str
         Actor::Controller => "participant C as controller".to_owned(),
         Actor::Broker(id) => format!("participant B{id} as broker {id}"),
     }));
+
     for step in steps {
         let text = escaped(&format!("{}: {}", time(step.at), step.text));
-        let narrow = textwrap::wrap(&text, 32).join("<br/>");
+        let narrow = textwrap::wrap(&text, LABEL_WIDTH).join("<br/>");
         let line = match &step.actors[..] {
             [from, to] => format!("{}->>{}: {narrow}", id(from), id(to)),
             [one] => format!("Note over {}: {narrow}", id(one)),
             _ => format!(
                 "Note over {all}: {}",
-                textwrap::wrap(&text, 64).join("<br/>")
+                textwrap::wrap(&text, WIDE_NOTE_WIDTH).join("<br/>")
             ),
         };
         lines.push(match step.tone {
@@ -421,11 +491,13 @@ fn diagram(steps: &[&Step], brokers: impl Iterator<Item = Actor>, headline: &str
             _ => line,
         });
     }
-    let headline = textwrap::wrap(&escaped(headline), 64).join("<br/>");
+
+    let headline = textwrap::wrap(&escaped(headline), WIDE_NOTE_WIDTH).join("<br/>");
     lines.push(format!("Note over {all}: ✗ {headline}"));
     lines.join("\n    ") + "\n"
 }
 
+/// Formats a time without trailing zeros: `20.5 s`.
 fn time(at: SimTime) -> String {
     format!("{} s", human::trimmed(human::ms(at.as_nanos()) / 1e3, 3))
 }

@@ -1,4 +1,7 @@
 //! Writes a shrunk scenario and its story.
+//!
+//! A *shrunk* scenario is the smallest one that the shrinker found to have the same failure.
+//! Each file gets a *stamp*, a comment that marks it as written by isrlab.
 
 use std::path::{Component, Path, PathBuf};
 
@@ -44,6 +47,8 @@ pub fn write_shrunk(
     } else {
         shrunk.scenario.file().clone()
     };
+
+    // The page already tells the story, so it quotes the scenario before the story goes into `about`.
     let page = format!(
         "# {}\n\n{}\n{}\n{}",
         markdown::text(&story.headline),
@@ -58,6 +63,7 @@ pub fn write_shrunk(
         story,
         toml: file.to_toml()?,
     };
+
     write(&files.scenario, &stamped(&files.toml, Comment::Toml))?;
     write(&files.page, &stamped(&page, Comment::Html))?;
     copy_recordings(&shrunk.scenario, path)?;
@@ -67,24 +73,30 @@ pub fn write_shrunk(
 /// Puts the recorded files that the scenario still reads beside it. It never replaces a file, and
 /// never writes outside the folder.
 fn copy_recordings(scenario: &Scenario, path: &Path) -> Result<(), RunError> {
-    let arrivals = (scenario.file().producers.iter()).flat_map(|producer| &producer.arrivals);
+    let producers = scenario.file().producers.iter();
+    let arrivals = producers.flat_map(|producer| &producer.arrivals);
     let names: Vec<&String> = arrivals.flat_map(|arrivals| &arrivals.file).collect();
     for input in scenario.inputs() {
-        let mut components = Path::new(&input.name).components();
-        let is_inside =
-            components.all(|part| matches!(part, Component::Normal(_) | Component::CurDir));
         let target = path.with_file_name(&input.name);
-        let mut parts = Path::new(&input.name)
-            .ancestors()
-            .filter(|part| part.file_name().is_some());
-        let has_link = parts.any(|part| path.with_file_name(part).is_symlink());
-        if names.contains(&&input.name) && is_inside && !has_link && !target.exists() {
+        let is_read = names.contains(&&input.name);
+        if is_read && stays_in_folder(Path::new(&input.name), path) && !target.exists() {
             write(&target, &input.text)?;
         }
     }
     Ok(())
 }
 
+/// Whether `name` stays in the folder of the file `scenario`: it is relative, and has no `..` or symbolic link.
+fn stays_in_folder(name: &Path, scenario: &Path) -> bool {
+    let is_inside = name
+        .components()
+        .all(|part| matches!(part, Component::Normal(_) | Component::CurDir));
+    let mut parts = name.ancestors().filter(|part| part.file_name().is_some());
+    let has_link = parts.any(|part| scenario.with_file_name(part).is_symlink());
+    is_inside && !has_link
+}
+
+/// Writes a file atomically, and creates its folder if necessary.
 fn write(path: &Path, text: &str) -> Result<(), RunError> {
     let folder = path.parent().unwrap_or(path);
     std::fs::create_dir_all(folder)

@@ -1,4 +1,7 @@
 //! `events.csv`. Its columns and its reference follow from the definition of [`Change`].
+//!
+//! All kinds of events share this table. It has a column for each field of any variant, and a row leaves the fields of
+//! other variants empty. A field `NAME_ns` becomes the column `NAME_ms`, and a truncation also gets `records`.
 
 use std::sync::LazyLock;
 
@@ -8,7 +11,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::Value;
 
-use super::format::{Millis, Place, Table, columns, doc, schema, text_field};
+use super::format::{Column, Millis, Place, Table, columns, doc, schema, text_field};
 
 /// One row is one change of a partition, a broker or a fault. The fields of [the events](#events)
 /// are further columns.
@@ -32,7 +35,7 @@ static FIELDS: LazyLock<Vec<String>> = LazyLock::new(|| {
     let names = kinds()
         .into_iter()
         .flat_map(|kind| kind.columns)
-        .map(|column| column.0);
+        .map(|column| column.name);
     names
         .filter(|name| name != "partition" && name != "kind")
         .unique()
@@ -43,39 +46,45 @@ static FIELDS: LazyLock<Vec<String>> = LazyLock::new(|| {
 pub(crate) fn kinds() -> Vec<Table> {
     let schema = schema::<Change>();
     let variants = schema["oneOf"].as_array().into_iter().flatten();
-    Vec::from_iter(variants.filter_map(|variant| {
-        let (name, content) = variant["properties"].as_object()?.iter().next()?;
-        let mut docs = vec![doc(content), doc(variant)];
-        docs.dedup();
-        let doc = docs.join(" ").trim().to_owned();
-        let mut columns = columns(content);
-        for column in &mut columns {
-            if let Some(stem) = column.0.strip_suffix("_ns") {
-                *column = (format!("{stem}_ms"), "Virtual time in milliseconds.".into());
-            }
+    variants.filter_map(describe_variant).collect()
+}
+
+/// Returns the name, the description and the fields of one variant, from its schema.
+fn describe_variant(variant: &Value) -> Option<Table> {
+    // A variant is serialised as an object with one entry: `{ name: content }`.
+    let (name, content) = variant["properties"].as_object()?.iter().next()?;
+    let mut docs = vec![doc(content), doc(variant)];
+    docs.dedup();
+
+    let mut columns = columns(content);
+    for column in &mut columns {
+        if let Some(stem) = column.name.strip_suffix("_ns") {
+            *column = Column::new(format!("{stem}_ms"), "Virtual time in milliseconds.");
         }
-        if name == "truncation" {
-            let doc = "The number of removed offsets: `old_leo` minus `new_leo`.";
-            columns.push(("records".into(), doc.into()));
-        }
-        Some(Table {
-            name: name.clone(),
-            doc,
-            columns,
-        })
-    }))
+    }
+    if name == "truncation" {
+        let doc = "The number of removed offsets: `old_leo` minus `new_leo`.";
+        columns.push(Column::new("records", doc));
+    }
+
+    Some(Table {
+        name: name.clone(),
+        doc: docs.join(" ").trim().to_owned(),
+        columns,
+    })
 }
 
 impl<'a> EventRow<'a> {
+    /// Returns the definition of `events.csv`, with the fields of all events.
     pub(crate) fn table() -> Table {
         let mut table = Table::of::<Self>();
         table
             .columns
-            .extend(FIELDS.iter().map(|name| (name.clone(), String::new())));
+            .extend(FIELDS.iter().map(|name| Column::new(name, "")));
         table
     }
 
-    /// `fields` is the content of a serialised [`Change`] with this `name`.
+    /// Builds the row of one event. `fields` is the content of a serialised [`Change`] with this `name`.
     pub(crate) fn new(
         time_ms: Option<Millis>,
         place: Option<Place<'a>>,
@@ -85,8 +94,8 @@ impl<'a> EventRow<'a> {
         EventRow {
             time_ms,
             event: [name].into_iter().chain(fields["kind"].as_str()).join("-"),
-            topic: place.map(|it| it.topic),
-            partition: place.map(|it| it.partition),
+            topic: place.map(|place| place.topic),
+            partition: place.map(|place| place.partition),
             fields: values(fields),
         }
     }
@@ -96,26 +105,31 @@ impl<'a> EventRow<'a> {
 fn values(fields: &Value) -> Vec<String> {
     let mut values = vec![String::new(); FIELDS.len()];
     let mut set = |name: &str, value| {
-        if let Some(index) = FIELDS.iter().position(|it| it == name) {
+        if let Some(index) = FIELDS.iter().position(|field| field == name) {
             values[index] = value;
         }
     };
+
     if let Some(old) = fields["old_leo"].as_u64()
         && let Some(new) = fields["new_leo"].as_u64()
         && new <= old
     {
         set("records", (old - new).to_string());
     }
+
     for (name, value) in fields.as_object().into_iter().flatten() {
-        match name.strip_suffix("_ns").zip(value.as_u64()) {
-            Some((stem, nanos)) => set(&format!("{stem}_ms"), Millis(nanos).to_string()),
-            None => set(name, text(value)),
+        if let Some(stem) = name.strip_suffix("_ns")
+            && let Some(nanos) = value.as_u64()
+        {
+            set(&format!("{stem}_ms"), Millis(nanos).to_string());
+        } else {
+            set(name, text(value));
         }
     }
     values
 }
 
-/// Formats a value as one field.
+/// Formats a value as one field. A list looks like `1;2;3`, and an object like `a=1 b=2`.
 pub(crate) fn text(value: &Value) -> String {
     match value {
         Value::Null => String::new(),
@@ -134,7 +148,10 @@ mod tests {
     #[test]
     fn a_truncation_has_its_size() {
         let fields = serde_json::json!({ "old_leo": 10, "new_leo": 7 });
-        let column = super::FIELDS.iter().position(|it| it == "records").unwrap();
+        let column = super::FIELDS
+            .iter()
+            .position(|field| field == "records")
+            .unwrap();
         assert_eq!(super::values(&fields)[column], "3");
     }
 }

@@ -1,4 +1,11 @@
 //! Writes the CSV files of a plan or of logs. A file appears only when it is complete.
+//!
+//! The *event tables*, such as `timeline.csv`, have many rows for each run. They are written in two steps:
+//!
+//! 1. During a run, [`EventFiles`] writes its rows to files of its own, without headers. They are in the folder of the
+//!    *parts*, which are the saved runs from which an interrupted command resumes.
+//! 2. [`RunTables`] gets the finished runs in the order of the plan, and appends their files to the tables.
+//!    It also writes `summary.csv`, `producers.csv` and `cells.csv`.
 
 use std::borrow::Cow;
 use std::cell::OnceCell;
@@ -8,8 +15,7 @@ use std::path::{Path, PathBuf};
 
 use isrlab_kafka::logs::Logs;
 use isrlab_runner::folder::{AtomicFile, Folder, checksum, open_member};
-use isrlab_runner::stats::{Moments, Quantiles};
-use isrlab_runner::{Cell, Parts, Results, RunError, RunRecord, Statistic};
+use isrlab_runner::{Cell, CellResult, Parts, Results, RunError, RunRecord, Statistic};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{Event, Interest, Observer};
 use itertools::Itertools;
@@ -17,19 +23,22 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::events::EventRow;
-use super::format::{Digits, Millis, Place, Table, writer};
-use super::plan::{Identity, identity_columns, omitted_columns};
-use super::results::{CellRow, CheckRow, DifferenceRow, MapRow, ProducerRow, SummaryRow};
+use super::format::{Column, Digits, Millis, Place, Table, writer};
+use super::plan::{Identity, RowScope, identity_columns, omitted_columns};
+use super::results::{
+    CellRow, CheckRow, DifferenceRow, Distribution, MapRow, ProducerRow, SummaryRow,
+};
 use super::run::{IsrRow, Rows, tables, write_change, write_end, write_event};
 use crate::grid::{Estimate, Grid, Region};
 use crate::run_log::{RunDetails, observed};
 
+/// A CSV file that is being written. It keeps its path for error messages.
 struct CsvFile {
     path: PathBuf,
     writer: csv::Writer<AtomicFile>,
 }
 
-fn failed(path: &Path, source: io::Error) -> RunError {
+fn write_error(path: &Path, source: io::Error) -> RunError {
     RunError::results("write", path, source)
 }
 
@@ -41,30 +50,32 @@ impl CsvFile {
         })
     }
 
+    /// Adds the file of `table` to the folder's manifest, and writes its header.
     fn with_header(
         folder: &mut Folder,
         identity: Identity<'_>,
         table: &Table,
-        has_seed: bool,
+        scope: RowScope,
     ) -> Result<Self, RunError> {
         let mut file = CsvFile::create(folder.add(&format!("{}.csv", table.name))?)?;
-        file.push(table.header(&identity_columns(identity.axes, has_seed)))
-            .map(|()| file)
+        file.push(table.header(&identity_columns(identity.axes, scope)))?;
+        Ok(file)
     }
 
     fn push(&mut self, row: impl Serialize) -> Result<(), RunError> {
         self.writer
             .serialize(row)
             .map_err(|error| match error.into_kind() {
-                csv::ErrorKind::Io(source) => failed(&self.path, source),
-                other => failed(&self.path, io::Error::other(format!("{other:?}"))),
+                csv::ErrorKind::Io(source) => write_error(&self.path, source),
+                other => write_error(&self.path, io::Error::other(format!("{other:?}"))),
             })
     }
 
+    /// Flushes the rows, and returns the file. It appears under its name when the caller commits it.
     fn into_file(self) -> Result<AtomicFile, RunError> {
         self.writer
             .into_inner()
-            .map_err(|error| failed(&self.path, error.into_error()))
+            .map_err(|error| write_error(&self.path, error.into_error()))
     }
 }
 
@@ -103,37 +114,56 @@ impl EventFiles<'_> {
             files: Vec::new(),
             error: &error,
         };
-        let mut run = run(&mut rows, &|| error.get().is_some())?;
-        if let Some(run) = run.as_mut().filter(|_| error.get().is_none()) {
-            write_end(&mut rows, run)?;
-            for (table, file) in rows.files {
-                let path = file.path.clone();
-                file.into_file()?.commit()?;
-                let crc = checksum(&path)?
-                    .ok_or_else(|| failed(&path, io::ErrorKind::NotFound.into()))?;
-                run.record
-                    .files
-                    .push((part_name(&table, cell.number, seed), crc));
-            }
+
+        let has_failed = || error.get().is_some();
+        let mut details = run(&mut rows, &has_failed)?;
+        if !has_failed()
+            && let Some(details) = &mut details
+        {
+            write_end(&mut rows, details)?;
+            rows.commit(&mut details.record)?;
         }
-        error.into_inner().map_or(Ok(run), Err)
+
+        match error.into_inner() {
+            Some(error) => Err(error),
+            None => Ok(details),
+        }
     }
 }
 
+/// The observer that writes the rows of one run. It creates a table's file when the first row arrives.
 struct RunRows<'a> {
     cell: &'a Cell,
     seed: u64,
+    /// The leading fields of each row.
     identity: Vec<String>,
     parts: &'a Path,
-    /// By table.
+    /// The open files, each with the name of its table.
     files: Vec<(Cow<'static, str>, CsvFile)>,
+    /// The first error in writing. An observer cannot return it.
     error: &'a OnceCell<RunError>,
+}
+
+impl RunRows<'_> {
+    /// Completes the files, and adds their names and checksums to the run's `record`.
+    fn commit(self, record: &mut RunRecord) -> Result<(), RunError> {
+        for (table, file) in self.files {
+            let path = file.path.clone();
+            file.into_file()?.commit()?;
+
+            let crc = checksum(&path)?
+                .ok_or_else(|| write_error(&path, io::ErrorKind::NotFound.into()))?;
+            let name = part_name(&table, self.cell.number, self.seed);
+            record.files.push((name, crc));
+        }
+        Ok(())
+    }
 }
 
 impl Rows for RunRows<'_> {
     fn push<Row: Serialize + JsonSchema>(&mut self, row: Row) -> Result<(), RunError> {
         let table = Row::schema_name();
-        let (_, file) = match self.files.iter_mut().find(|it| it.0 == table) {
+        let (_, file) = match self.files.iter_mut().find(|(name, _)| *name == table) {
             Some(open) => open,
             None => {
                 let name = part_name(&table, self.cell.number, self.seed);
@@ -163,19 +193,42 @@ impl Observer for RunRows<'_> {
     }
 }
 
+/// An event table, which collects the files that [`EventFiles`] wrote for single runs.
+struct EventTable<'a> {
+    /// The folder with the files of the runs.
+    parts: &'a Path,
+    name: String,
+    path: PathBuf,
+    file: AtomicFile,
+}
+
+impl EventTable<'_> {
+    /// Appends the rows of one run, if it has any.
+    fn append(&mut self, record: &RunRecord) -> Result<(), RunError> {
+        let name = part_name(&self.name, record.cell, record.seed);
+        if let Some(mut rows) = open_member(&self.parts.join(name))? {
+            io::copy(&mut rows, &mut self.file)
+                .map_err(|source| write_error(&self.path, source))?;
+        }
+        Ok(())
+    }
+}
+
 /// The tables with the runs of a replay or sweep.
 pub struct RunTables<'a> {
     identity: Identity<'a>,
+    /// The names of the columns and metrics that the tables leave out.
     omitted: Vec<String>,
     summary: CsvFile,
-    /// `None` for runs on real brokers.
+    /// `producers.csv`; `None` for runs on real brokers.
     producers: Option<CsvFile>,
-    /// `None` in a replay of one seed.
+    /// `cells.csv`; `None` in a replay of one seed.
     cells: Option<CsvFile>,
-    /// The current cell, and its metrics so far.
-    current: (usize, BTreeMap<Statistic, (Moments, Quantiles)>),
-    /// For each event table: the folder of its parts, its name, its path and its file.
-    events: Vec<(&'a Path, String, PathBuf, AtomicFile)>,
+    /// The number of the cell whose runs are being added.
+    current_cell: usize,
+    /// The metrics of the current cell so far.
+    current_metrics: BTreeMap<Statistic, Distribution>,
+    events: Vec<EventTable<'a>>,
 }
 
 impl<'a> RunTables<'a> {
@@ -193,7 +246,7 @@ impl<'a> RunTables<'a> {
             folder,
             identity,
             &ProducerRow::table(),
-            true,
+            RowScope::Run,
         )?);
         Ok(tables)
     }
@@ -210,32 +263,37 @@ impl<'a> RunTables<'a> {
         let plan = identity.plan;
         let omitted = omitted_columns(plan);
         let mut create =
-            |table: &Table, has_seed| CsvFile::with_header(folder, identity, table, has_seed);
-        let summary = create(&SummaryRow::table(&omitted), true)?;
-        let has_cells = identity.axes.is_some() || plan.seeds.count > 1;
-        let cells = has_cells
-            .then(|| create(&Table::of::<CellRow>(), false))
-            .transpose()?;
+            |table: &Table, scope| CsvFile::with_header(folder, identity, table, scope);
+
+        let summary = create(&SummaryRow::table(&omitted), RowScope::Run)?;
+        let cells = if identity.axes.is_some() || plan.seeds.count > 1 {
+            Some(create(&Table::of::<CellRow>(), RowScope::Cell)?)
+        } else {
+            None
+        };
+
         let mut events = Vec::new();
         if let Some(files) = files {
             let corners = plan.corner_cells();
-            for table in tables(|has| corners.iter().any(|cell| has(&cell.spec))) {
-                let file = create(&table, true)?;
-                events.push((
-                    files.parts,
-                    table.name,
-                    file.path.clone(),
-                    file.into_file()?,
-                ));
+            for table in tables(|has_feature| corners.iter().any(|cell| has_feature(&cell.spec))) {
+                let file = create(&table, RowScope::Run)?;
+                events.push(EventTable {
+                    parts: files.parts,
+                    name: table.name,
+                    path: file.path.clone(),
+                    file: file.into_file()?,
+                });
             }
         }
+
         Ok(RunTables {
             identity,
             omitted,
             summary,
             producers: None,
             cells,
-            current: Default::default(),
+            current_cell: 0,
+            current_metrics: BTreeMap::new(),
             events,
         })
     }
@@ -255,36 +313,34 @@ impl<'a> RunTables<'a> {
             }
         }
 
-        if record.cell != self.current.0 {
-            self.start_cell(record.cell)?;
+        // The runs of a cell are consecutive, so the previous cell is complete when another begins.
+        if record.cell != self.current_cell {
+            self.finish_cell()?;
+            self.current_cell = record.cell;
         }
         for (metric, value) in record.values() {
-            let (moments, quantiles) = self.current.1.entry(metric).or_default();
-            moments.add(value);
-            quantiles.add(value);
+            self.current_metrics.entry(metric).or_default().add(value);
         }
-        for (parts, table, path, file) in &mut self.events {
-            if let Some(mut rows) =
-                open_member(&parts.join(part_name(table, record.cell, record.seed)))?
-            {
-                io::copy(&mut rows, file).map_err(|source| failed(path, source))?;
-            }
+
+        for table in &mut self.events {
+            table.append(&record)?;
         }
         Ok(record)
     }
 
-    /// Writes the statistics of the current cell, and starts the next one.
-    fn start_cell(&mut self, next: usize) -> Result<(), RunError> {
-        let (cell, mut metrics) = std::mem::replace(&mut self.current, (next, BTreeMap::new()));
+    /// Writes the statistics of the current cell, and clears them.
+    fn finish_cell(&mut self) -> Result<(), RunError> {
+        let mut metrics = std::mem::take(&mut self.current_metrics);
         let Some(file) = &mut self.cells else {
             return Ok(());
         };
-        let identity = self.identity.fields(Some(cell), None);
-        metrics.retain(|it, _| !self.omitted.iter().any(|omitted| omitted == it.name()));
-        metrics
-            .iter()
-            .sorted_by_key(|(it, _)| it.name())
-            .try_for_each(|(&it, stats)| file.push((&identity, CellRow::new(it, stats))))
+
+        let identity = self.identity.fields(Some(self.current_cell), None);
+        metrics.retain(|metric, _| !self.omitted.iter().any(|omitted| omitted == metric.name()));
+        for (&metric, values) in metrics.iter().sorted_by_key(|(metric, _)| metric.name()) {
+            file.push((&identity, CellRow::new(metric, values)))?;
+        }
+        Ok(())
     }
 
     /// Writes the statistics of the last cell, and gives all files their names.
@@ -292,10 +348,10 @@ impl<'a> RunTables<'a> {
     /// # Errors
     /// If a file cannot be written.
     pub fn commit(mut self) -> Result<(), RunError> {
-        self.start_cell(0)?;
-        self.events
-            .into_iter()
-            .try_for_each(|(.., file)| file.commit())?;
+        self.finish_cell()?;
+        for table in self.events {
+            table.file.commit()?;
+        }
         [self.summary]
             .into_iter()
             .chain(self.producers)
@@ -313,7 +369,8 @@ pub fn write_checks(
     identity: Identity<'_>,
     results: &Results,
 ) -> Result<(), RunError> {
-    let mut file = CsvFile::with_header(folder, identity, &Table::of::<CheckRow<'_>>(), false)?;
+    let table = Table::of::<CheckRow<'_>>();
+    let mut file = CsvFile::with_header(folder, identity, &table, RowScope::Cell)?;
     for total in &results.checks {
         file.push((identity.fields(total.cell, None), CheckRow::new(total)))?;
     }
@@ -332,10 +389,12 @@ pub fn write_differences(
     if results.plan.profiles.len() < 2 {
         return Ok(());
     }
+
     let plan = results.plan.clone();
     let identity = Identity::by_cell(&plan);
     let omitted = omitted_columns(&plan);
-    let mut file = CsvFile::with_header(folder, identity, &Table::of::<DifferenceRow>(), false)?;
+    let table = Table::of::<DifferenceRow>();
+    let mut file = CsvFile::with_header(folder, identity, &table, RowScope::Cell)?;
 
     results.compare(parts, |comparison| {
         let fields = identity.fields_with_all_keys(comparison.cell);
@@ -357,75 +416,95 @@ pub fn write_map(folder: &mut Folder, results: &Results) -> Result<(), RunError>
     if grid.keys.len() < 2 {
         return Ok(());
     }
-    let (metrics, own_point) = (grid.metrics(), grid.own_point());
+
+    let metrics = grid.metrics();
     let mut table = Table::of::<MapRow>();
     let converted = grid
         .keys
         .iter()
-        .filter_map(|it| it.converted_column.as_deref());
-    let names = converted.chain(metrics.iter().map(|it| it.name()));
+        .filter_map(|key| key.converted_column.as_deref());
+    let names = converted.chain(metrics.iter().map(|metric| metric.name()));
     table
         .columns
-        .extend(names.map(|name| (name.into(), String::new())));
+        .extend(names.map(|name| Column::new(name, "")));
     let identity = Identity::by_cell(&results.plan);
-    let mut file = CsvFile::with_header(folder, identity, &table, false)?;
+    let mut file = CsvFile::with_header(folder, identity, &table, RowScope::Cell)?;
+
+    let own_point = grid.own_point();
     for cell in &results.cells {
-        let point = grid.point(cell);
-        let row = MapRow {
-            region: Region::of(cell).filter(|_| grid.has_regions()),
-            marked: own_point.as_ref().is_some_and(|own| {
-                own.iter()
-                    .enumerate()
-                    .all(|(key, &value)| grid.covers(cell, key, value))
-            }),
+        let region = if grid.has_regions() {
+            Region::of(cell)
+        } else {
+            None
         };
-        let values = grid
-            .keys
-            .iter()
-            .zip(point)
-            .filter(|(key, _)| key.converted_column.is_some())
-            .map(|(key, value)| Some(key.numbers.as_ref()?[value]))
-            .chain(metrics.iter().map(|&it| Estimate::of(cell, it).value))
-            .map(|value| value.map(Digits));
+        let marked = own_point.as_ref().is_some_and(|point| {
+            point
+                .iter()
+                .enumerate()
+                .all(|(key, &value)| grid.covers(cell, key, value))
+        });
         file.push((
             identity.fields(Some(cell.cell), None),
-            row,
-            values.collect_vec(),
+            MapRow { region, marked },
+            map_values(&grid, cell, &metrics),
         ))?;
     }
     file.into_file()?.commit()
 }
 
-/// The tables of logs, by name.
-struct LogRows([(String, csv::Writer<Vec<u8>>); 2]);
+/// Returns the last fields of a row in `map.csv`: the keys that are shown in another form, and then the `metrics`.
+fn map_values(grid: &Grid<'_>, cell: &CellResult, metrics: &[Statistic]) -> Vec<Option<Digits>> {
+    let mut values = Vec::new();
+    for (key, index) in grid.keys.iter().zip(grid.point(cell)) {
+        if key.converted_column.is_some() {
+            values.push(key.numbers.as_ref().map(|numbers| Digits(numbers[index])));
+        }
+    }
+    for &metric in metrics {
+        values.push(Estimate::of(cell, metric).value.map(Digits));
+    }
+    values
+}
 
+/// The tables of `isrlab logs`, which are written to memory.
+struct LogRows {
+    /// The name and the writer of each table.
+    tables: [(String, csv::Writer<Vec<u8>>); 2],
+}
+
+/// The fields `scenario`, `profile` and `seed` of a row from real logs.
+const LOG_IDENTITY: [&str; 3] = ["logs", "observed", ""];
 const IN_MEMORY: &str = "a row fits its table, and writing to memory cannot fail";
 
 impl Rows for LogRows {
     fn push<Row: Serialize + JsonSchema>(&mut self, row: Row) -> Result<(), RunError> {
-        if let Some((_, csv)) = self.0.iter_mut().find(|it| it.0 == Row::schema_name()) {
-            let row = ("logs", "observed", "", row);
-            csv.serialize(row).expect(IN_MEMORY);
+        let table = Row::schema_name();
+        if let Some((_, csv)) = self.tables.iter_mut().find(|(name, _)| *name == table) {
+            csv.serialize((LOG_IDENTITY, row)).expect(IN_MEMORY);
         }
         Ok(())
     }
 }
 
-/// Returns the name and content of each file. Times count from the first line of the logs.
+/// Returns the name and content of each CSV file of `isrlab logs`. Times count from the first line of the logs.
 pub fn logs_tables(logs: &Logs) -> Vec<(String, Vec<u8>)> {
-    let mut rows = LogRows([Table::of::<IsrRow<'_>>(), EventRow::table()].map(|table| {
-        let (mut csv, identity) = (writer(Vec::new()), identity_columns(None, true));
+    let identity = identity_columns(None, RowScope::Run);
+    let tables = [Table::of::<IsrRow<'_>>(), EventRow::table()].map(|table| {
+        let mut csv = writer(Vec::new());
         csv.serialize(table.header(&identity)).expect(IN_MEMORY);
         (table.name, csv)
-    }));
+    });
+
+    let mut rows = LogRows { tables };
     for (at, partition, name, fields) in observed::changes(logs) {
-        let place = partition.map(|it| Place {
-            topic: &it.topic,
-            partition: it.number as usize,
+        let place = partition.map(|partition| Place {
+            topic: &partition.topic,
+            partition: partition.number as usize,
         });
         write_change(&mut rows, at.map(Millis), place, name, &fields).expect(IN_MEMORY);
     }
-    rows.0
+
+    rows.tables
         .map(|(name, csv)| (name + ".csv", csv.into_inner().expect(IN_MEMORY)))
         .into()
 }

@@ -1,4 +1,7 @@
-//! The format of tables and of their values.
+//! The format of CSV tables and of their values.
+//!
+//! A table is defined by the struct of its rows. That struct's JSON Schema gives the names of the table and its
+//! columns, and their doc comments. So the header, the rows and the reference page have one source.
 
 use std::fmt::{self, Display};
 use std::io::Write;
@@ -8,18 +11,37 @@ use schemars::generate::SchemaSettings;
 use serde::{Serialize, Serializer};
 use serde_json::Value;
 
-/// A name and its documentation.
-pub(crate) type Column = (String, String);
+/// The size of each CSV writer's buffer. A larger one needs fewer writes, but more memory for each open table.
+const BUFFER_BYTES: usize = 32 * 1024;
+const NANOS_PER_MS: u64 = 1_000_000;
 
-/// The definition of a table, without the identity.
+/// The definition of one column.
+pub(crate) struct Column {
+    pub name: String,
+    /// The description on the reference page; may be empty.
+    pub doc: String,
+}
+
+impl Column {
+    pub(crate) fn new(name: impl Into<String>, doc: impl Into<String>) -> Self {
+        Column {
+            name: name.into(),
+            doc: doc.into(),
+        }
+    }
+}
+
+/// The definition of a table, without the leading columns that identify a run or cell.
 pub(crate) struct Table {
     /// The file stem.
     pub name: String,
+    /// The description on the reference page.
     pub doc: String,
     pub columns: Vec<Column>,
 }
 
 impl Table {
+    /// Derives the definition from the struct of the table's rows.
     pub(crate) fn of<Row: JsonSchema>() -> Self {
         let schema = schema::<Row>();
         Table {
@@ -29,22 +51,25 @@ impl Table {
         }
     }
 
+    /// Returns the names of all columns: those of the `identity`, and then the table's own.
     pub(crate) fn header<'a>(&'a self, identity: &[&'a str]) -> Vec<&'a str> {
-        let own = self.columns.iter().map(|(name, _)| name.as_str());
+        let own = self.columns.iter().map(|column| column.name.as_str());
         identity.iter().copied().chain(own).collect()
     }
 }
 
+/// Returns the JSON Schema of a serialised `T`, with nested types written out in place.
 pub(crate) fn schema<T: JsonSchema>() -> Value {
     let settings = SchemaSettings::default()
         .for_serialize()
-        .with(|it| it.inline_subschemas = true);
+        .with(|settings| settings.inline_subschemas = true);
     settings
         .into_generator()
         .into_root_schema_for::<T>()
         .to_value()
 }
 
+/// Returns the doc comment in a schema as one line; empty if it has none.
 pub(crate) fn doc(schema: &Value) -> String {
     schema["description"]
         .as_str()
@@ -55,9 +80,16 @@ pub(crate) fn doc(schema: &Value) -> String {
 /// Returns the fields of a struct in the order of their declaration. Those that may be skipped come last.
 pub(crate) fn columns(schema: &Value) -> Vec<Column> {
     let fields = schema["properties"].as_object().into_iter().flatten();
-    let mut columns = Vec::from_iter(fields.map(|(name, field)| (name.clone(), doc(field))));
+    let mut columns = Vec::from_iter(fields.map(|(name, field)| Column::new(name, doc(field))));
+
+    // The list `required` has the order of the declaration. A field that it lacks gets the position after its end.
     let required = schema["required"].as_array().into_iter().flatten();
-    columns.sort_by_key(|(name, _)| required.clone().take_while(|it| *it != name).count());
+    columns.sort_by_key(|column| {
+        required
+            .clone()
+            .take_while(|name| **name != column.name)
+            .count()
+    });
     columns
 }
 
@@ -66,7 +98,7 @@ pub(crate) fn writer<W: Write>(target: W) -> csv::Writer<W> {
     csv::WriterBuilder::new()
         .has_headers(false)
         .terminator(csv::Terminator::CRLF)
-        .buffer_capacity(32 * 1024)
+        .buffer_capacity(BUFFER_BYTES)
         .from_writer(target)
 }
 
@@ -82,7 +114,8 @@ pub(crate) fn text_field(text: &str) -> String {
     }
 }
 
-// Rows flatten it only in their schema, because `csv` flattens structs itself and rejects `serde(flatten)`.
+// The two columns that name a partition.
+// Rows flatten them only in their schema, because `csv` flattens structs itself and rejects `serde(flatten)`.
 #[derive(Clone, Copy, Serialize, JsonSchema)]
 pub(crate) struct Place<'a> {
     /// The topic.
@@ -97,7 +130,8 @@ pub(crate) struct Millis(pub u64);
 
 impl Display for Millis {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}.{:06}", self.0 / 1_000_000, self.0 % 1_000_000)
+        let Millis(nanos) = *self;
+        write!(f, "{}.{:06}", nanos / NANOS_PER_MS, nanos % NANOS_PER_MS)
     }
 }
 
@@ -107,10 +141,13 @@ pub(crate) struct Digits(pub f64);
 
 impl Display for Digits {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if self.0 == 0.0 || !self.0.is_finite() {
+        let Digits(value) = *self;
+        if value == 0.0 || !value.is_finite() {
             return f.write_str("0");
         }
-        let rounded: f64 = format!("{:.8e}", self.0).parse().map_err(|_| fmt::Error)?;
+
+        // Scientific notation rounds to significant digits: one before the point, and eight after it.
+        let rounded: f64 = format!("{value:.8e}").parse().map_err(|_| fmt::Error)?;
         write!(f, "{rounded}")
     }
 }

@@ -1,4 +1,7 @@
 //! The columns that depend on the plan.
+//!
+//! Every row begins with its *identity*, which names its run or cell. In a replay these columns are `scenario`,
+//! `profile` and `seed`. A sweep puts `cell` before them, and a column for each varied key after them.
 
 use isrlab_runner::Plan;
 use isrlab_scenarios::Axis;
@@ -6,20 +9,33 @@ use isrlab_sim::summary::METRICS;
 
 use super::format::text_field;
 
-/// Returns the leading columns of every table, which identify the run or the cell of a sweep.
-pub(crate) fn identity_columns(sweep: Option<&[Axis]>, has_seed: bool) -> Vec<&str> {
-    (sweep.map(|_| "cell").into_iter())
-        .chain(["scenario", "profile"])
-        .chain(has_seed.then_some("seed"))
-        .chain(sweep.into_iter().flatten().map(Axis::column))
-        .collect()
+/// What one row of a table describes.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum RowScope {
+    /// One run, or a part of it. The table has the column `seed`.
+    Run,
+    /// All seeds of a cell.
+    Cell,
+}
+
+/// Returns the names of a table's leading columns. `axes` are the varied keys of a sweep, and otherwise `None`.
+pub(crate) fn identity_columns(axes: Option<&[Axis]>, scope: RowScope) -> Vec<&str> {
+    let mut columns = vec!["scenario", "profile"];
+    if scope == RowScope::Run {
+        columns.push("seed");
+    }
+    if let Some(axes) = axes {
+        columns.insert(0, "cell");
+        columns.extend(axes.iter().map(Axis::column));
+    }
+    columns
 }
 
 /// The leading columns of a command's tables.
 #[derive(Clone, Copy)]
 pub struct Identity<'a> {
     pub(super) plan: &'a Plan,
-    /// `None` if the tables do not number the cells.
+    /// The varied keys; `None` if the tables do not number the cells.
     pub(super) axes: Option<&'a [Axis]>,
 }
 
@@ -29,7 +45,7 @@ impl<'a> Identity<'a> {
         Identity { plan, axes: None }
     }
 
-    /// Also gives the number of the cell, and the value of each varied key.
+    /// Identifies a row like [`Self::by_profile`], and also by the number of its cell and the value of each varied key.
     pub fn by_cell(plan: &'a Plan) -> Self {
         let axes = Some(plan.axes.as_slice());
         Identity { plan, axes }
@@ -47,6 +63,7 @@ impl<'a> Identity<'a> {
         self.fields_with(Some(cell), None, |_| true)
     }
 
+    /// Returns the values of the [`identity_columns`]. A varied key is empty unless `has_value` accepts it.
     fn fields_with(
         self,
         cell: Option<usize>,
@@ -54,9 +71,13 @@ impl<'a> Identity<'a> {
         has_value: impl Fn(&Axis) -> bool,
     ) -> Vec<String> {
         let plan = self.plan;
-        let (number, of_cell) = (cell.unwrap_or(0), |text: &str| {
-            text_field(cell.map_or("", |_| text))
-        });
+        // A row about the whole command has the same columns as one about cell 0, but leaves the cell's fields empty.
+        let number = cell.unwrap_or(0);
+        let of_cell = |text: &str| match cell {
+            Some(_) => text_field(text),
+            None => String::new(),
+        };
+
         let mut fields = vec![
             text_field(plan.scenario.name()),
             of_cell(plan.profile(number).name()),
@@ -73,9 +94,11 @@ impl<'a> Identity<'a> {
     }
 }
 
-/// Returns the metrics that do not apply to the plan's cluster, and the columns of the varied keys.
+/// Returns the names that tables leave out: the metrics that do not apply to the plan's cluster, and the varied keys,
+/// which the identity already has.
 pub(crate) fn omitted_columns(plan: &Plan) -> Vec<String> {
-    let (cells, asked) = (plan.corner_cells(), plan.asked_metrics());
+    let cells = plan.corner_cells();
+    let asked = plan.asked_metrics();
     let unused = METRICS.iter().filter(|metric| {
         !asked.contains(&metric.id.into())
             && !cells.iter().any(|cell| metric.needs.is_in(&cell.spec))

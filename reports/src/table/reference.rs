@@ -1,4 +1,7 @@
 //! The reference page of tables, metrics and events, generated from their definitions.
+//!
+//! The constants hold the page's prose as Markdown. The functions add tables from the doc comments of rows and events,
+//! and from [`METRICS`].
 
 use isrlab_runner::PROPORTIONS;
 use isrlab_scenarios::markdown::{code, table};
@@ -85,59 +88,67 @@ pub fn output_reference() -> String {
         Table::of::<CellRow>(),
     ];
     page.extend(tables(|_| true).into_iter().chain(results).map(section));
-    let shares = PROPORTIONS.iter().map(|it| [code(it.name), it.doc.into()]);
+
+    // The section of `cells.csv` is the last one, and refers to this table.
+    let shares = PROPORTIONS
+        .iter()
+        .map(|proportion| [code(proportion.name), proportion.doc.into()]);
     page += &table(["metric", "the fraction of runs in which"], shares);
+
     page + METRICS_INTRODUCTION + &metrics() + EVENTS_INTRODUCTION + &events() + TRACES
 }
 
+/// Documents one CSV file. Leading [`COORDINATES`] are only named, and each other column gets a row.
 fn section(Table { name, doc, columns }: Table) -> String {
     let mut text = format!("\n## {name}.csv\n\n{doc}");
     let leading = columns
         .iter()
-        .take_while(|(column, _)| COORDINATES.contains(&column.as_str()));
-    let leading = leading.map(|(column, _)| code(column)).collect_vec();
+        .take_while(|column| COORDINATES.contains(&column.name.as_str()));
+    let leading = leading.map(|column| code(&column.name)).collect_vec();
     if !leading.is_empty() {
         text += &format!(" Rows have {} and these columns.", leading.join(", "));
     }
+
     let rows = columns
         .into_iter()
         .skip(leading.len())
         // The fields of events have their own section.
-        .filter(|(_, doc)| name != "events" || !doc.is_empty())
-        .map(|(column, doc)| [code(&column), doc]);
+        .filter(|column| name != "events" || !column.doc.is_empty())
+        .map(|column| [code(&column.name), column.doc]);
     text + "\n" + &table(["column", "meaning"], rows)
 }
 
+/// Documents the metrics, in one table for each time at which they are read.
 fn metrics() -> String {
     let times = [
         (ReadAt::Settled, "Read after settling"),
         (ReadAt::EndOfLoad, "Read at the end of the load"),
     ];
     let sections = times.map(|(time, title)| {
-        let metrics = METRICS.iter().filter(|it| it.read_at == time);
-        let rows = metrics.map(|it| [code(it.name), it.doc.into()]);
+        let metrics = METRICS.iter().filter(|metric| metric.read_at == time);
+        let rows = metrics.map(|metric| [code(metric.name), metric.doc.into()]);
         format!("\n### {title}\n{}", table(["metric", "meaning"], rows))
     });
     sections.concat()
 }
 
+/// Documents the kinds of events in one table.
 fn events() -> String {
-    let rows = kinds().into_iter().map(
-        |Table {
-             name,
-             mut doc,
-             columns,
-         }| {
-            let mut fields = Vec::new();
-            for (field, meaning) in columns {
-                match field.as_str() {
-                    "partition" => {}
-                    "kind" => doc += &format!(" Kinds: {meaning}"),
-                    _ => fields.push(code(&field)),
-                }
-            }
-            [code(&name), fields.join(", "), doc]
-        },
-    );
+    let rows = kinds().into_iter().map(event_row);
     table(["event", "fields", "meaning"], rows)
+}
+
+/// Returns the name, the fields and the meaning of one kind of event.
+fn event_row(event: Table) -> [String; 3] {
+    let mut meaning = event.doc;
+    let mut fields = Vec::new();
+    for column in event.columns {
+        match column.name.as_str() {
+            // Every row of `events.csv` has this column.
+            "partition" => {}
+            "kind" => meaning += &format!(" Kinds: {}", column.doc),
+            _ => fields.push(code(&column.name)),
+        }
+    }
+    [code(&event.name), fields.join(", "), meaning]
 }

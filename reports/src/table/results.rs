@@ -1,4 +1,7 @@
 //! The tables of finished runs: their metrics, statistics over the seeds, and checks.
+//!
+//! Each struct is one row of the CSV file that its `rename` names. The doc comments of these structs and their fields
+//! become `docs/reference/output.md`. Related fields repeat a comment to share one entry there.
 
 use isrlab_runner::stats::{Moments, Quantiles};
 use isrlab_runner::{
@@ -8,7 +11,7 @@ use isrlab_sim::summary::{METRICS, MetricValue, Subset};
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use super::format::{Digits, Millis, Table, text_field};
+use super::format::{Column, Digits, Millis, Table, text_field};
 use crate::grid::Region;
 use crate::wording::{evidence, unit};
 
@@ -27,28 +30,35 @@ pub(crate) struct SummaryRow {
 }
 
 impl SummaryRow {
+    /// Returns the definition of `summary.csv`, with all metrics but without the `omitted` columns.
     pub(crate) fn table(omitted: &[String]) -> Table {
         let mut table = Table::of::<Self>();
+        table.columns.extend(
+            METRICS
+                .iter()
+                .map(|metric| Column::new(metric.name, metric.doc)),
+        );
         table
             .columns
-            .extend(METRICS.iter().map(|it| (it.name.into(), it.doc.into())));
-        table.columns.retain(|column| !omitted.contains(&column.0));
+            .retain(|column| !omitted.contains(&column.name));
         table
     }
 
+    /// Builds the row of one run. `omitted` must be the same as for [`Self::table`].
     pub(crate) fn new(record: &RunRecord, outcome: Outcome, omitted: &[String]) -> Self {
-        let has = |name: &str| omitted.iter().all(|it| it != name);
-        let metrics = METRICS.iter().filter(|it| has(it.name));
+        let has_column = |name: &str| omitted.iter().all(|column| column != name);
+        let metrics = METRICS.iter().filter(|metric| has_column(metric.name));
         SummaryRow {
             outcome,
-            duration_ms: has("duration_ms").then_some(Millis(record.duration_ns)),
+            duration_ms: has_column("duration_ms").then_some(Millis(record.duration_ns)),
             metrics: metrics
-                .map(|it| record.metric(it.id).map(metric_field))
+                .map(|metric| record.metric(metric.id).map(metric_field))
                 .collect(),
         }
     }
 }
 
+/// Formats a metric's value, with times in milliseconds.
 fn metric_field(value: MetricValue) -> String {
     match value {
         MetricValue::Nanos(nanos) => Millis(nanos).to_string(),
@@ -70,11 +80,12 @@ pub(crate) struct ProducerRow {
 }
 
 impl ProducerRow {
+    /// Returns the definition of `producers.csv`, with the metrics that exist for a single producer.
     pub(crate) fn table() -> Table {
         let doc = "The [metrics](#metrics) of its own records.";
         let columns = Subset::METRICS
             .iter()
-            .map(|id| (id.metric().name.into(), doc.into()));
+            .map(|id| Column::new(id.metric().name, doc));
         let mut table = Table::of::<Self>();
         table.columns.extend(columns);
         table
@@ -133,7 +144,8 @@ pub(crate) struct CheckRow<'a> {
 
 impl<'a> CheckRow<'a> {
     pub(crate) fn new(total: &'a CheckTotal) -> Self {
-        let (check, violation) = (&total.check, total.check.violation.as_deref());
+        let check = &total.check;
+        let violation = check.violation.as_deref();
         CheckRow {
             kind: check.kind,
             name: text_field(&check.name),
@@ -142,9 +154,9 @@ impl<'a> CheckRow<'a> {
             runs: total.runs,
             seed: total.seed,
             cause: check.cause.map_or("", |cause| cause.name()),
-            allowed_by: violation.and_then(|it| it.allowed_by.as_deref()),
-            time_ms: violation.map(|it| Millis(it.at_ns)),
-            records: violation.map(|it| it.records),
+            allowed_by: violation.and_then(|violation| violation.allowed_by.as_deref()),
+            time_ms: violation.map(|violation| Millis(violation.at_ns)),
+            records: violation.map(|violation| violation.records),
             evidence: text_field(&evidence(check)),
             place: text_field(&check.place),
             command: &total.command,
@@ -186,14 +198,32 @@ pub(crate) struct CellRow {
     interval_high: Option<Digits>,
 }
 
+/// The values of one metric over the seeds of a cell.
+#[derive(Default)]
+pub(crate) struct Distribution {
+    moments: Moments,
+    quantiles: Quantiles,
+}
+
+impl Distribution {
+    /// Adds the value of one run.
+    pub(crate) fn add(&mut self, value: f64) {
+        self.moments.add(value);
+        self.quantiles.add(value);
+    }
+}
+
 impl CellRow {
-    pub(crate) fn new(metric: Statistic, (moments, quantiles): &(Moments, Quantiles)) -> Self {
+    pub(crate) fn new(metric: Statistic, distribution: &Distribution) -> Self {
+        let Distribution { moments, quantiles } = distribution;
+        let interval = moments.interval(metric);
         // The midpoint of a bin may lie outside the measured range.
-        let at = |share| {
+        let quantile = |share| {
             Some(Digits(
                 quantiles.at(share)?.clamp(moments.min()?, moments.max()?),
             ))
         };
+
         CellRow {
             metric: metric.name(),
             unit: unit(metric),
@@ -201,14 +231,14 @@ impl CellRow {
             mean: moments.mean().map(Digits),
             standard_deviation: moments.standard_deviation().map(Digits),
             min: moments.min().map(Digits),
-            p05: at(0.05),
-            p25: at(0.25),
-            p50: at(0.5),
-            p75: at(0.75),
-            p95: at(0.95),
+            p05: quantile(0.05),
+            p25: quantile(0.25),
+            p50: quantile(0.5),
+            p75: quantile(0.75),
+            p95: quantile(0.95),
             max: moments.max().map(Digits),
-            interval_low: moments.interval(metric).map(|it| Digits(it.low)),
-            interval_high: moments.interval(metric).map(|it| Digits(it.high)),
+            interval_low: interval.map(|interval| Digits(interval.low)),
+            interval_high: interval.map(|interval| Digits(interval.high)),
         }
     }
 }

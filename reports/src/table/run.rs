@@ -1,8 +1,13 @@
 //! The tables of one run. Rows are written as their events arrive, so no limit cuts them short.
+//!
+//! Each struct is one row of the CSV file that its `rename` names. The doc comments of these structs and their fields
+//! become `docs/reference/output.md`. Related fields repeat a comment to share one entry there.
+//!
+//! [`write_event`] writes rows during the run, and [`write_end`] adds those that need the whole run.
 
 use isrlab_runner::{Cell, RunError};
 use isrlab_sim::engine::SimTime;
-use isrlab_sim::event::{Event, PartitionIndex, TimestampCheck};
+use isrlab_sim::event::{Change, Event, PartitionIndex, TimestampCheck};
 use isrlab_sim::history::LatencyDistribution;
 use isrlab_sim::protocol::TimeMs;
 use isrlab_sim::protocol::timestamp::{NO_TIMESTAMP, RecordFault};
@@ -16,8 +21,10 @@ use super::events::{EventRow, text};
 use super::format::{Digits, Millis, Place, Table};
 use crate::run_log::{Impact, RunDetails};
 
-/// Returns the tables of a run. `any` tests whether a cluster of the plan has a feature.
-pub(crate) fn tables(any: impl Fn(fn(&ClusterSpec) -> bool) -> bool) -> Vec<Table> {
+/// Returns the definitions of a run's tables. Some exist only if the cluster has a feature, such as a mirror.
+///
+/// `any_cluster` gets the test for a feature, and returns whether any cluster of the plan passes it.
+pub(crate) fn tables(any_cluster: impl Fn(fn(&ClusterSpec) -> bool) -> bool) -> Vec<Table> {
     let mut tables = vec![
         Table::of::<OverviewRow>(),
         Table::of::<IncidentRow>(),
@@ -26,15 +33,16 @@ pub(crate) fn tables(any: impl Fn(fn(&ClusterSpec) -> bool) -> bool) -> Vec<Tabl
         Table::of::<TimelineRow<'_>>(),
         Table::of::<LatencyRow>(),
     ];
-    tables.extend(
-        any(|spec| spec.topics.iter().any(|it| it.timestamps.is_some()))
-            .then(Table::of::<TimestampRow<'_>>),
-    );
-    tables.extend(
-        any(|spec| spec.lag.mirrors.len() + spec.lag.share_groups.len() > 0)
-            .then(Table::of::<LagRow<'_>>),
-    );
-    tables.extend(any(ClusterSpec::has_shared_limits).then(Table::of::<UtilisationRow>));
+
+    if any_cluster(|spec| spec.topics.iter().any(|topic| topic.timestamps.is_some())) {
+        tables.push(Table::of::<TimestampRow<'_>>());
+    }
+    if any_cluster(|spec| !spec.lag.mirrors.is_empty() || !spec.lag.share_groups.is_empty()) {
+        tables.push(Table::of::<LagRow<'_>>());
+    }
+    if any_cluster(ClusterSpec::has_shared_limits) {
+        tables.push(Table::of::<UtilisationRow>());
+    }
     tables
 }
 
@@ -271,11 +279,23 @@ struct UtilisationRow {
     used_share: Digits,
 }
 
-/// Adds each row to the table of its type.
+/// A destination for rows, such as the files of one run.
 pub(crate) trait Rows {
+    /// Adds a row to the table of its type. Fails if that table cannot be written.
     fn push<Row: Serialize + JsonSchema>(&mut self, row: Row) -> Result<(), RunError>;
 }
 
+/// Returns the topic and the number of a partition.
+#[inline]
+fn place_of(cell: &Cell, index: PartitionIndex) -> Place<'_> {
+    let name = &cell.layout.partitions[index];
+    Place {
+        topic: &name.topic,
+        partition: name.number,
+    }
+}
+
+/// Writes the rows of one event in a run of `cell`. An event that no table has is ignored.
 pub(crate) fn write_event(
     rows: &mut impl Rows,
     cell: &Cell,
@@ -283,30 +303,15 @@ pub(crate) fn write_event(
     event: &Event<'_>,
 ) -> Result<(), RunError> {
     let time_ms = Millis(at.as_nanos());
-    let place = |index: PartitionIndex| {
-        let name = &cell.layout.partitions[index];
-        Place {
-            topic: &name.topic,
-            partition: name.number,
-        }
-    };
+    let place = |index: PartitionIndex| place_of(cell, index);
     let known = |offset: i64| (offset >= 0).then_some(offset);
+
     match event {
-        Event::Change(change) => {
-            for (name, fields) in json!(change).as_object_mut().into_iter().flatten() {
-                if let Some(fault) = fields["fault"].as_u64() {
-                    fields["fault"] = json!(cell.spec.faults[fault as usize].name);
-                }
-                let place = fields["partition"]
-                    .as_u64()
-                    .map(|index| place(PartitionIndex(index as u32)));
-                write_change(rows, Some(time_ms), place, name, fields)?;
-            }
-            Ok(())
-        }
+        Event::Change(change) => write_simulated_change(rows, cell, time_ms, change),
         Event::Sample(sample) => {
+            // The rows of all replicas share the time, so it is formatted only once.
             let time_ms = &time_ms.to_string();
-            let mut assigned = sample.replicas.iter().filter(|it| it.is_assigned);
+            let mut assigned = sample.replicas.iter().filter(|replica| replica.is_assigned);
             assigned.try_for_each(|replica| {
                 rows.push(TimelineRow {
                     time_ms,
@@ -326,8 +331,8 @@ pub(crate) fn write_event(
         }
         Event::Lag(lag) => rows.push(LagRow {
             time_ms,
-            topic: lag.partition.map(|it| place(it).topic),
-            partition: lag.partition.map(|it| place(it).partition),
+            topic: lag.partition.map(|index| place(index).topic),
+            partition: lag.partition.map(|index| place(index).partition),
             is_total: lag.is_total,
             actor: lag.actor,
             formula: lag.formula.name(),
@@ -355,6 +360,26 @@ pub(crate) fn write_event(
     }
 }
 
+/// Serialises a change and writes its rows. Names replace the indexes of its fault and its partition.
+fn write_simulated_change(
+    rows: &mut impl Rows,
+    cell: &Cell,
+    time_ms: Millis,
+    change: &Change,
+) -> Result<(), RunError> {
+    // A change is serialised as an object with one entry: `{ name: fields }`.
+    for (name, fields) in json!(change).as_object_mut().into_iter().flatten() {
+        if let Some(fault) = fields["fault"].as_u64() {
+            fields["fault"] = json!(cell.spec.faults[fault as usize].name);
+        }
+        let place = fields["partition"]
+            .as_u64()
+            .map(|index| place_of(cell, PartitionIndex(index as u32)));
+        write_change(rows, Some(time_ms), place, name, fields)?;
+    }
+    Ok(())
+}
+
 /// Writes the rows of a serialised `Change`. Missing fields stay empty. Only real logs have a `status`.
 pub(crate) fn write_change(
     rows: &mut impl Rows,
@@ -363,14 +388,21 @@ pub(crate) fn write_change(
     name: &str,
     fields: &Value,
 ) -> Result<(), RunError> {
+    // `events.csv` has only the changes that took effect.
     let status = fields["status"].as_str().unwrap_or("confirmed");
     if matches!(status, "confirmed" | "written") {
         rows.push(EventRow::new(time_ms, place, name, fields))?;
     }
-    let ("isr", Some(place), Some(replicas)) = (name, place, fields["replicas"].as_array()) else {
+
+    // A change of an ISR also gets a row in `isr_changes.csv` for each replica that left or joined.
+    if name != "isr" {
+        return Ok(());
+    }
+    let Some(place) = place else {
         return Ok(());
     };
-    replicas.iter().try_for_each(|replica| {
+    let mut replicas = fields["replicas"].as_array().into_iter().flatten();
+    replicas.try_for_each(|replica| {
         rows.push(IsrRow {
             time_ms,
             place,
@@ -389,33 +421,39 @@ pub(crate) fn write_change(
     })
 }
 
+/// Writes a row for each record of a batch whose timestamps a leader has checked.
 fn write_timestamps(
     rows: &mut impl Rows,
     time_ms: Millis,
     place: Place<'_>,
     check: &TimestampCheck<'_>,
 ) -> Result<(), RunError> {
-    let (outcome, stored, error) = match check.outcome {
-        Ok(stored) => ("appended", Some(stored), None),
-        Err(error) => ("rejected", None, Some(error)),
+    let stored = check.outcome.ok();
+    let error = check.outcome.err();
+    let outcome = if stored.is_some() {
+        "appended"
+    } else {
+        "rejected"
     };
     let policy = &check.policy.to_string();
     let if_set = |timestamp: TimeMs| (timestamp != NO_TIMESTAMP).then_some(timestamp.as_millis());
+
     for (index, record) in check.batch.records.iter().enumerate() {
-        let invalid = error.and_then(|error| error.records.iter().find(|it| it.index == index));
+        let invalid =
+            error.and_then(|error| error.records.iter().find(|invalid| invalid.index == index));
         rows.push(TimestampRow {
             time_ms,
             place,
-            offset: stored.map(|it| it.base_offset + index as i64),
+            offset: stored.map(|stored| stored.base_offset + index as i64),
             policy,
             created_ms: check.created[index].as_millis(),
             broker_clock_ms: check.broker_clock.as_millis(),
             sent_ms: if_set(record.timestamp),
-            stored_ms: stored.and_then(|it| if_set(it.timestamp(record))),
-            wrapper_ms: stored.and_then(|it| Some(it.header?.max_timestamp.as_millis())),
+            stored_ms: stored.and_then(|stored| if_set(stored.timestamp(record))),
+            wrapper_ms: stored.and_then(|stored| Some(stored.header?.max_timestamp.as_millis())),
             outcome,
-            error: error.map(|it| it.produce_error().name()),
-            fault: invalid.map(|it| match it.fault {
+            error: error.map(|error| error.produce_error().name()),
+            fault: invalid.map(|invalid| match invalid.fault {
                 RecordFault::OutOfRange => "out-of-range",
                 RecordFault::MarkedLogAppendTime => "marked-log-append-time",
                 RecordFault::Negative => "negative",
@@ -425,6 +463,7 @@ fn write_timestamps(
     Ok(())
 }
 
+/// Writes the distribution of produce latencies, and then the records that have no latency.
 fn write_latencies(rows: &mut impl Rows, latencies: &LatencyDistribution) -> Result<(), RunError> {
     for step in latencies.steps() {
         rows.push(LatencyRow {
@@ -434,6 +473,7 @@ fn write_latencies(rows: &mut impl Rows, latencies: &LatencyDistribution) -> Res
             cumulative_fraction: Some(Digits(step.cumulative_fraction)),
         })?;
     }
+
     for (delivery, records) in [("failed", latencies.failed), ("pending", latencies.pending)] {
         if records > 0 {
             rows.push(LatencyRow {
@@ -450,41 +490,48 @@ fn write_latencies(rows: &mut impl Rows, latencies: &LatencyDistribution) -> Res
 /// Writes the rows that need the whole run.
 pub(crate) fn write_end(rows: &mut impl Rows, run: &RunDetails) -> Result<(), RunError> {
     write_latencies(rows, &run.summary.history.latency_distribution)?;
+    write_overview(rows, run)?;
+    write_incidents(rows, run)
+}
+
+/// Writes a row for each interval of the run, and one for any time in which it settled.
+fn write_overview(rows: &mut impl Rows, run: &RunDetails) -> Result<(), RunError> {
     let overview = &run.summary.history.overview;
-    for (time, it) in overview.iter().chain(overview.settling()) {
+    for (time, interval) in overview.iter().chain(overview.settling()) {
         rows.push(OverviewRow {
             time_ms: Millis(time.start),
             length_ms: Millis(time.end - time.start),
-            records_offered: it.offered,
-            records_acked: it.acknowledged,
-            records_failed: it.failed,
-            records_lost: it.lost,
-            records_read: it.read,
-            produce_wait_mean_ms: it.wait_mean().map(|wait| Millis(wait.as_nanos())),
-            produce_wait_max_ms: it.wait_mean().map(|_| Millis(it.wait_max.as_nanos())),
-            records_pending: it.pending,
-            under_replicated_partitions: it.partitions.under_replicated,
-            offline_partitions: it.partitions.offline,
-            unavailable_partitions: it.unavailable,
+            records_offered: interval.offered,
+            records_acked: interval.acknowledged,
+            records_failed: interval.failed,
+            records_lost: interval.lost,
+            records_read: interval.read,
+            produce_wait_mean_ms: interval.wait_mean().map(|wait| Millis(wait.as_nanos())),
+            // Without a mean no wait was measured, so there is no maximum either.
+            produce_wait_max_ms: interval
+                .wait_mean()
+                .map(|_| Millis(interval.wait_max.as_nanos())),
+            records_pending: interval.pending,
+            under_replicated_partitions: interval.partitions.under_replicated,
+            offline_partitions: interval.partitions.offline,
+            unavailable_partitions: interval.unavailable,
         })?;
     }
+    Ok(())
+}
+
+/// Writes a row for each incident, with the sum of its episodes.
+fn write_incidents(rows: &mut impl Rows, run: &RunDetails) -> Result<(), RunError> {
     run.incidents.iter().try_for_each(|incident| {
         let impact = Impact::of(&incident.episodes);
+        let brokers = incident.events.iter().map(|event| event.broker);
+        let partitions = incident.episodes.iter().map(|episode| &episode.partition);
+
         rows.push(IncidentRow {
             from_ms: Millis(impact.time.start),
             until_ms: Millis(impact.time.end),
-            brokers: incident
-                .events
-                .iter()
-                .map(|it| it.broker)
-                .sorted()
-                .dedup()
-                .join(";"),
-            partitions: incident
-                .episodes
-                .iter()
-                .unique_by(|it| &it.partition)
-                .count(),
+            brokers: brokers.sorted().dedup().join(";"),
+            partitions: partitions.unique().count(),
             unavailable_max_ms: Millis(impact.unavailable_ns),
             produce_wait_max_ms: Millis(impact.wait_ns),
             reasons: impact.reasons.iter().join(";"),

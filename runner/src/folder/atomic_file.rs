@@ -1,4 +1,7 @@
 //! Writes a file atomically.
+//!
+//! The content goes to a temporary file in the same folder, which is then renamed. So an interrupted command leaves
+//! the old file or the new one, but never half a file.
 
 use std::fs::{self, File};
 use std::io::{self, BufWriter, Write};
@@ -15,12 +18,12 @@ use crate::RunError;
 pub struct AtomicFile {
     path: PathBuf,
     file: BufWriter<File>,
-    /// `None` for a stream.
+    /// The path until the commit; `None` for a stream.
     temporary: Option<TempPath>,
 }
 
 impl AtomicFile {
-    /// A link at `path` is replaced, not followed.
+    /// Starts to write the file at `path`. A link there is replaced, not followed.
     ///
     /// # Errors
     /// If the folder does not exist, or if `path` is a folder or a special file. A named pipe would block.
@@ -30,9 +33,9 @@ impl AtomicFile {
             .parent()
             .filter(|folder| !folder.as_os_str().is_empty())
             .unwrap_or(Path::new("."));
-        let (file, temporary) = match fs::symlink_metadata(path)
-            .map(|metadata| metadata.file_type())
-        {
+
+        let existing = fs::symlink_metadata(path).map(|metadata| metadata.file_type());
+        let (file, temporary) = match existing {
             Ok(kind) if kind.is_dir() => return Err(failed(io::ErrorKind::IsADirectory.into())),
             Ok(_) if holds_streams(folder) => {
                 let file = File::options().append(true).open(path).map_err(failed)?;
@@ -46,6 +49,7 @@ impl AtomicFile {
                 (file, Some(temporary))
             }
         };
+
         Ok(AtomicFile {
             path: path.to_owned(),
             file: BufWriter::new(file),
@@ -60,8 +64,12 @@ impl AtomicFile {
     pub fn commit(mut self) -> Result<(), RunError> {
         let failed = RunError::io("write", &self.path);
         self.file.flush().map_err(failed)?;
-        let renamed = self.temporary.map_or(Ok(()), |it| it.persist(&self.path));
-        renamed.map_err(|error| failed(error.error))
+        if let Some(temporary) = self.temporary {
+            temporary
+                .persist(&self.path)
+                .map_err(|error| failed(error.error))?;
+        }
+        Ok(())
     }
 
     /// Creates or replaces a whole file.
@@ -106,6 +114,7 @@ mod tests {
         dropped.write_all(b"half of").unwrap();
         drop(dropped);
         assert_eq!(fs::read(&path).unwrap(), b"before");
+
         AtomicFile::write(&path, b"all").unwrap();
         assert_eq!(fs::read(&path).unwrap(), b"all");
         assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 1);
@@ -122,12 +131,14 @@ mod tests {
     #[test]
     fn links_are_replaced_and_devices_are_not() {
         let folder = tempfile::tempdir().unwrap();
-        let (real, link) = (folder.path().join("real"), folder.path().join("link"));
+        let real = folder.path().join("real");
+        let link = folder.path().join("link");
         fs::write(&real, "before").unwrap();
         std::os::unix::fs::symlink(&real, &link).unwrap();
         AtomicFile::write(&link, b"after").unwrap();
         assert_eq!(fs::read(&link).unwrap(), b"after");
         assert_eq!(fs::read(&real).unwrap(), b"before");
+
         AtomicFile::write(Path::new("/dev/null"), b"gone").unwrap();
         assert!(!fs::metadata("/dev/null").unwrap().is_file());
     }

@@ -1,4 +1,8 @@
 //! The output folder of a command: its lock, its manifest and its files.
+//!
+//! The *manifest*, `manifest.json`, names the command that wrote the folder, and lists its files. A later command
+//! removes the listed files, and leaves those of the user. The subfolder `parts` holds the finished runs of an
+//! unfinished command, so that repeating the command resumes it.
 
 mod atomic_file;
 mod ownership;
@@ -21,9 +25,12 @@ pub const RUN_PREFIX: &str = "run-";
 const MANIFEST: &str = "manifest.json";
 /// The subfolder with the [`Parts`](crate::Parts) of an unfinished command.
 const PARTS: &str = "parts";
+/// Marks a manifest as one that isrlab wrote.
 const MADE_BY: &str = "isrlab";
 /// The prefix of temporary files.
 const TEMPORARY_PREFIX: &str = ".isrlab-";
+/// The number of bytes that [`checksum`] holds in memory.
+const CHECKSUM_BUFFER_BYTES: usize = 64 * 1024;
 
 /// A command that writes a folder of results. It labels files and documents; shared code does not branch on it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, strum::IntoStaticStr)]
@@ -112,7 +119,7 @@ pub enum Replace {
 #[derive(Debug)]
 pub struct Folder {
     path: PathBuf,
-    /// It is saved whenever a file is added, and at the end.
+    /// The manifest is saved whenever a file is added, and at the end.
     pub manifest: Manifest,
     replace: Replace,
     /// The folder's own handle, which holds the lock. `None` if the system cannot open a folder.
@@ -120,78 +127,94 @@ pub struct Folder {
 }
 
 impl Folder {
-    /// Creates the folder, or removes the files of an earlier result. Other files stay, and so do the parts of the same plan.
+    /// Creates and locks the folder, and removes the files of an earlier result.
+    /// Other files stay, and so do the parts of the same plan.
     ///
     /// # Errors
-    /// If the folder is in use, or has files but no manifest. With [`Replace::SameResults`], also if it holds the results of another
-    /// command or scenario, or the finished runs of another, unfinished plan.
+    /// If the folder is in use, or has files but no manifest. With [`Replace::SameResults`], also if it holds the
+    /// results of another command or scenario, or the finished runs of another, unfinished plan.
     pub fn claim(path: &Path, manifest: Manifest, replace: Replace) -> Result<Self, RunError> {
-        let refuse = |problem: &str| {
-            Err(RunError::refused(format!(
-                "{} {problem}, or choose another folder with --out",
-                path.display()
-            )))
-        };
         if path.exists() && !path.is_dir() {
-            return refuse("is a file, not a folder; remove it");
+            return Err(unusable(path, "is a file, not a folder; remove it"));
         }
         fs::create_dir_all(path)
             .map_err(|source| RunError::results("create folder", path, source))?;
+
         // Some systems cannot lock a folder. There, continue without the lock.
         let lock = File::open(path).ok();
         if let Some(Err(TryLockError::WouldBlock)) = lock.as_ref().map(File::try_lock) {
-            return refuse("is being written by another process; wait for it");
+            return Err(unusable(
+                path,
+                "is being written by another process; wait for it",
+            ));
         }
+
         let folder = Folder {
             path: path.to_owned(),
             manifest,
             replace,
             _lock: lock,
         };
+        folder.remove_earlier_results()?;
+        folder.write_manifest()?;
+        Ok(folder)
+    }
+
+    /// Removes temporary files, the files in an earlier manifest, and the parts of another plan.
+    fn remove_earlier_results(&self) -> Result<(), RunError> {
+        let path = self.path();
         let entries = fs::read_dir(path).map_err(RunError::io("list", path))?;
         let names = entries
             .flatten()
             .map(|entry| entry.file_name().to_string_lossy().into_owned());
         let (mut stale, others): (Vec<_>, Vec<_>) =
             names.partition(|name| name.starts_with(TEMPORARY_PREFIX));
+
         if !others.is_empty() {
             let Some(earlier) = Manifest::find(path)? else {
-                return refuse(
-                    "is not empty and was not written by isrlab; nothing was changed: empty it",
-                );
+                let problem =
+                    "is not empty and was not written by isrlab; nothing was changed: empty it";
+                return Err(unusable(path, problem));
             };
-            let new = &folder.manifest;
-            let is_same_plan = earlier.plan_sha256 == new.plan_sha256;
-            let has_runs =
-                fs::read_dir(folder.file(PARTS)).is_ok_and(|mut parts| parts.next().is_some());
-            if replace == Replace::SameResults
-                && ((earlier.kind, &earlier.name) != (new.kind, &new.name)
-                    || (has_runs && !is_same_plan))
-            {
-                let what = if has_runs {
-                    "unfinished results"
-                } else {
-                    "results"
-                };
-                return refuse(&format!(
-                    "holds the {what} of `{}`; nothing was changed: replace them with --force",
-                    earlier.command
-                ));
-            }
-            if !is_same_plan || folder.file(PARTS).is_symlink() {
-                folder.remove_parts()?;
+            self.check_may_replace(&earlier)?;
+
+            let is_same_plan = earlier.plan_sha256 == self.manifest.plan_sha256;
+            if !is_same_plan || self.file(PARTS).is_symlink() {
+                self.remove_parts()?;
             }
             stale.extend(earlier.files.into_iter().filter(|name| is_plain_name(name)));
         }
+
         for name in stale {
-            let path = folder.file(&name);
+            let path = self.file(&name);
             if name.starts_with(RUN_PREFIX) && path.is_dir() {
                 fs::remove_dir_all(&path).map_err(RunError::io("remove", &path))?;
             }
             remove(&path)?;
         }
-        folder.write_manifest()?;
-        Ok(folder)
+        Ok(())
+    }
+
+    /// Refuses to replace the `earlier` results if [`Replace::SameResults`] protects them.
+    fn check_may_replace(&self, earlier: &Manifest) -> Result<(), RunError> {
+        let new = &self.manifest;
+        let is_other_command = earlier.kind != new.kind || earlier.name != new.name;
+        let has_runs = fs::read_dir(self.file(PARTS)).is_ok_and(|mut parts| parts.next().is_some());
+        let would_lose_runs = has_runs && earlier.plan_sha256 != new.plan_sha256;
+
+        if self.replace == Replace::SameResults && (is_other_command || would_lose_runs) {
+            let what = if has_runs {
+                "unfinished results"
+            } else {
+                "results"
+            };
+            let problem = format!(
+                "holds the {what} of `{}`; nothing was changed: replace them with --force",
+                earlier.command
+            );
+            return Err(unusable(&self.path, &problem));
+        }
+        Ok(())
     }
 
     /// Returns the path that was given to [`claim`](Self::claim).
@@ -215,7 +238,7 @@ impl Folder {
         Ok(path)
     }
 
-    /// Links are not followed.
+    /// Removes the subfolder of the parts, if it exists. Links are not followed.
     fn remove_parts(&self) -> Result<(), RunError> {
         match fs::remove_dir_all(self.file(PARTS)) {
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
@@ -263,6 +286,14 @@ impl Folder {
     }
 }
 
+/// Returns the error for a folder that cannot be claimed. `problem` ends with a remedy.
+fn unusable(path: &Path, problem: &str) -> RunError {
+    RunError::refused(format!(
+        "{} {problem}, or choose another folder with --out",
+        path.display()
+    ))
+}
+
 /// Returns the SHA-256 digest in hexadecimal.
 pub(crate) fn digest(bytes: &[u8]) -> String {
     format!("{:x}", Sha256::digest(bytes))
@@ -307,7 +338,7 @@ pub fn checksum(path: &Path) -> Result<Option<u32>, RunError> {
         return Ok(None);
     };
     let mut hasher = crc32fast::Hasher::new();
-    let mut buffer = vec![0; 64 * 1024];
+    let mut buffer = vec![0; CHECKSUM_BUFFER_BYTES];
     loop {
         match file.read(&mut buffer) {
             Ok(0) => return Ok(Some(hasher.finalize())),
@@ -383,10 +414,8 @@ mod tests {
     #[cfg(unix)]
     #[test]
     fn links_in_the_folder_are_replaced() {
-        let (directory, link_target) = (
-            tempfile::tempdir().unwrap(),
-            tempfile::NamedTempFile::new().unwrap(),
-        );
+        let directory = tempfile::tempdir().unwrap();
+        let link_target = tempfile::NamedTempFile::new().unwrap();
         let mut folder = claim(directory.path()).unwrap();
         std::os::unix::fs::symlink(link_target.path(), folder.file(REPORT_FILE)).unwrap();
         folder.write(REPORT_FILE, b"page").unwrap();

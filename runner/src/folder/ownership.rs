@@ -1,4 +1,7 @@
 //! Tells the files that isrlab wrote from those of the user, which only `--force` replaces.
+//!
+//! A report or a trace is recognised by its first bytes. A file that users may edit gets a *stamp*: a last line with
+//! the checksum of the rest. After an edit the stamp no longer matches, so the file counts as the user's.
 
 use std::fs::File;
 use std::io::{self, Read};
@@ -33,9 +36,11 @@ impl OutputKind {
         holds_data(path) && read_start(path, bytes_max).is_ok_and(|text| self.matches(&text))
     }
 
+    /// Whether a file that starts with `text` is an output of this kind.
     fn matches(self, text: &str) -> bool {
         match self {
             OutputKind::Junit => text.contains("?>\n<testsuites name=\"isrlab "),
+            // As JSON, a trace starts with the fields `time_ms` and `kind`. As text, its second line is the legend.
             OutputKind::Trace => match text.strip_prefix("{\"time_ms\":") {
                 Some(rest) => rest
                     .split(',')

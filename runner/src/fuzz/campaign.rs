@@ -5,6 +5,9 @@
 //! corpus as it was at the end of the previous batch, so results do not depend on threads.
 //!
 //! The first campaign of a profile begins with the classic fault sequences. They use up no seeds.
+//!
+//! A run with a [`Finding`] can be kept as an [`Example`]. A *gap* is a reason why a run without findings proves
+//! little, for example because no record was sent during its fault.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -37,7 +40,10 @@ pub const BATCH_SEEDS: usize = 128;
 pub const CAMPAIGN_SEEDS: usize = 32_768;
 /// The number of scenarios that [`check`] draws for each profile.
 const CHECKED_SEEDS: u64 = 16;
+/// The number of examples of a finding with an unknown cause, which can hide several bugs.
+const UNKNOWN_CAUSE_EXAMPLES_MAX: u64 = 3;
 
+/// Returns the generator of the scenarios of a cell. A search has one cell for each profile.
 pub(super) fn generator(plan: &Plan, cell: usize) -> Generator {
     Generator::new(&plan.scenario, plan.profile(cell)).strict(plan.strict)
 }
@@ -58,7 +64,7 @@ pub(crate) fn check(plan: &Plan, cell: usize) -> Result<(), RunError> {
     })
 }
 
-/// Omits the position, because the user does not have the text of a random scenario.
+/// Describes an error without its position, because the user does not have the text of a random scenario.
 fn describe(error: &LoadError) -> String {
     let accepted = error.accepted.as_ref();
     let accepted = accepted.map_or(String::new(), |accepted| format!("; accepted: {accepted}"));
@@ -90,9 +96,13 @@ pub struct Example {
     pub fails_without_faults: bool,
 }
 
-/// Returns the number of examples to keep. An unknown cause can hide several bugs.
+/// Returns the number of examples to keep of a finding with this cause.
 fn examples_max(cause: Option<Cause>) -> u64 {
-    if cause == Some(Cause::Unknown) { 3 } else { 1 }
+    if cause == Some(Cause::Unknown) {
+        UNKNOWN_CAUSE_EXAMPLES_MAX
+    } else {
+        1
+    }
 }
 
 impl Example {
@@ -104,7 +114,8 @@ impl Example {
         }
     }
 
-    /// Returns its finding as a run of `text` has it. That text lacks some expectations of the `plan`, so their indices differ.
+    /// Returns the finding as a run of `text` has it.
+    /// That text lacks some expectations of the `plan`, so their indices differ.
     pub fn finding_in_text(&self, plan: &Plan) -> Finding {
         let profile = plan
             .profiles
@@ -120,15 +131,20 @@ impl Example {
         }
     }
 
-    /// Keeps the lowest seeds of a finding.
+    /// Inserts the example into a list that is sorted by finding and seed. Only the lowest seeds of a finding stay.
     pub(super) fn add_to(self, examples: &mut Vec<Example>) {
-        let (finding, mut count) = (self.finding.clone(), 0);
+        let finding = self.finding.clone();
         let index =
             examples.partition_point(|other| (&other.finding, other.seed) <= (&finding, self.seed));
         examples.insert(index, self);
+
+        let mut count = 0;
         examples.retain(|example| {
-            count += u64::from(example.finding == finding);
-            example.finding != finding || count <= examples_max(finding.cause)
+            if example.finding != finding {
+                return true;
+            }
+            count += 1;
+            count <= examples_max(finding.cause)
         });
     }
 }
@@ -140,7 +156,7 @@ pub struct ClassicResult {
     pub name: String,
     /// The name of the profile under which it ran.
     pub profile: String,
-    /// It runs once for each different leader or rack; 0 if the search may not use it.
+    /// The number of runs: one for each different leader or rack, or 0 if the search may not use the sequence.
     pub runs: u64,
     /// What its runs violated, the most serious first. Allowed findings count too.
     pub findings: Vec<Finding>,
@@ -148,24 +164,31 @@ pub struct ClassicResult {
     pub gap: Option<String>,
 }
 
-/// Records whether the faults of a run met records and had an effect. Each map has the first time for each partition.
+/// Records whether the faults of a run met records and had an effect.
 #[derive(Default)]
 struct Exposure {
     active_faults: u32,
+    /// When the first record was sent to each partition.
     sent: BTreeMap<PartitionIndex, SimTime>,
+    /// When the first record was sent to each partition during a fault.
     sent_in_fault: BTreeMap<PartitionIndex, SimTime>,
+    /// When the ISR of each partition first shrank.
     shrunk: BTreeMap<PartitionIndex, SimTime>,
 }
 
 impl Exposure {
     /// Returns why a classic sequence of `faults` has tested none of the `partitions`.
     fn gap(&self, faults: &[Fault], partitions: &[PartitionIndex]) -> Option<&'static str> {
+        // Whether none of the partitions has a time before the limit, if there is a limit.
         let lacks = |times: &BTreeMap<_, SimTime>, before: Option<SimTime>| {
-            let mut times = partitions.iter().filter_map(|it| times.get(it));
+            let mut times = partitions
+                .iter()
+                .filter_map(|partition| times.get(partition));
             !times.any(|&time| before.is_none_or(|end| time < end))
         };
         let first = faults.first()?;
-        let second_step = faults.iter().map(|it| it.at.time()).dedup().nth(1);
+        let second_step = faults.iter().map(|fault| fault.at.time()).dedup().nth(1);
+
         if first.kind.loses_data() {
             lacks(&self.sent, Some(first.at.time()))
                 .then_some("no record was sent before the fault")
@@ -207,15 +230,16 @@ impl Observer for Exposure {
 /// The result of one simulation.
 #[derive(Default)]
 struct Attempt {
-    checks: Vec<Check>,
+    /// The visits that would improve the corpus.
     visits: Vec<Visit>,
+    checks: Vec<Check>,
     events: u64,
     duration_ns: u64,
     records_failed: u64,
-    /// Kept only until its length is decided, because a batch of summaries is large.
+    /// The whole run. It is kept only until its length is decided, because a batch of summaries is large.
     run: Option<Run>,
     exposure: Exposure,
-    /// `None` if it could not be drawn.
+    /// The scenario of the run; `None` if it could not be drawn.
     scenario: Option<Scenario>,
 }
 
@@ -230,7 +254,9 @@ impl Attempt {
         index: u64,
     ) -> Option<Self> {
         // The generator fits a random cluster and its load to the length of the run.
-        let is_drawn = generator.has_random_cluster();
+        let has_random_cluster = generator.has_random_cluster();
+
+        // The scenario is stored before each run, so that a panic still has an example.
         let mut attempt = Attempt::default();
         let result = catch_panic(|| -> Result<_, RunError> {
             let mut cell = draw().map_err(|error| RunError::refused(describe(&error)))?;
@@ -239,7 +265,7 @@ impl Attempt {
             loop {
                 attempt.scenario = Some(cell.scenario.clone());
                 cell.is_fuzzed = true;
-                if is_drawn || has_steady_load(&cell.spec) {
+                if has_random_cluster || has_steady_load(&cell.spec) {
                     shorten(&mut cell, index);
                 }
                 let Some(latest) = simulate(&cell)? else {
@@ -247,15 +273,16 @@ impl Attempt {
                 };
 
                 // A longer run could hide a violation. A loss that the settings allow is only an effect of the faults.
-                let is_final = is_drawn
-                    || latest
-                        .checks
-                        .iter()
-                        .any(|check| check.outcome(false) >= Outcome::Failed);
-                let open = latest.run.as_ref().filter(|_| !is_final);
-                let Some(longer) =
-                    open.and_then(|run| extension.next(&cell, run, shorter.as_ref()))
-                else {
+                let fails = |check: &Check| check.outcome(false) >= Outcome::Failed;
+                if has_random_cluster || latest.checks.iter().any(fails) {
+                    return Ok(Some(latest));
+                }
+
+                let longer = latest
+                    .run
+                    .as_ref()
+                    .and_then(|run| extension.next(&cell, run, shorter.as_ref()));
+                let Some(longer) = longer else {
                     return Ok(Some(latest));
                 };
                 let profile = longer.profiles()[0].clone();
@@ -265,11 +292,11 @@ impl Attempt {
         });
 
         match result {
-            Ok(Ok(run)) => {
+            Ok(Ok(latest)) => {
                 attempt = Attempt {
                     scenario: attempt.scenario,
                     run: None,
-                    ..run?
+                    ..latest?
                 }
             }
             Ok(Err(reason)) => attempt
@@ -293,11 +320,12 @@ impl Attempt {
         let faults = self
             .scenario
             .as_ref()
-            .map_or(&[][..], |it| &it.file().faults);
+            .map_or(&[][..], |scenario| &scenario.file().faults);
         let has_faults = !faults.is_empty();
         if !has_faults && self.records_failed > 0 {
             return Some("records failed even without a fault".into());
         }
+
         let untested = self.checks.iter().find_map(|check| {
             if check.is(Fact::RunsCutShort) {
                 return Some(check.evidence.clone());
@@ -306,6 +334,7 @@ impl Attempt {
             if check.kind.is_users() && (!has_faults || has_own_premise(check, plan)) {
                 return None;
             }
+
             let is_needed = check.outcome(true) == Outcome::Incomplete
                 || check.kind == CheckKind::Probe
                 || (has_faults && check.is(Property::Recovers))
@@ -335,6 +364,7 @@ fn has_own_premise(check: &Check, plan: &Plan) -> bool {
 /// The first runs of a campaign, added up. Its size is bounded, because the number of states is.
 #[derive(Default, Serialize, Deserialize)]
 pub struct Campaign {
+    /// The number of finished seeds. The classic sequences do not count.
     pub(super) runs: usize,
     pub(super) runs_failed: u64,
     pub(super) events: u64,
@@ -377,6 +407,7 @@ impl Finished for Campaign {
 }
 
 impl Campaign {
+    /// Returns the bits of each combination of conditions that the runs have discovered.
     pub(super) fn states(&self) -> impl Iterator<Item = u32> {
         self.discoveries
             .iter()
@@ -397,6 +428,8 @@ impl Campaign {
         let generator = generator(plan, number);
         self.update_corpus(&generator, first_seed)
             .map_err(|error| RunError::refused(describe(&error)))?;
+
+        // Only the first campaign of a profile has the classic sequences.
         if first_seed == plan.seeds.first {
             self.run_classics(plan, number, control, None)?;
             if !self.has_classics {
@@ -404,8 +437,10 @@ impl Campaign {
             }
         }
 
-        let count = runs.len().min((self.batches + 1) * BATCH_SEEDS) - self.runs;
-        let runs = parallel(plan.threads, count, |offset| {
+        let batch_end = (self.batches + 1) * BATCH_SEEDS;
+        let count = runs.len().min(batch_end) - self.runs;
+        let attempts = parallel(plan.threads, count, |offset| {
+            // The first run ignores the deadline, so that each call makes progress.
             if control.is_stopped() || (offset > 0 && Instant::now() >= deadline) {
                 return Ok(None);
             }
@@ -417,9 +452,12 @@ impl Campaign {
             let simulate = |cell: &Cell| simulate(self, plan, cell, &|| !control.is_stopped());
             Ok(Attempt::new(&generator, draw, simulate, index))
         })?;
-        for mut run in runs {
+
+        for mut run in attempts {
             let fails = |check: &Check| check.outcome(plan.strict) >= Outcome::Failed;
-            self.runs_failed += u64::from(run.checks.iter().any(fails));
+            if run.checks.iter().any(fails) {
+                self.runs_failed += 1;
+            }
             if !run.visits.is_empty() {
                 self.discoveries
                     .push((self.runs, std::mem::take(&mut run.visits)));
@@ -470,7 +508,9 @@ impl Campaign {
                 |cell| self.simulate(plan, cell, &keep_going),
                 0,
             );
-            finished.fetch_add(usize::from(attempt.is_some()), Ordering::Relaxed);
+            if attempt.is_some() {
+                finished.fetch_add(1, Ordering::Relaxed);
+            }
             Ok(attempt)
         })?;
 
@@ -479,6 +519,8 @@ impl Campaign {
         Ok(())
     }
 
+    /// Adds the result of each classic sequence, and the checks and examples of its runs.
+    ///
     /// `runs` has one entry for each scenario of the `sequences`, in order. The last ones can be missing.
     fn add_classics(
         &mut self,
@@ -488,24 +530,34 @@ impl Campaign {
         cell: usize,
     ) {
         for sequence in sequences {
-            let runs = Vec::from_iter(runs.drain(..sequence.scenarios.len().min(runs.len())));
-            let findings = runs.iter().flat_map(|it| Finding::all_in(&it.checks));
+            let finished = sequence.scenarios.len().min(runs.len());
+            let runs = Vec::from_iter(runs.drain(..finished));
+            let findings = runs.iter().flat_map(|run| Finding::all_in(&run.checks));
             let findings = Vec::from_iter(findings.sorted().dedup());
+
             let gap = sequence
                 .partitions
                 .iter()
                 .find_map(|(run, partitions)| runs.get(*run)?.gap(plan, partitions));
             let missing = (runs.len() < sequence.scenarios.len())
                 .then(|| "the search ended early".to_owned());
-            let too_short = (sequence.obstacle.as_ref())
-                .filter(|it| it.is_inconclusive())
+            let too_short = sequence
+                .obstacle
+                .as_ref()
+                .filter(|obstacle| obstacle.is_inconclusive())
                 .map(ToString::to_string);
+
             // A sequence that violates a property has its answer.
-            let inconclusive = gap.clone().filter(|_| findings.is_empty());
+            let inconclusive = if findings.is_empty() {
+                gap.clone()
+            } else {
+                None
+            };
             if let Some(reason) = too_short.or(inconclusive) {
                 let check = Check::not_tested(Fact::ClassicUntested, reason.as_str());
                 CheckTotal::new(check, plan.strict).add_to(&mut self.checks);
             }
+
             self.classics.push(ClassicResult {
                 name: sequence.name.clone(),
                 profile: plan.profile(cell).name().to_owned(),
@@ -513,10 +565,11 @@ impl Campaign {
                 findings,
                 gap: sequence
                     .obstacle
-                    .map(|it| it.to_string())
+                    .map(|obstacle| obstacle.to_string())
                     .or(gap)
                     .or(missing),
             });
+
             for run in runs {
                 self.add(run, plan, cell, plan.seeds.first, Some(&sequence.name));
             }
@@ -525,8 +578,10 @@ impl Campaign {
 
     /// Adds the checks and the examples of a run.
     fn add(&mut self, run: Attempt, plan: &Plan, cell: usize, seed: u64, classic: Option<&String>) {
-        let findings = Finding::all_in(&run.checks).into_iter();
-        for (finding, scenario) in findings.zip(run.scenario.iter().cycle()) {
+        for finding in Finding::all_in(&run.checks) {
+            let Some(scenario) = &run.scenario else {
+                break;
+            };
             let example = Example {
                 finding,
                 profile: plan.profile(cell).name().to_owned(),
@@ -540,20 +595,28 @@ impl Campaign {
                 fails_without_faults: false,
             };
             example.add_to(&mut self.examples);
+
             // Few examples are kept, and only those need a text.
-            for kept in self.examples.iter_mut().filter(|it| it.text.is_empty()) {
+            for kept in self
+                .examples
+                .iter_mut()
+                .filter(|example| example.text.is_empty())
+            {
                 kept.text = scenario.source_text().to_owned();
             }
         }
+
         self.events += run.events;
         for check in run.checks {
             CheckTotal::of_run(check, seed, plan.strict).add_to(&mut self.checks);
         }
     }
 
-    /// Adds the discoveries of all complete batches. It draws their scenarios again, so it also restores a saved corpus.
+    /// Adds the discoveries of all complete batches to the corpus.
+    /// Their scenarios are drawn again, so this also restores a saved corpus.
     fn update_corpus(&mut self, generator: &Generator, first_seed: u64) -> Result<(), LoadError> {
         while self.batches < self.runs / BATCH_SEEDS {
+            // A seed gives the same scenario only with the corpus that its batch saw.
             let before = self.corpus.clone();
             for (index, visits) in self
                 .discoveries
@@ -579,7 +642,8 @@ impl Campaign {
         keep_going: &dyn Fn() -> bool,
     ) -> Result<Option<Attempt>, RunError> {
         let scenario = &cell.scenario;
-        let (mut coverage, mut exposure) = (Coverage::default(), Exposure::default());
+        let mut coverage = Coverage::default();
+        let mut exposure = Exposure::default();
         let run = run(
             cell,
             scenario.seed(),
@@ -587,30 +651,32 @@ impl Campaign {
             &mut Tee::new(&mut coverage, &mut exposure),
             &mut |_| keep_going(),
         )?;
-        Ok(run.map(|mut run| {
-            let mut checks = Vec::new();
-            let gate = plan.gate.with_scenario(&plan.scenario);
-            for mut check in run
-                .record
-                .checks
-                .drain(..)
-                .filter_map(|check| for_search(check, plan, cell))
-            {
-                gate.apply(&mut check);
-                if !checks.contains(&check) {
-                    checks.push(check);
-                }
+        let Some(mut run) = run else {
+            return Ok(None);
+        };
+
+        // Faults of the same kind can give equal checks, which must count as one run.
+        let mut checks = Vec::new();
+        let gate = plan.gate.with_scenario(&plan.scenario);
+        for check in run.record.checks.drain(..) {
+            let Some(mut check) = for_search(check, plan, cell) else {
+                continue;
+            };
+            gate.apply(&mut check);
+            if !checks.contains(&check) {
+                checks.push(check);
             }
-            Attempt {
-                checks,
-                visits: self.corpus.discoveries(&coverage),
-                events: run.summary.events,
-                duration_ns: run.record.duration_ns,
-                records_failed: run.summary.history.records.failed,
-                exposure,
-                scenario: None,
-                run: Some(run),
-            }
+        }
+
+        Ok(Some(Attempt {
+            checks,
+            visits: self.corpus.discoveries(&coverage),
+            events: run.summary.events,
+            duration_ns: run.record.duration_ns,
+            records_failed: run.summary.history.records.failed,
+            exposure,
+            scenario: None,
+            run: Some(run),
         }))
     }
 }
@@ -618,7 +684,9 @@ impl Campaign {
 /// [`Campaign::simulate`], or its replacement in a test.
 type Simulate = fn(&Campaign, &Plan, &Cell, &dyn Fn() -> bool) -> Result<Option<Attempt>, RunError>;
 
-/// Adapts the check of a random scenario to the plan. Random faults do harm, and some have no effect.
+/// Adapts the check of a random scenario to the plan; `None` if a search ignores the check.
+///
+/// Random faults do harm, and some have no effect. So harms are dropped, and faults count only by their kind.
 fn for_search(check: Check, plan: &Plan, drawn: &Cell) -> Option<Check> {
     match &check.id {
         _ if matches!(check.kind, CheckKind::Harm | CheckKind::Start) => None,

@@ -1,5 +1,7 @@
 //! Coverage of abstract states, and the scenarios that reach them.
 //!
+//! An *abstract state* is the set of conditions that are true for one replica at one time.
+//!
 //! The guidance follows Gulcan and others, "Model-Guided Fuzzing of Distributed Systems" (2025): a
 //! scenario that reaches a new abstract state is kept and mutated. As in Go-Explore (Ecoffet and
 //! others, 2021), a mutation repeats the run up to that state, and changes what comes after it.
@@ -39,7 +41,9 @@ pub struct Visit {
 /// Collects the abstract states of one run.
 #[derive(Clone, Debug, Default)]
 pub struct Coverage {
+    /// The first visit of each state.
     visits: BTreeMap<AbstractState, Visit>,
+    /// The number of faults up to the last one that has begun.
     faults: u32,
 }
 
@@ -78,10 +82,13 @@ impl Observer for Coverage {
 /// Passes on each combination of up to three of the conditions of `state`.
 fn combinations(state: AbstractState, mut visit: impl FnMut(u32)) {
     let bits: Vec<u32> = state.singles().map(|single| single.0).collect();
-    for (first, a) in bits.iter().enumerate() {
-        visit(*a);
-        for (second, b) in bits.iter().enumerate().skip(first + 1) {
-            bits[second..].iter().for_each(|c| visit(a | b | c));
+    for (first_index, first) in bits.iter().enumerate() {
+        visit(*first);
+        for (second_index, second) in bits.iter().enumerate().skip(first_index + 1) {
+            // `third` starts at `second`, which gives the pair.
+            for third in &bits[second_index..] {
+                visit(first | second | third);
+            }
         }
     }
 }
@@ -90,7 +97,7 @@ fn combinations(state: AbstractState, mut visit: impl FnMut(u32)) {
 #[derive(Debug)]
 pub(super) struct Parent {
     pub file: ScenarioFile,
-    /// Its cluster without faults. The first mutation loads it.
+    /// The scenario's cluster without faults. The first mutation loads it.
     pub cluster: OnceLock<Result<ClusterSpec, LoadError>>,
 }
 
@@ -99,7 +106,7 @@ pub(super) struct Parent {
 /// The number of combinations is finite, so memory does not grow with the number of runs.
 #[derive(Clone, Debug, Default)]
 pub struct Corpus {
-    /// By the bits of a combination, in the order in which they were first reached.
+    /// Maps the bits of a combination to its best visit and scenario, in the order of their discovery.
     entries: IndexMap<u32, (Visit, Arc<Parent>), foldhash::fast::RandomState>,
 }
 
@@ -121,6 +128,7 @@ impl Corpus {
         found.into_values().collect()
     }
 
+    /// Whether the visit reaches a new combination, or a known one with fewer faults.
     pub(super) fn is_improved_by(&self, visit: &Visit) -> bool {
         let known = self.entries.get(&visit.state);
         // Fewer faults leave more room for mutations.
@@ -146,8 +154,14 @@ impl Corpus {
     /// few mutations.
     pub(super) fn choose(&self, random: &mut Stream) -> Option<(&Parent, Visit)> {
         let count = self.entries.len() as u64;
-        let halvings = random.below(2) * random.below(u64::from(count.checked_ilog2()?) + 1);
+
+        // The draw is among all entries, or among the newest half, quarter, eighth and so on.
+        let prefers_newest = random.below(2) == 1;
+        let halvings_max = u64::from(count.checked_ilog2()?);
+        let drawn_halvings = random.below(halvings_max + 1);
+        let halvings = if prefers_newest { drawn_halvings } else { 0 };
         let newest = (count >> halvings).max(NEWEST_MIN).min(count);
+
         let (visit, scenario) = &self.entries[(count - 1 - random.below(newest)) as usize];
         Some((scenario, *visit))
     }

@@ -1,4 +1,7 @@
 //! Chooses the length of a run: it can end after the recovery, and gets more time if it ended before.
+//!
+//! The time that a cluster needs to recover from random faults is not known in advance. [`shorten`] saves the rest of
+//! a run that has recovered. An [`Extension`] repeats a run that was still recovering, with twice the duration.
 
 use isrlab_scenarios::Scenario;
 use isrlab_scenarios::file::{self, Bytes, Partitioner, Producer, Rate, Settings};
@@ -22,8 +25,9 @@ const FINAL_WRITE_TIME: SimDuration = SimDuration::from_secs(5);
 /// `index` is the position of the run's seed in its search, from 0.
 pub fn shorten(cell: &mut Cell, index: u64) {
     let mut expectations = cell.scenario.expectations().iter();
-    cell.spec.ends_after_recovery = !(index + 1).is_multiple_of(WHOLE_ONE_IN)
-        && !expectations.any(|expectation| expectation.needs_whole_duration());
+    let runs_whole = (index + 1).is_multiple_of(WHOLE_ONE_IN)
+        || expectations.any(|expectation| expectation.needs_whole_duration());
+    cell.spec.ends_after_recovery = !runs_whole;
 }
 
 /// Whether each producer keeps one mean rate for the whole run. Otherwise a calm period says nothing about later ones.
@@ -49,6 +53,7 @@ pub(super) fn has_steady_load(spec: &ClusterSpec) -> bool {
 #[derive(Default)]
 pub(super) struct Extension {
     doublings: u32,
+    /// Whether the scenario already has the producers of [`final_writers`].
     has_final_writes: bool,
 }
 
@@ -64,14 +69,14 @@ impl Extension {
     ) -> Option<Scenario> {
         use Recovery::*;
         let recovery = run.summary.history.recovery;
-        let is_open = match recovery {
+        let is_undecided = match recovery {
             TooShort | FaultActive | CatchingUp | AtCapacity | AwaitingCommit => true,
             NoFault | Held => !run.summary.cut_short.is_empty(),
             ProducerFailing | Violated => false,
         };
         let needs_writes = recovery == AwaitingCommit && !self.has_final_writes;
         let can_help = needs_writes || shorter.is_none_or(|shorter| has_gained(shorter, run));
-        if !is_open || !can_help || self.doublings == DOUBLINGS_MAX {
+        if !is_undecided || !can_help || self.doublings == DOUBLINGS_MAX {
             return None;
         }
 
@@ -105,11 +110,13 @@ fn has_gained(shorter: &Run, longer: &Run) -> bool {
 
 /// Returns a producer for each written topic. It sends a few records to each partition after the load of `cell`.
 ///
-/// After a failed record, only a new commit shows recovery. A sticky producer may not return to that partition for hours.
+/// After a failed record, only a new commit shows recovery.
+/// A sticky producer may not return to that partition for hours.
 fn final_writers(cell: &Cell) -> impl Iterator<Item = Producer> {
     let spec = &cell.spec;
     let producers = cell.scenario.file().producers.iter();
     let topics = producers.map(|producer| &producer.topic).unique();
+
     topics.zip(1..).map(|(topic, number)| Producer {
         name: format!("final-writes-{number}"),
         topic: topic.clone(),

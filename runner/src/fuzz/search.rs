@@ -1,4 +1,9 @@
 //! Runs the campaigns of a search, and adds them up.
+//!
+//! A *campaign* is a range of seeds under one profile that share a corpus, and is saved as one part. A search has one
+//! cell for each profile. It ends after a number of seeds, or after a *budget* of wall time.
+//!
+//! The campaigns with the same seeds take *turns*: each runs a few more seeds, and then waits for the others.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -15,20 +20,25 @@ use super::campaign::{
     BATCH_SEEDS, CAMPAIGN_SEEDS, Campaign, ClassicResult, Example, check, generator,
 };
 use crate::folder::CommandKind;
-use crate::parts::SAVE_INTERVAL;
+use crate::parts::{Part, SAVE_INTERVAL};
 use crate::plan::RUNS_MAX;
 use crate::{
     CellResult, Check, CheckId, CheckKind, CheckTotal, Control, Fact, Finished, Parts, Plan,
     Policy, Results, RunError, Status, options,
 };
 
+/// The reason why no random run has a check of an expectation.
 const DROPPED_BY_SEARCH: &str = "random runs drop the expectations about other profiles, and those \
                                  with `at`, `violates` or expected events";
 
+/// The reason why a check that needs the scenario's own faults is not tested.
 const REPLACED: &str = "it is about faults that the search has replaced";
 
 /// A search is slow if its producers send this often per second, together.
 const HEAVY_RATE: f64 = 1_000.0;
+
+/// With a budget, a turn adds one seed for this many finished ones. Short turns keep slow runs within the budget.
+const TURN_DIVISOR: usize = 16;
 
 /// Says that the scenario's load makes a search slow, and which setting to lower; `None` for a light load.
 pub fn heavy_load(plan: &Plan) -> Option<String> {
@@ -36,21 +46,26 @@ pub fn heavy_load(plan: &Plan) -> Option<String> {
     if file
         .fuzz
         .as_ref()
-        .is_some_and(|it| it.random_cluster == Some(true))
+        .is_some_and(|fuzz| fuzz.random_cluster == Some(true))
     {
         return None;
     }
+
     let producers = plan.scenario.cluster_spec(plan.profile(0)).ok()?.producers;
     let mut rates = vec![0.0; file.producers.len()];
     for producer in producers {
         // The copies of a table with `count` have its name and a number.
         let tables = file.producers.iter().zip(&mut rates);
-        let tables = tables.filter(|(it, _)| producer.name.starts_with(&it.name));
-        if let Some((_, rate)) = tables.max_by_key(|(it, _)| it.name.len()) {
+        let tables = tables.filter(|(table, _)| producer.name.starts_with(&table.name));
+        if let Some((_, rate)) = tables.max_by_key(|(table, _)| table.name.len()) {
             *rate += producer.arrivals.rate();
         }
     }
-    let busiest = &file.producers[rates.iter().position_max_by(|a, b| a.total_cmp(b))?];
+
+    let busiest_index = rates
+        .iter()
+        .position_max_by(|left, right| left.total_cmp(right))?;
+    let busiest = &file.producers[busiest_index];
     let key = if busiest.rate.is_some() {
         "rate"
     } else {
@@ -61,6 +76,7 @@ pub fn heavy_load(plan: &Plan) -> Option<String> {
     } else {
         ""
     };
+
     (rates.iter().sum::<f64>() >= HEAVY_RATE).then(|| {
         format!(
             "the load makes this search slow. To try more seeds in the same time, lower producer.{}.{key}. \
@@ -119,13 +135,14 @@ impl Fuzzer {
         let plan = &self.plan;
         let command = plan.command(&[
             options("--seed", [plan.seeds.first]),
-            match self.budget.map(|it| it.as_millis() as u64) {
+            match self.budget.map(|budget| budget.as_millis() as u64) {
                 Some(ms) => options("--budget", [SimDuration::from_millis(ms)]),
                 None => options("--seeds", [plan.seeds.count]),
             },
             plan.gate_options(),
             if self.shrinks { "" } else { " --no-shrink" }.to_owned(),
         ]);
+
         if plan.profiles.iter().cloned().eq(Profile::all()) {
             let each = options("--profile", plan.profiles.iter().map(Profile::name));
             return command.replace(&each, " --all-profiles");
@@ -138,24 +155,33 @@ impl Fuzzer {
     /// # Errors
     /// If an option is invalid, or the settings contradict the random ones.
     pub fn check(&self, control: Control<'_>) -> Result<(), RunError> {
-        self.plan.check_with(control, |it| check(&self.plan, it))
+        self.plan
+            .check_with(control, |cell| check(&self.plan, cell))
     }
 
     /// Does the missing runs on this machine, until an interrupt or the end of the budget, and adds up all runs.
     ///
-    /// The threads share one campaign at a time. The profiles take turns, so that all have the same seeds when a budget ends.
+    /// The threads share one campaign at a time. The profiles take turns, so that all have the same seeds when a
+    /// budget ends.
     ///
     /// # Errors
     /// If a scenario cannot be drawn, or a part cannot be read or saved.
     pub fn run(&self, parts: &Parts<'_, Campaign>) -> Result<Results, RunError> {
-        let (plan, budget, started) = (&self.plan, self.budget, Instant::now());
+        let plan = &self.plan;
+        let started = Instant::now();
         let campaigns = parts.count() / plan.cells();
-        for index in (0..campaigns).take_while(|_| !parts.control.is_stopped()) {
+
+        for index in 0..campaigns {
+            if parts.control.is_stopped() {
+                break;
+            }
             let open = (0..plan.cells()).map(|cell| parts.load(cell * campaigns + index));
             let mut open: Vec<_> = open.try_collect()?;
-            let save = |open: &[_]| open.iter().try_for_each(|part| parts.save(part));
 
-            if let Some(budget) = budget.filter(|_| index == 0) {
+            // The first campaigns begin with the classic sequences, which can use up the whole budget.
+            if index == 0
+                && let Some(budget) = self.budget
+            {
                 for (cell, part) in open.iter_mut().enumerate() {
                     part.finished.run_classics(
                         plan,
@@ -167,7 +193,7 @@ impl Fuzzer {
                 if !parts.control.is_stopped()
                     && !open.iter().all(|part| part.finished.has_classics)
                 {
-                    save(&open)?;
+                    save_all(parts, &open)?;
                     let mut results = self.results(parts)?;
                     results.explain_missing_runs(
                         "the budget ended during the classic faults; use a longer --budget",
@@ -176,34 +202,66 @@ impl Fuzzer {
                 }
             }
 
-            let (mut seeds, seeds_max) = (0, parts.runs(index).len());
-            let mut deadline = Instant::now() + SAVE_INTERVAL;
-            while !parts.control.is_stopped() {
-                seeds = open.iter().map(|it| it.finished.runs).fold(seeds, Ord::max);
-                if let Some(part) = open.iter_mut().find(|it| it.finished.runs < seeds) {
-                    let run = parts.runs(part.number).start;
-                    part.finished.resume(parts, run..run + seeds, deadline)?;
-                } else if seeds == seeds_max {
-                    break;
-                } else if seeds > 0 && budget.is_some_and(|it| started.elapsed() >= it) {
-                    save(&open)?;
-                    // The results are those of a search with this number of seeds.
-                    let mut plan = plan.clone();
-                    plan.seeds.count = (index * CAMPAIGN_SEEDS + seeds) as u64;
-                    return Fuzzer::new(plan, None, self.shrinks).results(parts);
-                } else {
-                    // Short turns keep a search of slow runs within its budget.
-                    let turn = budget.map_or(BATCH_SEEDS, |_| (seeds / 16).max(plan.threads));
-                    seeds = seeds_max.min(seeds + turn.min(BATCH_SEEDS - seeds % BATCH_SEEDS));
-                }
-                if Instant::now() >= deadline {
-                    save(&open)?;
-                    deadline = Instant::now() + SAVE_INTERVAL;
-                }
+            let end = self.take_turns(parts, &mut open, parts.runs(index).len(), started)?;
+            save_all(parts, &open)?;
+            if let TurnsEnd::OutOfBudget { seeds } = end {
+                // The results are those of a search with this number of seeds.
+                let mut plan = plan.clone();
+                plan.seeds.count = (index * CAMPAIGN_SEEDS + seeds) as u64;
+                return Fuzzer::new(plan, None, self.shrinks).results(parts);
             }
-            save(&open)?;
         }
         self.results(parts)
+    }
+
+    /// Advances the `open` campaigns, one of each profile, to `seeds_max` seeds each.
+    /// The budget counts from `started`.
+    fn take_turns(
+        &self,
+        parts: &Parts<'_, Campaign>,
+        open: &mut [Part<Campaign>],
+        seeds_max: usize,
+        started: Instant,
+    ) -> Result<TurnsEnd, RunError> {
+        // The number of seeds that each campaign must reach in this turn.
+        let mut seeds = 0;
+        let mut next_save = Instant::now() + SAVE_INTERVAL;
+
+        while !parts.control.is_stopped() {
+            // A resumed campaign can be ahead of the turn.
+            seeds = open
+                .iter()
+                .map(|part| part.finished.runs)
+                .fold(seeds, Ord::max);
+
+            if let Some(behind) = open.iter_mut().find(|part| part.finished.runs < seeds) {
+                let first_run = parts.runs(behind.number).start;
+                behind
+                    .finished
+                    .resume(parts, first_run..first_run + seeds, next_save)?;
+            } else if seeds == seeds_max {
+                break;
+            } else if seeds > 0
+                && self
+                    .budget
+                    .is_some_and(|budget| started.elapsed() >= budget)
+            {
+                return Ok(TurnsEnd::OutOfBudget { seeds });
+            } else {
+                let turn = match self.budget {
+                    Some(_) => (seeds / TURN_DIVISOR).max(self.plan.threads),
+                    None => BATCH_SEEDS,
+                };
+                let left_in_batch = BATCH_SEEDS - seeds % BATCH_SEEDS;
+                seeds = seeds_max.min(seeds + turn.min(left_in_batch));
+            }
+
+            if Instant::now() >= next_save {
+                save_all(parts, open)?;
+                next_save = Instant::now() + SAVE_INTERVAL;
+            }
+        }
+        Ok(TurnsEnd::DoneOrInterrupted)
     }
 
     /// Adds up the finished runs.
@@ -217,15 +275,18 @@ impl Fuzzer {
         }))
     }
 
-    /// `campaigns` are in order, each with the number of its cell.
+    /// Adds up `campaigns`, which are in order, each with the number of its cell.
     pub(super) fn add_up(
         &self,
         campaigns: impl Iterator<Item = Result<(usize, Campaign), RunError>>,
     ) -> Result<Results, RunError> {
         let plan = &self.plan;
         let mut cells = vec![(CellResult::default(), Vec::new()); plan.cells()];
-        let (mut examples, mut states) = (Vec::new(), BTreeSet::new());
-        let (mut classics, mut events) = (Vec::new(), 0);
+        let mut examples = Vec::new();
+        let mut states = BTreeSet::new();
+        let mut classics = Vec::new();
+        let mut events = 0;
+
         for campaign in campaigns {
             let (number, campaign) = campaign?;
             let (cell, totals) = &mut cells[number];
@@ -235,17 +296,17 @@ impl Fuzzer {
             states.extend(campaign.states().map(AbstractState));
             classics.extend(campaign.classics);
             events += campaign.events;
-            campaign
-                .checks
-                .into_iter()
-                .for_each(|total| total.add_to(totals));
-            campaign
-                .examples
-                .into_iter()
-                .for_each(|example| example.add_to(&mut examples));
+            for total in campaign.checks {
+                total.add_to(totals);
+            }
+            for example in campaign.examples {
+                example.add_to(&mut examples);
+            }
         }
+
         let mut results = Results::new(plan, self.command());
         for (mut cell, mut totals) in cells {
+            // Unlike `max_by_key`, this returns the first of equal totals.
             let worst = totals
                 .iter()
                 .min_by_key(|total| std::cmp::Reverse(total.outcome));
@@ -259,6 +320,7 @@ impl Fuzzer {
             }
             results.add_cell(cell, totals);
         }
+
         let never_reached = Condition::ALL
             .iter()
             .filter(|&&condition| !states.iter().any(|state| state.contains(condition)));
@@ -271,18 +333,39 @@ impl Fuzzer {
             has_budget_left: self.budget.is_some(),
         });
 
-        let scenario = &plan.scenario;
-        let has_own_faults = !scenario.is_built_in() && !scenario.file().faults.is_empty();
-        let (replaced, dropped): (Vec<_>, Vec<_>) = results
-            .unchecked()
-            .partition(|expectation| has_own_faults && expectation.needs_own_faults());
-        let mut untested = results.untested(dropped.into_iter(), |_| DROPPED_BY_SEARCH.to_owned());
-        untested.extend(replaced.into_iter().map(|expectation| Check {
-            policy: Some(Policy::Replaced),
-            ..results.skipped(expectation, REPLACED.to_owned())
-        }));
-        Ok(results.finish(self.budget.is_none().then(|| plan.runs()), untested))
+        let untested = untested_expectations(&results);
+        let planned_runs = self.budget.is_none().then(|| plan.runs());
+        Ok(results.finish(planned_runs, untested))
     }
+}
+
+/// Why the campaigns stopped taking turns.
+enum TurnsEnd {
+    DoneOrInterrupted,
+    /// The budget ended when each campaign had this number of seeds.
+    OutOfBudget {
+        seeds: usize,
+    },
+}
+
+fn save_all(parts: &Parts<'_, Campaign>, open: &[Part<Campaign>]) -> Result<(), RunError> {
+    open.iter().try_for_each(|part| parts.save(part))
+}
+
+/// Returns the checks of the expectations that no random run has, each with its reason.
+fn untested_expectations(results: &Results) -> Vec<Check> {
+    let scenario = &results.plan.scenario;
+    let has_own_faults = !scenario.is_built_in() && !scenario.file().faults.is_empty();
+    let (replaced, dropped): (Vec<_>, Vec<_>) = results
+        .unchecked()
+        .partition(|expectation| has_own_faults && expectation.needs_own_faults());
+
+    let mut untested = results.untested(dropped.into_iter(), |_| DROPPED_BY_SEARCH.to_owned());
+    untested.extend(replaced.into_iter().map(|expectation| Check {
+        policy: Some(Policy::Replaced),
+        ..results.skipped(expectation, REPLACED.to_owned())
+    }));
+    untested
 }
 
 /// Returns a check with the status `NotTested` for everything that the runs of a cell should have reached.
@@ -294,6 +377,8 @@ fn gaps(plan: &Plan, cell: usize, totals: &[CheckTotal]) -> Vec<Check> {
             .filter(|check| check.status > Status::NotTested)
     };
     let lacks = |property: Property| !tested().any(|check| check.is(property));
+
+    // Every kind of fault is listed. In the totals, a run in which it had an effect outranks this check.
     let mut gaps = Vec::from_iter(
         generator(plan, cell)
             .kinds()
@@ -308,6 +393,7 @@ fn gaps(plan: &Plan, cell: usize, totals: &[CheckTotal]) -> Vec<Check> {
             });
         }
     }
+
     if lacks(Property::AcknowledgedIsKept) {
         gaps.push(Check::not_tested(
             Fact::NothingAcknowledged,

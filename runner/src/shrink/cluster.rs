@@ -1,4 +1,7 @@
 //! Passes that remove records, partitions and brokers.
+//!
+//! Each pass proposes edits of the scenario file, the simplest first. [`Search::attempt`] keeps an edit, and returns
+//! `true`, if the scenario still fails. The `map_` functions change broker ids wherever a file can name one.
 
 use isrlab_scenarios::file::{BrokerRef, Fault, ListedBroker, Node, Rate, ScenarioFile};
 use isrlab_sim::event::NoObserver;
@@ -8,7 +11,7 @@ use itertools::Itertools;
 use super::Search;
 use crate::layout::Layout;
 
-/// Records per second.
+/// The round rates that a producer can get, in records per second.
 const RATES: [f64; 5] = [1.0, 10.0, 100.0, 1_000.0, 10_000.0];
 
 /// The most partitions that are tried alone, and the most brokers that are tried in pairs.
@@ -24,18 +27,25 @@ pub(crate) fn reduce_load(search: &mut Search<'_>) {
             Some(Rate::Events(per_second)) => per_second,
             _ => total_rate(search),
         };
+
         let lower = RATES.into_iter().filter(|&rate| rate < limit);
-        lower.map(Rate::Events).chain(current).any(|rate| {
-            search.attempt(|file| {
+        for rate in lower.map(Rate::Events).chain(current) {
+            let make_constant = |file: &mut ScenarioFile| {
                 let producer = &mut file.producers[index];
                 producer.rate = Some(rate);
                 producer.arrivals = None;
-            }) || search.attempt(|file| {
-                if let Some(arrivals) = &mut file.producers[index].arrivals {
-                    arrivals.rate = arrivals.rate.and(Some(rate));
+            };
+            let change_only_rate = |file: &mut ScenarioFile| {
+                if let Some(arrivals) = &mut file.producers[index].arrivals
+                    && arrivals.rate.is_some()
+                {
+                    arrivals.rate = Some(rate);
                 }
-            })
-        });
+            };
+            if search.attempt(make_constant) || search.attempt(change_only_rate) {
+                break;
+            }
+        }
     }
 }
 
@@ -54,24 +64,30 @@ pub(crate) fn isolate_partition(search: &mut Search<'_>) {
     if names.len() == 1 {
         return;
     }
+
     let partitions = Vec::from_iter(spec.partitions());
     let summary = search.observe(&mut NoObserver).unwrap_or_default();
-    let invariants = summary.invariants.iter().flat_map(|it| &it.violation);
+    let invariants = summary
+        .invariants
+        .iter()
+        .flat_map(|result| &result.violation);
     let violations = summary.history.violations.iter();
-    let indexes = (invariants.map(|it| it.partition)).chain(violations.map(|it| it.partition));
-    indexes
-        .map(|it| it.index())
-        .chain(0..names.len())
-        .take(CHOICES_MAX)
-        .any(|index| {
-            let name = &names[index];
-            let replicas = &partitions[index].replicas;
-            search.attempt_with_any_seed(|file| {
-                keep_partition(file, &name.topic, name.number, replicas)
-            })
-        });
+    let violated = invariants
+        .map(|violation| violation.partition.index())
+        .chain(violations.map(|violation| violation.partition.index()));
+
+    for index in violated.chain(0..names.len()).take(CHOICES_MAX) {
+        let name = &names[index];
+        let replicas = &partitions[index].replicas;
+        let isolate =
+            |file: &mut ScenarioFile| keep_partition(file, &name.topic, name.number, replicas);
+        if search.attempt_with_any_seed(isolate) {
+            return;
+        }
+    }
 }
 
+/// Keeps only partition `number` of the topic `name`, with its clients and faults. It becomes partition 0.
 fn keep_partition(file: &mut ScenarioFile, name: &str, number: usize, replicas: &[i32]) {
     let is_kept = |topic: &Option<String>| topic.as_ref().is_none_or(|topic| topic == name);
     file.topics.retain(|topic| topic.name == name);
@@ -79,6 +95,7 @@ fn keep_partition(file: &mut ScenarioFile, name: &str, number: usize, replicas: 
     topic.partitions = None;
     topic.replication_factor = None;
     topic.replicas = vec![replicas.to_vec()];
+
     file.mirrors.clear();
     file.share_groups.retain(|group| is_kept(&group.topic));
     file.producers.retain_mut(|producer| {
@@ -89,12 +106,16 @@ fn keep_partition(file: &mut ScenarioFile, name: &str, number: usize, replicas: 
         consumer.partition = None;
         is_kept(&consumer.topic)
     });
+
     file.faults.retain_mut(|fault| {
         if let Some(BrokerRef::LeaderOf { topic, partition }) = &mut fault.broker {
-            return topic == name && std::mem::take(partition) == number;
+            let is_kept_leader = topic == name && *partition == number;
+            *partition = 0;
+            return is_kept_leader;
         }
+        let partition = fault.partition.take();
         is_kept(&fault.topic)
-            && fault.partition.take().is_none_or(|other| other == number)
+            && partition.is_none_or(|other| other == number)
             && !fault.kind.needs_mirror()
     });
 }
@@ -107,16 +128,23 @@ pub(crate) fn remove_brokers(search: &mut Search<'_>) {
         }
         let mut rest = Vec::from_iter(search.spec().brokers.iter().map(|broker| broker.id));
         let removed = rest.remove(index);
-        let heirs = rest.iter().copied().filter(|_| rest.len() < CHOICES_MAX);
-        let mut heirs = [None].into_iter().chain(heirs.map(Some));
-        heirs.any(|heir| {
+
+        // An heir takes over the replicas and faults of the removed broker. Without one, they are removed too.
+        let mut heirs = vec![None];
+        if rest.len() < CHOICES_MAX {
+            heirs.extend(rest.iter().copied().map(Some));
+        }
+        for heir in heirs {
             let new_id = |id| number_in(&rest, if id == removed { heir? } else { id });
             let edit = |file: &mut ScenarioFile| map_brokers(file, rest.len(), &new_id);
-            match heir {
+            let is_accepted = match heir {
                 None => search.attempt_with_any_seed(edit),
                 Some(_) => search.attempt(edit),
+            };
+            if is_accepted {
+                break;
             }
-        });
+        }
     }
 }
 
@@ -130,6 +158,7 @@ pub(crate) fn renumber(search: &mut Search<'_>) {
         .attempt_with_any_seed(|file| map_brokers(file, order.len(), &|id| number_in(&order, id)));
 }
 
+/// Returns the position of `id` in `order`, counted from 1.
 fn number_in(order: &[i32], id: i32) -> Option<i32> {
     let index = order.iter().position(|&other| other == id)?;
     Some(index as i32 + 1)
@@ -148,6 +177,7 @@ fn map_brokers(file: &mut ScenarioFile, count: usize, new_id: NewId<'_>) {
             ids.retain_mut(|id| map_id(id, new_id));
         }
     }
+
     file.voters.retain_mut(|node| map_node(node, new_id));
     file.active_voter.take_if(|node| !map_node(node, new_id));
     file.links.retain(|_, link| {
@@ -155,6 +185,7 @@ fn map_brokers(file: &mut ScenarioFile, count: usize, new_id: NewId<'_>) {
         ids.all(|id| map_id(id, new_id))
     });
     file.faults.retain_mut(|fault| map_fault(fault, new_id));
+
     // An id that does not exist makes the file invalid, so an expectation keeps its brokers.
     let kept_id = |id| new_id(id).unwrap_or(i32::MAX);
     for table in &mut file.expectations {
@@ -189,12 +220,16 @@ fn map_arguments(condition: &str, new_id: impl Fn(i32) -> i32) -> String {
         .collect()
 }
 
-/// Returns whether the broker stays.
+/// Gives a broker its new id. Returns whether the broker stays.
 fn map_id(id: &mut i32, new_id: NewId<'_>) -> bool {
-    new_id(*id).map(|new| *id = new).is_some()
+    let Some(new) = new_id(*id) else {
+        return false;
+    };
+    *id = new;
+    true
 }
 
-/// Returns whether the node stays.
+/// Gives a node its new id, if it is a broker. Returns whether the node stays.
 fn map_node(node: &mut Node, new_id: NewId<'_>) -> bool {
     match node {
         Node::Broker(id) => map_id(id, new_id),
@@ -202,11 +237,12 @@ fn map_node(node: &mut Node, new_id: NewId<'_>) -> bool {
     }
 }
 
-/// Returns whether the fault still has its brokers.
+/// Changes the broker ids of a fault. Returns whether the fault still has its brokers.
 fn map_fault(fault: &mut Fault, new_id: NewId<'_>) -> bool {
     if let Some(ids) = &mut fault.replicas {
         ids.retain_mut(|id| map_id(id, new_id));
     }
+
     let was_listed = !fault.brokers.is_empty();
     fault.brokers.retain_mut(|listed| match listed {
         ListedBroker::Id(id) => map_id(id, new_id),
@@ -215,11 +251,14 @@ fn map_fault(fault: &mut Fault, new_id: NewId<'_>) -> bool {
     if was_listed && fault.brokers.is_empty() {
         return false;
     }
+
+    // A network partition goes if one of its sides loses all nodes.
     let has_sides = [&mut fault.from, &mut fault.to].into_iter().all(|side| {
         let was_empty = side.is_empty();
         side.retain_mut(|node| map_node(node, new_id));
         was_empty || !side.is_empty()
     });
+
     let broker = match &mut fault.broker {
         Some(BrokerRef::Id(id)) => Some(id),
         _ => None,

@@ -1,4 +1,7 @@
 //! Passes that remove faults, or replace them with plainer ones.
+//!
+//! A fault is *plainer* if it is easier to cause on real brokers, as a crash is beside a power loss. To *pin* a fault
+//! is to give it the fixed time and broker that it had in the run, so that it no longer depends on other events.
 
 use isrlab_scenarios::file::{BrokerRef, Fault, FaultKind, Node};
 use isrlab_sim::engine::{SimDuration, SimTime};
@@ -12,6 +15,14 @@ const PAIRED_FAULTS_MAX: usize = 20;
 /// A fault that repeats more often stays as it is.
 const OCCURRENCES_MAX: usize = 64;
 
+/// The shifts of a pinned fault that are tried, in order. At the same instant a timed fault precedes the event that
+/// triggered it, so later times are tried too. A hold must be ready before its message is sent.
+const PIN_SHIFTS_MS: [i64; 6] = [0, 1, 1_000, 3_000, -1, -100];
+
+/// Plainer faults are tried on at most this many brokers, because each pair of them costs runs.
+const PLAIN_BROKERS_MAX: usize = 8;
+
+/// Removes as many faults as possible.
 pub(crate) fn remove(search: &mut Search<'_>) {
     search.remove_ranges(search.file().faults.len(), |file, range| {
         file.faults.drain(range);
@@ -20,17 +31,17 @@ pub(crate) fn remove(search: &mut Search<'_>) {
 
 /// Removes two faults together, because one can undo the other.
 pub(crate) fn remove_pairs(search: &mut Search<'_>) {
-    while pairs(search).into_iter().any(|(first, second)| {
+    repeat_on_pairs(search, |search, first, second| {
         search.attempt(|file| {
             file.faults.remove(second);
             file.faults.remove(first);
         })
-    }) {}
+    });
 }
 
 /// Replaces two faults that differ only in their times with one that lasts as long as both.
 pub(crate) fn merge(search: &mut Search<'_>) {
-    while pairs(search).into_iter().any(|(first, second)| {
+    repeat_on_pairs(search, |search, first, second| {
         let faults = &search.file().faults;
         merged(&faults[first], &faults[second]).is_some_and(|merged| {
             search.attempt(|file| {
@@ -38,21 +49,34 @@ pub(crate) fn merge(search: &mut Search<'_>) {
                 file.faults.remove(second);
             })
         })
-    }) {}
+    });
 }
 
-fn pairs(search: &Search<'_>) -> Vec<(usize, usize)> {
-    let count = search.file().faults.len();
-    let seconds = (0..count).filter(|_| count <= PAIRED_FAULTS_MAX);
-    seconds
-        .flat_map(|second| (0..second).map(move |first| (first, second)))
-        .collect()
+/// Calls `attempt` with the indexes of each pair of faults, the lower first.
+/// A success changes the indexes, so it starts again after each.
+fn repeat_on_pairs(
+    search: &mut Search<'_>,
+    attempt: impl Fn(&mut Search<'_>, usize, usize) -> bool,
+) {
+    loop {
+        let count = search.file().faults.len();
+        if count > PAIRED_FAULTS_MAX {
+            return;
+        }
+
+        let mut pairs = (0..count).flat_map(|second| (0..second).map(move |first| (first, second)));
+        let has_changed = pairs.any(|(first, second)| attempt(search, first, second));
+        if !has_changed {
+            return;
+        }
+    }
 }
 
+/// Returns one fault that spans both; `None` if one has no end, or if they differ in more than names and times.
 fn merged(first: &Fault, second: &Fault) -> Option<Fault> {
     let at = first.at.min(second.at);
     let length = first.end()?.max(second.end()?) - at.0;
-    let [first, second] = [first, second].map(|fault| {
+    let stretch = |fault: &Fault| {
         let mut fault = Fault {
             name: first.name.clone(),
             at,
@@ -60,14 +84,24 @@ fn merged(first: &Fault, second: &Fault) -> Option<Fault> {
         };
         fault.set_length(length);
         fault
-    });
-    (first == second).then_some(first)
+    };
+
+    let merged = stretch(first);
+    (merged == stretch(second)).then_some(merged)
+}
+
+/// One start of a fault in a run.
+struct Occurrence {
+    at: SimDuration,
+    /// The id of the affected broker, if the fault has one.
+    broker: Option<i32>,
 }
 
 /// Collects the start time and the broker of each occurrence of one fault.
 struct Occurrences {
+    /// The index of the fault in the scenario.
     fault: usize,
-    starts: Vec<(SimDuration, Option<i32>)>,
+    starts: Vec<Occurrence>,
 }
 
 impl Observer for Occurrences {
@@ -76,7 +110,10 @@ impl Observer for Occurrences {
             && fault == self.fault
             && self.starts.len() <= OCCURRENCES_MAX
         {
-            self.starts.push((at - SimTime::ZERO, broker));
+            self.starts.push(Occurrence {
+                at: at - SimTime::ZERO,
+                broker,
+            });
         }
     }
 }
@@ -86,9 +123,12 @@ pub(crate) fn pin(search: &mut Search<'_>) {
     for index in (0..search.file().faults.len()).rev() {
         let fault = search.file().faults[index].clone();
         let has_role = !matches!(fault.broker, None | Some(BrokerRef::Id(_)));
-        if !has_role && fault.after.is_none() && fault.every.is_none() && fault.spread.is_none() {
+        let has_fixed_time =
+            fault.after.is_none() && fault.every.is_none() && fault.spread.is_none();
+        if !has_role && has_fixed_time {
             continue;
         }
+
         let mut observer = Occurrences {
             fault: index,
             starts: Vec::new(),
@@ -96,36 +136,38 @@ pub(crate) fn pin(search: &mut Search<'_>) {
         if search.observe(&mut observer).is_none() {
             return;
         }
+
         let occurrences = &observer.starts;
         let mut replacements = Vec::new();
         if occurrences.len() <= OCCURRENCES_MAX {
-            // At the same instant a timed fault precedes the event that triggered it, so later times
-            // are tried too. A hold must be ready before its message is sent.
-            for millis in [0, 1, 1_000, 3_000, -1, -100] {
-                replacements.push(single_faults(&fault, occurrences, millis));
+            for shift_ms in PIN_SHIFTS_MS {
+                replacements.push(single_faults(&fault, occurrences, shift_ms));
             }
         }
-        if let [(_, Some(id))] = occurrences[..] {
+        // The last resort pins only the broker.
+        if let [only] = occurrences.as_slice()
+            && let Some(id) = only.broker
+        {
             let broker = Some(BrokerRef::Id(id));
             replacements.push(vec![Fault { broker, ..fault }]);
         }
-        replacements.into_iter().any(|faults| {
-            search.attempt(|file| {
+
+        for faults in replacements {
+            let is_accepted = search.attempt(|file| {
                 file.faults.splice(index..=index, faults);
-            })
-        });
+            });
+            if is_accepted {
+                break;
+            }
+        }
     }
 }
 
-/// Returns a timed fault for each occurrence, `millis` later and at a whole millisecond.
-fn single_faults(
-    fault: &Fault,
-    occurrences: &[(SimDuration, Option<i32>)],
-    millis: i64,
-) -> Vec<Fault> {
-    let single = |(number, &(at, broker)): (usize, &(SimDuration, Option<i32>))| Fault {
+/// Returns a timed fault for each occurrence, `shift_ms` later and at a whole millisecond.
+fn single_faults(fault: &Fault, occurrences: &[Occurrence], shift_ms: i64) -> Vec<Fault> {
+    let single = |(number, &Occurrence { at, broker }): (usize, &Occurrence)| Fault {
         name: format!("{}.{number}", fault.name),
-        at: SimDuration::from_millis(at.as_millis().saturating_add_signed(millis)).into(),
+        at: SimDuration::from_millis(at.as_millis().saturating_add_signed(shift_ms)).into(),
         broker: broker.map(BrokerRef::Id).or(fault.broker.clone()),
         after: None,
         delay: None,
@@ -139,11 +181,20 @@ fn single_faults(
 
 /// Replaces faults with kinds that are easy to cause on real brokers.
 pub(crate) fn make_plain(search: &mut Search<'_>) {
-    let brokers = Vec::from_iter(search.spec().brokers.iter().map(|broker| broker.id).take(8));
+    let brokers = Vec::from_iter(
+        search
+            .spec()
+            .brokers
+            .iter()
+            .map(|broker| broker.id)
+            .take(PLAIN_BROKERS_MAX),
+    );
     for index in 0..search.file().faults.len() {
-        plainer(&search.file().faults[index], &brokers)
-            .into_iter()
-            .any(|fault| search.attempt(|file| file.faults[index] = fault));
+        for fault in plainer(&search.file().faults[index], &brokers) {
+            if search.attempt(|file| file.faults[index] = fault) {
+                break;
+            }
+        }
     }
 }
 
@@ -188,26 +239,32 @@ fn isolations(fault: &Fault, id: i32, brokers: &[i32]) -> Vec<Fault> {
         length: fault.length,
         ..Fault::default()
     };
-    let partition = |from: &Node, to: Option<&Node>, both_ways| Fault {
+    let one_way_cut = |from: &Node, to: &Node| Fault {
         from: vec![from.clone()],
-        to: Vec::from_iter(to.cloned()),
-        both_ways,
+        to: vec![to.clone()],
+        both_ways: Some(false),
         ..timed.clone()
     };
+
     let broker = Node::Broker(id);
     let pause = Fault {
         kind: FaultKind::Pause,
         broker: Some(BrokerRef::Id(id)),
         ..timed.clone()
     };
-    let mut faults = vec![pause, partition(&broker, None, None)];
+    let full_cut = Fault {
+        from: vec![broker.clone()],
+        ..timed.clone()
+    };
+    let mut faults = vec![pause, full_cut];
+
     let peers = brokers.iter().filter(|&&peer| peer != id);
     let others = (fault.client_producer.clone().map(Node::Client).into_iter())
         .chain([Node::Controller])
         .chain(peers.copied().map(Node::Broker));
     for other in others {
-        faults.push(partition(&broker, Some(&other), Some(false)));
-        faults.push(partition(&other, Some(&broker), Some(false)));
+        faults.push(one_way_cut(&broker, &other));
+        faults.push(one_way_cut(&other, &broker));
     }
     faults
 }

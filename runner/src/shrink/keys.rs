@@ -1,4 +1,7 @@
 //! Passes that treat the file as TOML, so that they cover every key.
+//!
+//! A *path* leads from the root of the file to a value, as in `topic`, 0, `partitions`. The removal works from the
+//! root down: it first tries to drop a whole table or list, and visits the content only if that must stay.
 
 use isrlab_scenarios::file::ScenarioFile;
 use toml::Value;
@@ -26,6 +29,21 @@ const PROMISES: [&str; 6] = [
     "client.version",
 ];
 
+/// The top-level keys that count as settings; see [`Search::keeps_settings`].
+const SETTING_SECTIONS: [&str; 6] = [
+    "settings",
+    "defects",
+    "broker",
+    "link",
+    "partition.packets",
+    "controller.voters",
+];
+
+/// The factors by which the run and its faults are stretched when a timeout is removed.
+/// Kafka's default is usually longer, so the faults may have to last longer too.
+const SLOWDOWNS: [u64; 3] = [1, 3, 6];
+
+/// One step of a path: into a table, or into a list.
 #[derive(Clone)]
 enum Step {
     Key(String),
@@ -37,61 +55,71 @@ pub(crate) fn remove(search: &mut Search<'_>) {
     remove_within(search, Vec::new());
 }
 
+/// Removes as much as possible from the table or list at `path`.
 fn remove_within(search: &mut Search<'_>, path: Vec<Step>) {
     if search.is_exhausted() {
         return;
     }
+
     let child = |step| [&path[..], &[step]].concat();
     match value_at(&mut to_value(search.file()), &path) {
         Some(Value::Table(table)) => {
             for (key, value) in &*table {
-                let is_kept = KEPT.contains(&key.as_str())
-                    || search.keeps_promises && PROMISES.contains(&key.as_str())
-                    || search.keeps_settings && is_setting(&path, key);
+                if must_stay(search, &path, key) {
+                    continue;
+                }
+
+                // Removing all of `[settings]` would remove the promises in it too.
                 let has_promise = search.keeps_promises && key == "settings";
-                if !is_kept
-                    && (has_promise || !remove_key(search, &path, key))
-                    && (value.is_table() || value.is_array())
-                {
+                let is_removed = !has_promise && remove_key(search, &path, key);
+                if !is_removed && has_children(value) {
                     remove_within(search, child(Step::Key(key.clone())));
                 }
             }
         }
         Some(Value::Array(elements)) => {
-            let is_nested = elements.iter().any(|one| one.is_table() || one.is_array());
+            let is_nested = elements.iter().any(has_children);
             let length = search.remove_ranges(elements.len(), |file, range| {
                 edit(file, &path, |list| {
                     list.as_array_mut().map(|list| list.drain(range).count())
                 });
             });
-            for index in (0..length).filter(|_| is_nested) {
-                remove_within(search, child(Step::Index(index)));
+
+            if is_nested {
+                for index in 0..length {
+                    remove_within(search, child(Step::Index(index)));
+                }
             }
         }
         _ => {}
     }
 }
 
-/// Whole topics and clients are no settings. A fault without `for` may never end.
+fn has_children(value: &Value) -> bool {
+    value.is_table() || value.is_array()
+}
+
+/// Whether a key of the table at `path` must stay, with all its content.
+fn must_stay(search: &Search<'_>, path: &[Step], key: &str) -> bool {
+    KEPT.contains(&key)
+        || (search.keeps_promises && PROMISES.contains(&key))
+        || (search.keeps_settings && is_setting(path, key))
+}
+
+/// Whether a key of the table at `path` counts as a setting.
+///
+/// Whole topics and clients do not. Of a fault's keys only `for` does, because a fault without it may never end.
 fn is_setting(path: &[Step], key: &str) -> bool {
     match path.first() {
         Some(Step::Key(section)) => section != "fault" || key == "for",
-        _ => [
-            "settings",
-            "defects",
-            "broker",
-            "link",
-            "partition.packets",
-            "controller.voters",
-        ]
-        .contains(&key),
+        _ => SETTING_SECTIONS.contains(&key),
     }
 }
 
-/// Kafka's default for a timeout is usually longer, so its removal is also tried in slow motion.
+/// Tries to remove a key from the table at `path`. Returns whether the scenario still fails without it.
 fn remove_key(search: &mut Search<'_>, path: &[Step], key: &str) -> bool {
     let is_timeout = key.ends_with("timeout.ms") || key == "replica.lag.time.max.ms";
-    let factors: &[u64] = if is_timeout { &[1, 3, 6] } else { &[1] };
+    let factors: &[u64] = if is_timeout { &SLOWDOWNS } else { &[1] };
     factors.iter().any(|&factor| {
         search.attempt(|file| {
             edit(file, path, |table| table.as_table_mut()?.remove(key));
@@ -105,30 +133,33 @@ fn remove_key(search: &mut Search<'_>, path: &[Step], key: &str) -> bool {
 
 /// Lowers the numbers of partitions, replicas and clones that cannot be left out.
 pub(crate) fn reduce_counts(search: &mut Search<'_>) {
-    let topics = search.file().topics.len();
-    let producers = search.file().producers.len();
-    let counts = [
-        ("topic", topics, "partitions"),
-        ("topic", topics, "replication.factor"),
-        ("producer", producers, "count"),
-    ];
-    let reductions: [fn(i64) -> i64; 2] = [|count| count / 2, |count| count - 1];
-    for (section, tables, key) in counts {
-        for index in 0..tables {
-            let path = [
-                Step::Key(section.into()),
-                Step::Index(index),
-                Step::Key(key.into()),
-            ];
-            for reduce in reductions {
-                while search.attempt(|file| {
-                    edit(file, &path, |count| {
-                        *count = reduce(count.as_integer()?).into();
-                        Some(())
-                    });
-                }) {}
-            }
+    for key in ["partitions", "replication.factor"] {
+        for index in 0..search.file().topics.len() {
+            reduce_count(search, "topic", index, key);
         }
+    }
+    for index in 0..search.file().producers.len() {
+        reduce_count(search, "producer", index, "count");
+    }
+}
+
+/// Lowers `key` in one table of `section` while the scenario still fails: first by halves, and then by ones.
+fn reduce_count(search: &mut Search<'_>, section: &str, index: usize, key: &str) {
+    let path = [
+        Step::Key(section.into()),
+        Step::Index(index),
+        Step::Key(key.into()),
+    ];
+
+    let reductions: [fn(i64) -> i64; 2] = [|count| count / 2, |count| count - 1];
+    for reduce in reductions {
+        let lower = |file: &mut ScenarioFile| {
+            edit(file, &path, |count| {
+                *count = reduce(count.as_integer()?).into();
+                Some(())
+            });
+        };
+        while search.attempt(lower) {}
     }
 }
 
@@ -140,7 +171,8 @@ fn edit<T>(file: &mut ScenarioFile, path: &[Step], change: impl FnOnce(&mut Valu
         && let Some(changed) = ScenarioFile::from_value(root)
     {
         *file = changed;
-        file.settings.take_if(|all| *all == Default::default());
+        file.settings
+            .take_if(|settings| *settings == Default::default());
     }
 }
 

@@ -34,9 +34,10 @@ const SEARCH_SEEDS: Range<u64> = 2..8;
 /// The seeds for [`Shrunk::other_seeds`]. The search does not use them, so the count is unbiased.
 const TEST_SEEDS: Range<u64> = 11..21;
 
+/// Proposes one kind of change to the best scenario so far.
 type Pass = fn(&mut Search<'_>);
 
-/// Passes that make runs cheaper come first.
+/// The passes that are repeated. Those that make runs cheaper come first.
 const PASSES: [Pass; 15] = [
     cluster::reduce_load,
     faults::pin,
@@ -55,10 +56,19 @@ const PASSES: [Pass; 15] = [
     times::widen,
 ];
 
+/// The passes that tidy the result. Each runs once, after the search.
+const LAST_PASSES: [Pass; 5] = [
+    times::round_lengths,
+    cluster::renumber,
+    name_faults,
+    times::cut,
+    lower_seed,
+];
+
 /// The result of [`shrink`].
 #[derive(Clone, Debug)]
 pub struct Shrunk {
-    /// It compares only `profile`, and has `finding` with its own seed.
+    /// The smallest scenario found. It compares only `profile`, and has `finding` with its own seed.
     pub scenario: Scenario,
     /// The profile of all runs.
     pub profile: Profile,
@@ -72,7 +82,7 @@ pub struct Shrunk {
     pub before: Size,
     /// The size of `scenario`.
     pub after: Size,
-    /// `None` after an interrupt.
+    /// How often `scenario` fails with seeds that the search did not use; `None` after an interrupt.
     pub other_seeds: Option<SeedCount>,
     /// Whether the finding is an expectation or invariant that the input also fails without its faults.
     pub fails_without_faults: bool,
@@ -101,9 +111,9 @@ impl SeedCount {
 pub struct Size {
     /// `[[fault]]` tables. A fault that repeats counts once.
     pub faults: usize,
-    /// Includes brokers without a replica.
+    /// The number of brokers, including those without a replica.
     pub brokers: usize,
-    /// Summed over all topics.
+    /// The number of partitions of all topics.
     pub partitions: usize,
     /// Producers, consumers, mirrors and share groups.
     pub clients: usize,
@@ -121,6 +131,7 @@ impl Shrunk {
         let mut file = self.scenario.file().clone();
         let mut findings = Finding::all_in(&self.checks);
         findings.retain(|finding| finding.id.expectation().is_none());
+
         let tables = findings.into_iter().map(|finding| {
             let cause = finding.cause.map(|cause| cause.name().to_owned());
             let because = (cause.as_ref()).map_or(String::new(), |cause| format!(" ({cause})"));
@@ -159,27 +170,25 @@ pub fn shrink(
     let mut search = Search::new(start, &fails, control.stop);
     search.keeps_promises = oracle.has_unknown_cause();
     search.keeps_settings = finding.kind.is_users();
+
     if !finding.kind.is_users() {
         times::add_slack(&mut search);
     }
     search.repeat(&PASSES);
     let is_complete = !search.is_exhausted();
+
     search.extend_budget();
-    for pass in [
-        times::round_lengths,
-        cluster::renumber,
-        name_faults,
-        times::cut,
-        lower_seed,
-    ] {
+    for pass in LAST_PASSES {
         pass(&mut search);
     }
+
     let scenario = search.best;
     let failed = TEST_SEEDS.filter(|&seed| fails(&scenario, seed)).count();
     let other_seeds = (!control.is_stopped()).then_some(SeedCount {
         failed,
         tried: TEST_SEEDS.count(),
     });
+
     let (checks, after) = oracle::measure(&scenario, profile)?;
     Ok(Shrunk {
         scenario,
@@ -206,6 +215,7 @@ fn prepare(
     let Finding {
         property, detail, ..
     } = finding;
+
     let failed = finding
         .id
         .expectation()
@@ -256,6 +266,7 @@ fn name_faults(search: &mut Search<'_>) {
     {
         return;
     }
+
     search.attempt_with_any_seed(|file| {
         file.faults.sort_by_key(|fault| fault.at);
         let mut counts = BTreeMap::new();

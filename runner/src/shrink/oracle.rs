@@ -1,4 +1,8 @@
 //! Runs a candidate, and decides whether it fails in the same way as the original.
+//!
+//! A *candidate* is an edited scenario. It must have the original's finding, but that is not always enough.
+//! For example, an expectation of many acknowledged records also fails if the edit lowers the load.
+//! A [`Guard`] rejects a candidate that fails for such another reason.
 
 use std::cell::Cell as Counter;
 use std::collections::BTreeSet;
@@ -13,6 +17,10 @@ use super::{RUNS_MAX, Size};
 use crate::panic::{Panic, catch_panic};
 use crate::{Cell, Check, CheckKind, Control, Finding, Progress, RunError, Sampling};
 
+/// Assignments do not shrink below this length, because a failure with one replica would surprise nobody.
+const REPLICAS_MIN: u32 = 2;
+
+/// Judges the candidates for one finding, and reports their runs as progress.
 pub(crate) struct Oracle<'a> {
     profile: &'a Profile,
     finding: &'a Finding,
@@ -28,7 +36,9 @@ pub(crate) struct Oracle<'a> {
     /// `min.insync.replicas`, or with only one, would surprise nobody.
     replicas_min: usize,
     guard: Guard,
+    /// The number of simulations so far.
     pub runs: Counter<usize>,
+    /// The sum of the durations of the candidates that have run.
     virtual_ns: Counter<u64>,
 }
 
@@ -44,6 +54,7 @@ enum Guard {
 }
 
 impl<'a> Oracle<'a> {
+    /// Runs the original, and chooses the guard. Fails if the original cannot run, or lacks the finding.
     pub(crate) fn new(
         original: &Scenario,
         profile: &'a Profile,
@@ -59,12 +70,14 @@ impl<'a> Oracle<'a> {
                 profile.name()
             )));
         }
+
         let file = original.file();
         let topics = file.topics.iter().map(|topic| topic.min_insync_replicas);
         let min_isr = topics
             .chain([file.setting("min.insync.replicas")])
             .flatten()
-            .fold(2, u32::max);
+            .fold(REPLICAS_MIN, u32::max);
+
         let mut oracle = Oracle {
             profile,
             finding,
@@ -78,6 +91,7 @@ impl<'a> Oracle<'a> {
             runs: Counter::new(1),
             virtual_ns: Counter::new(0),
         };
+
         if finding.kind.is_users() {
             let holds = oracle.holds_without_faults(original, original.seed());
             oracle.fails_without_faults = holds == Some(false);
@@ -96,7 +110,7 @@ impl<'a> Oracle<'a> {
         matches!(self.guard, Guard::UnknownCause)
     }
 
-    /// A candidate that cannot be run, or that panics, does not fail in the same way.
+    /// Whether a candidate fails like the original with this seed. One that cannot be run, or that panics, does not.
     pub(crate) fn fails(&self, candidate: &Scenario, seed: u64) -> bool {
         if fewest_replicas(candidate) < self.replicas_min || self.is_easier_to_fail(candidate) {
             return false;
@@ -104,23 +118,30 @@ impl<'a> Oracle<'a> {
         let Some(checks) = self.run(candidate, seed) else {
             return false;
         };
+
         let findings = Finding::all_in(&checks);
-        let mut new = findings.iter().filter(|one| !self.findings.contains(one));
-        findings.contains(self.finding)
-            && new.clone().all(|one| one.kind != CheckKind::SelfCheck)
-            && match &self.guard {
-                Guard::None => true,
-                Guard::UnknownCause => {
-                    new.all(|one| self.findings.iter().any(|old| old.cause == one.cause))
-                }
-                Guard::HoldsWithoutFaults => {
-                    self.holds_without_faults(candidate, seed) == Some(true)
-                }
-                Guard::SameValues(original) => values(&checks) == *original,
+        let mut new_findings = findings
+            .iter()
+            .filter(|finding| !self.findings.contains(finding));
+        let fails_new_self_check = new_findings
+            .clone()
+            .any(|finding| finding.kind == CheckKind::SelfCheck);
+        if !findings.contains(self.finding) || fails_new_self_check {
+            return false;
+        }
+
+        match &self.guard {
+            Guard::None => true,
+            Guard::UnknownCause => {
+                new_findings.all(|new| self.findings.iter().any(|old| old.cause == new.cause))
             }
+            Guard::HoldsWithoutFaults => self.holds_without_faults(candidate, seed) == Some(true),
+            Guard::SameValues(original) => values(&checks) == *original,
+        }
     }
 
-    /// Fewer replicas or a longer fault would fail an expectation or invariant that the user's cluster may meet.
+    /// Whether a candidate has other replication factors or a longer fault than the original.
+    /// It could then fail an expectation or invariant that the user's cluster meets.
     fn is_easier_to_fail(&self, candidate: &Scenario) -> bool {
         self.finding.kind.is_users()
             && (longest_fault(candidate) > longest_fault(&self.original)
@@ -128,7 +149,7 @@ impl<'a> Oracle<'a> {
                 || !factors(candidate).is_subset(&factors(&self.original)))
     }
 
-    /// Returns `None` if the scenario cannot be run without its faults.
+    /// Returns whether the finding disappears without the faults; `None` if the scenario cannot be run that way.
     fn holds_without_faults(&self, scenario: &Scenario, seed: u64) -> Option<bool> {
         let mut file = scenario.file().clone();
         file.faults.clear();
@@ -137,10 +158,12 @@ impl<'a> Oracle<'a> {
         Some(!Finding::all_in(&checks).contains(self.finding))
     }
 
+    /// Counts a run, and returns its checks; `None` after an error or an interrupt.
     fn run(&self, scenario: &Scenario, seed: u64) -> Option<Vec<Check>> {
         if self.control.is_stopped() {
             return None;
         }
+
         let runs = self.runs.get() + 1;
         let virtual_ns = (self.virtual_ns.get()).saturating_add(scenario.duration().as_nanos());
         self.runs.set(runs);
@@ -153,6 +176,7 @@ impl<'a> Oracle<'a> {
             virtual_ns: (virtual_ns / runs as u64).saturating_mul(RUNS_MAX as u64),
             virtual_ns_done: virtual_ns,
         });
+
         let (checks, _) = run(scenario, self.profile, seed, self.control).ok()?;
         Some(checks)
     }
@@ -199,7 +223,8 @@ fn fewest_replicas(scenario: &Scenario) -> usize {
 /// # Errors
 /// If the scenario is invalid under the profile, if it overloads the simulator, or if the simulator panics.
 pub fn checks(scenario: &Scenario, profile: &Profile) -> Result<Vec<Check>, RunError> {
-    Ok(measure(scenario, profile)?.0)
+    let (checks, _) = measure(scenario, profile)?;
+    Ok(checks)
 }
 
 /// Like [`checks`], with the size of the scenario.
@@ -210,21 +235,29 @@ pub(crate) fn measure(
     let (checks, summary) = run(scenario, profile, scenario.seed(), Control::default())?;
     let file = scenario.file();
     let spec = scenario.cluster_spec(profile)?;
+
+    let producers: usize = file
+        .producers
+        .iter()
+        .map(|table| table.count.unwrap_or(1))
+        .sum();
     let size = Size {
         faults: file.faults.len(),
         brokers: spec.brokers.len(),
         partitions: spec.partitions().count(),
-        clients: (file.producers.iter().map(|table| table.count.unwrap_or(1))).sum::<usize>()
-            + file.consumers.len()
-            + file.mirrors.len()
-            + file.share_groups.len(),
-        settings: file.settings.iter().flat_map(|all| all.names()).count(),
+        clients: producers + file.consumers.len() + file.mirrors.len() + file.share_groups.len(),
+        settings: file
+            .settings
+            .iter()
+            .flat_map(|settings| settings.names())
+            .count(),
         records: summary.history.records.offered,
         duration_ms: scenario.duration().as_millis(),
     };
     Ok((checks, size))
 }
 
+/// Runs a scenario. An interrupt or a panic becomes an error.
 fn run(
     scenario: &Scenario,
     profile: &Profile,
@@ -242,6 +275,7 @@ fn run(
             &mut keep_going,
         )
     };
+
     match catch_panic(simulate) {
         Ok(Ok(Some(run))) => Ok((run.record.checks, run.summary)),
         Ok(Ok(None)) => Err(RunError::Interrupted),

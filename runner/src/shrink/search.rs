@@ -1,4 +1,8 @@
 //! Holds the best scenario so far, and decides whether a candidate replaces it.
+//!
+//! A *candidate* is the best scenario with one edit. It must fail with its own seed. Its *score* is the number of
+//! other seeds with which it fails too. A [`Margin`] sets the lowest score that is accepted, so that shrinking does
+//! not turn a reliable failure into one that needs lucky timing.
 
 use std::collections::HashSet;
 use std::ops::Range;
@@ -20,14 +24,15 @@ const LAST_RUNS_MAX: usize = 300;
 /// With how many of the other seeds a candidate must fail.
 #[derive(Clone, Copy)]
 pub(crate) enum Margin {
-    /// With most, if the best scenario does. A smaller scenario is worth a few seeds.
+    /// Most seeds must fail, if they do for the best scenario. A smaller scenario is worth a few seeds.
     Majority,
-    /// With as many as the best scenario. This keeps times away from the edge of a race.
+    /// As many seeds must fail as for the best scenario. This keeps times away from the edge of a race.
     Same,
-    /// With more than the best scenario.
+    /// More seeds must fail than for the best scenario.
     Wider,
 }
 
+/// The state that all passes of the shrinker share.
 pub(crate) struct Search<'a> {
     pub best: Scenario,
     /// Whether the settings that decide what Kafka promises must stay.
@@ -40,6 +45,7 @@ pub(crate) struct Search<'a> {
     score: usize,
     /// Digests of all candidates. None is tried twice, so passes cannot undo each other forever.
     tried: HashSet<String>,
+    /// The number of edits that were kept.
     accepted: usize,
     /// The runs that are left. An invalid candidate counts as one.
     budget: usize,
@@ -47,7 +53,7 @@ pub(crate) struct Search<'a> {
 }
 
 impl<'a> Search<'a> {
-    /// `start` must fail with its own seed.
+    /// Starts a search from `start`, which must fail with its own seed.
     pub(crate) fn new(
         start: Scenario,
         fails: &'a dyn Fn(&Scenario, u64) -> bool,
@@ -79,27 +85,36 @@ impl<'a> Search<'a> {
     /// Runs the best scenario again. Returns `None` after an interrupt.
     pub(crate) fn observe(&self, observer: &mut dyn Observer) -> Option<RunSummary> {
         let mut keep_going = |_| !self.is_exhausted();
-        let (spec, seed) = (self.spec(), self.best.seed());
+        let spec = self.spec();
+        let seed = self.best.seed();
         simulate(&spec, seed, None, observer, &mut keep_going).ok()?
     }
 
+    /// Whether the budget is used up, or the user has interrupted the search.
     pub(crate) fn is_exhausted(&self) -> bool {
         self.budget == 0 || self.stop.load(Ordering::Relaxed)
     }
 
+    /// Adds runs for the steps that follow the search.
     pub(crate) fn extend_budget(&mut self) {
         self.budget += LAST_RUNS_MAX;
     }
 
     /// Runs the passes until none of them changes the scenario.
     pub(crate) fn repeat(&mut self, passes: &[Pass]) {
-        let mut accepted_before = None;
-        while accepted_before.replace(self.accepted) != Some(self.accepted) {
-            passes.iter().for_each(|pass| pass(self));
+        loop {
+            let accepted_before = self.accepted;
+            for pass in passes {
+                pass(self);
+            }
+            if self.accepted == accepted_before {
+                return;
+            }
         }
     }
 
     /// Applies `edit` to the best file, and keeps the result if it is valid and still fails.
+    /// Returns whether the edit was kept.
     pub(crate) fn attempt_with(
         &mut self,
         margin: Margin,
@@ -108,15 +123,20 @@ impl<'a> Search<'a> {
         if self.is_exhausted() {
             return false;
         }
+
         let mut file = self.file().clone();
         edit(&mut file);
-        if file == *self.file()
-            || !file
-                .to_toml()
-                .is_ok_and(|text| self.tried.insert(digest(text.as_bytes())))
-        {
+        if file == *self.file() {
             return false;
         }
+        let Ok(text) = file.to_toml() else {
+            return false;
+        };
+        let is_new = self.tried.insert(digest(text.as_bytes()));
+        if !is_new {
+            return false;
+        }
+
         self.budget -= 1;
         let Ok(candidate) = self.best.with_file(file) else {
             return false;
@@ -124,6 +144,7 @@ impl<'a> Search<'a> {
         let Some(score) = self.score_of(&candidate, margin) else {
             return false;
         };
+
         self.best = candidate;
         self.score = score;
         self.accepted += 1;
@@ -140,15 +161,18 @@ impl<'a> Search<'a> {
     pub(crate) fn attempt_with_any_seed(&mut self, edit: impl Fn(&mut ScenarioFile)) -> bool {
         let mut edited = self.file().clone();
         edit(&mut edited);
+        if edited == *self.file() {
+            return false;
+        }
+
         let others = SEARCH_SEEDS.map(Some);
         let mut seeds = [edited.seed].into_iter().chain(others);
-        edited != *self.file()
-            && seeds.any(|seed| {
-                self.attempt(|file| {
-                    file.clone_from(&edited);
-                    file.seed = seed;
-                })
+        seeds.any(|seed| {
+            self.attempt(|file| {
+                file.clone_from(&edited);
+                file.seed = seed;
             })
+        })
     }
 
     /// Removes elements of a list of `length`, in ever shorter ranges (Zeller and Hildebrandt,
@@ -187,9 +211,13 @@ impl<'a> Search<'a> {
         if score < required || !(self.fails)(candidate, candidate.seed()) {
             return None;
         }
+
+        // The score counts down from its maximum, so that a hopeless candidate needs no further runs.
         for seed in SEARCH_SEEDS {
             self.budget = self.budget.saturating_sub(1);
-            score -= usize::from(!(self.fails)(candidate, seed));
+            if !(self.fails)(candidate, seed) {
+                score -= 1;
+            }
             if score < required {
                 return None;
             }

@@ -1,6 +1,7 @@
 //! Passes that shorten and round times.
 //!
-//! A step is a time at which a fault begins or ends.
+//! A *step* is a time at which a fault begins or ends. A time is *rounder* if it is a multiple of a larger *unit*.
+//! For example, a step at 23.417 s is tried at multiples of 10 s first, then of 5 s, then of 1 s, and so on.
 
 use isrlab_scenarios::file::{Fault, ScenarioFile};
 use isrlab_sim::engine::SimDuration;
@@ -11,6 +12,10 @@ use super::{Margin, Search};
 /// Round times are multiples of these, the roundest first.
 const UNITS_MS: [u64; 6] = [10_000, 5_000, 1_000, 100, 10, 1];
 
+/// The number of units, from the largest, by which [`widen`] tries to lengthen a gap. Each costs runs.
+const WIDENING_UNITS: usize = 3;
+
+/// The most time that [`add_slack`] adds. More would allow later failures, but make each run slower.
 const SLACK_MAX: SimDuration = SimDuration::from_secs(60);
 
 /// Lengthens the run until [`cut`]. So a change may delay the failure, and a cluster that only
@@ -26,14 +31,19 @@ pub(crate) fn cut(search: &mut Search<'_>) {
     let unit = units(search.file())[0];
     let current = search.best.duration();
     let last = steps(search.file()).pop().unwrap_or_default();
-    let counts = (1..8).chain((3..40).map(|power| 1 << power));
-    counts
-        .map(|count| round_down(last + unit / 2, unit) + unit * count)
-        .take_while(|&duration| duration < current + unit)
-        .any(|duration| {
-            duration == current
-                || search.attempt_with(Margin::Same, |file| file.duration = duration.into())
-        });
+    let rounded_last = round_down(last + unit / 2, unit);
+
+    // Add one unit at a time at first, and then double, so that a late failure takes few runs.
+    let counts = (1..8_u64).chain((3..40).map(|power| 1 << power));
+    for count in counts {
+        let duration = rounded_last + unit * count;
+        if duration == current || duration >= current + unit {
+            return;
+        }
+        if search.attempt_with(Margin::Same, |file| file.duration = duration.into()) {
+            return;
+        }
+    }
 }
 
 /// Ends each fault before as many other faults begin as possible, so that fewer faults overlap.
@@ -41,15 +51,23 @@ pub(crate) fn end_earlier(search: &mut Search<'_>) {
     for index in 0..search.file().faults.len() {
         let faults = search.file().faults.clone();
         let steps = steps(search.file());
-        let (at, end) = (faults[index].at.0, faults[index].end());
-        let mut gaps = steps.windows(2).filter(|gap| {
-            at <= gap[0] && Some(gap[1]) < end && faults.iter().any(|other| other.at.0 == gap[1])
-        });
-        gaps.any(|gap| {
-            let length = SimDuration::from_millis(((gap[0] + gap[1]) / 2 - at).as_millis());
-            length > SimDuration::ZERO
-                && search.attempt_with(Margin::Same, |file| file.faults[index].set_length(length))
-        });
+        let start = faults[index].at.0;
+        let end = faults[index].end();
+
+        for (&previous, &step) in steps.iter().tuple_windows() {
+            let is_within_fault = start <= previous && Some(step) < end;
+            if !is_within_fault || !faults.iter().any(|other| other.at.0 == step) {
+                continue;
+            }
+
+            // Another fault begins at `step`, so try to end in the gap before it.
+            let halfway = (previous + step) / 2;
+            let length = SimDuration::from_millis((halfway - start).as_millis());
+            let shorten = |file: &mut ScenarioFile| file.faults[index].set_length(length);
+            if length > SimDuration::ZERO && search.attempt_with(Margin::Same, shorten) {
+                break;
+            }
+        }
     }
 }
 
@@ -60,16 +78,40 @@ pub(crate) fn round_steps(search: &mut Search<'_>) {
     }
 }
 
+/// Tries to move one step, first with all later steps and then alone. Returns whether it moved.
 fn round_step(search: &mut Search<'_>, index: usize) -> bool {
     let steps = steps(search.file());
     let previous = steps[..index].last().copied().unwrap_or_default();
-    let (step, next) = (steps[index], steps.get(index + 1));
+    let step = steps[index];
+    let next = steps.get(index + 1);
+
+    for target in better_times(search.file(), previous, step) {
+        if search.attempt_with(Margin::Same, |file| shift(file, step, target)) {
+            return true;
+        }
+
+        let keeps_order = next.is_none_or(|&next| target < next);
+        let move_alone = |file: &mut ScenarioFile| {
+            for fault in &mut file.faults {
+                fault.map_times(|time| if time == step { target } else { time });
+            }
+        };
+        if keeps_order && search.attempt_with(Margin::Same, move_alone) {
+            return true;
+        }
+    }
+    false
+}
+
+/// Returns earlier or rounder times for `step`, in the order in which to try them. All are after the `previous` step.
+fn better_times(file: &ScenarioFile, previous: SimDuration, step: SimDuration) -> Vec<SimDuration> {
     // A move by a multiple of the largest unit keeps the phase of heartbeats and ISR checks.
-    let period = units(search.file())[0];
+    let period = units(file)[0];
     let in_phase = step - round_down(step - previous, period);
     let mut targets = vec![in_phase, in_phase + period];
     targets.retain(|&target| target < step);
-    for unit in units(search.file()) {
+
+    for unit in units(file) {
         let below = round_down(step, unit);
         let halfway = round_down((previous + step) / 2, unit);
         let earliest = round_down(previous, unit) + unit;
@@ -81,18 +123,10 @@ fn round_step(search: &mut Search<'_>, index: usize) -> bool {
         }
         targets.extend([earliest, halfway, below, below + unit]);
     }
+
     // Before the first fault, real brokers need time to start and to receive some records.
     targets.retain(|&target| target > previous && target >= period.min(step));
-    targets.into_iter().any(|target| {
-        let move_alone = |file: &mut ScenarioFile| {
-            for fault in &mut file.faults {
-                fault.map_times(|time| if time == step { target } else { time });
-            }
-        };
-        search.attempt_with(Margin::Same, |file| shift(file, step, target))
-            || next.is_none_or(|&next| target < next)
-                && search.attempt_with(Margin::Same, move_alone)
-    })
+    targets
 }
 
 /// Selects a duration of a fault.
@@ -116,30 +150,36 @@ pub(crate) fn round_lengths(search: &mut Search<'_>) {
     round_key(search, key, &UNITS_MS[2..]);
 }
 
+/// Rounds one duration of each fault down or up, to the largest of `units_ms` with which the scenario still fails.
 fn round_key(search: &mut Search<'_>, key: Key, units_ms: &[u64]) {
     for index in 0..search.file().faults.len() {
         let Some(&mut value) = key(&mut search.file().faults[index].clone()) else {
             continue;
         };
+
         let units = units_ms.iter().copied().map(SimDuration::from_millis);
-        units
+        let candidates = units
             .filter(|&unit| unit < value * 2)
             .take_while(|&unit| round_down(value, unit) != value)
-            .flat_map(|unit| [round_down(value, unit), round_down(value, unit) + unit])
-            .any(|rounded| {
-                search.attempt_with(Margin::Same, |file| {
-                    if let Some(value) = key(&mut file.faults[index]) {
-                        *value = rounded;
-                    }
-                })
+            .flat_map(|unit| [round_down(value, unit), round_down(value, unit) + unit]);
+
+        for rounded in candidates {
+            let is_accepted = search.attempt_with(Margin::Same, |file| {
+                if let Some(value) = key(&mut file.faults[index]) {
+                    *value = rounded;
+                }
             });
+            if is_accepted {
+                break;
+            }
+        }
     }
 }
 
 /// Lengthens the gaps between steps if the scenario then fails with more seeds.
 pub(crate) fn widen(search: &mut Search<'_>) {
     for index in 0..steps(search.file()).len() {
-        for unit in units(search.file()).into_iter().take(3) {
+        for unit in units(search.file()).into_iter().take(WIDENING_UNITS) {
             if !search.is_exhausted() {
                 let step = steps(search.file())[index];
                 search.attempt_with(Margin::Wider, |file| shift(file, step, step + unit));
@@ -169,7 +209,7 @@ fn steps(file: &ScenarioFile) -> Vec<SimDuration> {
     times.flatten().sorted().dedup().collect()
 }
 
-/// Returns the units that are small compared with the run; at least one.
+/// Returns the units up to a quarter of the run, the largest first; at least one.
 fn units(file: &ScenarioFile) -> Vec<SimDuration> {
     let largest_ms = (file.duration.0.as_millis() / 4).max(1);
     let fitting = UNITS_MS.into_iter().filter(|&unit| unit <= largest_ms);

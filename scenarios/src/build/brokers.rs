@@ -1,4 +1,7 @@
-//! `brokers = N`, `racks`, `[machine]` and the `[[broker]]` tables.
+//! Builds the brokers from `brokers = N`, `racks`, `[machine]` and the `[[broker]]` tables.
+//!
+//! Each broker starts with the simulator's defaults. `[machine]` changes them for all brokers, and a
+//! `[[broker]]` table for one. With `brokers = N`, the ids 1 to N exist even without a table.
 
 use std::collections::BTreeMap;
 
@@ -25,12 +28,12 @@ pub(super) fn build(file: &ScenarioFile, root: &Location) -> Result<Vec<BrokerSp
         }
         spec
     };
+
     let mut brokers = BTreeMap::new();
     for (table, at) in root.zip("broker", &file.brokers) {
         let id = table.id;
-        if let Some(count) = file
-            .broker_count
-            .filter(|count| !(1..=*count).contains(&id))
+        if let Some(count) = file.broker_count
+            && !(1..=count).contains(&id)
         {
             return at.refuse(
                 "id",
@@ -38,17 +41,18 @@ pub(super) fn build(file: &ScenarioFile, root: &Location) -> Result<Vec<BrokerSp
                 format!("an id from 1 to {count}, because brokers = {count}"),
             );
         }
-        if brokers
-            .insert(id, broker(table, at, with_defaults(id))?)
-            .is_some()
-        {
+
+        let spec = broker(table, at, with_defaults(id))?;
+        if brokers.contains_key(&id) {
             return at.refuse(
                 "id",
                 format!("is {id}, like that of another broker"),
                 "a unique id",
             );
         }
+        brokers.insert(id, spec);
     }
+
     for id in 1..=file.broker_count.unwrap_or(0) {
         brokers.entry(id).or_insert_with(|| with_defaults(id));
     }
@@ -57,11 +61,14 @@ pub(super) fn build(file: &ScenarioFile, root: &Location) -> Result<Vec<BrokerSp
             "the number of brokers, such as brokers = 3, or a [[broker]] table for each of them";
         return root.refuse("brokers", "is missing", accepted);
     }
+
     let mut brokers = Vec::from_iter(brokers.into_values());
     assign_racks(&mut brokers, &file.racks, root)?;
     Ok(brokers)
 }
 
+/// Deals out `racks` to the brokers in turn. A broker with a `broker.rack` keeps that rack.
+/// Afterwards either all brokers must have a rack, or none.
 fn assign_racks(
     brokers: &mut [BrokerSpec],
     racks: &[String],
@@ -74,19 +81,24 @@ fn assign_racks(
         let message = format!("has {} racks for {} brokers", racks.len(), brokers.len());
         return root.refuse("racks", message, "at most one rack for each broker");
     }
+
     for (broker, rack) in brokers.iter_mut().zip(racks.iter().cycle()) {
-        let own = broker.rack.get_or_insert_with(|| rack.clone());
-        if !racks.contains(own) {
-            let message = format!("lacks \"{own}\", the broker.rack of broker {}", broker.id);
+        let assigned = broker.rack.get_or_insert_with(|| rack.clone());
+        if !racks.contains(assigned) {
+            let message = format!(
+                "lacks \"{assigned}\", the broker.rack of broker {}",
+                broker.id
+            );
             return root.refuse("racks", message, "the racks of all brokers");
         }
     }
-    let with = brokers.iter().find(|it| it.rack.is_some());
-    let without = brokers.iter().find(|it| it.rack.is_none());
-    if let (Some(with), Some(without)) = (with, without) {
+
+    if let Some(with_rack) = brokers.iter().find(|broker| broker.rack.is_some())
+        && let Some(without_rack) = brokers.iter().find(|broker| broker.rack.is_none())
+    {
         let message = format!(
             "gives broker {} a rack, but not broker {}",
-            with.id, without.id
+            with_rack.id, without_rack.id
         );
         return root.refuse(
             "broker",
@@ -99,19 +111,20 @@ fn assign_racks(
 
 /// Applies the table's values to those in `machine`.
 fn apply_limits(machine: &mut MachineSpec, table: &Machine) {
-    let both = table.network_bandwidth;
+    let each_direction = table.network_bandwidth;
     set(
         &mut machine.inbound,
-        table.network_inbound.or(both).map(u64::from),
+        table.network_inbound.or(each_direction).map(u64::from),
     );
     set(
         &mut machine.outbound,
-        table.network_outbound.or(both).map(u64::from),
+        table.network_outbound.or(each_direction).map(u64::from),
     );
     set(&mut machine.disk, table.disk_throughput.map(u64::from));
     set(&mut machine.page_cache, table.page_cache);
 }
 
+/// Checks one `[[broker]]` table, and applies its values to `defaults`.
 fn broker(table: &Broker, at: &Location, defaults: BrokerSpec) -> Result<BrokerSpec, Problem> {
     check_order(
         table.fetches.as_deref().unwrap_or_default(),
@@ -139,6 +152,7 @@ fn broker(table: &Broker, at: &Location, defaults: BrokerSpec) -> Result<BrokerS
         rack: table.broker_rack.clone(),
         ..defaults
     };
+
     let machine = Machine {
         network_bandwidth: table.network_bandwidth,
         network_inbound: table.network_inbound,
@@ -147,6 +161,7 @@ fn broker(table: &Broker, at: &Location, defaults: BrokerSpec) -> Result<BrokerS
         page_cache: table.page_cache,
     };
     apply_limits(&mut spec.machine, &machine);
+
     set(&mut spec.service_time, table.service_time);
     set(&mut spec.io_threads, table.num_io_threads);
     set(&mut spec.first_fetch, table.first_fetch.map(Duration::time));

@@ -1,7 +1,10 @@
-//! The `[[producer]]` and `[[consumer]]` tables.
+//! Builds the clients from the `[[producer]]` and `[[consumer]]` tables.
 //!
 //! A `[[producer]]` table with `count = N` makes N copies of the producer, called clones.
 //! An arrival is the moment at which the application passes records to its producer.
+//!
+//! Producers are built in two steps. [`producers`] builds the part that is the same under every profile.
+//! [`producers_under`] adds the client settings, whose defaults depend on the Kafka version.
 
 use std::collections::HashSet;
 
@@ -10,7 +13,6 @@ use isrlab_sim::protocol::client::{ProducerSettings, Stickiness};
 use isrlab_sim::protocol::profile::ClientProfile;
 use isrlab_sim::protocol::{Acks, Profile};
 use isrlab_sim::spec::{self, ClientHost, ConsumerSpec, ProducerSpec};
-use itertools::Itertools;
 
 use super::{Blueprint, InputFiles, claim_name, clock, mirror, or_millis, set, settings, storage};
 use crate::diagnostic::Problem;
@@ -24,6 +26,13 @@ use crate::file::{
 const CONNECTIONS_MAX: usize = 1_000_000;
 /// Maximum number of pairs of a client and a partition that it writes or reads. Each pair has its own state.
 const CLIENT_PARTITIONS_MAX: u64 = 2_000_000;
+/// The highest `max.in.flight.requests.per.connection` that Kafka allows an idempotent producer.
+const IDEMPOTENT_IN_FLIGHT_MAX: u32 = 5;
+const NANOS_PER_SECOND: f64 = 1e9;
+
+// The defaults that `Arrivals` documents.
+const DEFAULT_PAUSE_EVERY_MS: u64 = 250;
+const DEFAULT_PAUSE_MEAN_MS: u64 = 30;
 
 /// Returns the name of the producer or, with `count`, the names of its clones: `p-0`, `p-1`, ….
 pub(super) fn producer_names(table: &Producer) -> Vec<String> {
@@ -50,20 +59,8 @@ pub(super) fn producers(
                 format!("at most {PRODUCERS_MAX} producers in all"),
             );
         }
-        if table.count.is_some() {
-            names.insert(table.name.clone());
-        }
-        let table_names = producer_names(table);
-        if let Some(name) = table_names
-            .iter()
-            .find(|name| !names.insert(name.to_string()))
-        {
-            return at.refuse(
-                "name",
-                format!("makes a second producer \"{name}\""),
-                "a unique name",
-            );
-        }
+
+        let table_names = claim_producer_names(&mut names, table, at)?;
         let template = producer(blueprint, table, at, inputs)?;
         let partitions = blueprint.topics[template.topic].partitions.len();
 
@@ -89,21 +86,49 @@ pub(super) fn producers(
             }
         }));
     }
-    let (count, brokers) = (producers.len(), blueprint.brokers.len());
-    if count * brokers > CONNECTIONS_MAX {
-        let message = format!(
-            "{count} producers and {brokers} brokers make {} connections",
-            count * brokers
-        );
-        return blueprint
-            .root
-            .refuse("producer", message, format!("at most {CONNECTIONS_MAX}"));
-    }
+
+    check_connections(blueprint, producers.len())?;
+    // Producers and consumers share one set of names.
     for (table, at) in blueprint.root.zip("consumer", &blueprint.file.consumers) {
         claim_name(&mut names, &table.name, "client", at)?;
     }
     check_client_partitions(blueprint, &producers)?;
     Ok(producers)
+}
+
+/// Returns the names of a table's producers, and adds them to `taken`, which must not have them yet.
+fn claim_producer_names(
+    taken: &mut HashSet<String>,
+    table: &Producer,
+    at: &Location,
+) -> Result<Vec<String>, Problem> {
+    // The name of the table stands for all its clones.
+    if table.count.is_some() {
+        taken.insert(table.name.clone());
+    }
+
+    let names = producer_names(table);
+    for name in &names {
+        let is_new = taken.insert(name.clone());
+        if !is_new {
+            let message = format!("makes a second producer \"{name}\"");
+            return at.refuse("name", message, "a unique name");
+        }
+    }
+    Ok(names)
+}
+
+/// Refuses a number of producers that needs more than [`CONNECTIONS_MAX`] connections.
+fn check_connections(blueprint: &Blueprint, producers: usize) -> Result<(), Problem> {
+    let brokers = blueprint.brokers.len();
+    let connections = producers * brokers;
+    if connections > CONNECTIONS_MAX {
+        let message =
+            format!("{producers} producers and {brokers} brokers make {connections} connections");
+        let accepted = format!("at most {CONNECTIONS_MAX}");
+        return blueprint.root.refuse("producer", message, accepted);
+    }
+    Ok(())
 }
 
 /// Refuses clients whose state for each partition would not fit into memory.
@@ -117,11 +142,13 @@ fn check_client_partitions(
         spec::Partitioner::RoundRobin | spec::Partitioner::Sticky(_) => partitions(producer.topic),
     });
     let written = written.sum::<u64>();
+
     let mut read = 0;
     for (table, at) in blueprint.root.zip("consumer", &blueprint.file.consumers) {
         let topic = blueprint.topic(table.topic.as_deref(), at, "topic")?;
         read += table.partition.map_or(partitions(topic), |_| 1);
     }
+
     if written + read <= CLIENT_PARTITIONS_MAX {
         return Ok(());
     }
@@ -132,6 +159,40 @@ fn check_client_partitions(
     )
 }
 
+/// Refuses a `[[producer]]` table whose keys contradict each other, or that does not say when to send.
+fn check_producer_keys(table: &Producer, at: &Location) -> Result<(), Problem> {
+    if table.partition == Some(Partitioner::ByClone) && table.count.is_none() {
+        let message = "is \"by-clone\", but there is no `count` of clones";
+        return at.refuse(
+            "partition",
+            message,
+            "the number of a partition, or \"round-robin\"",
+        );
+    }
+
+    at.require_one_of(
+        ["arrivals", "rate"],
+        "rate = \"100/s\", or a table `arrivals`",
+    )?;
+    if table.partition == Some(Partitioner::Sticky) && table.records_per_request.is_some() {
+        let message = "is \"sticky\", but `records.per.request` makes no batches";
+        return at.refuse("partition", message, "another partitioner, or `records`");
+    }
+
+    let is_librdkafka = table.client_library == Some(ClientLibrary::Librdkafka);
+    if is_librdkafka && table.client_version.is_some() {
+        let message = "is a version of the Java client, but `client.library` is \"librdkafka\"";
+        return at.refuse("client.version", message, "only one of these keys");
+    }
+    if !is_librdkafka && table.socket_timeout_ms.is_some() {
+        let message = "is a setting of librdkafka, but this is a Java producer";
+        let accepted = "`request.timeout.ms`, or `client.library` = \"librdkafka\"";
+        return at.refuse("socket.timeout.ms", message, accepted);
+    }
+    Ok(())
+}
+
+/// Converts one `[[producer]]` table to the template for its clones.
 fn producer(
     blueprint: &Blueprint,
     table: &Producer,
@@ -142,32 +203,9 @@ fn producer(
     if let Some(Partitioner::Fixed(number)) = table.partition {
         blueprint.partition(topic, Some(number), at, "partition")?;
     }
-    if table.partition == Some(Partitioner::ByClone) && table.count.is_none() {
-        let message = "is \"by-clone\", but there is no `count` of clones";
-        return at.refuse(
-            "partition",
-            message,
-            "the number of a partition, or \"round-robin\"",
-        );
-    }
-    at.require_one_of(
-        ["arrivals", "rate"],
-        "rate = \"100/s\", or a table `arrivals`",
-    )?;
-    if table.partition == Some(Partitioner::Sticky) && table.records_per_request.is_some() {
-        let message = "is \"sticky\", but `records.per.request` makes no batches";
-        return at.refuse("partition", message, "another partitioner, or `records`");
-    }
-    if table.client_library == Some(ClientLibrary::Librdkafka) && table.client_version.is_some() {
-        let message = "is a version of the Java client, but `client.library` is \"librdkafka\"";
-        return at.refuse("client.version", message, "only one of these keys");
-    }
-    if table.client_library != Some(ClientLibrary::Librdkafka) && table.socket_timeout_ms.is_some()
-    {
-        let message = "is a setting of librdkafka, but this is a Java producer";
-        let accepted = "`request.timeout.ms`, or `client.library` = \"librdkafka\"";
-        return at.refuse("socket.timeout.ms", message, accepted);
-    }
+    check_producer_keys(table, at)?;
+
+    // The arrivals are filled in below, because a rate in bytes depends on the size of the records.
     let mut spec = ProducerSpec::new(
         &table.name,
         topic,
@@ -178,6 +216,7 @@ fn producer(
         table.records_per_request.or(table.records),
     );
     set(&mut spec.record_bytes, table.record_bytes);
+
     let arrival_bytes = u64::from(spec.records_per_arrival) * u64::from(spec.record_bytes);
     spec.arrivals = match &table.arrivals {
         Some(table) => arrivals(
@@ -193,6 +232,7 @@ fn producer(
             until: None,
         },
     };
+
     set(&mut spec.timestamps.unit, table.timestamp_unit);
     set(&mut spec.timestamps.spacing, table.record_spacing);
     spec.host = ClientHost {
@@ -200,24 +240,33 @@ fn producer(
         bandwidth: table.network_bandwidth.map(Into::into),
     };
     spec.timestamps.clock = clock(table.clock_offset, table.clock_drift_ppm);
-    if let Some(mut records) = table.records_per_request {
-        if let spec::Arrivals::Recorded { arrivals } = &spec.arrivals {
-            records = arrivals
-                .iter()
-                .filter_map(|arrival| arrival.records)
-                .fold(records, u32::max);
-        }
-        let bytes = i64::from(records) * i64::from(spec.record_bytes);
-        if bytes > INT_MAX {
-            let message = format!("makes requests of {bytes} bytes");
-            return at.refuse(
-                "records.per.request",
-                message,
-                format!("at most {INT_MAX} bytes"),
-            );
-        }
+
+    if let Some(records) = table.records_per_request {
+        check_request_size(&spec, records, at)?;
     }
     Ok(spec)
+}
+
+/// Refuses a producer whose largest request exceeds [`INT_MAX`] bytes. `records` is `records.per.request`.
+fn check_request_size(spec: &ProducerSpec, mut records: u32, at: &Location) -> Result<(), Problem> {
+    // A recorded arrival can have its own number of records.
+    if let spec::Arrivals::Recorded { arrivals } = &spec.arrivals {
+        records = arrivals
+            .iter()
+            .filter_map(|arrival| arrival.records)
+            .fold(records, u32::max);
+    }
+
+    let bytes = i64::from(records) * i64::from(spec.record_bytes);
+    if bytes > INT_MAX {
+        let message = format!("makes requests of {bytes} bytes");
+        return at.refuse(
+            "records.per.request",
+            message,
+            format!("at most {INT_MAX} bytes"),
+        );
+    }
+    Ok(())
 }
 
 /// Returns the time between two events of `event_bytes` each, rounded to nanoseconds.
@@ -226,14 +275,20 @@ fn interval(
     event_bytes: u64,
     at: &Location,
 ) -> Result<Option<SimDuration>, Problem> {
-    let per_second = rate.map(|rate| rate.per_second(event_bytes));
-    if per_second.is_some_and(|per_second| per_second > 1e9) {
+    let Some(rate) = rate else {
+        return Ok(None);
+    };
+
+    let per_second = rate.per_second(event_bytes);
+    if per_second > NANOS_PER_SECOND {
         let message = format!("is more than one each nanosecond, in units of {event_bytes} bytes");
         return at.refuse("rate", message, "a lower rate, or larger records");
     }
-    Ok(per_second.map(|per_second| SimDuration::from_nanos((1e9 / per_second).round() as u64)))
+    let nanos = (NANOS_PER_SECOND / per_second).round();
+    Ok(Some(SimDuration::from_nanos(nanos as u64)))
 }
 
+/// Converts an `arrivals` table. The load lasts for `duration`, and each arrival has `arrival_bytes`.
 fn arrivals(
     table: &Arrivals,
     duration: SimDuration,
@@ -241,14 +296,17 @@ fn arrivals(
     at: &Location,
     inputs: &mut InputFiles,
 ) -> Result<spec::Arrivals, Problem> {
+    // The time between two arrivals comes from `rate`, or from the key that this kind has for it.
     let gap = |key| {
         at.require_one_of([key, "rate"], &format!("`{key}` or `rate`"))?;
         let of_rate = interval(table.rate, arrival_bytes, at)?;
         Ok::<_, Problem>(of_rate.unwrap_or(or_millis(table.interval.or(table.mean), 0)))
     };
+
     let first = table.first.unwrap_or_default();
     let start = table.start.unwrap_or_default().time();
     let until = table.until.map(Duration::time);
+
     Ok(match table.kind.unwrap_or_default() {
         ArrivalKind::Constant => spec::Arrivals::Constant {
             first: first.time(),
@@ -263,8 +321,8 @@ fn arrivals(
         ArrivalKind::Paused => spec::Arrivals::Paused {
             start,
             mean: gap("mean")?,
-            pause_every: or_millis(table.pause_every, 250),
-            pause_mean: or_millis(table.pause_mean, 30),
+            pause_every: or_millis(table.pause_every, DEFAULT_PAUSE_EVERY_MS),
+            pause_mean: or_millis(table.pause_mean, DEFAULT_PAUSE_MEAN_MS),
             until,
         },
         ArrivalKind::OnOff => {
@@ -308,8 +366,9 @@ pub(super) fn producers_under(
     let mut producers = blueprint.producers.clone();
     let mut remaining = &mut producers[..];
     for (table, at) in blueprint.root.zip("producer", &blueprint.file.producers) {
-        let clones;
-        (clones, remaining) = remaining.split_at_mut(table.count.unwrap_or(1));
+        let (clones, rest) = remaining.split_at_mut(table.count.unwrap_or(1));
+        remaining = rest;
+
         let mut client = match table.client_library {
             Some(ClientLibrary::Librdkafka) => ClientProfile::librdkafka(clones[0].record_bytes),
             Some(ClientLibrary::Java) | None => client_profile(table.client_version, profile),
@@ -318,31 +377,33 @@ pub(super) fn producers_under(
             &mut client.producer.socket_timeout,
             table
                 .socket_timeout_ms
-                .map(|it| SimDuration::from_millis(it.0)),
+                .map(|millis| SimDuration::from_millis(millis.0)),
         );
         client.producer.arrival_is_request = table.records_per_request.is_some();
         let settings = producer_settings("", &table.settings, client.producer, at)?;
-        let has_choice = blueprint.topics[clones[0].topic].partitions.len() > 1;
+
+        let has_several_partitions = blueprint.topics[clones[0].topic].partitions.len() > 1;
         let stickiness = match table.partition {
             Some(Partitioner::Sticky) => client.stickiness.or(Some(Stickiness::Batch)),
             None if !settings.arrival_is_request => client.stickiness,
             _ => None,
         };
-        let sticky = stickiness
-            .filter(|_| has_choice)
-            .map(spec::Partitioner::Sticky);
         for producer in clones {
             producer.settings = settings;
-            set(&mut producer.partitioner, sticky);
+            if has_several_partitions && let Some(stickiness) = stickiness {
+                producer.partitioner = spec::Partitioner::Sticky(stickiness);
+            }
         }
     }
-    let mirrors = blueprint.root.zip("mirror", &blueprint.file.mirrors);
-    let tasks = mirrors
-        .zip(&blueprint.lag.mirrors)
-        .flat_map(|(it, spec)| vec![it; spec.tasks as usize]);
-    for ((table, at), producer) in tasks.zip(remaining) {
-        let defaults = ClientProfile::of_mirror(profile).producer;
-        producer.settings = producer_settings(Mirror::PRODUCER, &table.settings, defaults, at)?;
+
+    // The remaining producers belong to the tasks of mirrors.
+    let mut of_tasks = remaining.iter_mut();
+    let tables = blueprint.root.zip("mirror", &blueprint.file.mirrors);
+    for ((table, at), mirror) in tables.zip(&blueprint.lag.mirrors) {
+        for producer in of_tasks.by_ref().take(mirror.tasks as usize) {
+            let defaults = ClientProfile::of_mirror(profile).producer;
+            producer.settings = producer_settings(Mirror::PRODUCER, &table.settings, defaults, at)?;
+        }
     }
     Ok(producers)
 }
@@ -362,19 +423,23 @@ fn producer_settings(
     let idempotence = given.get(&format!("{prefix}enable.idempotence"));
     // librdkafka lowers its default for an idempotent producer.
     if idempotence == Some(true) {
-        defaults.max_in_flight = defaults.max_in_flight.min(5);
+        defaults.max_in_flight = defaults.max_in_flight.min(IDEMPOTENT_IN_FLIGHT_MAX);
     }
     let mut settings = settings::apply_with_prefix(prefix, given, defaults, at)?;
+
     // These two defaults give way to the other settings.
     if idempotence.is_none() {
-        settings.enable_idempotence &=
-            settings.acks == Acks::All && settings.max_in_flight <= 5 && settings.retries > 0;
+        let allows_idempotence = settings.acks == Acks::All
+            && settings.max_in_flight <= IDEMPOTENT_IN_FLIGHT_MAX
+            && settings.retries > 0;
+        settings.enable_idempotence &= allows_idempotence;
     }
     if !at.has(&format!("{prefix}delivery.timeout.ms")) && !settings.rules.is_librdkafka {
         settings.delivery_timeout = settings
             .delivery_timeout
             .max(settings.linger + settings.request_timeout);
     }
+
     let batch = settings.batch_size;
     let memory = settings.buffer_memory;
     if u64::from(batch) > memory && !settings.arrival_is_request && !settings.rules.is_librdkafka {
@@ -384,8 +449,11 @@ fn producer_settings(
             format!("at least {batch}, the batch.size"),
         );
     }
+
     let message = |error| format!("has settings that Kafka's producer refuses: {error}");
-    settings.check().map_err(|it| at.problem(message(it)))?;
+    settings
+        .check()
+        .map_err(|error| at.problem(message(error)))?;
     Ok(settings)
 }
 
@@ -398,15 +466,7 @@ fn record_time(
 ) -> Result<SimDuration, Problem> {
     let mut record_bytes = 1;
     if let Some(Rate::Bytes(_)) = rate {
-        let of_file = &blueprint.producers[..blueprint.producers.len() - blueprint.lag.tasks()];
-        let writers = of_file.iter().filter(|producer| producer.topic == topic);
-        let table = &blueprint.file.topics[topic];
-        let stored = table.record_bytes.map(u32::from);
-        let mut sizes = writers.map(|producer| producer.record_bytes).chain(stored);
-        let first = sizes
-            .next()
-            .or(table.size.map(|_| storage::DEFAULT_RECORD_BYTES));
-        let Some(size) = first.filter(|&first| sizes.all(|size| size == first)) else {
+        let Some(size) = common_record_bytes(blueprint, topic) else {
             let message =
                 "is in bytes, but the topic and its producers have no common record.bytes";
             return at.refuse("rate", message, "records per second, such as \"5000/s\"");
@@ -416,36 +476,49 @@ fn record_time(
     Ok(interval(rate, record_bytes, at)?.unwrap_or_default())
 }
 
+/// Returns the size of a topic's records; `None` if nothing sets a size, or if the sizes differ.
+fn common_record_bytes(blueprint: &Blueprint, topic: usize) -> Option<u32> {
+    // The producers of mirrors come last, and do not count.
+    let of_file = &blueprint.producers[..blueprint.producers.len() - blueprint.lag.tasks()];
+    let writers = of_file.iter().filter(|producer| producer.topic == topic);
+    let table = &blueprint.file.topics[topic];
+    let stored = table.record_bytes.map(u32::from);
+    let mut sizes = writers.map(|producer| producer.record_bytes).chain(stored);
+
+    match sizes.next() {
+        Some(first) => sizes.all(|size| size == first).then_some(first),
+        None if table.size.is_some() => Some(storage::DEFAULT_RECORD_BYTES),
+        None => None,
+    }
+}
+
+/// Returns the consumers under a profile: first those of the file, and then those of mirrors.
 pub(super) fn consumers(
     blueprint: &Blueprint,
     profile: &Profile,
 ) -> Result<Vec<ConsumerSpec>, Problem> {
-    let consumers = blueprint
-        .root
-        .zip("consumer", &blueprint.file.consumers)
-        .map(|(table, at)| {
-            let mut client = client_profile(table.client_version, profile);
-            client.consumer = settings::apply(&table.settings, client.consumer, at)?;
-            let (topic, _) =
-                blueprint.topic_partition(table.topic.as_deref(), table.partition, at)?;
-            Ok(ConsumerSpec {
-                name: table.name.clone(),
-                topic,
-                partition: table.partition,
-                start: table.start.unwrap_or_default().time(),
-                record_time: record_time(blueprint, table.rate, topic, at)?,
-                client,
-                host: ClientHost {
-                    rack: blueprint.rack(table.client_rack.as_deref(), at.entry("client.rack"))?,
-                    bandwidth: table.network_bandwidth.map(Into::into),
-                },
-            })
+    let mut consumers = Vec::new();
+    for (table, at) in blueprint.root.zip("consumer", &blueprint.file.consumers) {
+        let mut client = client_profile(table.client_version, profile);
+        client.consumer = settings::apply(&table.settings, client.consumer, at)?;
+        let (topic, _) = blueprint.topic_partition(table.topic.as_deref(), table.partition, at)?;
+        consumers.push(ConsumerSpec {
+            name: table.name.clone(),
+            topic,
+            partition: table.partition,
+            start: table.start.unwrap_or_default().time(),
+            record_time: record_time(blueprint, table.rate, topic, at)?,
+            client,
+            host: ClientHost {
+                rack: blueprint.rack(table.client_rack.as_deref(), at.entry("client.rack"))?,
+                bandwidth: table.network_bandwidth.map(Into::into),
+            },
         });
-    let mirrors = blueprint
-        .root
-        .zip("mirror", &blueprint.file.mirrors)
-        .zip(&blueprint.lag.mirrors)
-        .map(|((table, at), spec)| mirror::consumers(table, spec, profile, at))
-        .flatten_ok();
-    consumers.chain(mirrors).collect()
+    }
+
+    let tables = blueprint.root.zip("mirror", &blueprint.file.mirrors);
+    for ((table, at), spec) in tables.zip(&blueprint.lag.mirrors) {
+        consumers.extend(mirror::consumers(table, spec, profile, at)?);
+    }
+    Ok(consumers)
 }

@@ -1,4 +1,17 @@
-//! The `[[expect]]` tables.
+//! Converts each `[[expect]]` table to an [`Expectation`], which [`crate::expect`] evaluates after a run.
+//!
+//! The keys of a table choose the type of its check:
+//!
+//! | keys | checks |
+//! | --- | --- |
+//! | `holds` | a condition on the metrics of the whole run |
+//! | `holds`, `at` | a condition on one *sample*, which is the state at one time |
+//! | `violates` | that the run violates a property or an invariant |
+//! | `violates`, `at` | that a partition violates a property at one time |
+//! | `events` | the ISR changes and elections of a partition |
+//!
+//! The key `of` names the *subject*, such as a partition or a *reader* (a mirror or a share group).
+//! An expectation is *dropped* if overrides have changed its built-in scenario. It then applies to no run.
 
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::Cause;
@@ -21,7 +34,7 @@ use crate::expect::{
 };
 use crate::expression::parse;
 use crate::expression::words;
-use crate::file::{Duration, Expect, PartitionChange, ScenarioFile};
+use crate::file::{Duration, Expect, ExpectedEvents, PartitionChange, ScenarioFile};
 use crate::suggest::{did_you_mean, excerpt};
 
 /// Where a scenario comes from. It decides which expectations apply.
@@ -29,7 +42,7 @@ use crate::suggest::{did_you_mean, excerpt};
 pub(crate) enum Origin<'a> {
     /// The expectations of a file apply to every run.
     File,
-    /// Those of a built-in scenario describe only its own runs.
+    /// The expectations of a built-in scenario describe only its own runs.
     BuiltIn {
         /// Whether overrides have changed the runs.
         is_changed: bool,
@@ -38,6 +51,7 @@ pub(crate) enum Origin<'a> {
     },
 }
 
+/// Returns the expectations in the order of the file.
 pub(super) fn build(
     blueprint: &Blueprint,
     origin: Origin<'_>,
@@ -52,11 +66,13 @@ pub(super) fn build(
             Some(compare.unwrap_or(&blueprint.listed).to_vec()),
         ),
     };
+
     let tables = blueprint.root.zip("expect", &blueprint.file.expectations);
     let expectations = tables.enumerate().map(|(index, (table, at))| {
         if table.that.trim().contains(['\n', '\r']) {
             return at.refuse("that", "has a line break", "a sentence on one line");
         }
+
         let builder = CheckBuilder {
             blueprint,
             table,
@@ -74,6 +90,7 @@ pub(super) fn build(
                 .transpose()?,
             subject: table.of.clone(),
             check: match builder.check() {
+                // An override may have removed something that a dropped expectation names.
                 Err(_) if is_dropped => Check::Dropped,
                 check => check?,
             },
@@ -94,6 +111,7 @@ pub(super) fn check_allowed(file: &ScenarioFile, root: &Location) -> Result<(), 
     Ok(())
 }
 
+/// Resolves the keys of one `[[expect]]` table.
 struct CheckBuilder<'a> {
     blueprint: &'a Blueprint,
     table: &'a Expect,
@@ -110,20 +128,20 @@ impl CheckBuilder<'_> {
             ..
         } = self.blueprint;
         let under = super::rules::profiles(&self.table.under, rules, self.at.entry("under"))?;
-        match under.iter().find(|profile| !compare.contains(profile)) {
-            Some(profile) if !root.entry("compare").span.is_override() => {
-                let names = compare.iter().map(Profile::name).join(", ");
-                let accepted = format!("a name in `compare`: {names}");
-                self.at.refuse(
-                    "under",
-                    format!("\"{}\" is not compared", profile.name()),
-                    accepted,
-                )
-            }
-            _ => Ok(Some(under).filter(|under| !under.is_empty())),
+
+        // If an override replaces `compare`, the file may name profiles that do not run.
+        if let Some(profile) = under.iter().find(|profile| !compare.contains(profile))
+            && !root.entry("compare").span.is_override()
+        {
+            let names = compare.iter().map(Profile::name).join(", ");
+            let accepted = format!("a name in `compare`: {names}");
+            let message = format!("\"{}\" is not compared", profile.name());
+            return self.at.refuse("under", message, accepted);
         }
+        Ok(if under.is_empty() { None } else { Some(under) })
     }
 
+    /// Parses the condition in `given`, which can name faults and metrics.
     fn given(&self, text: &str) -> Result<Condition<RunQuantity>, Problem> {
         let faults = self
             .blueprint
@@ -136,59 +154,49 @@ impl CheckBuilder<'_> {
                     RunQuantity::Fault(index),
                 )
             });
-        let is_plain = !text.contains("fault(\"") && !text.contains(['<', '>', '=']);
+
+        let is_bare_name = !text.contains("fault(\"") && !text.contains(['<', '>', '=']);
         with_help(
             condition(text, faults.chain(metric_names()), self.at.entry("given")),
-            is_plain.then(|| "write given = 'fault(\"NAME\")', or compare a metric".to_owned()),
+            is_bare_name.then(|| "write given = 'fault(\"NAME\")', or compare a metric".to_owned()),
         )
     }
 
+    /// Builds the type of check that the table's keys choose.
     fn check(&self) -> Result<Check, Problem> {
         let CheckBuilder { table, at, .. } = *self;
-        match (&table.holds, &table.violates, table.at) {
-            (Some(text), _, time) => {
-                self.allow_only(&["holds", "of", "at"])?;
-                time.map_or_else(|| self.metrics(text), |time| self.sample(text, time))
-            }
-            (_, Some(name), Some(time)) => {
-                self.allow_only(&["at", "violates", "of"])?;
-                let name = choose(
-                    name,
-                    PropertyHistory::NAMES,
-                    |name| name,
-                    at.entry("violates"),
-                )?;
-                let partition = self
-                    .blueprint
-                    .global_partition(self.partition(self.table.of.as_deref())?);
-                Ok(Check::ViolatesAt {
-                    name,
-                    partition,
-                    at: self.sample_time(time)?,
-                })
-            }
-            (_, Some(name), None) => self.violates(name),
-            _ if at.has("events") => {
-                self.allow_only(&["events", "of", "within"])?;
-                self.events()
-            }
-            _ => at.refuse(
-                "holds",
-                "is missing: the expectation checks nothing",
-                "`holds`, `events` or `violates`",
-            ),
+        if let Some(text) = &table.holds {
+            self.allow_only(&["holds", "of", "at"])?;
+            return match table.at {
+                Some(time) => self.sample(text, time),
+                None => self.metrics(text),
+            };
         }
+
+        if let Some(name) = &table.violates {
+            return match table.at {
+                Some(time) => self.violates_at(name, time),
+                None => self.violates(name),
+            };
+        }
+
+        if at.has("events") {
+            self.allow_only(&["events", "of", "within"])?;
+            return self.events();
+        }
+
+        at.refuse(
+            "holds",
+            "is missing: the expectation checks nothing",
+            "`holds`, `events` or `violates`",
+        )
     }
 
     /// Refuses the keys of other types of check. The first allowed key chose the type.
     fn allow_only(&self, allowed: &[&str]) -> Result<(), Problem> {
         let allowed = [allowed, &["that", "under", "given"]].concat();
-        match self
-            .at
-            .keys()
-            .into_iter()
-            .find(|key| !allowed.contains(key))
-        {
+        let keys = self.at.keys();
+        match keys.into_iter().find(|key| !allowed.contains(key)) {
             Some(key) => self.at.refuse(
                 key,
                 format!("cannot be combined with `{}`", allowed[0]),
@@ -198,27 +206,47 @@ impl CheckBuilder<'_> {
         }
     }
 
+    /// Builds the check that a partition violates the property `name` at `time`.
+    fn violates_at(&self, name: &str, time: Duration) -> Result<Check, Problem> {
+        self.allow_only(&["at", "violates", "of"])?;
+        let name = choose(
+            name,
+            PropertyHistory::NAMES,
+            |name| name,
+            self.at.entry("violates"),
+        )?;
+        let partition = self.partition(self.table.of.as_deref())?;
+        Ok(Check::ViolatesAt {
+            name,
+            partition: self.blueprint.global_partition(partition),
+            at: self.sample_time(time)?,
+        })
+    }
+
+    /// Builds the check that the run violates the invariant or property `name`.
     fn violates(&self, name: &str) -> Result<Check, Problem> {
         let invariants = || self.blueprint.file.invariant_names();
-        if invariants().any(|it| it == name) {
+        if invariants().any(|invariant| invariant == name) {
             self.allow_only(&["violates"])?;
             return Ok(Check::ViolatesInvariant(name.to_owned()));
         }
+
         self.allow_only(&["violates", "cause"])?;
         let guarantees = Property::ALL
             .iter()
             .copied()
-            .filter(|it| !it.is_self_check());
+            .filter(|property| !property.is_self_check());
         let property = choose(name, guarantees, Property::name, self.at.entry("violates"));
         let property = with_help(property, did_you_mean(name, invariants()))?;
         let cause = self
             .table
             .cause
             .as_ref()
-            .map(|it| choose(it, Cause::all(), Cause::name, self.at.entry("cause")));
+            .map(|cause| choose(cause, Cause::all(), Cause::name, self.at.entry("cause")));
         Ok(Check::Violates(property, cause.transpose()?))
     }
 
+    /// Parses the condition in `holds`, which can use `names`. An error shows `help`, if there is any.
     fn holds<Q: Quantity>(
         &self,
         text: &str,
@@ -234,6 +262,7 @@ impl CheckBuilder<'_> {
         )
     }
 
+    /// Builds the check of a condition on the metrics of the whole run.
     fn metrics(&self, text: &str) -> Result<Check, Problem> {
         let misplaced = words(text).find(|word| SampleQuantity::NAMES.contains(word));
         let help = misplaced.map(|name| format!("{name} needs a time in `at`"));
@@ -245,6 +274,7 @@ impl CheckBuilder<'_> {
                 "a lower limit that is not above the upper one",
             );
         }
+
         let of = self.table.of.as_deref();
         let subset = of
             .map(|of| self.subset(of, &condition.metrics()))
@@ -284,30 +314,36 @@ impl CheckBuilder<'_> {
             return self.at.refuse("of", message, accepted);
         }
 
-        // The results of a topic are those of its producers.
-        if let Subset::Topic { index, .. } = subset
-            && metrics
-                .iter()
-                .any(|metric| metric.needs != Component::Timestamps)
-        {
-            for mirror in &self.blueprint.lag.mirrors {
-                let targets = || mirror.partitions.iter().map(|&(_, (topic, _))| topic);
-                if targets().contains(&index) && !targets().all_equal() {
-                    let message = format!(
-                        "is one of several targets of mirror {}, whose records are counted together",
-                        mirror.name
-                    );
-                    return self
-                        .at
-                        .refuse("of", message, "a topic with a mirror of its own");
-                }
-            }
+        let needs_producers = metrics
+            .iter()
+            .any(|metric| metric.needs != Component::Timestamps);
+        if needs_producers && let Subset::Topic { index, .. } = subset {
+            self.check_has_own_producers(index)?;
         }
         Ok(subset)
     }
 
+    /// Refuses a topic that shares a mirror with other targets, because the results of a topic are those
+    /// of its producers. `index` is the index of the topic.
+    fn check_has_own_producers(&self, index: usize) -> Result<(), Problem> {
+        for mirror in &self.blueprint.lag.mirrors {
+            let targets = || mirror.partitions.iter().map(|&(_, (topic, _))| topic);
+            if targets().contains(&index) && !targets().all_equal() {
+                let message = format!(
+                    "is one of several targets of mirror {}, whose records are counted together",
+                    mirror.name
+                );
+                return self
+                    .at
+                    .refuse("of", message, "a topic with a mirror of its own");
+            }
+        }
+        Ok(())
+    }
+
     /// Returns the producer with this name, or all clones of the table with this name.
     fn producers(&self, name: &str) -> Result<Subset, Problem> {
+        // Each choice is a name, and the indexes of the producers that it stands for.
         let mut choices = Vec::new();
         let mut first = 0;
         for table in &self.blueprint.file.producers {
@@ -323,9 +359,11 @@ impl CheckBuilder<'_> {
 
         let names = choices.iter().map(|(name, _)| *name);
         let found = find("producer", name, names, self.at.entry("of"))?;
-        Ok(Subset::Producers(choices.swap_remove(found).1))
+        let (_, producers) = choices.swap_remove(found);
+        Ok(Subset::Producers(producers))
     }
 
+    /// Returns the records of the topic with this name.
     fn topic(&self, name: &str) -> Result<Subset, Problem> {
         let index = self.blueprint.topic(Some(name), self.at, "of")?;
         let first = self.blueprint.global_partition((index, 0)).0;
@@ -336,6 +374,7 @@ impl CheckBuilder<'_> {
         })
     }
 
+    /// Builds the check of a condition on the subject's sample at `time`.
     fn sample(&self, text: &str, time: Duration) -> Result<Check, Problem> {
         let subject = self.subject()?;
         if time.0.is_zero() && !matches!(subject, Subject::Partition { .. }) {
@@ -345,20 +384,24 @@ impl CheckBuilder<'_> {
             );
             return self.at.refuse("at", "is 0s", accepted);
         }
+
         let names = subject
             .quantities()
             .into_iter()
-            .map(|it| (it.to_string(), it));
+            .map(|quantity| (quantity.to_string(), quantity));
+
+        // These hints appear only if the condition does not parse.
         let misplaced = words(text).find_map(Metric::find);
-        let help = misplaced.map(|it| format!("{} is about the whole run; remove `at`", it.name));
-        let mut ids = text
-            .split('(')
-            .filter_map(|it| it.split_once(')')?.0.parse().ok());
+        let help =
+            misplaced.map(|metric| format!("{} is about the whole run; remove `at`", metric.name));
         let absent = match &subject {
-            Subject::Partition { brokers, .. } => ids.find(|id| !brokers.contains(id)),
+            Subject::Partition { brokers, .. } => {
+                broker_ids_in(text).find(|id| !brokers.contains(id))
+            }
             _ => None,
         };
         let absent = absent.map(|id: i32| format!("broker {id} has no replica of this partition"));
+
         let condition = self.holds(text, names, help.or(absent))?;
         Ok(Check::Sample(SampleCheck {
             subject,
@@ -367,61 +410,78 @@ impl CheckBuilder<'_> {
         }))
     }
 
+    /// Parses `of` as the subject of a sample. That is a partition such as `orders-0`, or a reader:
+    /// `mirror NAME` or `share-group NAME`, with an optional `by FORMULA` and an optional `on PARTITION`.
     fn subject(&self) -> Result<Subject, Problem> {
         let blueprint = self.blueprint;
-        let at = self.at.entry("of");
         let of = self.table.of.as_deref().unwrap_or_default();
         let (reader, partition) = match of.rsplit_once(" on ") {
             Some((reader, name)) => (reader, Some(self.partition(Some(name))?)),
             None => (of, None),
         };
-        let index = |reads: &dyn Fn(PartitionRef) -> bool| match partition {
-            Some(it) if !reads(it) => self.at.refuse(
-                "of",
-                "names another partition",
-                format!("one that {reader} reads"),
-            ),
-            _ => Ok(partition.map(|it| blueprint.global_partition(it))),
+
+        let mut parts = Vec::from_iter(reader.split_whitespace());
+        let mut formula_name = None;
+        if let [_, _, "by", name] = parts[..] {
+            formula_name = Some(name);
+            parts.truncate(2);
+        }
+        let (kind, name) = match parts[..] {
+            ["mirror", name] => (ReaderKind::Mirror, name),
+            ["share-group", name] => (ReaderKind::ShareGroup, name),
+            _ => return self.partition_subject(),
         };
-        let (mirrors, groups) = (&blueprint.lag.mirrors, &blueprint.lag.share_groups);
-        let subject = |kind, name: &str, by: &[&str], partition| {
-            let all = blueprint.lag.formulas(kind);
-            let formula = match by.last() {
-                Some(name) => choose(name, &all, Formula::name, at)?.clone(),
-                None => Formula::recommended(kind),
-            };
-            Ok(Subject::Reader {
-                kind,
-                name: name.to_owned(),
-                formula,
-                partition,
-            })
+
+        if !self.reads(kind, name, partition)? {
+            let accepted = format!("one that {reader} reads");
+            return self.at.refuse("of", "names another partition", accepted);
+        }
+
+        let formulas = blueprint.lag.formulas(kind);
+        let formula = match formula_name {
+            Some(name) => choose(name, &formulas, Formula::name, self.at.entry("of"))?.clone(),
+            None => Formula::recommended(kind),
         };
-        match &Vec::from_iter(reader.split_whitespace())[..] {
-            ["mirror", name, by @ ..] if matches!(by, [] | ["by", _]) => {
-                let mirror = &mirrors[find("mirror", name, mirrors.iter().map(|it| &it.name), at)?];
-                let partition = index(&|source| mirror.partitions.iter().any(|it| it.0 == source))?;
-                subject(ReaderKind::Mirror, name, by, partition)
+        Ok(Subject::Reader {
+            kind,
+            name: name.to_owned(),
+            formula,
+            partition: partition.map(|partition| blueprint.global_partition(partition)),
+        })
+    }
+
+    /// Whether the reader `name` reads `partition`; true without a partition. Fails if there is no such reader.
+    fn reads(
+        &self,
+        kind: ReaderKind,
+        name: &str,
+        partition: Option<PartitionRef>,
+    ) -> Result<bool, Problem> {
+        let lag = &self.blueprint.lag;
+        let at = self.at.entry("of");
+        match kind {
+            ReaderKind::Mirror => {
+                let names = lag.mirrors.iter().map(|mirror| &mirror.name);
+                let mirror = &lag.mirrors[find("mirror", name, names, at)?];
+                let mut sources = mirror.partitions.iter().map(|&(source, _)| source);
+                Ok(partition.is_none_or(|partition| sources.contains(&partition)))
             }
-            ["share-group", name, by @ ..] if matches!(by, [] | ["by", _]) => {
-                let names = groups.iter().map(|it| &it.name);
-                let topic = groups[find("share-group", name, names, at)?].topic;
-                subject(
-                    ReaderKind::ShareGroup,
-                    name,
-                    by,
-                    index(&|it| it.0 == topic)?,
-                )
-            }
-            _ => {
-                let partition = self.partition(self.table.of.as_deref())?;
-                let brokers = blueprint.replicas(partition, &blueprint.faults);
-                Ok(Subject::Partition {
-                    index: blueprint.global_partition(partition),
-                    brokers,
-                })
+            ReaderKind::ShareGroup => {
+                let names = lag.share_groups.iter().map(|group| &group.name);
+                let group = &lag.share_groups[find("share-group", name, names, at)?];
+                Ok(partition.is_none_or(|(topic, _)| topic == group.topic))
             }
         }
+    }
+
+    /// Returns the partition in `of` as the subject of a sample.
+    fn partition_subject(&self) -> Result<Subject, Problem> {
+        let blueprint = self.blueprint;
+        let partition = self.partition(self.table.of.as_deref())?;
+        Ok(Subject::Partition {
+            brokers: blueprint.replicas(partition, &blueprint.faults),
+            index: blueprint.global_partition(partition),
+        })
     }
 
     /// Returns the partition with this name from `of`, or the only one.
@@ -437,12 +497,13 @@ impl CheckBuilder<'_> {
             accepted +=
                 ", or \"mirror NAME\" or \"share-group NAME\" with an optional \"by FORMULA\"";
         }
+
         let Some(name) = name else {
             // If an override adds partitions, the expectation is still about the first one.
-            let count = blueprint.root.entry("topic").element(0).entry("partitions");
-            return if topics.len() == 1
-                && (topics[0].partitions.len() == 1 || count.span.is_override())
-            {
+            let count_at = blueprint.root.entry("topic").element(0).entry("partitions");
+            let means_first_partition =
+                topics[0].partitions.len() == 1 || count_at.span.is_override();
+            return if topics.len() == 1 && means_first_partition {
                 Ok((0, 0))
             } else {
                 at.refuse(
@@ -452,20 +513,17 @@ impl CheckBuilder<'_> {
                 )
             };
         };
-        match name
-            .rsplit_once('-')
-            .map(|(topic, number)| (topic, number.parse()))
+
+        if let Some((topic, number)) = name.rsplit_once('-')
+            && let Ok(number) = number.parse()
         {
-            Some((topic, Ok(number))) => blueprint.partition(
-                blueprint.topic(Some(topic), at, "of")?,
-                Some(number),
-                at,
-                "of",
-            ),
-            _ => at.refuse("of", format!("is \"{}\"", excerpt(name)), accepted),
+            let topic = blueprint.topic(Some(topic), at, "of")?;
+            return blueprint.partition(topic, Some(number), at, "of");
         }
+        at.refuse("of", format!("is \"{}\"", excerpt(name)), accepted)
     }
 
+    /// Checks that the run takes a sample at `time`, and returns that moment.
     fn sample_time(&self, time: Duration) -> Result<SimTime, Problem> {
         self.check_times(&[time], self.at)?;
         let every = self.blueprint.sample_every;
@@ -483,66 +541,84 @@ impl CheckBuilder<'_> {
     /// Checks that the times under the key `at` of a table are sorted and within the run.
     fn check_times(&self, times: &[Duration], table: &Location) -> Result<(), Problem> {
         let end = self.blueprint.end();
-        if let Some(Duration(late)) = times.iter().find(|it| it.0 > end) {
+        if let Some(Duration(late)) = times.iter().find(|time| time.0 > end) {
             let message = format!("has {late}, which is after the end of the run at {end}");
             return table.refuse("at", message, "times within the run");
         }
         check_order(times, PartialOrd::le, table.entry("at"))
     }
 
+    /// Builds the check of a partition's ISR changes and elections.
     fn events(&self) -> Result<Check, Problem> {
         let blueprint = self.blueprint;
         let partition = self.partition(self.table.of.as_deref())?;
         let replicas = blueprint.replicas(partition, &blueprint.faults);
-        let series = self
-            .at
-            .zip("events", &self.table.events)
-            .map(|(events, at)| {
-                at.forbid_both(["leaders", "broker"])?;
-                events
-                    .broker
-                    .map_or(Ok(()), |id| check_replica(id, &replicas, at, "broker"))?;
-                self.check_times(events.at.as_deref().unwrap_or_default(), at)?;
-                match (
-                    events.change == PartitionChange::Election,
-                    &events.leaders,
-                    &events.at,
-                ) {
-                    (_, None, None) => {
-                        at.refuse("at", "is missing", "all times of the change; [] for never")
-                    }
-                    (false, Some(_), _) => {
-                        at.refuse("leaders", "is only for elections", "`at` and `broker`")
-                    }
-                    (false, ..) if replicas.len() == 1 => Err(at.problem(
-                        "is about the ISR of a partition with one replica, which never changes",
-                    )),
-                    _ => Ok(Series::new(events.clone(), replicas[0])),
-                }
-            });
+
+        let mut series = Vec::new();
+        for (events, at) in self.at.zip("events", &self.table.events) {
+            series.push(self.series(events, &replicas, at)?);
+        }
         Ok(Check::Events(EventCheck {
             partition: blueprint.global_partition(partition),
             within: self.table.within.unwrap_or_default().0,
-            series: series.collect::<Result<_, _>>()?,
+            series,
         }))
+    }
+
+    /// Checks one element of `events`. `replicas` has the partition's brokers, beginning with its first leader.
+    fn series(
+        &self,
+        events: &ExpectedEvents,
+        replicas: &[i32],
+        at: &Location,
+    ) -> Result<Series, Problem> {
+        at.forbid_both(["leaders", "broker"])?;
+        if let Some(id) = events.broker {
+            check_replica(id, replicas, at, "broker")?;
+        }
+        self.check_times(events.at.as_deref().unwrap_or_default(), at)?;
+        if events.leaders.is_none() && events.at.is_none() {
+            return at.refuse("at", "is missing", "all times of the change; [] for never");
+        }
+
+        let is_about_isr = events.change != PartitionChange::Election;
+        if is_about_isr && events.leaders.is_some() {
+            return at.refuse("leaders", "is only for elections", "`at` and `broker`");
+        }
+        if is_about_isr && replicas.len() == 1 {
+            let message = "is about the ISR of a partition with one replica, which never changes";
+            return Err(at.problem(message));
+        }
+        Ok(Series::new(events.clone(), replicas[0]))
     }
 }
 
+/// Returns the broker ids that a condition has in parentheses, such as the 2 of `in_isr(2)`.
+fn broker_ids_in(text: &str) -> impl Iterator<Item = i32> {
+    text.split('(').filter_map(|rest| {
+        let (argument, _) = rest.split_once(')')?;
+        argument.parse().ok()
+    })
+}
+
+/// Returns each metric with its name in conditions.
 fn metric_names() -> impl Iterator<Item = (String, RunQuantity)> {
     METRICS
         .iter()
-        .map(|it| (it.name.to_owned(), RunQuantity::Metric(it)))
+        .map(|metric| (metric.name.to_owned(), RunQuantity::Metric(metric)))
 }
 
+/// Parses a condition, which must read at least one of the quantities in `names`.
 fn condition<Q: Quantity>(
     text: &str,
     names: impl Iterator<Item = (String, Q)>,
     at: &Location,
 ) -> Result<Condition<Q>, Problem> {
     let names = names
-        .map(|(name, it)| (name, Expression::Quantity(it)))
+        .map(|(name, quantity)| (name, Expression::Quantity(quantity)))
         .collect();
     let expression = parse(text, Unit::Condition, &names, at)?;
+
     if expression.quantities().next().is_none() {
         return Err(at
             .problem("does not depend on the run")
@@ -569,9 +645,10 @@ fn choose<'a, T: Copy>(
 ) -> Result<T, Problem> {
     let choices = Vec::from_iter(choices);
     let names = choices.iter().copied().map(name_of);
-    if let Some(index) = names.clone().position(|it| it == name) {
+    if let Some(index) = names.clone().position(|candidate| candidate == name) {
         return Ok(choices[index]);
     }
+
     let problem = at.problem(format!("\"{}\" is not known here", excerpt(name)));
     Err(problem
         .accepted(names.clone().join(", "))

@@ -1,7 +1,12 @@
-//! The `[[fault]]` tables.
+//! Converts each `[[fault]]` table to a [`FaultSpec`].
+//!
+//! A fault has a *schedule*, which says when it happens, and an *effect*, which says what it does.
+//! Several kinds of fault share one effect: `crash`, `power-loss` and `shutdown` all stop a broker.
+//! The *target* is the broker or brokers that a fault affects.
 
 use std::collections::HashSet;
 
+use isrlab_sim::engine::SimDuration;
 use isrlab_sim::spec::{
     self, BrokerFault, Command, Device, Effect, FaultSpec, Impairment, LinkSet, ManualElection,
     MirrorStop, PartitionAction, Restart, Schedule, Stop, Target, ThrottleSide, Trigger,
@@ -18,6 +23,11 @@ use crate::file::{
     BrokerRef, Duration, FailoverCause, Fault, FaultKind, ListedBroker, Node, Packets,
 };
 
+// The defaults that `Fault` documents.
+const DEFAULT_UNFLUSHED_MS: u64 = 30_000;
+const DEFAULT_LOSS_ONE_IN: u32 = 100;
+
+/// Returns the faults in the order of the file.
 pub(super) fn build(
     blueprint: &Blueprint,
     inputs: &mut InputFiles,
@@ -39,21 +49,25 @@ pub(super) fn build(
         builder.check_times(&fault)?;
         faults.push(fault);
     }
+
     // A reassignment anywhere in the file can give the named broker its replica.
     for (fault, at) in blueprint.root.zip("fault", &faults) {
-        let (id, partition, key) = match fault.effect {
-            Effect::Admin(Command::PreferLeader(partition, id)) => (id, partition, "leader"),
+        let check = |id, partition, key| {
+            check_replica(id, &blueprint.replicas(partition, &faults), at, key)
+        };
+        match fault.effect {
+            Effect::Admin(Command::PreferLeader(partition, id)) => check(id, partition, "leader")?,
             Effect::Brokers(
                 Target::One(spec::BrokerRef::Id(id)),
                 BrokerFault::FetcherStall(partition, _),
-            ) => (id, partition, "broker"),
-            _ => continue,
-        };
-        check_replica(id, &blueprint.replicas(partition, &faults), at, key)?;
+            ) => check(id, partition, "broker")?,
+            _ => {}
+        }
     }
     Ok(faults)
 }
 
+/// Resolves the keys of one `[[fault]]` table.
 struct FaultBuilder<'a> {
     blueprint: &'a Blueprint,
     table: &'a Fault,
@@ -70,103 +84,68 @@ impl FaultBuilder<'_> {
             table,
             at,
         } = *self;
-        for (key, id) in [
-            ("leader", table.leader),
-            ("follower", table.follower),
-            ("client.broker", table.client_broker),
-        ] {
-            blueprint.check_brokers(id.as_slice(), at.entry(key))?;
-        }
+        self.check_broker_ids()?;
         let target = self.target()?;
-        let named = || self.required("broker", target.clone());
-        let all = || Target::List(blueprint.brokers.iter().map(|it| it.id).collect());
-        let length = || self.required("for", table.length).map(|it| it.0);
-        let extra = || self.required("extra", table.extra).map(|it| it.0);
+
+        // These are closures, because a missing key is an error only for the kinds that read it.
+        let named_brokers = || self.required("broker", target.clone());
         let partition = || blueprint.topic_partition(table.topic.as_deref(), table.partition, at);
-        let restart_after = table.restart_after.map(|it| it.0);
-        let brokers = |fault| Ok(Effect::Brokers(named()?, fault));
-        let stop = |how| brokers(BrokerFault::Stop(how, restart_after));
+
+        // Each of these builds an effect that several kinds share.
+        let on_brokers = |fault| Ok(Effect::Brokers(named_brokers()?, fault));
+        let stop = |how| on_brokers(BrokerFault::Stop(how, self.restart_after()));
         let admin = |command| Ok(Effect::Admin(command));
-        let action = |action| Ok(Effect::Partition(partition()?, action));
-        let connections = |how| {
-            let links = LinkSet::Connections(self.client()?, target.clone());
-            Ok(Effect::Links(links, how, length()?))
-        };
-        let mirror = |how| {
-            let names = blueprint.file.mirrors.iter().map(|it| &it.name);
-            let index = find_or_only("mirror", table.mirror.as_deref(), names, at, "mirror")?;
-            Ok(Effect::Mirror(
-                index,
-                how,
-                restart_after.unwrap_or_default(),
-            ))
-        };
-        let share_writes = |how| {
-            let names = blueprint.file.share_groups.iter().map(|it| &it.name);
-            let name = table.share_group.as_deref();
-            let index = find_or_only("share-group", name, names, at, "share-group")?;
-            Ok(Effect::ShareWrites(index, how, length()?))
-        };
-        let restart = Restart {
-            crashes: table.crash.unwrap_or(false),
-            replaces_disk: table.kind == BrokerReplacement,
-            after: restart_after.unwrap_or_default(),
-            wait: table.wait.unwrap_or_default(),
-        };
+        let on_partition = |action| Ok(Effect::Partition(partition()?, action));
+
         match table.kind {
-            Pause => brokers(BrokerFault::Pause(length()?)),
+            // Brokers.
+            Pause => on_brokers(BrokerFault::Pause(self.length()?)),
             Crash => stop(Stop::Crash),
-            PowerLoss => stop(Stop::PowerLoss(or_millis(table.unflushed, 30_000))),
+            PowerLoss => {
+                let unflushed = or_millis(table.unflushed, DEFAULT_UNFLUSHED_MS);
+                stop(Stop::PowerLoss(unflushed))
+            }
             DiskLoss => stop(Stop::DiskLoss),
             Shutdown => stop(Stop::Shutdown),
-            SlowDisk => {
-                let accepted = "`extra` time for each request, or a `disk.throughput`";
-                at.require_one_of(["extra", "disk.throughput"], accepted)?;
-                brokers(match table.disk_throughput {
-                    Some(limit) => BrokerFault::Limit(Device::Disk, limit.into(), length()?),
-                    None => BrokerFault::DiskDelay {
-                        extra: extra()?,
-                        length: length()?,
-                    },
-                })
-            }
-            SlowNetwork => {
-                let limit = self.required("network.bandwidth", table.network_bandwidth)?;
-                brokers(BrokerFault::Limit(Device::Card, limit.into(), length()?))
-            }
-            MetadataDelay => brokers(BrokerFault::MetadataDelay(length()?)),
-            FetcherStall => brokers(BrokerFault::FetcherStall(partition()?, length().ok())),
-            LagTimeout => brokers(BrokerFault::LagTimeout(
+            SlowDisk => on_brokers(self.slow_disk()?),
+            SlowNetwork => on_brokers(self.slow_network()?),
+            MetadataDelay => on_brokers(BrokerFault::MetadataDelay(self.length()?)),
+            FetcherStall => on_brokers(BrokerFault::FetcherStall(partition()?, self.length().ok())),
+            LagTimeout => on_brokers(BrokerFault::LagTimeout(
                 self.required("follower", table.follower)?,
             )),
-            DeleteCheckpoints => brokers(BrokerFault::DeleteCheckpoints),
-            MetadataRefresh => brokers(BrokerFault::MetadataRefresh),
-            SessionExpiry => brokers(BrokerFault::SessionExpiry),
-            Heartbeat => brokers(BrokerFault::Heartbeat),
+            DeleteCheckpoints => on_brokers(BrokerFault::DeleteCheckpoints),
+            MetadataRefresh => on_brokers(BrokerFault::MetadataRefresh),
+            SessionExpiry => on_brokers(BrokerFault::SessionExpiry),
+            Heartbeat => on_brokers(BrokerFault::Heartbeat),
             ThrottleChange => Ok(Effect::Brokers(
-                target.unwrap_or_else(all),
+                self.or_all_brokers(target),
                 BrokerFault::Throttle(self.throttle_rates()?),
             )),
-            RollingRestart => Ok(Effect::Restarts(target.unwrap_or_else(all), restart)),
-            BrokerReplacement => Ok(Effect::Restarts(named()?, restart)),
-            Partition => {
-                let how = match blueprint.file.partition_packets {
-                    Some(Packets::Held) => Impairment::Stall,
-                    Some(Packets::Dropped) | None => Impairment::Drop,
-                };
-                Ok(Effect::Links(self.sides()?, how, length()?))
+            RollingRestart => Ok(Effect::Restarts(
+                self.or_all_brokers(target),
+                self.restart(),
+            )),
+            BrokerReplacement => Ok(Effect::Restarts(named_brokers()?, self.restart())),
+
+            // The network.
+            Partition => self.network_partition(),
+            LinkStall => self.on_connections(target, Impairment::Stall),
+            LinkDelay => self.on_connections(target, Impairment::Delay(self.extra()?)),
+            LinkLoss => {
+                let one_in = table.one_in.unwrap_or(DEFAULT_LOSS_ONE_IN);
+                self.on_connections(target, Impairment::Loss(one_in))
             }
-            LinkStall => connections(Impairment::Stall),
-            LinkDelay => connections(Impairment::Delay(extra()?)),
-            LinkLoss => connections(Impairment::Loss(table.one_in.unwrap_or(100))),
             Hold => Ok(Effect::Hold(
                 self.broker()?,
                 self.required("message", table.message)?,
-                length()?,
+                self.length()?,
             )),
+
+            // The controller, and commands about partitions.
             ControllerFailover => Ok(Effect::Controller(
                 table.how.unwrap_or(FailoverCause::Crash),
-                length()?,
+                self.length()?,
             )),
             Election => admin(Command::PreferLeader(
                 partition()?,
@@ -178,21 +157,123 @@ impl FaultBuilder<'_> {
                 blueprint, table, at, earlier, inputs,
             )?)),
             CancelReassignment => admin(Command::CancelReassignment(partition()?)),
-            MinIsrChange => admin(Command::SetMinIsr(
-                partition()?.0,
-                self.required("min.insync.replicas", table.min_insync_replicas)?,
-            )),
-            DeleteRecords => action(PartitionAction::DeleteRecords),
-            OffloadRecords => action(PartitionAction::OffloadRecords),
-            EmptyIsrChange => action(PartitionAction::EmptyIsrChange),
-            MirrorRestart => mirror(MirrorStop::Graceful),
-            MirrorCrash => mirror(MirrorStop::Crash),
-            ShareWriteFails => share_writes(WriteFault::Fails),
-            ShareWriteResponseLost => share_writes(WriteFault::ResponseLost),
-            ShareWriteLate => share_writes(WriteFault::Late(extra()?)),
+            MinIsrChange => {
+                let (topic, _) = partition()?;
+                let minimum = self.required("min.insync.replicas", table.min_insync_replicas)?;
+                admin(Command::SetMinIsr(topic, minimum))
+            }
+            DeleteRecords => on_partition(PartitionAction::DeleteRecords),
+            OffloadRecords => on_partition(PartitionAction::OffloadRecords),
+            EmptyIsrChange => on_partition(PartitionAction::EmptyIsrChange),
+
+            // Mirrors and share groups.
+            MirrorRestart => self.on_mirror(MirrorStop::Graceful),
+            MirrorCrash => self.on_mirror(MirrorStop::Crash),
+            ShareWriteFails => self.on_share_writes(WriteFault::Fails),
+            ShareWriteResponseLost => self.on_share_writes(WriteFault::ResponseLost),
+            ShareWriteLate => self.on_share_writes(WriteFault::Late(self.extra()?)),
         }
     }
 
+    /// Checks that the brokers in the keys with a single id exist.
+    fn check_broker_ids(&self) -> Result<(), Problem> {
+        for (key, id) in [
+            ("leader", self.table.leader),
+            ("follower", self.table.follower),
+            ("client.broker", self.table.client_broker),
+        ] {
+            self.blueprint
+                .check_brokers(id.as_slice(), self.at.entry(key))?;
+        }
+        Ok(())
+    }
+
+    fn slow_disk(&self) -> Result<BrokerFault, Problem> {
+        let accepted = "`extra` time for each request, or a `disk.throughput`";
+        self.at
+            .require_one_of(["extra", "disk.throughput"], accepted)?;
+        Ok(match self.table.disk_throughput {
+            Some(limit) => BrokerFault::Limit(Device::Disk, limit.into(), self.length()?),
+            None => BrokerFault::DiskDelay {
+                extra: self.extra()?,
+                length: self.length()?,
+            },
+        })
+    }
+
+    fn slow_network(&self) -> Result<BrokerFault, Problem> {
+        let limit = self.required("network.bandwidth", self.table.network_bandwidth)?;
+        Ok(BrokerFault::Limit(
+            Device::Card,
+            limit.into(),
+            self.length()?,
+        ))
+    }
+
+    /// Returns how the operator restarts each broker in a rolling restart or a replacement.
+    fn restart(&self) -> Restart {
+        Restart {
+            crashes: self.table.crash.unwrap_or(false),
+            replaces_disk: self.table.kind == FaultKind::BrokerReplacement,
+            after: self.restart_after().unwrap_or_default(),
+            wait: self.table.wait.unwrap_or_default(),
+        }
+    }
+
+    fn network_partition(&self) -> Result<Effect, Problem> {
+        let how = match self.blueprint.file.partition_packets {
+            Some(Packets::Held) => Impairment::Stall,
+            Some(Packets::Dropped) | None => Impairment::Drop,
+        };
+        Ok(Effect::Links(self.sides()?, how, self.length()?))
+    }
+
+    /// Returns an effect on the connections from the table's client to `target`, or else to any broker.
+    fn on_connections(&self, target: Option<Target>, how: Impairment) -> Result<Effect, Problem> {
+        let links = LinkSet::Connections(self.client()?, target);
+        Ok(Effect::Links(links, how, self.length()?))
+    }
+
+    /// Returns an effect that stops the mirror that the table names, or the only one.
+    fn on_mirror(&self, how: MirrorStop) -> Result<Effect, Problem> {
+        let mirrors = &self.blueprint.file.mirrors;
+        let names = mirrors.iter().map(|mirror| &mirror.name);
+        let name = self.table.mirror.as_deref();
+        let index = find_or_only("mirror", name, names, self.at, "mirror")?;
+        let restart_after = self.restart_after().unwrap_or_default();
+        Ok(Effect::Mirror(index, how, restart_after))
+    }
+
+    /// Returns an effect on the writes of the share group that the table names, or of the only one.
+    fn on_share_writes(&self, how: WriteFault) -> Result<Effect, Problem> {
+        let groups = &self.blueprint.file.share_groups;
+        let names = groups.iter().map(|group| &group.name);
+        let name = self.table.share_group.as_deref();
+        let index = find_or_only("share-group", name, names, self.at, "share-group")?;
+        Ok(Effect::ShareWrites(index, how, self.length()?))
+    }
+
+    /// Returns `target`, or all brokers if the table names none.
+    fn or_all_brokers(&self, target: Option<Target>) -> Target {
+        let ids = self.blueprint.brokers.iter().map(|broker| broker.id);
+        target.unwrap_or_else(|| Target::List(ids.collect()))
+    }
+
+    /// Returns the value of `for`, which the table must have.
+    fn length(&self) -> Result<SimDuration, Problem> {
+        self.required("for", self.table.length).map(Into::into)
+    }
+
+    /// Returns the value of `extra`, which the table must have.
+    fn extra(&self) -> Result<SimDuration, Problem> {
+        self.required("extra", self.table.extra).map(Into::into)
+    }
+
+    fn restart_after(&self) -> Option<SimDuration> {
+        self.table.restart_after.map(Into::into)
+    }
+
+    /// Returns the `value` of `key`, or refuses the table if it has none.
     fn required<T>(&self, key: &str, value: Option<T>) -> Result<T, Problem> {
         value.map_or_else(|| self.at.refuse(key, "is missing or empty", "a value"), Ok)
     }
@@ -211,6 +292,7 @@ impl FaultBuilder<'_> {
         })
     }
 
+    /// Returns the new rate of each side that changes, in bytes per second. `None` removes the throttle.
     fn throttle_rates(&self) -> Result<Vec<(ThrottleSide, Option<u64>)>, Problem> {
         let given = [
             self.table.leader_throttled_rate,
@@ -224,6 +306,7 @@ impl FaultBuilder<'_> {
                 accepted,
             );
         }
+
         let sides = ThrottleSide::ALL.into_iter().zip(given);
         Ok(sides
             .filter_map(|(side, rate)| Some((side, rate?.0)))
@@ -239,6 +322,7 @@ impl FaultBuilder<'_> {
                 "`delay` together with `after`",
             );
         }
+
         let delay = or_millis(delay, 0);
         Ok(Schedule {
             at: self.table.at.time(),
@@ -267,6 +351,7 @@ impl FaultBuilder<'_> {
             }
         }
         at.forbid_both(["brokers", "rack"])?;
+
         if let Some(rack) = &table.rack {
             let ids = blueprint.brokers_in(rack, at.entry("rack"))?;
             return Ok(Some(Target::List(ids)));
@@ -274,17 +359,19 @@ impl FaultBuilder<'_> {
         if table.brokers.is_empty() {
             return Ok(self.broker()?.map(Target::One));
         }
+
         let mut ids = Vec::new();
         for listed in &table.brokers {
             match *listed {
                 ListedBroker::Id(id) => ids.push(id),
-                ListedBroker::All => ids.extend(blueprint.brokers.iter().map(|it| it.id)),
+                ListedBroker::All => ids.extend(blueprint.brokers.iter().map(|broker| broker.id)),
             }
         }
         blueprint.check_assignment(&ids, at.entry("brokers"))?;
         Ok(Some(Target::List(ids)))
     }
 
+    /// Resolves the key `broker`; `None` if it is absent.
     fn broker(&self) -> Result<Option<spec::BrokerRef>, Problem> {
         let at = self.at.entry("broker");
         match self.table.broker {
@@ -302,6 +389,7 @@ impl FaultBuilder<'_> {
                 "is \"subject\", but the fault follows no event",
                 "\"subject\" together with `after`",
             ),
+
             Some(BrokerRef::Subject) => Ok(Some(spec::BrokerRef::Subject)),
             Some(BrokerRef::Id(id)) => self
                 .blueprint
@@ -321,6 +409,7 @@ impl FaultBuilder<'_> {
         }
     }
 
+    /// Resolves `client.broker` or `client.producer` to one node; `None` stands for any client.
     fn client(&self) -> Result<Option<spec::Node>, Problem> {
         let FaultBuilder {
             blueprint,
@@ -328,17 +417,19 @@ impl FaultBuilder<'_> {
             at,
         } = *self;
         at.forbid_both(["client.broker", "client.producer"])?;
-        if let Some(name) = &table.client_producer
-            && let clones @ [first, _, ..] =
-                &blueprint.clients_named(name, at.entry("client.producer"))?[..]
-        {
-            let message = format!("\"{name}\" has {} clones", clones.len());
-            return at.refuse(
-                "client.producer",
-                message,
-                format!("one clone, such as \"{first}\""),
-            );
+
+        if let Some(name) = &table.client_producer {
+            let clones = blueprint.clients_named(name, at.entry("client.producer"))?;
+            if let [first, _, ..] = &clones[..] {
+                let message = format!("\"{name}\" has {} clones", clones.len());
+                return at.refuse(
+                    "client.producer",
+                    message,
+                    format!("one clone, such as \"{first}\""),
+                );
+            }
         }
+
         let producer = table.client_producer.clone().map(spec::Node::Client);
         Ok(table.client_broker.map(spec::Node::Broker).or(producer))
     }
@@ -356,11 +447,17 @@ impl FaultBuilder<'_> {
                 Node::Rack(rack) => {
                     let ids = self.blueprint.brokers_in(rack, at)?;
                     resolved.extend(ids.into_iter().map(spec::Node::Broker));
-                    let producers = producers.iter().map(|it| (&it.name, &it.host.rack));
-                    let consumers = file.consumers.iter().map(|it| (&it.name, &it.client_rack));
+
+                    let producers = producers
+                        .iter()
+                        .map(|producer| (&producer.name, &producer.host.rack));
+                    let consumers = file
+                        .consumers
+                        .iter()
+                        .map(|consumer| (&consumer.name, &consumer.client_rack));
                     let clients = producers
                         .chain(consumers)
-                        .filter(|(_, own)| own.as_ref() == Some(rack));
+                        .filter(|(_, client_rack)| client_rack.as_ref() == Some(rack));
                     resolved.extend(clients.map(|(name, _)| spec::Node::Client(name.clone())));
                 }
                 Node::Broker(id) => {
@@ -371,12 +468,8 @@ impl FaultBuilder<'_> {
                     resolved.push(spec::Node::Client(name.clone()));
                 }
                 Node::Client(name) => {
-                    resolved.extend(
-                        self.blueprint
-                            .clients_named(name, at)?
-                            .into_iter()
-                            .map(spec::Node::Client),
-                    );
+                    let names = self.blueprint.clients_named(name, at)?;
+                    resolved.extend(names.into_iter().map(spec::Node::Client));
                 }
             }
         }
@@ -399,6 +492,7 @@ impl FaultBuilder<'_> {
         all.filter(|node| !excluded.contains(node)).collect()
     }
 
+    /// Checks that the fault starts within the run, and that its repetitions are possible and do not overlap.
     fn check_times(&self, fault: &FaultSpec) -> Result<(), Problem> {
         let start = self.table.at.0;
         let end = self.blueprint.end();
@@ -409,7 +503,9 @@ impl FaultBuilder<'_> {
                 "a time before the end of the run",
             );
         }
-        if let Some(Duration(until)) = self.table.until.filter(|until| until.0 <= start) {
+        if let Some(Duration(until)) = self.table.until
+            && until <= start
+        {
             let accepted = "a time after `at`; otherwise the fault would never happen";
             return self.at.refuse(
                 "until",
@@ -417,6 +513,7 @@ impl FaultBuilder<'_> {
                 accepted,
             );
         }
+
         if fault.schedule.every.is_some() && !fault.can_repeat() {
             return self.at.refuse(
                 "every",
@@ -428,12 +525,11 @@ impl FaultBuilder<'_> {
                 "one [[fault]] for each occurrence",
             );
         }
+
         let length = fault.effect.active_time();
         let spread = fault.schedule.spread;
-        if let Some(every) = fault
-            .schedule
-            .every
-            .filter(|every| *every <= length + spread)
+        if let Some(every) = fault.schedule.every
+            && every <= length + spread
         {
             let later = if spread.is_zero() {
                 String::new()

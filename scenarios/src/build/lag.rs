@@ -1,4 +1,7 @@
-//! The `[[mirror]]` and `[[share-group]]` tables.
+//! Builds the *readers*, whose lag a run measures: the `[[mirror]]` and `[[share-group]]` tables.
+//!
+//! [`super::mirror`] converts each mirror. Share groups are converted here, except for the settings that
+//! depend on the profile, which [`super::share`] adds.
 
 use std::collections::HashSet;
 
@@ -10,31 +13,39 @@ use crate::document::Location;
 use crate::file::{Duration, ShareGroup};
 
 /// Maximum number of mirrors and share groups together.
-const ACTORS_MAX: usize = 1_000;
+const READERS_MAX: usize = 1_000;
 /// Maximum number of pairs of a member and a broker or partition, in all share groups.
 const MEMBER_PAIRS_MAX: u64 = 2_000_000;
+/// About how often a run compares reported lags with backlogs. More checks are finer, but take longer.
+const LAG_CHECKS_PER_RUN: u64 = 1_000;
 
+// The defaults that `ShareGroup` documents.
+const DEFAULT_DESCRIBE_INTERVAL_MS: u64 = 1_000;
+const DEFAULT_MAX_POLL_RECORDS: u32 = 500;
+
+/// Returns the mirrors and share groups, each in the order of the file.
 pub(super) fn build(blueprint: &Blueprint) -> Result<LagSpec, Problem> {
     let mut lag = LagSpec {
-        check_interval: super::round_up(blueprint.file.duration.0 / 1_000),
+        check_interval: super::round_up(blueprint.file.duration.0 / LAG_CHECKS_PER_RUN),
         sample_interval: blueprint.sample_every,
         last_sample: blueprint.file.duration.time(),
         ..LagSpec::default()
     };
+
+    // Mirrors and share groups have one set of names.
     let mut names = HashSet::new();
     let mut claim = |name: &str, at: &Location| {
-        if names.len() == ACTORS_MAX {
+        if names.len() == READERS_MAX {
             return at.refuse(
                 "name",
                 "makes too many mirrors and share groups",
-                format!("at most {ACTORS_MAX}"),
+                format!("at most {READERS_MAX}"),
             );
         }
         claim_name(&mut names, name, "mirror or share group", at)
     };
-    let latency = super::links::default(blueprint, "producer")
-        .response_latency
-        .mean();
+
+    let latency = super::links::producer(blueprint).response_latency.mean();
     for (table, at) in blueprint.root.zip("mirror", &blueprint.file.mirrors) {
         claim(&table.name, at)?;
         lag.mirrors.push(super::mirror::build(
@@ -45,6 +56,7 @@ pub(super) fn build(blueprint: &Blueprint) -> Result<LagSpec, Problem> {
             latency,
         )?);
     }
+
     for (table, at) in blueprint
         .root
         .zip("share-group", &blueprint.file.share_groups)
@@ -52,11 +64,12 @@ pub(super) fn build(blueprint: &Blueprint) -> Result<LagSpec, Problem> {
         claim(&table.name, at)?;
         lag.share_groups.push(share_group(blueprint, table, at)?);
     }
-    let size = |it: &ShareGroupSpec| {
-        it.members as u64
-            * (blueprint.brokers.len() + blueprint.topics[it.topic].partitions.len()) as u64
+
+    let member_pairs = |group: &ShareGroupSpec| {
+        let partitions = blueprint.topics[group.topic].partitions.len();
+        group.members as u64 * (blueprint.brokers.len() + partitions) as u64
     };
-    if lag.share_groups.iter().map(size).sum::<u64>() > MEMBER_PAIRS_MAX {
+    if lag.share_groups.iter().map(member_pairs).sum::<u64>() > MEMBER_PAIRS_MAX {
         let accepted =
             format!("at most {MEMBER_PAIRS_MAX} pairs of a member and a broker or partition");
         return blueprint
@@ -66,13 +79,14 @@ pub(super) fn build(blueprint: &Blueprint) -> Result<LagSpec, Problem> {
     Ok(lag)
 }
 
+/// Checks and converts one `[[share-group]]` table.
 fn share_group(
     blueprint: &Blueprint,
     table: &ShareGroup,
     at: &Location,
 ) -> Result<ShareGroupSpec, Problem> {
     let describe_gap = or_millis(table.describe_gap, 0);
-    let describe_interval = or_millis(table.describe_interval, 1_000);
+    let describe_interval = or_millis(table.describe_interval, DEFAULT_DESCRIBE_INTERVAL_MS);
     if describe_gap >= describe_interval {
         let message = format!("is {describe_gap}, but `describe.interval` is {describe_interval}");
         return at.refuse("describe.gap", message, "less than `describe.interval`");
@@ -81,15 +95,18 @@ fn share_group(
         let accepted = "`release.every` in the same table, to select the records";
         return at.refuse("release.times", "applies to no record", accepted);
     }
+
     let log_start_times = rising_times(&table.log_start_at, at.entry("log.start.at"))?;
     let alter_times = rising_times(&table.alter_at, at.entry("alter.at"))?;
     at.require_length("log.start.to", log_start_times.len())?;
     at.require_length("alter.to", alter_times.len())?;
-    let listed = table
+
+    // Without `members`, the longer list of times decides the size of the group.
+    let listed_members = table
         .process_time
         .len()
         .max(table.record_process_time.len());
-    let members = table.members.unwrap_or(listed.max(1) as u32);
+    let members = table.members.unwrap_or(listed_members.max(1) as u32);
     let for_each_member = |key, times: &[Duration]| match times {
         [] | [_] => Ok(vec![or_millis(times.first().copied(), 0); members as usize]),
         _ if times.len() == members as usize => Ok(times.iter().map(|time| time.0).collect()),
@@ -101,12 +118,13 @@ fn share_group(
             at.refuse(key, message, "one duration, or one for each member")
         }
     };
+
     Ok(ShareGroupSpec {
         name: table.name.clone(),
         topic: blueprint.topic(table.topic.as_deref(), at, "topic")?,
         members,
         fetch_interval: or_millis(table.fetch_interval, 0),
-        max_records: table.max_poll_records.unwrap_or(500),
+        max_records: table.max_poll_records.unwrap_or(DEFAULT_MAX_POLL_RECORDS),
         process_times: for_each_member("process.time", &table.process_time)?,
         record_process_times: for_each_member("record.process.time", &table.record_process_time)?,
         start: table.start.unwrap_or_default().time(),

@@ -1,5 +1,8 @@
-//! The `[[mirror]]` tables. Each task of a mirror has its own consumer and
-//! producer. In the `ClusterSpec`, these clients come after the clients that the file declares.
+//! Builds the mirrors from the `[[mirror]]` tables.
+//!
+//! A mirror copies *source* partitions to *target* partitions; a *copy* is one such pair.
+//! Its *tasks* share the copies, and each task has its own consumer and producer.
+//! In the `ClusterSpec`, these clients come after the clients that the file declares.
 
 use std::collections::BTreeSet;
 
@@ -22,8 +25,34 @@ const COPIES_MAX: usize = 20_000;
 /// Maximum number of tasks times the cluster's partitions.
 const PAIRS_MAX: usize = 2_000_000;
 
-/// Returns the name of each task's `client`, which is `consumer` or `producer`.
-pub(super) fn client_names(mirror: &MirrorSpec, client: &str) -> impl Iterator<Item = String> {
+// The defaults that `Mirror` documents.
+const DEFAULT_FLUSH_INTERVAL_MS: u64 = 60_000;
+const DEFAULT_FLUSH_TIMEOUT_MS: u64 = 5_000;
+const DEFAULT_LAG_REFRESH_INTERVAL_MS: u64 = 15_000;
+
+/// One of the two clients of a task.
+#[derive(Clone, Copy)]
+pub(super) enum TaskClient {
+    Consumer,
+    Producer,
+}
+
+impl TaskClient {
+    /// Returns the word for this client in names such as `m.consumer`.
+    fn name(self) -> &'static str {
+        match self {
+            TaskClient::Consumer => "consumer",
+            TaskClient::Producer => "producer",
+        }
+    }
+}
+
+/// Returns the name of each task's `client`: `m.consumer` for a single task, or else `m.consumer-0` and so on.
+pub(super) fn client_names(
+    mirror: &MirrorSpec,
+    client: TaskClient,
+) -> impl Iterator<Item = String> {
+    let client = client.name();
     (0..mirror.tasks).map(move |task| match mirror.tasks {
         1 => format!("{}.{client}", mirror.name),
         _ => format!("{}.{client}-{task}", mirror.name),
@@ -32,23 +61,38 @@ pub(super) fn client_names(mirror: &MirrorSpec, client: &str) -> impl Iterator<I
 
 /// Returns the clients that a name such as `m`, `m.consumer` or `m.producer` stands for.
 pub(super) fn clients_named(mirrors: &[MirrorSpec], name: &str) -> Vec<String> {
-    let all = mirrors.iter().cartesian_product(["consumer", "producer"]);
-    all.filter(|(it, client)| name == it.name || name == format!("{}.{client}", it.name))
-        .flat_map(|(mirror, client)| client_names(mirror, client))
-        .collect()
+    let mut names = Vec::new();
+    for mirror in mirrors {
+        for client in [TaskClient::Consumer, TaskClient::Producer] {
+            if name == mirror.name || name == format!("{}.{}", mirror.name, client.name()) {
+                names.extend(client_names(mirror, client));
+            }
+        }
+    }
+    names
 }
 
 /// Gives each target at least the partitions of its source (`MirrorSourceConnector.createNewPartitions`),
 /// unless it lists the replicas of each partition.
 pub(super) fn grow_targets(file: &mut ScenarioFile) {
+    let index_of = |name: &String| file.topics.iter().position(|topic| topic.name == *name);
+    let mut pairs = Vec::new();
+    for mirror in &file.mirrors {
+        if mirror.source_partition.is_some() {
+            continue;
+        }
+        for (source, target) in mirror.source.iter().zip(&mirror.target) {
+            // `copies` reports unknown topics later.
+            if let Some(from) = index_of(source)
+                && let Some(to) = index_of(target)
+            {
+                pairs.push((from, to));
+            }
+        }
+    }
+
+    // A target that has grown may be the source of another mirror, so repeat until all are large enough.
     let count = |topic: &Topic| topic.partitions.unwrap_or(topic.replicas.len().max(1));
-    let whole = file
-        .mirrors
-        .iter()
-        .filter(|it| it.source_partition.is_none());
-    let pairs = whole.flat_map(|it| it.source.iter().zip(&it.target));
-    let find = |name: &String| file.topics.iter().position(|it| it.name == *name);
-    let pairs = Vec::from_iter(pairs.filter_map(|(from, to)| find(from).zip(find(to))));
     let topics = &mut file.topics;
     while let Some(&(from, to)) = pairs.iter().find(|&&(from, to)| {
         count(&topics[to]) < count(&topics[from]) && topics[to].replicas.len() <= 1
@@ -65,7 +109,6 @@ fn copies(
 ) -> Result<Vec<(PartitionRef, PartitionRef)>, Problem> {
     let sources = &table.source;
     let targets = &table.target;
-    let mut copies = Vec::new();
     if sources.len() != targets.len()
         || !sources.iter().all_unique()
         || !targets.iter().all_unique()
@@ -73,15 +116,18 @@ fn copies(
         let accepted = "one target for each source, and no topic twice in a list";
         return at.refuse("target", "does not match `source`", accepted);
     }
+
+    let mut copies = Vec::new();
     for (source, target) in sources.iter().zip(targets) {
         let source = blueprint.topic(Some(source), at, "source")?;
         let target = blueprint.topic(Some(target), at, "target")?;
         blueprint.partition(source, table.source_partition, at, "source.partition")?;
         blueprint.partition(target, table.target_partition, at, "target.partition")?;
+
         let count = |topic: usize| blueprint.topics[topic].partitions.len();
         let numbers = table
             .source_partition
-            .map_or(0..count(source), |it| it..it + 1);
+            .map_or(0..count(source), |number| number..number + 1);
         if table.target_partition.is_some() && numbers.len() > 1 {
             let accepted = "this key together with `source.partition`";
             return at.refuse("target.partition", "cannot merge partitions", accepted);
@@ -89,10 +135,13 @@ fn copies(
             let accepted = format!("a topic with at least {} partitions", numbers.end);
             return at.refuse("target", "has too few partitions", accepted);
         }
-        copies.extend(
-            numbers.map(|it| ((source, it), (target, table.target_partition.unwrap_or(it)))),
-        );
+
+        for number in numbers {
+            let target_number = table.target_partition.unwrap_or(number);
+            copies.push(((source, number), (target, target_number)));
+        }
     }
+
     copies.sort_unstable();
     Ok(copies)
 }
@@ -108,16 +157,18 @@ pub(super) fn build(
 ) -> Result<MirrorSpec, Problem> {
     let partitions = copies(blueprint, table, at)?;
     let tasks = table.tasks_max.unwrap_or(1).min(partitions.len() as u32);
-    let earlier_tasks: u32 = earlier.iter().map(|it| it.tasks).sum();
-    let all = earlier
+    let earlier_tasks: u32 = earlier.iter().map(|mirror| mirror.tasks).sum();
+
+    let all_copies = earlier
         .iter()
-        .flat_map(|it| &it.partitions)
+        .flat_map(|mirror| &mirror.partitions)
         .chain(&partitions);
-    let cluster = blueprint.partition_count();
-    if all.clone().count() > COPIES_MAX || (earlier_tasks + tasks) as usize * cluster > PAIRS_MAX {
+    let cluster_partitions = blueprint.partition_count();
+    let pairs = (earlier_tasks + tasks) as usize * cluster_partitions;
+    if all_copies.clone().count() > COPIES_MAX || pairs > PAIRS_MAX {
         let accepted = format!(
             "at most {COPIES_MAX} mirrored partitions and {} tasks",
-            PAIRS_MAX / cluster
+            PAIRS_MAX / cluster_partitions
         );
         return at.refuse(
             "source",
@@ -125,8 +176,12 @@ pub(super) fn build(
             accepted,
         );
     }
-    let all = all.copied().collect();
-    if partitions.iter().any(|&(from, to)| reaches(&all, to, from)) {
+
+    let all_copies = all_copies.copied().collect();
+    if partitions
+        .iter()
+        .any(|&(from, to)| reaches(&all_copies, to, from))
+    {
         let message = "is the source or is copied back to it, so every record would circle forever";
         return at.refuse(
             "target",
@@ -134,6 +189,7 @@ pub(super) fn build(
             "a topic that is not copied to the source",
         );
     }
+
     let mirror = MirrorSpec {
         name: table.name.clone(),
         partitions,
@@ -142,24 +198,41 @@ pub(super) fn build(
         producer: blueprint.producers.len() as u32 + earlier_tasks,
         source_latency: table.source_latency.map_or(latency, Into::into),
         poll_interval: or_millis(table.poll_interval, 0),
-        flush_interval: or_millis(table.offset_flush_interval_ms, 60_000),
-        flush_timeout: or_millis(table.offset_flush_timeout_ms, 5_000),
-        sample_interval: or_millis(table.lag_refresh_interval, 15_000),
+        flush_interval: or_millis(table.offset_flush_interval_ms, DEFAULT_FLUSH_INTERVAL_MS),
+        flush_timeout: or_millis(table.offset_flush_timeout_ms, DEFAULT_FLUSH_TIMEOUT_MS),
+        sample_interval: or_millis(table.lag_refresh_interval, DEFAULT_LAG_REFRESH_INTERVAL_MS),
         lro_time_to_live: table.last_replicated_offset_ttl.map(Into::into),
         source_recreated: table.source_recreated.map(Duration::time),
         gap_every: table.gap_every,
         record_bytes: table.record_bytes.map(Into::into),
     };
-    let producers = blueprint.producers.iter().map(|it| &it.name);
-    let mut clients = producers.chain(blueprint.file.consumers.iter().map(|it| &it.name));
-    let names = clients_named(std::slice::from_ref(&mirror), &mirror.name);
+
+    check_client_names(blueprint, &mirror, at)?;
+    Ok(mirror)
+}
+
+/// Refuses a mirror if one of its clients has the name of a producer or consumer of the file.
+fn check_client_names(
+    blueprint: &Blueprint,
+    mirror: &MirrorSpec,
+    at: &Location,
+) -> Result<(), Problem> {
+    let producers = blueprint.producers.iter().map(|producer| &producer.name);
+    let mut clients = producers.chain(
+        blueprint
+            .file
+            .consumers
+            .iter()
+            .map(|consumer| &consumer.name),
+    );
+    let names = clients_named(std::slice::from_ref(mirror), &mirror.name);
     match clients.find(|name| names.contains(name)) {
         Some(name) => at.refuse(
             "name",
             format!("makes a second client \"{name}\""),
             "another name",
         ),
-        None => Ok(mirror),
+        None => Ok(()),
     }
 }
 
@@ -172,6 +245,7 @@ fn reaches(
     let mut reached = vec![from];
     let mut next = 0;
     while let Some(&partition) = reached.get(next) {
+        // The set is sorted by source, so this range has all copies from `partition`.
         for &(_, target) in copies.range((partition, (0, 0))..(partition, (usize::MAX, 0))) {
             if !reached.contains(&target) {
                 reached.push(target);
@@ -184,7 +258,7 @@ fn reaches(
 
 /// Returns a mirror's producers, without their client settings. The tasks supply their records.
 pub(super) fn producers(mirror: &MirrorSpec) -> impl Iterator<Item = ProducerSpec> {
-    let tasks = client_names(mirror, "producer").zip(&mirror.partitions);
+    let tasks = client_names(mirror, TaskClient::Producer).zip(&mirror.partitions);
     tasks.map(|(name, &(_, (topic, partition)))| ProducerSpec {
         partitioner: Partitioner::Partition(partition),
         record_bytes: mirror.record_bytes.unwrap_or(1),
@@ -192,6 +266,7 @@ pub(super) fn producers(mirror: &MirrorSpec) -> impl Iterator<Item = ProducerSpe
     })
 }
 
+/// Returns the consumer of each task, with its settings under a profile.
 pub(super) fn consumers(
     table: &Mirror,
     mirror: &MirrorSpec,
@@ -201,7 +276,8 @@ pub(super) fn consumers(
     let mut client = ClientProfile::of_mirror(profile);
     client.consumer =
         settings::apply_with_prefix(Mirror::CONSUMER, &table.settings, client.consumer, at)?;
-    let tasks = client_names(mirror, "consumer").zip(&mirror.partitions);
+
+    let tasks = client_names(mirror, TaskClient::Consumer).zip(&mirror.partitions);
     let consumers = tasks.map(|(name, &((topic, _), _))| ConsumerSpec {
         name,
         topic,
@@ -221,9 +297,12 @@ pub(super) fn links(
     mirror: &MirrorSpec,
     default: LinkSpec,
 ) -> impl Iterator<Item = LinkOverride> {
-    let consumers = client_names(mirror, "consumer").map(|name| (name, table.source_latency));
+    let consumers =
+        client_names(mirror, TaskClient::Consumer).map(|name| (name, table.source_latency));
+    let producers =
+        client_names(mirror, TaskClient::Producer).map(|name| (name, table.target_latency));
     consumers
-        .chain(client_names(mirror, "producer").map(|name| (name, table.target_latency)))
+        .chain(producers)
         .filter_map(move |(name, latency)| {
             Some(LinkOverride {
                 link: LinkSpec {

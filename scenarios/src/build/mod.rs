@@ -2,6 +2,15 @@
 //!
 //! The schema has checked each value by itself. This module resolves names, fills in defaults, and
 //! checks how values depend on each other. Each function gets a table and its [`Location`], `at`.
+//!
+//! A scenario runs under several *profiles*, each with the rules and defaults of one Kafka version.
+//! So there are two steps:
+//!
+//! 1. [`Blueprint::new`] builds the parts that all profiles share.
+//! 2. [`Blueprint::cluster`] completes them to the [`ClusterSpec`] of one profile.
+//!
+//! An *override* is a value from outside the file, as from `--set`. A *sample* is the recorded state of
+//! one partition at one time.
 
 mod brokers;
 mod clients;
@@ -59,6 +68,15 @@ const SAMPLES_MAX: u64 = 10_000_000;
 /// `timeline.csv` of a few megabytes.
 const DEFAULT_SAMPLES: u64 = 30_000;
 
+/// Target number of samples of one partition, if `sample.every` is absent and there are few partitions.
+const DEFAULT_SAMPLES_PER_PARTITION: u64 = 1_000;
+
+/// The lowest target for one partition. With very many partitions, it takes precedence over [`DEFAULT_SAMPLES`].
+const DEFAULT_SAMPLES_PER_PARTITION_MIN: u64 = 4;
+
+/// Maximum number of names that an error message lists, so that it stays readable.
+const LISTED_NAMES_MAX: usize = 20;
+
 /// A checked file, and the parts of its specification that are the same under every profile.
 #[derive(Clone, Debug)]
 pub(crate) struct Blueprint {
@@ -71,6 +89,7 @@ pub(crate) struct Blueprint {
     pub listed: Vec<Profile>,
     /// The profiles to run: those `listed`, and the rules that are not.
     pub compare: Vec<Profile>,
+    /// The user's own ISR rules.
     pub rules: Vec<OwnRule>,
     /// The invariants for all profiles.
     pub invariants: Vec<Invariant>,
@@ -78,7 +97,7 @@ pub(crate) struct Blueprint {
     pub sample_every: SimDuration,
     pub expectations: Vec<Expectation>,
     pub sweep: Option<SweepSpec>,
-    /// Sorted by id.
+    /// The brokers, sorted by id.
     pub brokers: Vec<BrokerSpec>,
     topics: Vec<TopicSpec>,
     /// A table with `count = N` adds N producers (clones). The client settings depend on the
@@ -99,8 +118,9 @@ impl Blueprint {
         origin: Origin<'_>,
     ) -> Result<Self, Problem> {
         mirror::grow_targets(&mut file);
+
         // Each step may refer to the results of the steps before it.
-        let mut this = Blueprint {
+        let mut blueprint = Blueprint {
             brokers: brokers::build(&file, &root)?,
             sweep: file
                 .sweep
@@ -123,30 +143,36 @@ impl Blueprint {
             faults: vec![],
             lag: LagSpec::default(),
         };
-        this.topics = topics::build(&this)?;
-        this.producers = clients::producers(&this, inputs)?;
-        this.lag = lag::build(&this)?;
-        this.producers
-            .extend(this.lag.mirrors.iter().flat_map(mirror::producers));
-        this.faults = faults::build(&this, inputs)?;
-        let file = &this.file;
-        let root = &this.root;
-        let faults = &this.faults;
-        (this.rules, this.lag.own_formulas) = rules::build(&file.rules, root, faults)?;
-        this.invariants = rules::invariants(&file.invariants, root, &Default::default(), faults)?;
+
+        blueprint.topics = topics::build(&blueprint)?;
+        blueprint.producers = clients::producers(&blueprint, inputs)?;
+        blueprint.lag = lag::build(&blueprint)?;
+        blueprint
+            .producers
+            .extend(blueprint.lag.mirrors.iter().flat_map(mirror::producers));
+        blueprint.faults = faults::build(&blueprint, inputs)?;
+
+        let file = &blueprint.file;
+        let root = &blueprint.root;
+        let faults = &blueprint.faults;
+        (blueprint.rules, blueprint.lag.own_formulas) = rules::build(&file.rules, root, faults)?;
+        blueprint.invariants =
+            rules::invariants(&file.invariants, root, &Default::default(), faults)?;
         rules::check_invariant_names(file, root)?;
         expect::check_allowed(file, root)?;
-        this.listed = this.listed_profiles()?;
-        this.compare = this
+
+        blueprint.listed = blueprint.listed_profiles()?;
+        blueprint.compare = blueprint
             .listed
             .iter()
             .cloned()
-            .chain(this.unlisted_rules())
+            .chain(blueprint.unlisted_rules())
             .collect();
-        this.expectations = expect::build(&this, origin)?;
-        this.sample_every = this.limited_sample_interval()?;
-        this.lag.partition_interval = this.sample_every;
-        Ok(this)
+
+        blueprint.expectations = expect::build(&blueprint, origin)?;
+        blueprint.sample_every = blueprint.limited_sample_interval()?;
+        blueprint.lag.partition_interval = blueprint.sample_every;
+        Ok(blueprint)
     }
 
     /// Returns the cluster under a profile.
@@ -167,11 +193,13 @@ impl Blueprint {
                 accepted,
             );
         }
+
         let mut profile = profile.with_defects(defects, &self.file.fixed);
         // The profile may come from this scenario with other values of the rule's parameters.
         if let Some(own) = self.rules.iter().find(|own| own.is_in(&profile)) {
             profile = profile.with_shared_rule(profile.name(), own.rule.clone());
         }
+
         let settings = supported::settings_under(self, &profile);
         let (replication, cluster) =
             settings::build(&settings, self.root.entry("settings"), &mut profile)?;
@@ -179,7 +207,8 @@ impl Blueprint {
             replication,
             profile: profile.clone(),
             duration: self.file.duration.0,
-            outage_threshold: (self.file.outage_threshold).map_or(OUTAGE_THRESHOLD, |it| it.0),
+            outage_threshold: (self.file.outage_threshold)
+                .map_or(OUTAGE_THRESHOLD, |threshold| threshold.0),
             brokers: self.brokers.clone(),
             timer_phases: self.file.timer_phases.unwrap_or(TimerPhases::Random),
             topics: timestamps::topics_under(self, &settings, &cluster, &profile)?,
@@ -198,10 +227,13 @@ impl Blueprint {
                 .iter()
                 .any(|table| table.violates.is_some() && table.at.is_some()),
         };
+
         share::apply_settings(self, &settings, &mut spec)?;
         quorum::apply(self, &mut spec)?;
         storage::apply(self, &cluster, &mut spec)?;
         throttle::apply(self, &settings, &mut spec)?;
+
+        // The simulator names an invalid value by its key. Find that key in the file.
         spec.check().map_err(|error| {
             let path = error.key;
             let (section, name) = path.split_once('.').unwrap_or_default();
@@ -231,6 +263,7 @@ impl Blueprint {
         unlisted.map(move |own| version.map_or_else(|| own.alone(), |version| own.on(version)))
     }
 
+    /// Resolves the names in `compare`. Returns the latest Kafka version if there are none.
     fn listed_profiles(&self) -> Result<Vec<Profile>, Problem> {
         let profiles =
             rules::profiles(&self.file.compare, &self.rules, self.root.entry("compare"))?;
@@ -241,6 +274,7 @@ impl Blueprint {
                 "each name once",
             );
         }
+
         let [.., latest] = Profile::VERSIONS;
         Ok(if profiles.is_empty() {
             vec![latest]
@@ -255,13 +289,15 @@ impl Blueprint {
         let every = self.sample_every;
         let partitions = self.partition_count() as u64;
         let samples_max = SAMPLES_MAX / partitions;
-        let checks_state = self.expectations.iter().any(|expectation| {
+
+        let expects_a_sample = self.expectations.iter().any(|expectation| {
             !expectation.is_dropped
                 && matches!(
                     expectation.check,
                     Check::Sample(_) | Check::ViolatesAt { .. }
                 )
         });
+
         match self.file.sample_every {
             Some(_) if duration.as_nanos() / every.as_nanos() > samples_max => {
                 let message = format!(
@@ -273,9 +309,14 @@ impl Blueprint {
                     format!("{} or longer", round_up(duration / samples_max)),
                 )
             }
-            None if !checks_state => Ok(round_up(
-                duration / (DEFAULT_SAMPLES / partitions).clamp(4, 1_000),
-            )),
+            // A longer interval could skip the time that an expectation names.
+            None if !expects_a_sample => {
+                let samples = (DEFAULT_SAMPLES / partitions).clamp(
+                    DEFAULT_SAMPLES_PER_PARTITION_MIN,
+                    DEFAULT_SAMPLES_PER_PARTITION,
+                );
+                Ok(round_up(duration / samples))
+            }
             _ => Ok(every),
         }
     }
@@ -300,6 +341,7 @@ impl Blueprint {
         let Some(index) = ids.iter().position(is_unknown) else {
             return Ok(());
         };
+
         let broker_ids: Vec<String> = self
             .brokers
             .iter()
@@ -315,9 +357,12 @@ impl Blueprint {
 
     /// Checks that a broker is in the rack with this name, if there is a name.
     fn rack(&self, name: Option<&str>, at: &Location) -> Result<Option<String>, Problem> {
-        let racks = BTreeSet::from_iter(self.brokers.iter().flat_map(|it| &it.rack));
-        name.map(|name| find("rack", name, racks, at).map(|_| name.to_owned()))
-            .transpose()
+        let Some(name) = name else {
+            return Ok(None);
+        };
+        let racks = BTreeSet::from_iter(self.brokers.iter().flat_map(|broker| &broker.rack));
+        find("rack", name, racks, at)?;
+        Ok(Some(name.to_owned()))
     }
 
     /// Returns the ids of the brokers in a rack.
@@ -326,7 +371,7 @@ impl Blueprint {
         let members = self
             .brokers
             .iter()
-            .filter(|it| it.rack.as_deref() == Some(rack));
+            .filter(|broker| broker.rack.as_deref() == Some(rack));
         Ok(members.map(|broker| broker.id).collect())
     }
 
@@ -386,17 +431,16 @@ impl Blueprint {
 
     /// Returns the cluster-wide index of a partition.
     fn global_partition(&self, (topic, partition): PartitionRef) -> PartitionIndex {
-        let earlier = self.topics[..topic].iter().map(|it| it.partitions.len());
+        let earlier = self.topics[..topic]
+            .iter()
+            .map(|spec| spec.partitions.len());
         PartitionIndex((earlier.sum::<usize>() + partition) as u32)
     }
 
     /// Returns the brokers that have a replica of a partition at some time of the run.
     fn replicas(&self, partition: PartitionRef, faults: &[FaultSpec]) -> Vec<i32> {
-        replicas_ever(
-            &self.topics[partition.0].partitions[partition.1],
-            faults,
-            partition,
-        )
+        let (topic, number) = partition;
+        replicas_ever(&self.topics[topic].partitions[number], faults, partition)
     }
 
     /// Returns the names of all consumers, including those of mirrors, and of share groups.
@@ -405,31 +449,32 @@ impl Blueprint {
             .lag
             .mirrors
             .iter()
-            .flat_map(|it| mirror::client_names(it, "consumer"));
+            .flat_map(|spec| mirror::client_names(spec, mirror::TaskClient::Consumer));
         self.file
             .consumers
             .iter()
             .map(|consumer| consumer.name.clone())
             .chain(of_mirrors)
-            .chain(self.lag.share_groups.iter().map(|it| it.name.clone()))
+            .chain(self.lag.share_groups.iter().map(|group| group.name.clone()))
     }
 
     /// Returns the clients that a name refers to: one producer, all clones of a table, a mirror's clients,
     /// or a share group.
     fn clients_named(&self, name: &str, at: &Location) -> Result<Vec<String>, Problem> {
         if self.producers.iter().any(|producer| producer.name == name)
-            || self.lag.share_groups.iter().any(|it| it.name == name)
+            || self.lag.share_groups.iter().any(|group| group.name == name)
         {
             return Ok(vec![name.to_owned()]);
         }
+
         let of_mirror = mirror::clients_named(&self.lag.mirrors, name);
         if !of_mirror.is_empty() {
             return Ok(of_mirror);
         }
+
         let names = self.file.producers.iter().map(|producer| &producer.name);
-        Ok(clients::producer_names(
-            &self.file.producers[find("producer", name, names, at)?],
-        ))
+        let index = find("producer", name, names, at)?;
+        Ok(clients::producer_names(&self.file.producers[index]))
     }
 }
 
@@ -441,17 +486,16 @@ fn find<'a>(
     at: &Location,
 ) -> Result<usize, Problem> {
     let names = Vec::from_iter(names.into_iter().map(String::as_str));
-    names
-        .iter()
-        .position(|candidate| *candidate == name)
-        .ok_or_else(|| {
-            at.problem(format!("there is no {section} \"{}\"", excerpt(name)))
-                .accepted(format!("the name of a {section}"))
-                .help(
-                    did_you_mean(name, names.iter().copied())
-                        .unwrap_or_else(|| list_names(section, &names)),
-                )
-        })
+    if let Some(index) = names.iter().position(|candidate| *candidate == name) {
+        return Ok(index);
+    }
+
+    let problem = at.problem(format!("there is no {section} \"{}\"", excerpt(name)));
+    let help =
+        did_you_mean(name, names.iter().copied()).unwrap_or_else(|| list_names(section, &names));
+    Err(problem
+        .accepted(format!("the name of a {section}"))
+        .help(help))
 }
 
 /// Like [`find`] for the value of `key`, which may be absent if the section has only one table.
@@ -473,11 +517,15 @@ fn find_or_only<'a>(
     }
 }
 
+/// Returns a line of help such as `topics of this scenario: orders, payments`.
 fn list_names(section: &str, names: &[impl std::borrow::Borrow<str>]) -> String {
     match names.len() {
         0 => format!("the scenario has no {section}"),
-        1..=20 => format!("{section}s of this scenario: {}", names.join(", ")),
-        _ => format!("{section}s of this scenario: {}, …", names[..20].join(", ")),
+        1..=LISTED_NAMES_MAX => format!("{section}s of this scenario: {}", names.join(", ")),
+        _ => format!(
+            "{section}s of this scenario: {}, …",
+            names[..LISTED_NAMES_MAX].join(", ")
+        ),
     }
 }
 
@@ -525,16 +573,20 @@ fn check_order<T>(
     else {
         return Ok(());
     };
+
+    let index = before + 1;
+    // Messages count from 1.
     let message = format!(
         "element {} is not greater than the one before it",
-        before + 2
+        index + 1
     );
     Err(at
-        .element(before + 1)
+        .element(index)
         .problem(message)
         .accepted("values in rising order"))
 }
 
+/// Checks that each time is later than the one before it, and returns them as moments of the run.
 fn rising_times(times: &[NonZeroDuration], at: &Location) -> Result<Vec<SimTime>, Problem> {
     check_order(times, PartialOrd::lt, at).map(|()| Duration::times(times))
 }
@@ -551,6 +603,7 @@ fn or_millis(value: Option<impl Into<SimDuration>>, default: u64) -> SimDuration
     value.map_or(SimDuration::from_millis(default), Into::into)
 }
 
+/// Converts the keys `clock.offset` and `clock.drift.ppm`. Without them, the clock is exact.
 fn clock(offset: Option<SignedDuration>, drift_ppm: Option<i64>) -> ClockSpec {
     ClockSpec {
         offset_ns: offset.unwrap_or_default().nanos,
@@ -571,13 +624,20 @@ fn round_up(duration: SimDuration) -> SimDuration {
 /// until the times of expectations have samples.
 fn default_sample_interval(file: &ScenarioFile, root: &Location) -> SimDuration {
     let interval = |samples| round_up(file.duration.0 / samples);
-    let fits = |every: &SimDuration| {
-        let mut times = file.expectations.iter().filter_map(|it| it.at);
-        !root.entry("duration").span.is_override()
-            || times.all(|at| at.0.as_nanos().is_multiple_of(every.as_nanos()))
+    let usual = interval(DEFAULT_SAMPLES_PER_PARTITION);
+    if !root.entry("duration").span.is_override() {
+        return usual;
+    }
+
+    let has_expected_times = |every: &SimDuration| {
+        let mut times = file.expectations.iter().filter_map(|table| table.at);
+        times.all(|Duration(time)| time.as_nanos().is_multiple_of(every.as_nanos()))
     };
-    let mut intervals = (1_000..=DEFAULT_SAMPLES).step_by(1_000).map(interval);
-    intervals.find(fits).unwrap_or(interval(1_000))
+    (DEFAULT_SAMPLES_PER_PARTITION..=DEFAULT_SAMPLES)
+        .step_by(DEFAULT_SAMPLES_PER_PARTITION as usize)
+        .map(interval)
+        .find(has_expected_times)
+        .unwrap_or(usual)
 }
 
 #[cfg(test)]

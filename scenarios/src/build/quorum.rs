@@ -1,4 +1,7 @@
-//! `controller.voters` and `controller.active`.
+//! Builds the KRaft controller quorum from `controller.voters` and `controller.active`.
+//!
+//! The file gives the *place* of each voter. A broker's id means that the voter shares that broker's process.
+//! `"rack a"` is a *dedicated* voter in that rack, and `"controller"` is a dedicated voter in no rack.
 
 use isrlab_sim::spec::{self, ClusterSpec, Effect, LinkSet, QuorumSpec, Voter};
 
@@ -8,18 +11,28 @@ use crate::file::Node;
 
 /// Gives a KRaft cluster its voters, and puts them on their sides of each network partition.
 pub(super) fn apply(blueprint: &Blueprint, spec: &mut ClusterSpec) -> Result<(), Problem> {
-    let (file, quorum) = (&blueprint.file, build(blueprint)?);
+    let file = &blueprint.file;
+    let quorum = build(blueprint)?;
     if quorum.voters.is_empty() || spec.profile.controller.has_zookeeper() {
         return Ok(());
     }
+
     for (table, fault) in file.faults.iter().zip(&mut spec.faults) {
         let Effect::Links(LinkSet::Between { from, to, .. }, ..) = &mut fault.effect else {
             continue;
         };
-        // The controller is on the side of the active voter, unless the fault names it.
-        to.retain(|node| *node != spec::Node::Controller || !table.to.is_empty());
-        let voters = file.voters.iter().zip(&quorum.voters);
-        for (place, voter) in voters.filter(|it| !matches!(it.0, Node::Broker(_))) {
+
+        // An empty `to` means all other nodes. The controller is not among them: it is on the side of
+        // the active voter, unless the fault names it.
+        if table.to.is_empty() {
+            to.retain(|node| *node != spec::Node::Controller);
+        }
+
+        for (place, voter) in file.voters.iter().zip(&quorum.voters) {
+            // A voter in a broker's process is on that broker's side already.
+            if matches!(place, Node::Broker(_)) {
+                continue;
+            }
             if table.from.contains(place) {
                 from.push(voter.node.clone());
             } else if table.to.contains(place) || table.to.is_empty() {
@@ -27,15 +40,18 @@ pub(super) fn apply(blueprint: &Blueprint, spec: &mut ClusterSpec) -> Result<(),
             }
         }
     }
+
     spec.quorum = quorum;
     Ok(())
 }
 
+/// Resolves the place of each voter, and finds the voter that is active at time 0.
 fn build(blueprint: &Blueprint) -> Result<QuorumSpec, Problem> {
     let Blueprint { file, root, .. } = blueprint;
     let mut voters: Vec<Voter> = Vec::new();
     for (place, at) in root.zip("controller.voters", &file.voters) {
-        let (number, mut faults) = (voters.len() + 1, Vec::new());
+        let number = voters.len() + 1;
+        let mut faults = Vec::new();
         let node = match place {
             &Node::Broker(id) => {
                 blueprint.check_brokers(&[id], at)?;
@@ -43,11 +59,12 @@ fn build(blueprint: &Blueprint) -> Result<QuorumSpec, Problem> {
             }
             Node::Rack(rack) => {
                 blueprint.rack(Some(rack), at)?;
+                // The faults of a rack also affect its dedicated voters.
                 let of_rack = file
                     .faults
                     .iter()
-                    .filter(|it| it.rack.as_ref() == Some(rack));
-                faults.extend(of_rack.map(|it| it.name.clone()));
+                    .filter(|fault| fault.rack.as_ref() == Some(rack));
+                faults.extend(of_rack.map(|fault| fault.name.clone()));
                 spec::Node::Voter(format!("{number} in rack {rack}"))
             }
             Node::Controller => spec::Node::Voter(number.to_string()),
@@ -56,15 +73,17 @@ fn build(blueprint: &Blueprint) -> Result<QuorumSpec, Problem> {
                 return Err(at.problem("is not a place for a voter").accepted(accepted));
             }
         };
-        if voters.iter().any(|it| it.node == node) {
+
+        if voters.iter().any(|voter| voter.node == node) {
             return Err(at
                 .problem(format!("names {node} twice"))
                 .accepted("each broker once"));
         }
         voters.push(Voter { node, faults });
     }
+
     let active = file.active_voter.as_ref();
-    let first_active = file.voters.iter().position(|it| Some(it) == active);
+    let first_active = file.voters.iter().position(|place| Some(place) == active);
     if active.is_some() && first_active.is_none() {
         return root.refuse(
             "controller.active",

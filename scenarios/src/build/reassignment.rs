@@ -1,28 +1,39 @@
-//! Reassignments of many partitions: by a plan for `kafka-reassign-partitions --execute`, or by
-//! `add` and `remove`.
+//! Converts a `[[fault]]` table of the kind `reassignment` to the new replicas of each partition.
+//!
+//! The table has one of three forms:
+//!
+//! - `replicas` lists the new replicas of one partition.
+//! - `file` names a *plan*, the JSON input of `kafka-reassign-partitions --execute`.
+//! - `add` and `remove` each name a broker. With `add = 4` and `remove = 2`, the replicas `[1, 2, 3]`
+//!   become `[1, 4, 3]`.
 
 use std::collections::BTreeMap;
 
 use isrlab_sim::spec::{FaultSpec, PartitionRef, REPLICAS_MAX, Reassignment};
 use serde::Deserialize;
 
+use super::recorded::BYTE_ORDER_MARK;
 use super::{Blueprint, InputFiles};
 use crate::diagnostic::Problem;
 use crate::document::Location;
 use crate::file::Fault;
 use crate::suggest::excerpt;
 
+/// The description of a valid plan in error messages.
 const ACCEPTED: &str = r#"a JSON file such as {"partitions": [{"topic": "orders", "partition": 0, "replicas": [1, 2]}]}"#;
 
 /// The new replicas of each partition.
 type Targets = BTreeMap<PartitionRef, Vec<i32>>;
 
+/// The content of a plan file.
+///
 /// Other keys are ignored: `version`, and `log_dirs`, because a simulated broker has one disk.
 #[derive(Deserialize)]
 struct Plan {
     partitions: Vec<Assignment>,
 }
 
+/// The new replicas of one partition in a plan.
 #[derive(Deserialize)]
 struct Assignment {
     topic: String,
@@ -45,18 +56,19 @@ pub(super) fn build(
     for key in ["topic", "add", "remove"] {
         at.forbid_both(["file", key])?;
     }
-    let single = |targets| Reassignment {
+
+    let single_request = |targets| Reassignment {
         targets,
         ..Reassignment::default()
     };
     let (targets, skipped) = if let Some(replicas) = &table.replicas {
         let partition = blueprint.topic_partition(table.topic.as_deref(), table.partition, at)?;
         blueprint.check_assignment(replicas, at.entry("replicas"))?;
-        return Ok(single([(partition, replicas.clone())].into()));
+        return Ok(single_request([(partition, replicas.clone())].into()));
     } else if let Some(name) = &table.file {
         let targets = parse_plan(blueprint, name, &inputs.read(name, at, ACCEPTED)?, at)?;
         if targets.len() == 1 {
-            return Ok(single(targets));
+            return Ok(single_request(targets));
         }
         (targets, 0)
     } else if table.add.or(table.remove).is_some() {
@@ -65,6 +77,7 @@ pub(super) fn build(
         let accepted = "the new replicas, a `file`, or a broker in `add` or `remove`";
         return at.refuse("replicas", "is missing", accepted);
     };
+
     Ok(Reassignment {
         concurrency: table.concurrency.or(Some(targets.len())),
         targets,
@@ -80,27 +93,23 @@ fn add_and_remove(
     at: &Location,
     earlier: &[FaultSpec],
 ) -> Result<(Targets, usize), Problem> {
-    if let Some(id) = table.add {
-        let help = format!(
-            "to add a new broker, count it in `brokers` and write a [[broker]] table with id = {id} and empty = true"
-        );
-        blueprint
-            .check_brokers(&[id], at.entry("add"))
-            .map_err(|problem| problem.help(help))?;
-    }
-    blueprint.check_brokers(table.remove.as_slice(), at.entry("remove"))?;
+    check_brokers(blueprint, table, at)?;
+
     let topics = match &table.topic {
         Some(name) => blueprint
             .topic(Some(name), at, "topic")
             .map(|index| index..index + 1)?,
         None => 0..blueprint.topics.len(),
     };
+
+    // Each partition starts from its latest reassignment that is earlier both in the file and in time.
     let mut earlier = Vec::from_iter(
         earlier
             .iter()
             .filter(|fault| fault.schedule.at <= table.at.time()),
     );
     earlier.sort_by_key(|fault| fault.schedule.at);
+
     let mut targets = Targets::new();
     let mut skipped = 0;
     for index in topics {
@@ -109,17 +118,21 @@ fn add_and_remove(
             let mut latest_first = earlier.iter().rev();
             let assigned = latest_first.find_map(|fault| fault.new_replicas((index, number)));
             let mut replicas = assigned.unwrap_or(&partition.replicas).to_vec();
-            let slot_of = |id| replicas.iter().position(|&replica| replica == id);
-            let removed = match (table.add.and_then(slot_of), table.remove.map(slot_of)) {
-                (_, Some(None)) => continue,
-                (Some(_), _) => {
-                    skipped += 1;
+
+            // Without `remove`, the added broker goes to the end.
+            let mut replaced = replicas.len()..replicas.len();
+            if let Some(removed) = table.remove {
+                let Some(slot) = replicas.iter().position(|&id| id == removed) else {
                     continue;
-                }
-                (None, Some(Some(slot))) => slot..slot + 1,
-                (None, None) => replicas.len()..replicas.len(),
-            };
-            replicas.splice(removed, table.add);
+                };
+                replaced = slot..slot + 1;
+            }
+            if table.add.is_some_and(|added| replicas.contains(&added)) {
+                skipped += 1;
+                continue;
+            }
+            replicas.splice(replaced, table.add);
+
             if replicas.is_empty() {
                 let message = format!("is the only replica of {}-{number}", topic.name);
                 return at.refuse(
@@ -131,6 +144,7 @@ fn add_and_remove(
             targets.insert((index, number), replicas);
         }
     }
+
     if targets.is_empty() {
         let key = if at.has("remove") { "remove" } else { "add" };
         let accepted =
@@ -140,6 +154,20 @@ fn add_and_remove(
     Ok((targets, skipped))
 }
 
+/// Checks that the brokers in `add` and `remove` exist.
+fn check_brokers(blueprint: &Blueprint, table: &Fault, at: &Location) -> Result<(), Problem> {
+    if let Some(id) = table.add {
+        let help = format!(
+            "to add a new broker, count it in `brokers` and write a [[broker]] table with id = {id} and empty = true"
+        );
+        blueprint
+            .check_brokers(&[id], at.entry("add"))
+            .map_err(|problem| problem.help(help))?;
+    }
+    blueprint.check_brokers(table.remove.as_slice(), at.entry("remove"))
+}
+
+/// Parses the `text` of the plan file `name`, and checks it against the cluster.
 fn parse_plan(
     blueprint: &Blueprint,
     name: &str,
@@ -148,14 +176,15 @@ fn parse_plan(
 ) -> Result<Targets, Problem> {
     let file = excerpt(name);
     // The message of serde is dropped, because it may quote the file.
-    let Plan { partitions } =
-        serde_json::from_str(text.trim_start_matches('\u{FEFF}')).or_else(|error| {
+    let Plan { partitions } = serde_json::from_str(text.trim_start_matches(BYTE_ORDER_MARK))
+        .or_else(|error| {
             let message = format!("{file}:{}: is not a reassignment plan", error.line());
             at.refuse("file", message, ACCEPTED)
         })?;
     if partitions.is_empty() {
         return at.refuse("file", format!("{file}: has no partitions"), ACCEPTED);
     }
+
     let mut targets = Targets::new();
     for Assignment {
         topic,
@@ -171,6 +200,7 @@ fn parse_plan(
                 accepted,
             )
         };
+
         if partition >= blueprint.topics[index].partitions.len() {
             return refuse("does not exist", "partitions of the scenario's topics");
         }

@@ -1,4 +1,4 @@
-//! Recorded arrivals, from a CSV file or from the scenario itself.
+//! Reads the files that a scenario names, and parses recorded arrivals from a CSV file or from the scenario itself.
 //!
 //! Messages name lines of a CSV file but never quote them. A scenario from a stranger must not be
 //! able to print the user's files.
@@ -20,11 +20,16 @@ use crate::file::Arrivals;
 use crate::source::position;
 use crate::suggest::{excerpt, nearest};
 
+/// Maximum size of an input file, whose whole text stays in memory.
 const BYTES_MAX: u64 = 512 * 1024 * 1024;
+/// Maximum number of arrivals in a CSV file.
 const ROWS_MAX: usize = 10_000_000;
 /// A file that begins at this time or later has Unix times. It is in September 2001.
 const UNIX_TIME_MIN: SimTime = SimTime::from_secs(1_000_000_000);
+/// Spreadsheets and some editors write this character at the start of a file.
+pub(super) const BYTE_ORDER_MARK: char = '\u{FEFF}';
 
+/// The description of a valid CSV file in error messages.
 const ACCEPTED: &str = "a CSV file with a header: a column time_ns, time_us, time_ms or time_s in rising order, and \
                         an optional column records";
 
@@ -44,6 +49,7 @@ pub(crate) struct InputFiles {
     pub folder: Option<PathBuf>,
     /// Whether files may be outside that folder.
     pub allow_outside: bool,
+    /// The files that have been read so far.
     pub files: Vec<InputFile>,
     /// Warnings about the parts of files that the runs do not use.
     pub notes: Vec<String>,
@@ -108,18 +114,17 @@ impl InputFiles {
             );
         }
         at.require_one_of(["file", "times"], "a CSV file, or `times`")?;
+
         if let Some(name) = &table.file {
             let parsed = parse_rows(&self.read(name, at, ACCEPTED)?);
             let (columns, arrivals) = parsed.or_else(|error| error.refuse(name, at, ACCEPTED))?;
             let notes = [columns.note(), late_rows_note(&arrivals, duration)];
-            self.notes.extend(
-                notes
-                    .iter()
-                    .flatten()
-                    .map(|note| format!("{}: {note}", excerpt(name))),
-            );
+            for note in notes.iter().flatten() {
+                self.notes.push(format!("{}: {note}", excerpt(name)));
+            }
             return Ok(arrivals);
         }
+
         let times = table.times.as_deref().unwrap_or_default();
         check_order(times, PartialOrd::le, at.entry("times"))?;
         if table.records.is_some() {
@@ -146,22 +151,24 @@ impl InputFiles {
             .or_else(|error| error.refuse(name, at, accepted))
     }
 
+    /// Returns the text of a file. Only the first call for a name reads the disk.
     fn text(&mut self, name: &str) -> Result<Arc<str>, FileError> {
         if let Some(cached) = self.files.iter().find(|cached| cached.name == name) {
             return Ok(cached.text.clone());
         }
+
         let path = self.path(name)?;
         if !path.metadata()?.is_file() {
             return Err(FileError::NotAFile);
         }
         let mut bytes = Vec::new();
-        if std::fs::File::open(path)?
-            .take(BYTES_MAX + 1)
-            .read_to_end(&mut bytes)? as u64
-            > BYTES_MAX
-        {
+        // Reading one byte more than the limit shows whether the file exceeds it.
+        let mut file = std::fs::File::open(path)?.take(BYTES_MAX + 1);
+        let length = file.read_to_end(&mut bytes)?;
+        if length as u64 > BYTES_MAX {
             return Err(FileError::TooLarge);
         }
+
         let text: Arc<str> =
             str::from_utf8(&bytes)
                 .map(Arc::from)
@@ -176,16 +183,20 @@ impl InputFiles {
         Ok(text)
     }
 
+    /// Resolves a name against the scenario's folder. Unless `allow_outside` is set, the file must be within
+    /// that folder, also after following symbolic links.
     fn path(&self, name: &str) -> Result<PathBuf, FileError> {
         let folder = Path::new(".").join(self.folder.as_ref().ok_or(FileError::NoFolder)?);
         let path = folder.join(name);
+        if self.allow_outside {
+            return Ok(path);
+        }
+
         // The name is checked first, so that the error does not reveal whether an outside file exists.
         let stays_inside = Path::new(name)
             .components()
             .all(|part| matches!(part, Component::Normal(_) | Component::CurDir));
-        if self.allow_outside
-            || stays_inside && path.canonicalize()?.starts_with(folder.canonicalize()?)
-        {
+        if stays_inside && path.canonicalize()?.starts_with(folder.canonicalize()?) {
             return Ok(path);
         }
         Err(FileError::Outside)
@@ -201,11 +212,13 @@ fn late_rows_note(arrivals: &[RecordedArrival], duration: SimDuration) -> Option
     })
 }
 
+/// Parses a CSV file of arrivals. Unix times are shifted so that the first row is at time 0.
 fn parse_rows(text: &str) -> Result<(Columns, Vec<RecordedArrival>), FileError> {
     let mut reader = csv::ReaderBuilder::new()
         .trim(csv::Trim::All)
         .from_reader(text.as_bytes());
     let columns = Columns::find(reader.headers()?)?;
+
     let mut arrivals: Vec<RecordedArrival> = Vec::new();
     let mut row = csv::StringRecord::new();
     while reader.read_record(&mut row)? {
@@ -213,32 +226,7 @@ fn parse_rows(text: &str) -> Result<(Columns, Vec<RecordedArrival>), FileError> 
             line: row.position().map_or(1, csv::Position::line),
             reason,
         };
-        let Ok(since_start) = format!("{}{}", &row[columns.time], columns.unit).parse() else {
-            return Err(error(format!(
-                "has no plain decimal number in column time_{}",
-                columns.unit
-            )));
-        };
-        let records = columns
-            .records
-            .map(|column| &row[column])
-            .filter(|text| !text.is_empty())
-            .map(|text| {
-                let count = text
-                    .parse()
-                    .ok()
-                    .filter(|count| (1..=i32::MAX as u32).contains(count));
-                count.ok_or_else(|| {
-                    error(format!(
-                        "has no integer from 1 to {} in column records",
-                        i32::MAX
-                    ))
-                })
-            });
-        let arrival = RecordedArrival {
-            at: SimTime::ZERO + since_start,
-            records: records.transpose()?,
-        };
+        let arrival = columns.parse_row(&row).map_err(error)?;
         if arrivals.last().is_some_and(|last| last.at > arrival.at) {
             return Err(error("is earlier than the row before".to_owned()));
         }
@@ -260,12 +248,38 @@ fn parse_rows(text: &str) -> Result<(Columns, Vec<RecordedArrival>), FileError> 
 /// The indexes of the columns, and the unit of the times.
 struct Columns {
     time: usize,
+    /// The end of the time column's name, such as `ms`.
     unit: String,
     records: Option<usize>,
     ignored: Vec<usize>,
 }
 
 impl Columns {
+    /// Parses one arrival. The error is the reason for a [`FileError::Line`].
+    fn parse_row(&self, row: &csv::StringRecord) -> Result<RecordedArrival, String> {
+        let unit = &self.unit;
+        let Ok(since_start) = format!("{}{unit}", &row[self.time]).parse::<SimDuration>() else {
+            return Err(format!("has no plain decimal number in column time_{unit}"));
+        };
+
+        let records_max = i32::MAX as u32;
+        let records = match self.records.map(|column| &row[column]) {
+            None | Some("") => None,
+            Some(text) => match text.parse::<u32>() {
+                Ok(count) if (1..=records_max).contains(&count) => Some(count),
+                _ => {
+                    return Err(format!(
+                        "has no integer from 1 to {records_max} in column records"
+                    ));
+                }
+            },
+        };
+        Ok(RecordedArrival {
+            at: SimTime::ZERO + since_start,
+            records,
+        })
+    }
+
     /// Lists the ignored columns by their numbers; `None` without any.
     fn note(&self) -> Option<String> {
         let numbers = self.ignored.iter().map(|index| index + 1).join(", ");
@@ -280,33 +294,35 @@ impl Columns {
         ))
     }
 
+    /// Finds the columns by their names in the header, whatever their case.
     fn find(header: &csv::StringRecord) -> Result<Columns, FileError> {
         let error = |reason: &str| FileError::Line {
             line: 1,
             reason: reason.to_owned(),
         };
-        let mut time = None;
-        let mut records = None;
+
+        let mut time: Option<(usize, String)> = None;
+        let mut records: Option<usize> = None;
         let mut ignored = Vec::new();
         for (index, name) in header.iter().enumerate() {
-            // Spreadsheets write a byte order mark.
-            let name = name.trim_start_matches('\u{FEFF}').to_lowercase();
-            let is_duplicate = match name.as_str() {
-                name @ ("time_ns" | "time_us" | "time_ms" | "time_s") => {
-                    time.replace((index, name.replace("time_", ""))).is_some()
-                }
-                "records" => records.replace(index).is_some(),
-                _ => {
-                    ignored.push(index);
-                    false
-                }
-            };
-            if is_duplicate {
+            let name = name.trim_start_matches(BYTE_ORDER_MARK).to_lowercase();
+            let is_time = matches!(name.as_str(), "time_ns" | "time_us" | "time_ms" | "time_s");
+            let is_records = name == "records";
+            if (is_time && time.is_some()) || (is_records && records.is_some()) {
                 return Err(error("has two columns of the same kind"));
+            }
+
+            if is_time {
+                time = Some((index, name.replace("time_", "")));
+            } else if is_records {
+                records = Some(index);
+            } else {
+                ignored.push(index);
             }
         }
         let (time, unit) = time.ok_or(error("has no column with a time"))?;
 
+        // Ignoring a misspelt `records` would change the load.
         let resembles_records =
             |index: &&usize| nearest(&header[**index], ["records"].into_iter()).is_some();
         if records.is_none()

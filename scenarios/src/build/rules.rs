@@ -1,4 +1,10 @@
-//! The `[[rule]]` and `[[invariant]]` tables, and the names of profiles.
+//! Parses the expressions in the `[[rule]]` and `[[invariant]]` tables, and resolves the names of profiles.
+//!
+//! A `[[rule]]` table is the user's own *ISR rule*. Each of its *clauses*, such as `joins` or `leaves`, replaces
+//! one decision of a built-in rule, its *base*. A table with the key `lag` is a *formula* instead, which computes
+//! the lag of a mirror or share group. An *invariant* is the user's own property of every partition.
+//!
+//! An expression can name *quantities*, which the run supplies, and *parameters*, which are constants of its rule.
 
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
@@ -25,7 +31,7 @@ use crate::suggest::{did_you_mean, excerpt};
 /// A checked rule file or `[[rule]]` table. Times are in milliseconds.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OwnRule {
-    /// The profiles with this rule share it.
+    /// The parsed rule, which all profiles with this rule share.
     pub rule: Arc<ExpressionRule>,
     /// The comparisons that are written in its clauses.
     pub comparisons: Vec<(Clause, Comparison<RuleQuantity>)>,
@@ -60,7 +66,8 @@ pub(super) fn build(
     faults: &[FaultSpec],
 ) -> Result<(Vec<OwnRule>, Vec<Arc<OwnFormula>>), Problem> {
     let mut names = HashSet::new();
-    let (mut rules, mut formulas) = (Vec::new(), Vec::new());
+    let mut rules = Vec::new();
+    let mut formulas = Vec::new();
     for (table, at) in root.zip("rule", tables) {
         claim_name(&mut names, table.name(), "rule", at)?;
         if table.name().parse::<Profile>().is_ok() {
@@ -70,6 +77,7 @@ pub(super) fn build(
             );
             return at.refuse("name", message, "a unique name");
         }
+
         match &table.lag {
             Some(text) => formulas.push(Arc::new(formula(table, text, at)?)),
             None => rules.push(rule(table, at, faults)?),
@@ -96,7 +104,10 @@ pub(crate) fn formula(
         return at.refuse("name", "is the name of a built-in formula", "a unique name");
     }
     check_parameter_names(&table.parameters, at.entry("parameters"))?;
-    let inputs = LagInput::ALL.into_iter().map(|it| (it.to_string(), it));
+
+    let inputs = LagInput::ALL
+        .into_iter()
+        .map(|input| (input.to_string(), input));
     let names = names(&table.parameters, inputs);
     // KAFKA-14112 calls the end offset LEO, for which the closest name would be `lro`.
     let explain_leo = |problem: Problem| {
@@ -111,6 +122,7 @@ pub(crate) fn formula(
         text: text.split_whitespace().join(" "),
         expression: parse(text, Unit::Records, &names, at.entry("lag")).map_err(explain_leo)?,
     };
+
     if !ReaderKind::ALL.into_iter().any(|kind| formula.fits(kind)) {
         let accepted = ReaderKind::ALL
             .map(|kind| format!("for a {kind}: {}", kind.inputs().iter().join(", ")));
@@ -123,49 +135,71 @@ pub(crate) fn formula(
     Ok(formula)
 }
 
+/// Checks and parses a table that is an ISR rule. Its invariants can name the `faults`.
 pub(crate) fn rule(
     table: &file::Rule,
     at: &Location,
     faults: &[FaultSpec],
 ) -> Result<OwnRule, Problem> {
-    let parameters = at.entry("parameters");
-    check_parameter_names(&table.parameters, parameters)?;
-    parse_rule(table, at, faults).map_err(|problem| {
-        // An override is at fault if the rule is valid with a value of the other type.
-        let of_override = table.parameters.iter().find_map(|(name, value)| {
-            let (other, message) = match value {
-                Parameter::Number(_) => (
-                    Parameter::Duration(SimDuration::from_secs(1)),
-                    "needs a unit, as in 500ms",
-                ),
-                Parameter::Duration(_) => (Parameter::Number(1), "must be a number without a unit"),
-            };
-            let mut changed = table.clone();
-            changed.parameters.insert(name.clone(), other);
-            let entry = parameters.entry(name);
-            (!entry.override_spans().is_empty() && parse_rule(&changed, at, faults).is_ok())
-                .then(|| entry.problem(message))
-        });
-        of_override.unwrap_or(problem)
-    })
+    check_parameter_names(&table.parameters, at.entry("parameters"))?;
+    parse_rule(table, at, faults)
+        .map_err(|problem| blame_override(table, at, faults).unwrap_or(problem))
 }
 
+/// Explains an invalid rule by an override that gave a parameter the wrong type, such as `500` for `500ms`.
+///
+/// An override is at fault if the rule is valid with a value of the other type. Returns `None` if none is.
+fn blame_override(table: &file::Rule, at: &Location, faults: &[FaultSpec]) -> Option<Problem> {
+    for (name, value) in &table.parameters {
+        let entry = at.entry("parameters").entry(name);
+        if entry.override_spans().is_empty() {
+            continue;
+        }
+
+        let (of_other_type, message) = match value {
+            Parameter::Number(_) => (
+                Parameter::Duration(SimDuration::from_secs(1)),
+                "needs a unit, as in 500ms",
+            ),
+            Parameter::Duration(_) => (Parameter::Number(1), "must be a number without a unit"),
+        };
+        let mut changed = table.clone();
+        changed.parameters.insert(name.clone(), of_other_type);
+        if parse_rule(&changed, at, faults).is_ok() {
+            return Some(entry.problem(message));
+        }
+    }
+    None
+}
+
+/// Parses the clauses and the invariants of an ISR rule.
 fn parse_rule(table: &file::Rule, at: &Location, faults: &[FaultSpec]) -> Result<OwnRule, Problem> {
     let mut clauses = [const { None }; Clause::ALL.len()];
     let mut comparisons = Vec::new();
     for (clause, parsed) in Clause::ALL.into_iter().zip(&mut clauses) {
-        let (Some(text), at) = (table.clause(clause), at.entry(clause.name())) else {
+        let at = at.entry(clause.name());
+        let Some(text) = table.clause(clause) else {
             continue;
         };
-        let quantities = RuleQuantity::ALL.into_iter().filter(|&it| clause.has(it));
-        let names = names(&table.parameters, quantities.map(|it| (it.to_string(), it)));
+
+        let quantities = RuleQuantity::ALL
+            .into_iter()
+            .filter(|&quantity| clause.has(quantity));
+        let names = names(
+            &table.parameters,
+            quantities.map(|quantity| (quantity.to_string(), quantity)),
+        );
         let (expression, written) = parse_with_comparisons(text, clause.unit(), &names, at)?;
-        comparisons.extend(written.into_iter().map(|it| (clause, it)));
-        if let Expression::Constant(..1, Unit::Time) = expression {
+        comparisons.extend(written.into_iter().map(|comparison| (clause, comparison)));
+
+        if let Expression::Constant(millis, Unit::Time) = expression
+            && millis <= 0
+        {
             return Err(at.problem("is not above 0").accepted("1ms or longer"));
         }
         *parsed = Some(expression);
     }
+
     let base = table.base.unwrap_or(IsrProfile::EqualLeo);
     Ok(OwnRule {
         rule: Arc::new(ExpressionRule::new(table.name().to_owned(), base, clauses)),
@@ -174,6 +208,7 @@ fn parse_rule(table: &file::Rule, at: &Location, faults: &[FaultSpec]) -> Result
     })
 }
 
+/// Refuses a parameter that would hide a quantity, or that an expression could not name.
 fn check_parameter_names(
     parameters: &BTreeMap<String, Parameter>,
     at: &Location,
@@ -194,6 +229,7 @@ fn check_parameter_names(
     Ok(())
 }
 
+/// Returns the names that an expression can use: the parameters as constants, and the quantities.
 fn names<Q>(
     parameters: &BTreeMap<String, Parameter>,
     quantities: impl Iterator<Item = (String, Q)>,
@@ -220,30 +256,30 @@ pub(crate) fn invariants(
     let state = |quantity: StateQuantity| (quantity.to_string(), Observed::State(quantity));
     let invariants = parent.zip("invariant", tables).map(|(table, at)| {
         claim_name(&mut claimed, &table.name, "invariant", at)?;
-        let mut built_in = Property::ALL
-            .iter()
-            .map(|property| property.name())
-            .chain(Cause::all().map(Cause::name))
-            .chain(["expectation"]);
-        if built_in.any(|name| name == table.name) {
+        if is_built_in_check(&table.name) {
             let message = format!(
                 "is \"{}\", which is the name of a built-in property or cause",
                 table.name
             );
             return at.refuse("name", message, "a unique name");
         }
+
         let faults = faults
             .iter()
             .enumerate()
             .map(|(index, fault)| (format!("fault(\"{}\")", fault.name), Observed::Fault(index)));
-        let all = names(
+        let condition_names = names(
             parameters,
             StateQuantity::ALL.map(state).into_iter().chain(faults),
         );
-        let fixed = names(parameters, [state(StateQuantity::LagTimeMax)].into_iter());
-        let condition = |text, key| parse(text, Unit::Condition, &all, at.entry(key));
-        let time = |text| parse(text, Unit::Time, &fixed, at.entry("within"));
-        let (premise, within) = (table.premise.as_deref(), table.within.as_deref());
+        // The time limit cannot depend on the changing state of the partition.
+        let within_names = names(parameters, [state(StateQuantity::LagTimeMax)].into_iter());
+
+        let condition = |text, key| parse(text, Unit::Condition, &condition_names, at.entry(key));
+        let time = |text| parse(text, Unit::Time, &within_names, at.entry("within"));
+
+        let premise = table.premise.as_deref();
+        let within = table.within.as_deref();
         let text = format!(
             "{}{}{}",
             premise.map_or(String::new(), |premise| format!("if {premise}, then ")),
@@ -261,6 +297,13 @@ pub(crate) fn invariants(
     invariants.collect()
 }
 
+/// Whether results already use `name` for a property, for a cause, or for expectations.
+fn is_built_in_check(name: &str) -> bool {
+    Property::ALL.iter().any(|property| property.name() == name)
+        || Cause::all().any(|cause| cause.name() == name)
+        || name == "expectation"
+}
+
 /// Checks that no rule has an invariant with the name of one for all profiles. Two rules may share
 /// a name, because no run has both.
 pub(super) fn check_invariant_names(
@@ -268,7 +311,11 @@ pub(super) fn check_invariant_names(
     root: &Location,
 ) -> Result<(), Problem> {
     for (rule, at) in root.zip("rule", &file.rules) {
-        let mut claimed = file.invariants.iter().map(|it| it.name.clone()).collect();
+        let mut claimed = file
+            .invariants
+            .iter()
+            .map(|table| table.name.clone())
+            .collect();
         for (table, at) in at.zip("invariant", &rule.invariants) {
             claim_name(&mut claimed, &table.name, "invariant", at)?;
         }
@@ -290,14 +337,16 @@ pub enum ProfileError {
 /// Resolves the name of a profile, of one of the `rules`, or `PROFILE+RULE`.
 pub(crate) fn profile(name: &str, rules: &[OwnRule]) -> Result<Profile, ProfileError> {
     let find = |name: &str| rules.iter().find(|own| own.rule.name() == name);
-    match (find(name), name.split_once('+')) {
-        (Some(own), _) => Ok(own.alone()),
-        (None, Some((base, rule))) => {
-            let own = find(rule).ok_or_else(|| ProfileError::NoSuchRule(rule.to_owned()))?;
-            Ok(own.on(&excerpt(base).parse()?))
-        }
-        (None, None) => Ok(excerpt(name).parse()?),
+    if let Some(own) = find(name) {
+        return Ok(own.alone());
     }
+
+    // `excerpt` shortens a long name, which the error would quote.
+    let Some((base, rule)) = name.split_once('+') else {
+        return Ok(excerpt(name).parse()?);
+    };
+    let own = find(rule).ok_or_else(|| ProfileError::NoSuchRule(rule.to_owned()))?;
+    Ok(own.on(&excerpt(base).parse()?))
 }
 
 /// Resolves the list of names at `at`.
@@ -314,8 +363,13 @@ pub(super) fn profiles(
                 "is \"{}\", which is not one of the accepted values",
                 excerpt(name)
             );
+
             // A similar version number is another release, and not a correction.
-            let similar = did_you_mean(name, known).filter(|_| !name.starts_with("kafka-"));
+            let similar = if name.starts_with("kafka-") {
+                None
+            } else {
+                did_you_mean(name, known)
+            };
             at.element(index)
                 .problem(message)
                 .accepted(PROFILE_NAMES)

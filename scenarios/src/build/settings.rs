@@ -1,4 +1,7 @@
-//! The `[settings]` table.
+//! Applies Kafka's settings from a file to their defaults, for `[settings]` and for the tables of clients.
+//!
+//! The defaults are a struct whose fields have Kafka's names in serde. [`apply`] converts it to a TOML table,
+//! overwrites the keys that the file gives, and converts it back. So a new setting needs no code here.
 
 use isrlab_sim::protocol::Profile;
 use isrlab_sim::spec::ReplicationSettings;
@@ -28,11 +31,13 @@ pub(super) fn apply_with_prefix<T: Serialize + DeserializeOwned>(
     if given.0.is_empty() {
         return Ok(defaults);
     }
+
     let merged = || {
         let Settings(mut all) = Settings::of(&defaults);
         all.extend(given.strip_prefix(prefix).0);
         toml::Value::Table(all)
     };
+
     // Tracking the path is slow, and only an error needs it.
     let result = T::deserialize(merged()).or_else(|_| serde_path_to_error::deserialize(merged()));
     result.map_err(|error| {
@@ -50,6 +55,7 @@ pub(super) fn build(
 ) -> Result<(ReplicationSettings, ClusterSettings), Problem> {
     let settings = apply(given, profile.defaults, at)?;
     let cluster = apply(given, ClusterSettings::default(), at)?;
+
     if let Some(version) = cluster.eligible_leader_replicas_version {
         let Some(changed) = profile.with_elr(version == 1) else {
             let message = format!(
@@ -65,26 +71,39 @@ pub(super) fn build(
         *profile = changed;
     }
 
+    check_fetch_wait(&settings, at, profile)?;
+    Ok((settings, cluster))
+}
+
+/// Refuses a `replica.fetch.wait.max.ms` above `replica.lag.time.max.ms`, as a Kafka broker does when it starts.
+fn check_fetch_wait(
+    settings: &ReplicationSettings,
+    at: &Location,
+    profile: &Profile,
+) -> Result<(), Problem> {
     let wait = settings.replica_fetch_wait_max;
     let lag = settings.replica_lag_time_max;
-    if wait > lag {
-        let mut keys = at.keys();
-        keys.retain(|key| ["replica.fetch.wait.max.ms", "replica.lag.time.max.ms"].contains(key));
-        let under = if keys.len() < 2 {
-            format!(" under {}", profile.name())
-        } else {
-            String::new()
-        };
-        let message = format!(
-            "makes replica.fetch.wait.max.ms ({wait}) longer than replica.lag.time.max.ms ({lag}){under}"
-        );
-        // Report the key that was set last, so that a `--set` is blamed rather than the file.
-        let key = keys.pop().unwrap_or_default();
-        return at.refuse(
-            key,
-            message,
-            "a wait of at most replica.lag.time.max.ms; Kafka refuses to start with more",
-        );
+    if wait <= lag {
+        return Ok(());
     }
-    Ok((settings, cluster))
+
+    let mut keys = at.keys();
+    keys.retain(|key| ["replica.fetch.wait.max.ms", "replica.lag.time.max.ms"].contains(key));
+    let uses_a_default = keys.len() < 2;
+    let under = if uses_a_default {
+        format!(" under {}", profile.name())
+    } else {
+        String::new()
+    };
+    let message = format!(
+        "makes replica.fetch.wait.max.ms ({wait}) longer than replica.lag.time.max.ms ({lag}){under}"
+    );
+
+    // Report the key that was set last, so that a `--set` is blamed rather than the file.
+    let key = keys.pop().unwrap_or_default();
+    at.refuse(
+        key,
+        message,
+        "a wait of at most replica.lag.time.max.ms; Kafka refuses to start with more",
+    )
 }

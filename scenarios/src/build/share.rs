@@ -4,6 +4,8 @@
 //! `share.*` in `[[share-group]]`, `group.share.*` in `[[share-group]]`, `share.*` in `[settings]`,
 //! and `group.share.*` in `[settings]`.
 
+use std::ops::RangeInclusive;
+
 use isrlab_sim::protocol::Profile;
 use isrlab_sim::protocol::client::OffsetReset;
 use isrlab_sim::protocol::share::{ShareRules, ShareSettings};
@@ -22,6 +24,11 @@ const LIMITS: [&str; 3] = [
     "record.lock.duration.ms",
 ];
 
+/// The values of [`LIMITS`] that Kafka accepts with the prefix `group.share`, in the same order.
+const BROKER_RANGES: [RangeInclusive<u64>; 3] = [2..=10, 100..=10_000, 1_000..=3_600_000];
+/// The values that Kafka accepts with the prefix `share`. A group's own delivery limit may be higher than the broker's.
+const GROUP_RANGES: [RangeInclusive<u64>; 3] = [2..=25, 100..=10_000, 1_000..=3_600_000];
+
 /// Sets the rules and settings of each share group in `spec`. `broker` is the table `[settings]`.
 pub(super) fn apply_settings(
     blueprint: &Blueprint,
@@ -32,10 +39,11 @@ pub(super) fn apply_settings(
     let broker_at = blueprint.root.entry("settings");
     let broker_keys = Vec::from_iter(broker.names());
     if spec.lag.share_groups.is_empty() {
-        // Only checks the values.
+        // The values must be valid although no group uses them.
         apply(broker, &mut ShareGroupSpec::default(), broker_at)?;
         return check_keys(&broker_keys, broker_at, profile);
     }
+
     let tables = blueprint
         .root
         .zip("share-group", &blueprint.file.share_groups);
@@ -47,6 +55,7 @@ pub(super) fn apply_settings(
         })?;
         check_keys(&at.keys(), at, profile)?;
         check_keys(&broker_keys, broker_at, profile)?;
+
         set_defaults(group, rules, table);
         apply(broker, group, broker_at)?;
         apply(&table.settings, group, at)?;
@@ -75,6 +84,7 @@ fn check_keys(keys: &[&str], at: &Location, profile: &Profile) -> Result<(), Pro
     )
 }
 
+/// Gives the group the profile's settings, and applies the keys `start` and `defect`.
 fn set_defaults(group: &mut ShareGroupSpec, rules: ShareRules, table: &ShareGroup) {
     group.settings = rules.settings();
     group.offset_reset = table.start.map(|_| OffsetReset::Latest);
@@ -94,16 +104,21 @@ pub(super) fn apply(
     if !given.names().any(|name| name.contains("share.")) {
         return Ok(());
     }
+
     let settings = &mut group.settings;
     *settings = settings::apply(given, *settings, at)?;
-    let own = settings::apply(given, GroupSettings::default(), at)?;
-    set(&mut settings.delivery_count_limit, own.delivery_count_limit);
-    set(&mut settings.max_record_locks, own.max_record_locks);
+
+    let of_group = settings::apply(given, GroupSettings::default(), at)?;
+    set(
+        &mut settings.delivery_count_limit,
+        of_group.delivery_count_limit,
+    );
+    set(&mut settings.max_record_locks, of_group.max_record_locks);
     set(
         &mut settings.record_lock_duration_ms,
-        own.record_lock_duration_ms,
+        of_group.record_lock_duration_ms,
     );
-    set(&mut group.offset_reset, own.offset_reset);
+    set(&mut group.offset_reset, of_group.offset_reset);
     Ok(())
 }
 
@@ -118,15 +133,17 @@ pub(crate) fn range_notes(file: &ScenarioFile) -> Vec<String> {
     let mut notes = Vec::new();
     let groups = file.share_groups.iter().map(|table| &table.settings);
     for table in file.settings.iter().chain(groups) {
-        // A group's own delivery limit may be higher than the broker's.
-        for (prefix, limit_max) in [("group.share", 10), ("share", 25)] {
-            let ranges = [(2, limit_max), (100, 10_000), (1_000, 3_600_000)];
-            for (name, (min, max)) in LIMITS.into_iter().zip(ranges) {
+        for (prefix, ranges) in [("group.share", BROKER_RANGES), ("share", GROUP_RANGES)] {
+            for (name, range) in LIMITS.into_iter().zip(ranges) {
                 let key = format!("{prefix}.{name}");
-                let value = number(table, &key).filter(|value| !(min..=max).contains(value));
-                notes.extend(value.map(|value| {
-                    format!("{key} is {value}; a real broker accepts only {min} to {max}")
-                }));
+                if let Some(value) = number(table, &key)
+                    && !range.contains(&value)
+                {
+                    let (min, max) = range.into_inner();
+                    notes.push(format!(
+                        "{key} is {value}; a real broker accepts only {min} to {max}"
+                    ));
+                }
             }
         }
     }
@@ -143,18 +160,21 @@ fn check_bounds(
     let settings = Settings::of(settings);
     for setting in LIMITS {
         let value = number(&settings, &format!("group.share.{setting}")).expect("it is a field");
-        let [min, max] =
-            ["min", "max"].map(|end| number(broker, &format!("group.share.{end}.{setting}")));
-        let (key, bound, accepted) = match (min, max) {
-            (Some(min), _) if value < min => ("min", min, "at most"),
-            (_, Some(max)) if value > max => ("max", max, "at least"),
-            _ => continue,
-        };
-        return at.refuse(
-            &format!("group.share.{key}.{setting}"),
-            format!("is {bound}, but share group \"{name}\" has {value}"),
-            format!("{accepted} {value}"),
-        );
+        let message = |bound: u64| format!("is {bound}, but share group \"{name}\" has {value}");
+
+        let min_key = format!("group.share.min.{setting}");
+        if let Some(min) = number(broker, &min_key)
+            && value < min
+        {
+            return at.refuse(&min_key, message(min), format!("at most {value}"));
+        }
+
+        let max_key = format!("group.share.max.{setting}");
+        if let Some(max) = number(broker, &max_key)
+            && value > max
+        {
+            return at.refuse(&max_key, message(max), format!("at least {value}"));
+        }
     }
     Ok(())
 }

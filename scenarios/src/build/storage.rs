@@ -1,4 +1,7 @@
-//! The stored records and the retention of topics.
+//! Builds the stored records and the retention of each topic.
+//!
+//! The *stored records* are in the logs at time 0, and the key `size` gives their bytes. *Retention* deletes
+//! old segments of a log. A topic's own setting takes precedence over the brokers' `log.*` setting.
 
 use isrlab_sim::protocol::TimeMs;
 use isrlab_sim::protocol::node::CLOCK_AT_START_MS;
@@ -13,6 +16,10 @@ pub(super) const DEFAULT_RECORD_BYTES: u32 = 1_000;
 /// The limit for all topics together. Sums of offsets then fit into 64 bits.
 const STORED_BYTES_MAX: u64 = 1_000_000_000_000_000_000;
 
+const MINUTE: TimeMs = TimeMs(60_000);
+const HOUR: TimeMs = TimeMs(3_600_000);
+
+/// Sets the storage of each topic in `spec`.
 pub(super) fn apply(
     blueprint: &Blueprint,
     settings: &ClusterSettings,
@@ -21,14 +28,11 @@ pub(super) fn apply(
     // The producers of mirrors come last.
     let producers = &spec.producers[..spec.producers.len() - spec.lag.tasks()];
     let tables = blueprint.root.zip("topic", &blueprint.file.topics);
-    let mut total = 0;
+    let mut total_bytes = 0;
     for (index, (table, at)) in tables.enumerate() {
         let size = table.size.map_or(0, u64::from);
-        let first = producers.iter().find(|producer| producer.topic == index);
-        let mut record_bytes = first.map_or(DEFAULT_RECORD_BYTES, |first| first.record_bytes);
-        set(&mut record_bytes, table.record_bytes);
-        total += size;
-        if total > STORED_BYTES_MAX {
+        total_bytes += size;
+        if total_bytes > STORED_BYTES_MAX {
             let accepted = "at most 1000000TB in all topics together";
             return at.refuse("size", "is too large", accepted);
         }
@@ -43,6 +47,11 @@ pub(super) fn apply(
             let message = "cannot be combined with the `earlier.` keys, which also fill the log";
             return at.refuse("size", message, "only one of the two");
         }
+
+        let first_producer = producers.iter().find(|producer| producer.topic == index);
+        let mut record_bytes =
+            first_producer.map_or(DEFAULT_RECORD_BYTES, |producer| producer.record_bytes);
+        set(&mut record_bytes, table.record_bytes);
         spec.topics[index].storage = StorageSpec {
             records: size.div_ceil(record_bytes.into()),
             record_bytes,
@@ -53,32 +62,42 @@ pub(super) fn apply(
     Ok(())
 }
 
-/// Returns `None` if the topic has no limit. As in Kafka, the setting with the finest unit counts.
+/// Returns the retention of a topic; `None` if it has no limit. As in Kafka, the setting with the finest unit counts.
 pub(super) fn retention(table: &Topic, settings: &ClusterSettings) -> Option<Retention> {
     let default = Retention::DEFAULT;
-    let scaled = |value: Option<i32>, unit_ms: i64| value.map(|it| TimeMs(unit_ms) * it.into());
-    let given = table
+    let scaled = |value: Option<i32>, unit: TimeMs| value.map(|count| unit * count.into());
+    let given_time = table
         .retention_ms
         .or(settings.log_retention_ms)
         .map(|millis| TimeMs(millis.0 as i64))
-        .or(scaled(settings.log_retention_minutes, 60_000))
-        .or(scaled(settings.log_retention_hours, 3_600_000));
+        .or(scaled(settings.log_retention_minutes, MINUTE))
+        .or(scaled(settings.log_retention_hours, HOUR));
     let segment_time = table
         .segment_ms
         .or(settings.log_roll_ms)
         .map(|millis| TimeMs(millis.0 as i64))
-        .or(scaled(settings.log_roll_hours, 3_600_000));
-    // -1 means no limit.
-    let time = given.or(Some(default.time)).filter(|it| it.0 >= 0);
+        .or(scaled(settings.log_roll_hours, HOUR));
+
+    // -1 means no limit, both for the time and for the bytes.
+    let time = given_time.unwrap_or(default.time);
+    let has_time_limit = time >= TimeMs::ZERO;
     let bytes = table
         .retention_bytes
         .or(settings.log_retention_bytes)
         .and_then(|bytes| u64::try_from(bytes.0 as i64).ok());
     let segment_bytes = table.segment_bytes.or(settings.log_segment_bytes);
-    let stored_age = table.size.and(given).unwrap_or_default();
-    (bytes.is_some() || time.is_some() || segment_bytes.is_some()).then(|| Retention {
+    if bytes.is_none() && !has_time_limit && segment_bytes.is_none() {
+        return None;
+    }
+
+    // Stored records are spread over the retention time only if the scenario sets one.
+    let stored_age = match given_time {
+        Some(time) if table.size.is_some() => time,
+        _ => TimeMs::ZERO,
+    };
+    Some(Retention {
         bytes,
-        time: time.unwrap_or(TimeMs::MAX),
+        time: if has_time_limit { time } else { TimeMs::MAX },
         segment_bytes: segment_bytes.map_or(default.segment_bytes, u64::from),
         segment_time: segment_time.unwrap_or(default.segment_time),
         stored_age: stored_age.clamp(TimeMs::ZERO, CLOCK_AT_START_MS),

@@ -1,4 +1,8 @@
 //! Decides which broker settings a profile has, and which of them it reads.
+//!
+//! A setting that the profile lacks is an error in a scenario file, but is left out if it comes from a
+//! `server.properties` file. A profile may also accept a setting and ignore it, as KRaft does with
+//! `zookeeper.session.timeout.ms`.
 
 use isrlab_sim::protocol::{IsrProfile, Profile};
 
@@ -46,9 +50,13 @@ pub(crate) fn settings_under(blueprint: &Blueprint, profile: &Profile) -> Settin
 
 /// Checks the values from `server.properties`, including those that [`settings_under`] removes.
 pub(crate) fn check_properties(blueprint: &Blueprint) -> Result<(), Problem> {
-    let (Some(given), [_, ..]) = (&blueprint.file.settings, &blueprint.properties[..]) else {
+    if blueprint.properties.is_empty() {
+        return Ok(());
+    }
+    let Some(given) = &blueprint.file.settings else {
         return Ok(());
     };
+
     let at = blueprint.root.entry("settings");
     apply(given, blueprint.compare[0].defaults, at)?;
     apply(given, ClusterSettings::default(), at)?;

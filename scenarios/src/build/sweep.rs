@@ -1,4 +1,4 @@
-//! The `[sweep]` table.
+//! Converts the `[sweep]` table. A sweep runs a scenario with every combination of the values of some keys.
 //!
 //! Each element of `vary` becomes an [`Axis`]: a key and the values that it takes.
 
@@ -7,6 +7,7 @@ use crate::document::Location;
 use crate::file::Sweep;
 use crate::sweep::{Axis, SweepSpec, VaryError};
 
+/// Parses the axes, and refuses two that vary the same key.
 pub(super) fn build(table: &Sweep, at: &Location) -> Result<SweepSpec, Problem> {
     let mut axes: Vec<Axis> = Vec::new();
     for (text, at) in at.zip("vary", &table.vary) {

@@ -1,4 +1,8 @@
-//! Replication throttles (KIP-73): the replicas that they apply to.
+//! Decides which replicas the replication throttles (KIP-73) apply to.
+//!
+//! A throttle has two *sides*: the leader that sends, and the follower that fetches. For each side, a topic
+//! lists its throttled replicas as `"*"` for all, `""` for none, or pairs of a partition and a broker such as
+//! `"0:1,1:2"`. If a side has a rate and no topic has a list for it, all replicas are throttled.
 
 use isrlab_sim::protocol::Profile;
 use isrlab_sim::spec::{BrokerFault, ClusterSpec, Effect, ThrottleSide, ThrottledReplica};
@@ -17,19 +21,28 @@ pub(super) fn lacks_key(profile: &Profile, key: &str) -> bool {
 
 /// Refuses the keys of throttles if the profile has none.
 fn check_keys(root: &Location, settings: &Settings, profile: &Profile) -> Result<(), Problem> {
-    let tables = ["topic", "fault"]
-        .into_iter()
-        .flat_map(|name| &root.entry(name).elements);
-    let keys = tables.flat_map(|at| at.keys().into_iter().map(move |key| (at, key)));
-    let mut keys = keys.chain(settings.names().map(|key| (root.entry("settings"), key)));
-    keys.find(|(_, key)| lacks_key(profile, key))
-        .map_or(Ok(()), |(at, key)| {
-            let message = format!(
-                "is given, but {} has no replication throttles",
-                profile.name()
-            );
-            at.refuse(key, message, "kafka-0.10.1 and later")
-        })
+    let check = |at: &Location, key: &str| -> Result<(), Problem> {
+        if !lacks_key(profile, key) {
+            return Ok(());
+        }
+        let message = format!(
+            "is given, but {} has no replication throttles",
+            profile.name()
+        );
+        at.refuse(key, message, "kafka-0.10.1 and later")
+    };
+
+    for section in ["topic", "fault"] {
+        for at in &root.entry(section).elements {
+            for key in at.keys() {
+                check(at, key)?;
+            }
+        }
+    }
+    for key in settings.names() {
+        check(root.entry("settings"), key)?;
+    }
+    Ok(())
 }
 
 /// Sets the throttled replicas of each broker.
@@ -41,24 +54,30 @@ pub(super) fn apply(
     if spec.profile.throttle.is_none() {
         check_keys(&blueprint.root, settings, &spec.profile)?;
     }
+
     for side in ThrottleSide::ALL {
         let key = format!("{side}.replication.throttled.replicas");
         let topics = &blueprint.file.topics;
-        let names_replicas = topics.iter().any(|it| replica_list(it, side).is_some());
-        let default = (has_rate(spec, side) && !names_replicas).then_some("*");
+        let names_replicas = topics
+            .iter()
+            .any(|topic| replica_list(topic, side).is_some());
+        let throttles_all = has_rate(spec, side) && !names_replicas;
+        let default_list = if throttles_all { "*" } else { "" };
+
         for (topic, (table, at)) in blueprint.root.zip("topic", topics).enumerate() {
             let replica = |partition| ThrottledReplica {
                 side,
                 topic,
                 partition,
             };
-            match replica_list(table, side).or(default).map(str::trim) {
-                None | Some("") => {}
-                Some("*") => spec
-                    .brokers
-                    .iter_mut()
-                    .for_each(|broker| broker.throttled_replicas.push(replica(None))),
-                Some(list) => {
+            match replica_list(table, side).unwrap_or(default_list).trim() {
+                "" => {}
+                "*" => {
+                    for broker in &mut spec.brokers {
+                        broker.throttled_replicas.push(replica(None));
+                    }
+                }
+                list => {
                     for entry in list.split(',') {
                         let (partition, id) = parse_replica(blueprint, topic, entry, at, &key)?;
                         let broker = spec.brokers.iter_mut().find(|broker| broker.id == id);
@@ -72,6 +91,7 @@ pub(super) fn apply(
     Ok(())
 }
 
+/// Returns the topic's list of throttled replicas for one side, as the file has it.
 fn replica_list(topic: &Topic, side: ThrottleSide) -> Option<&str> {
     match side {
         ThrottleSide::Leader => topic.leader_throttled_replicas.as_deref(),
@@ -89,7 +109,7 @@ fn has_rate(spec: &ClusterSpec, side: ThrottleSide) -> bool {
         || changes.any(|&(changed, rate)| changed == side && rate.is_some())
 }
 
-/// Parses `PARTITION:BROKER`.
+/// Parses `PARTITION:BROKER` into a partition's number and a broker's id, and checks that both exist.
 fn parse_replica(
     blueprint: &Blueprint,
     topic: usize,
@@ -100,7 +120,7 @@ fn parse_replica(
     let numbers = entry
         .trim()
         .split_once(':')
-        .and_then(|(partition, broker)| partition.parse().ok().zip(broker.parse().ok()));
+        .and_then(|(partition, broker)| Some((partition.parse().ok()?, broker.parse().ok()?)));
     let Some((partition, broker)) = numbers else {
         return at.refuse(
             key,
@@ -108,6 +128,7 @@ fn parse_replica(
             "\"*\", \"\", or pairs of a partition and a broker such as \"0:1,1:2\"",
         );
     };
+
     let count = blueprint.topics[topic].partitions.len();
     if partition >= count {
         let accepted = format!("partitions from 0 to {}", count - 1);

@@ -1,4 +1,8 @@
-//! The `[[topic]]` tables: replica assignment and initial state.
+//! Builds the topics from the `[[topic]]` tables: their replicas, and their state at time 0.
+//!
+//! The *assignment* lists the broker ids of each partition, the leader first. It comes from `replicas`, or is
+//! computed from `replication.factor`. For example, three brokers without racks and a factor of 2 give
+//! `[1, 2]`, `[2, 3]` and `[3, 1]`. The next *round* of leaders shifts the followers: `[1, 3]`, `[2, 1]`, `[3, 2]`.
 
 use std::collections::HashSet;
 
@@ -12,6 +16,8 @@ use crate::diagnostic::Problem;
 use crate::document::Location;
 use crate::file::{Duration, PARTITIONS_MAX, Topic, TopicStart};
 
+const NANOS_PER_MILLI: u64 = 1_000_000;
+
 /// Returns the topics without their timestamp policies, which depend on the profile.
 pub(super) fn build(blueprint: &Blueprint) -> Result<Vec<TopicSpec>, Problem> {
     let mut topics = Vec::new();
@@ -23,6 +29,7 @@ pub(super) fn build(blueprint: &Blueprint) -> Result<Vec<TopicSpec>, Problem> {
             ["replication.factor", "replicas"],
             "replicas = [1, 2, 3] or replication.factor = 3",
         )?;
+
         let assignment = match table.replication_factor {
             Some(factor) => spread(
                 blueprint,
@@ -38,6 +45,7 @@ pub(super) fn build(blueprint: &Blueprint) -> Result<Vec<TopicSpec>, Problem> {
             let accepted = format!("at most {PARTITIONS_MAX} in all topics together");
             return at.refuse("partitions", "makes too many partitions", accepted);
         }
+
         blueprint.check_brokers(
             table.earlier_isr.as_deref().unwrap_or_default(),
             at.entry("earlier.isr"),
@@ -66,16 +74,14 @@ fn explicit(blueprint: &Blueprint, table: &Topic, at: &Location) -> Result<Vec<V
     for (ids, at) in at.zip("replicas", &table.replicas) {
         blueprint.check_assignment(ids, at)?;
     }
+
     let partitions = table.partitions.unwrap_or(table.replicas.len());
     match &table.replicas[..] {
         [ids] => {
             let rotated = |by: usize| {
-                ids.iter()
-                    .copied()
-                    .cycle()
-                    .skip(by % ids.len())
-                    .take(ids.len())
-                    .collect()
+                let mut replicas = ids.clone();
+                replicas.rotate_left(by % ids.len());
+                replicas
             };
             Ok((0..partitions).map(rotated).collect())
         }
@@ -101,14 +107,12 @@ fn spread(
     at: &Location,
 ) -> Result<Vec<Vec<i32>>, Problem> {
     let mut hosts = blueprint.brokers.clone();
-    for table in blueprint
-        .file
-        .brokers
-        .iter()
-        .filter(|table| table.empty == Some(true))
-    {
-        hosts.retain(|broker| broker.id != table.id);
+    for table in &blueprint.file.brokers {
+        if table.empty == Some(true) {
+            hosts.retain(|broker| broker.id != table.id);
+        }
     }
+
     let brokers = hosts.len();
     if factor > brokers && brokers < blueprint.brokers.len() {
         let message = format!("is {factor}, but only {brokers} brokers are not empty");
@@ -121,13 +125,18 @@ fn spread(
         let message = format!("is {factor}, but there are {brokers} brokers");
         return at.refuse("replication.factor", message, format!("1 to {brokers}"));
     }
-    if let Some(all) = placement::by_rack(&hosts, earlier..earlier + partitions, factor) {
-        return Ok(all);
+
+    if let Some(assignment) = placement::by_rack(&hosts, earlier..earlier + partitions, factor) {
+        return Ok(assignment);
     }
+
     let replicas = |partition: usize| {
-        let (leader, round) = (partition % brokers, partition / brokers);
-        let followers = (0..factor - 1)
-            .map(|follower| (leader + 1 + (round + follower) % (brokers - 1)) % brokers);
+        let leader = partition % brokers;
+        let round = partition / brokers;
+        let followers = (0..factor - 1).map(|follower| {
+            let distance_from_leader = 1 + (round + follower) % (brokers - 1);
+            (leader + distance_from_leader) % brokers
+        });
         std::iter::once(leader)
             .chain(followers)
             .map(|index| hosts[index].id)
@@ -136,14 +145,14 @@ fn spread(
     Ok((0..partitions).map(replicas).collect())
 }
 
+/// Returns the state of the topic's partitions at time 0.
 fn start(table: &Topic, assignment: &[Vec<i32>], at: &Location) -> Result<PartitionStart, Problem> {
     let is_elected = table.start == Some(TopicStart::Elected);
-    match (
-        at.keys()
-            .into_iter()
-            .find(|key| key.starts_with("earlier.")),
-        assignment,
-    ) {
+    let earlier_key = at
+        .keys()
+        .into_iter()
+        .find(|key| key.starts_with("earlier."));
+    match (earlier_key, assignment) {
         (None, _) if is_elected => Ok(PartitionStart::Elected),
         (None, _) => Ok(PartitionStart::Established),
         (Some(_), [replicas]) if is_elected => Ok(PartitionStart::ElectedAfter(
@@ -161,26 +170,9 @@ fn start(table: &Topic, assignment: &[Vec<i32>], at: &Location) -> Result<Partit
 ///
 /// A term is one period of leadership. A slot is an index into `replicas`; slot 0 is the leader.
 fn earlier_terms(table: &Topic, replicas: &[i32], at: &Location) -> Result<EarlierTerms, Problem> {
-    let mut isr = ReplicaSet::EMPTY;
-    for id in table.earlier_isr.as_deref().unwrap_or(replicas) {
-        match replicas.iter().position(|replica| replica == id) {
-            Some(slot) => isr.insert(slot),
-            None => {
-                return at.refuse(
-                    "earlier.isr",
-                    format!("names {id}"),
-                    "brokers with a replica",
-                );
-            }
-        }
-    }
-    if !isr.contains(0) {
-        return at.refuse(
-            "earlier.isr",
-            "does not contain the leader",
-            format!("an ISR with the leader, {}", replicas[0]),
-        );
-    }
+    let isr = earlier_isr(table, replicas, at)?;
+
+    // The first list has a value for each replica, and the others have one for each follower.
     let count = replicas.len();
     for (key, length) in [
         ("earlier.log.ends", count),
@@ -191,6 +183,7 @@ fn earlier_terms(table: &Topic, replicas: &[i32], at: &Location) -> Result<Earli
             at.require_length(key, length)?;
         }
     }
+
     let log_ends = table
         .earlier_log_ends
         .as_deref()
@@ -203,6 +196,7 @@ fn earlier_terms(table: &Topic, replicas: &[i32], at: &Location) -> Result<Earli
             accepted,
         );
     }
+
     let lowest = isr
         .iter()
         .map(|slot| log_ends[slot])
@@ -217,35 +211,72 @@ fn earlier_terms(table: &Topic, replicas: &[i32], at: &Location) -> Result<Earli
             "at most the log end offset of each member of the ISR",
         );
     }
+
     let mut followers = [EarlierFollower::default(); REPLICAS_MAX];
     for slot in 1..count {
-        let Duration(caught_up_before) = table
-            .earlier_caught_up_before
-            .as_ref()
-            .map(|all| all[slot - 1])
-            .unwrap_or_default();
-        if !caught_up_before.as_nanos().is_multiple_of(1_000_000) {
-            return at.refuse(
-                "earlier.caught.up.before",
-                format!("has {caught_up_before}"),
-                "whole milliseconds",
-            );
-        }
-        let fetched_at = table
-            .earlier_fetched_at_log_ends
-            .as_ref()
-            .map(|all| all[slot - 1]);
-        let fetched_at_log_end = fetched_at.filter(|&offset| offset >= 0);
-        followers[slot] = EarlierFollower {
-            log_end_offset: log_ends[slot],
-            caught_up_before,
-            fetched_at_log_end,
-        };
+        followers[slot] = earlier_follower(table, slot - 1, log_ends[slot], at)?;
     }
     Ok(EarlierTerms {
         isr,
         log_end_offset: log_ends[0],
         high_watermark,
         followers,
+    })
+}
+
+/// Returns the slots of the brokers in `earlier.isr`, which must include the leader; by default all slots.
+fn earlier_isr(table: &Topic, replicas: &[i32], at: &Location) -> Result<ReplicaSet, Problem> {
+    let mut isr = ReplicaSet::EMPTY;
+    for id in table.earlier_isr.as_deref().unwrap_or(replicas) {
+        let Some(slot) = replicas.iter().position(|replica| replica == id) else {
+            return at.refuse(
+                "earlier.isr",
+                format!("names {id}"),
+                "brokers with a replica",
+            );
+        };
+        isr.insert(slot);
+    }
+
+    if !isr.contains(0) {
+        return at.refuse(
+            "earlier.isr",
+            "does not contain the leader",
+            format!("an ISR with the leader, {}", replicas[0]),
+        );
+    }
+    Ok(isr)
+}
+
+/// Returns the state of one follower at the election. `index` counts only the followers, from 0.
+fn earlier_follower(
+    table: &Topic,
+    index: usize,
+    log_end_offset: i64,
+    at: &Location,
+) -> Result<EarlierFollower, Problem> {
+    let Duration(caught_up_before) = table
+        .earlier_caught_up_before
+        .as_ref()
+        .map(|times| times[index])
+        .unwrap_or_default();
+    if !caught_up_before.as_nanos().is_multiple_of(NANOS_PER_MILLI) {
+        return at.refuse(
+            "earlier.caught.up.before",
+            format!("has {caught_up_before}"),
+            "whole milliseconds",
+        );
+    }
+
+    // The file has -1 for an unknown offset.
+    let fetched_at_log_end = table
+        .earlier_fetched_at_log_ends
+        .as_ref()
+        .map(|offsets| offsets[index])
+        .filter(|&offset| offset >= 0);
+    Ok(EarlierFollower {
+        log_end_offset,
+        caught_up_before,
+        fetched_at_log_end,
     })
 }

@@ -19,6 +19,9 @@ use crate::schema::{KIND, SchemaNode, alternatives};
 use crate::source::Span;
 use crate::suggest::{RULE_IN_RUST, did_you_mean, excerpt, quoted_list};
 
+/// Kafka's limit for the length of a topic's name.
+const NAME_BYTES_MAX: usize = 249;
+
 /// The parsed text of a value, which has its positions; `None` if a program has built the value.
 pub(super) type Parsed<'a> = Option<Spanned<DeValue<'a>>>;
 
@@ -31,9 +34,12 @@ pub(super) fn to_value(parsed: &DeValue<'_>) -> Value {
         DeValue::Integer(number) => i64::from_str_radix(number.as_str(), number.radix())
             .map_or(Value::Float(f64::NAN), Value::Integer),
         DeValue::Datetime(time) => Value::Datetime(*time),
-        DeValue::Array(array) => {
-            Value::Array(array.iter().map(|it| to_value(it.get_ref())).collect())
-        }
+        DeValue::Array(array) => Value::Array(
+            array
+                .iter()
+                .map(|element| to_value(element.get_ref()))
+                .collect(),
+        ),
         DeValue::Table(table) => Value::Table(to_table(table)),
     }
 }
@@ -46,7 +52,7 @@ fn to_table(parsed: &DeTable<'_>) -> Table {
     )
 }
 
-/// Brings the value into the form that serde expects, and returns its location.
+/// Checks a value and all values within it, brings them into the form that serde expects, and returns their location.
 pub(super) fn check(
     value: &mut Value,
     parsed: Parsed<'_>,
@@ -55,11 +61,15 @@ pub(super) fn check(
 ) -> Result<Location, Problem> {
     let span = parsed.as_ref().map_or(0..0, Spanned::span);
     let mut parsed = parsed.map(Spanned::into_inner);
+
+    // Expand the short form in both trees, so that the values and their positions still correspond.
     if schema.is_one_or_many() && !is_many(value, schema) {
         *value = Value::Array(vec![value.clone()]);
-        parsed =
-            parsed.map(|it| DeValue::Array([Spanned::new(span.clone(), it)].into_iter().collect()));
+        parsed = parsed.map(|single| {
+            DeValue::Array([Spanned::new(span.clone(), single)].into_iter().collect())
+        });
     }
+
     let mut at = Location {
         span: span.into(),
         path,
@@ -90,16 +100,14 @@ fn is_many(value: &Value, schema: SchemaNode) -> bool {
     }
 }
 
+/// Checks the length and the elements of an array, and adds their locations to `at`.
 fn check_array(
     array: &mut [Value],
     parsed: Option<DeValue<'_>>,
     at: &mut Location,
 ) -> Result<(), Problem> {
-    let min = at
-        .schema
-        .get("minItems")
-        .as_u64()
-        .unwrap_or(at.schema.is_one_or_many().into());
+    let default_min = if at.schema.is_one_or_many() { 1 } else { 0 };
+    let min = at.schema.get("minItems").as_u64().unwrap_or(default_min);
     let max = at.schema.get("maxItems").as_u64().unwrap_or(u64::MAX);
     match array.len() {
         0 if min > 0 => return Err(at.invalid("is an empty array")),
@@ -113,6 +121,7 @@ fn check_array(
         }
         _ => {}
     }
+
     let schema = at
         .schema
         .subschema("items")
@@ -121,6 +130,8 @@ fn check_array(
         Some(DeValue::Array(array)) => array.into_iter(),
         _ => Default::default(),
     };
+
+    // Messages identify a table by its name, as in `producer.p`, or else by its number.
     let section = schema.holds_tables().then(|| at.path.text());
     at.elements.reserve_exact(array.len());
     for (number, element) in (1..).zip(array) {
@@ -145,6 +156,7 @@ pub(super) fn label(table: &Value) -> Option<String> {
     }
 }
 
+/// Checks the keys and the values of a table, and adds their locations to `at`.
 fn check_table(
     table: &mut Table,
     parsed: Option<DeValue<'_>>,
@@ -152,6 +164,8 @@ fn check_table(
 ) -> Result<(), Problem> {
     let schema = at.schema;
     let table_path = at.path.text();
+
+    // Joining dotted keys changes the parsed table. The loop below needs the same keys in both tables.
     let parsed = match parsed {
         Some(DeValue::Table(mut parsed)) => {
             join_dotted_keys(&mut parsed, schema, &table_path)?;
@@ -162,9 +176,12 @@ fn check_table(
         }
         _ => DeTable::new(),
     };
+
     let kind = kind_of(table, &parsed, at)?;
     let allowed = kind.map_or_else(|| schema.key_names(), |kind| schema.keys_for(kind));
+    // A map such as `[link]` has one schema for all entries, and the user chooses their names.
     let additional = schema.subschema("additionalProperties");
+
     let mut parsed = parsed.into_iter();
     at.entries.reserve_exact(table.len());
     for (name, value) in table {
@@ -181,33 +198,40 @@ fn check_table(
                 return Err(Problem::new(span, path(), "is not a valid name").accepted(accepted));
             }
             (Some(_), _, Some(kind)) => {
-                let owners = schema
-                    .kinds()
-                    .filter(|owner| owner.kind_keys().contains(&name.as_str()));
-                let owners: Vec<&str> = owners.map(|owner| owner.text("const")).collect();
-                return Err(Problem::new(
-                    span,
-                    path(),
-                    format!("does not belong to kind {}", kind.get("const")),
-                )
-                .accepted(allowed.join(", "))
-                .help(format!("it belongs to kind {}", quoted_list(&owners))));
+                let message = format!("does not belong to kind {}", kind.get("const"));
+                let owners = quoted_list(&kinds_with_key(schema, name));
+                return Err(Problem::new(span, path(), message)
+                    .accepted(allowed.join(", "))
+                    .help(format!("it belongs to kind {owners}")));
             }
             _ => {
-                return Err(unknown_key(
-                    &full_name(name.clone(), value),
-                    span,
-                    &table_path,
-                    allowed,
-                ));
+                let name = full_name(name.clone(), value);
+                return Err(unknown_key(&name, span, &table_path, allowed));
             }
         };
+
         let path = KeyPath {
             table: table_path.clone(),
             key,
         };
         at.entries.push(check(value, parsed, key_schema, path)?);
     }
+
+    check_required_keys(kind, at)
+}
+
+/// Returns the names of the kinds of a table that take `key`.
+fn kinds_with_key(table: SchemaNode, key: &str) -> Vec<&'static str> {
+    table
+        .kinds()
+        .filter(|kind| kind.kind_keys().contains(&key))
+        .map(|kind| kind.text("const"))
+        .collect()
+}
+
+/// Fails if a table lacks a key that its schema or its `kind` requires.
+fn check_required_keys(kind: Option<SchemaNode>, at: &Location) -> Result<(), Problem> {
+    let schema = at.schema;
     let mut required = schema.strings("required");
     required.extend(kind.iter().flat_map(|kind| kind.strings("x-requires")));
     let is_given = |key| at.has(key) || alternatives(key).iter().any(|other| at.has(other));
@@ -229,15 +253,20 @@ fn kind_of(
 ) -> Result<Option<SchemaNode>, Problem> {
     let mut kinds = at.schema.kinds();
     let Some((value, schema)) = table.get_mut(KIND).zip(at.schema.key(KIND)) else {
-        return Ok(kinds
-            .next()
-            .filter(|_| !at.schema.strings("required").contains(&KIND)));
+        // The first kind is the default.
+        let default = kinds.next();
+        if default.is_some() && at.schema.strings("required").contains(&KIND) {
+            return Ok(None);
+        }
+        return Ok(default);
     };
+
     let path = KeyPath {
         table: at.path.text(),
         key: KIND.into(),
     };
     check(value, parsed.get(KIND).cloned(), schema, path)?;
+
     let index = schema
         .choices()
         .iter()
@@ -257,6 +286,9 @@ fn full_name(name: String, value: &Value) -> String {
     }
 }
 
+/// Returns the problem for an unknown key, with the most specific help.
+///
+/// The `allowed` keys identify the table: `for` marks a fault, `joins` a rule, and `holds` an expectation.
 fn unknown_key(name: &str, span: Span, table_path: &str, allowed: &[&str]) -> Problem {
     let problem = |message| {
         Problem::new(span, join(table_path, &excerpt(name)), message).accepted(allowed.join(", "))
@@ -267,6 +299,7 @@ fn unknown_key(name: &str, span: Span, table_path: &str, allowed: &[&str]) -> Pr
         return problem("is a Kafka setting that isrlab does not simulate")
             .help("remove it".to_owned());
     }
+
     // The length of a fault is `for`, but `duration` is the obvious guess.
     if name == "duration" && allowed.contains(&"for") {
         return problem("unknown key").help("did you mean \"for\"?".to_owned());
@@ -287,6 +320,7 @@ fn unknown_key(name: &str, span: Span, table_path: &str, allowed: &[&str]) -> Pr
         let help = did_you_mean(name, allowed.iter().copied());
         return problem("unknown key").help(help.unwrap_or(RULE_IN_RUST.to_owned()));
     }
+
     let owner = SchemaNode::tables().find(|table| table.key(name).is_some());
     let elsewhere = owner.map(|table| format!("it is a key of {}", table.text("title")));
     let hint = hint_for_expect(name).filter(|_| allowed.contains(&"holds"));
@@ -309,6 +343,8 @@ fn hint_for_expect(key: &str) -> Option<&'static str> {
     })
 }
 
+/// Checks a single value. An array or table gets here only if the schema does not accept it.
+/// Converts an unquoted choice to a string, and a quoted boolean to a boolean.
 fn check_scalar(value: &mut Value, at: &Location) -> Result<(), Problem> {
     let accepts = |json_type| at.schema.has_type(json_type);
     let is_choice = !at.schema.choices().is_empty();
@@ -372,9 +408,11 @@ fn check_choice(name: &str, at: &Location) -> Result<(), Problem> {
 }
 
 fn check_string(text: &str, at: &Location) -> Result<(), Problem> {
-    let reason = if text.trim().is_empty() && *at.schema.get("minLength") != 0 {
+    if text.trim().is_empty() && *at.schema.get("minLength") != 0 {
         return Err(at.invalid("is an empty string"));
-    } else if text.contains(|c: char| c.is_control() && !matches!(c, '\n' | '\r' | '\t')) {
+    }
+
+    let reason = if text.contains(|c: char| c.is_control() && !matches!(c, '\n' | '\r' | '\t')) {
         "contains control characters"
     } else if at.schema.text("pattern") == NAME_PATTERN && !is_name(text) {
         "is not a name"
@@ -384,6 +422,7 @@ fn check_string(text: &str, at: &Location) -> Result<(), Problem> {
     Err(at.invalid(format!("is \"{}\", which {reason}", excerpt(text))))
 }
 
+/// Checks the schema's limits. The message quotes `value`, because `number` may have lost digits of an integer.
 fn check_range(number: f64, value: &Value, at: &Location) -> Result<(), Problem> {
     let min = at.schema.get("minimum").as_f64().unwrap_or(f64::MIN);
     let max = at.schema.get("maximum").as_f64().unwrap_or(f64::MAX);
@@ -400,5 +439,8 @@ fn check_range(number: f64, value: &Value, at: &Location) -> Result<(), Problem>
 /// Applies Kafka's rule for topic names: [`NAME_PATTERN`], except `.` and `..`.
 pub(crate) fn is_name(text: &str) -> bool {
     let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'_' | b'-');
-    (1..=249).contains(&text.len()) && text.bytes().all(is_allowed) && text != "." && text != ".."
+    (1..=NAME_BYTES_MAX).contains(&text.len())
+        && text.bytes().all(is_allowed)
+        && text != "."
+        && text != ".."
 }

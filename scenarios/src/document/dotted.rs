@@ -1,4 +1,7 @@
 //! Keys with dots but without quotes, which TOML reads as nested tables.
+//!
+//! To TOML, `min.insync.replicas = 2` means `min = { insync = { replicas = 2 } }`. In a scenario it is one key.
+//! [`join_dotted_keys`] converts such tables back, and [`parse`] accepts the dotted keys that TOML would refuse.
 
 use toml::Spanned;
 use toml::de::{DeString, DeTable, DeValue};
@@ -22,6 +25,7 @@ pub(super) fn parse<'a>(
     if let Ok(table) = DeTable::parse(text) {
         return Ok(table.into_inner());
     }
+
     let masked = masked.insert(hide_dots(text));
     let table = DeTable::parse(masked).map_err(|error| {
         let span = error.span().unwrap_or(text.len()..text.len());
@@ -37,36 +41,44 @@ pub(super) fn parse<'a>(
 fn hide_dots(text: &str) -> String {
     let keys: Vec<_> = SchemaNode::tables().flat_map(SchemaNode::keys).collect();
     let mut masked = text.to_owned();
+
     // The start of the current run of words and dots, and its end.
     let mut run = None;
     for token in Source::new(text).lex() {
-        let (start, end) = (token.span().start(), token.span().end());
+        let start = token.span().start();
+        let end = token.span().end();
         match (token.kind(), run) {
-            (TokenKind::Atom | TokenKind::Dot, Some((first, last))) if last == start => {
-                run = Some((first, end));
+            (TokenKind::Atom | TokenKind::Dot, Some((run_start, run_end))) if run_end == start => {
+                run = Some((run_start, end));
             }
             (TokenKind::Atom | TokenKind::Dot, _) => run = Some((start, end)),
             (TokenKind::Whitespace, _) => {}
-            (TokenKind::Equals, Some((first, last))) => {
-                let key = &text[first..last];
-                let prefixes = keys
-                    .iter()
-                    .filter(|(name, _)| *name == key || extends(key, name));
-                let longest = prefixes
-                    .map(|(name, schema)| (name.len(), schema.takes_table()))
-                    .max();
-                let hidden = match longest {
-                    Some((length, true)) => &key[..length],
-                    Some((_, false)) => key,
-                    None => "",
-                };
-                masked.replace_range(first..first + hidden.len(), &hidden.replace('.', "_"));
+            (TokenKind::Equals, Some((run_start, run_end))) => {
+                let hidden = part_to_hide(&text[run_start..run_end], &keys);
+                masked.replace_range(
+                    run_start..run_start + hidden.len(),
+                    &hidden.replace('.', "_"),
+                );
                 run = None;
             }
             _ => run = None,
         }
     }
     masked
+}
+
+/// Returns the beginning of `key` whose dots belong to one name. The longest matching key of the schema decides.
+fn part_to_hide<'k>(key: &'k str, known_keys: &[(&str, SchemaNode)]) -> &'k str {
+    let longest = known_keys
+        .iter()
+        .filter(|(name, _)| *name == key || extends(key, name))
+        .map(|(name, schema)| (name.len(), schema.takes_table()))
+        .max();
+    match longest {
+        Some((length, takes_table)) if takes_table => &key[..length],
+        Some(_) => key,
+        None => "",
+    }
 }
 
 /// Whether `key` is `prefix`, a dot, and more.
@@ -85,16 +97,15 @@ fn restore_table<'a>(table: DeTable<'a>, text: &str, masked: &str) -> Result<DeT
             _ => key.get_ref().as_ref(),
         };
         let key = Spanned::new(span, DeString::Owned(name.to_owned()));
-        if restored
-            .insert(key.clone(), restore(value, text, masked)?)
-            .is_some()
-        {
+        let earlier = restored.insert(key.clone(), restore(value, text, masked)?);
+        if earlier.is_some() {
             return Err(given_twice(&key, name.to_owned()));
         }
     }
     Ok(restored)
 }
 
+/// Applies [`restore_table`] to each table within a value.
 fn restore<'a>(
     value: Spanned<DeValue<'a>>,
     text: &str,
@@ -128,7 +139,9 @@ pub(super) fn join_dotted_keys(
     if !table.values().any(|value| value.get_ref().is_table()) {
         return Ok(());
     }
+
     let names = schema.key_names();
+    // Entries go onto this stack in reverse, so that they keep their order.
     let mut pending: Vec<_> = std::mem::take(table).into_iter().rev().collect();
     while let Some((key, mut value)) = pending.pop() {
         let name: &str = key.get_ref();
@@ -136,17 +149,10 @@ pub(super) fn join_dotted_keys(
             && !schema.key(name).is_some_and(SchemaNode::takes_table)
             && names.iter().any(|other| extends(other, name))
         {
-            pending.extend(
-                std::mem::take(inner)
-                    .into_iter()
-                    .rev()
-                    .map(|(rest, value)| {
-                        (
-                            Spanned::new(rest.span(), DeString::Owned(join(name, rest.get_ref()))),
-                            value,
-                        )
-                    }),
-            );
+            for (rest, inner_value) in std::mem::take(inner).into_iter().rev() {
+                let joined = DeString::Owned(join(name, rest.get_ref()));
+                pending.push((Spanned::new(rest.span(), joined), inner_value));
+            }
         } else if table.insert(key.clone(), value).is_some() {
             return Err(given_twice(&key, join(path, name)));
         }

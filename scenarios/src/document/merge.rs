@@ -1,4 +1,7 @@
 //! Adds the tables of rule and invariant files to a parsed scenario.
+//!
+//! Each file is parsed alone, so its spans (byte ranges) start at 0. They are shifted into the range of the file's
+//! layer, so that a later error can name the right file.
 
 use std::ops::Range;
 use std::path::Path;
@@ -20,25 +23,9 @@ pub(super) fn add_file<'a>(
 ) {
     match layer.kind {
         LayerKind::Rule | LayerKind::Formula => {
-            let given = file.remove("name");
-            let span = given.as_ref().map_or(0..0, Spanned::span);
-            let given = given.as_ref().and_then(|name| name.get_ref().as_str());
-            let name = if layer.is_expression() {
-                // The first rule keeps the default name.
-                let earlier = root.get("rule").and_then(|it| it.get_ref().as_array());
-                earlier.map(|rules| format!("custom-{}", rules.len() + 1))
-            } else {
-                rule_name(given, &layer.file)
-            };
-            if let Some(name) = name {
-                let name = Spanned::new(span, DeValue::String(name.into()));
-                file.insert(Spanned::new(0..0, "name".into()), name);
-            }
-            push(
-                root,
-                "rule",
-                shift(Spanned::new(0..0, DeValue::Table(file)), start),
-            );
+            set_rule_name(&mut file, root, layer);
+            let table = Spanned::new(0..0, DeValue::Table(file));
+            push(root, "rule", shift(table, start));
         }
         LayerKind::Invariants => {
             if let Some(DeValue::Array(tables)) = file.remove("invariant").map(Spanned::into_inner)
@@ -48,10 +35,33 @@ pub(super) fn add_file<'a>(
                 }
             }
         }
+        // The scenario's own file is the first layer.
         _ => *root = file,
     }
 }
 
+/// Replaces the `name` of a rule by the name that it will have in the scenario `root`.
+fn set_rule_name(rule: &mut DeTable<'_>, root: &DeTable<'_>, layer: &Layer) {
+    let given = rule.remove("name");
+    let span = given.as_ref().map_or(0..0, Spanned::span);
+    let given = given.as_ref().and_then(|name| name.get_ref().as_str());
+
+    let name = if layer.is_expression() {
+        // The first rule keeps the default name.
+        let earlier = root
+            .get("rule")
+            .and_then(|rules| rules.get_ref().as_array());
+        earlier.map(|rules| format!("custom-{}", rules.len() + 1))
+    } else {
+        rule_name(given, &layer.file)
+    };
+    if let Some(name) = name {
+        let name = Spanned::new(span, DeValue::String(name.into()));
+        rule.insert(Spanned::new(0..0, "name".into()), name);
+    }
+}
+
+/// Appends a table to the array `section`, and creates the array if it is absent.
 pub(super) fn push<'a>(root: &mut DeTable<'a>, section: &'a str, table: Spanned<DeValue<'a>>) {
     let key = Spanned::new(table.span(), section.into());
     let empty = Spanned::new(table.span(), DeValue::Array(DeArray::new()));
@@ -61,17 +71,14 @@ pub(super) fn push<'a>(root: &mut DeTable<'a>, section: &'a str, table: Spanned<
 }
 
 /// Returns the name of the rule in `file`: the `given` one, or else that of the file. A name that a
-/// built-in profile or formula has gets the prefix `custom-`.
+/// built-in profile or formula has gets the prefix `custom-`. Returns `None` if the result is not a valid name.
 pub(crate) fn rule_name(given: Option<&str>, file: &str) -> Option<String> {
     let stem = || {
-        Some(
-            Path::new(file)
-                .file_name()?
-                .to_str()?
-                .trim_end_matches(".toml"),
-        )
+        let file_name = Path::new(file).file_name()?.to_str()?;
+        Some(file_name.trim_end_matches(".toml"))
     };
     let name = given.or_else(stem)?;
+
     let is_taken = name.parse::<Profile>().is_ok() || Formula::built_in(name).is_some();
     let prefix = if is_taken { "custom-" } else { "" };
     Some(format!("{prefix}{name}")).filter(|name| is_name(name))
@@ -92,10 +99,8 @@ pub(super) fn shift(value: Spanned<DeValue<'_>>, offset: usize) -> Spanned<DeVal
             table
                 .into_iter()
                 .map(|(key, value)| {
-                    (
-                        Spanned::new(shifted(key.span()), key.into_inner()),
-                        shift(value, offset),
-                    )
+                    let key = Spanned::new(shifted(key.span()), key.into_inner());
+                    (key, shift(value, offset))
                 })
                 .collect(),
         ),

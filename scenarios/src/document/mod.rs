@@ -2,6 +2,9 @@
 //!
 //! The steps are: parse the TOML with spans, merge the layers, check keys and ranges against the
 //! derived schema, and deserialize. The values that a program has built take only the last two.
+//!
+//! A *layer* is a file or an override such as `--set KEY=VALUE`. A *span* is a byte range in a layer.
+//! Throughout the loader, a variable named `at` is the [`Location`] of the value that is being checked.
 
 mod check;
 mod dotted;
@@ -28,12 +31,18 @@ use crate::schema::SchemaNode;
 use crate::source::{Sources, Span};
 use crate::suggest::excerpt;
 
+/// A bandwidth below this many bytes per second gets a note if it has no unit.
+/// A higher limit would catch more forgotten units, but also more deliberately slow links.
+const BARE_RATE_MIN: i64 = 10_000;
+
 /// A file with its overrides applied. Its values have the right types and ranges.
 #[derive(Clone, Debug)]
 pub(crate) struct Document<T> {
     pub file: T,
+    /// The location of the top-level table, which contains all other locations.
     pub root: Location,
-    /// Notes for the user: an override replaced another key, a more specific key overrides it, or a unit seems to be missing.
+    /// Notes for the user: an override replaced another key, a more specific key overrides it, or a unit seems to
+    /// be missing.
     pub notes: Vec<String>,
     /// The keys of `[settings]` whose values come from `server.properties` files.
     pub properties: Vec<String>,
@@ -53,11 +62,12 @@ pub(crate) struct Location {
     pub elements: Vec<Location>,
 }
 
-/// The path of a value in messages, such as `producer.p.acks`. The keys of a table share its part.
+/// The path of a value in messages, such as `producer.p.acks`.
 #[derive(Clone, Debug)]
 struct KeyPath {
+    /// The path of the table, such as `producer.p`. All its keys share this text.
     table: Arc<str>,
-    /// Empty for the top level, and for a table in an array.
+    /// The key within the table. It is empty for the top level, and for a table in an array.
     key: Cow<'static, str>,
 }
 
@@ -80,6 +90,7 @@ impl KeyPath {
 impl<T: DeserializeOwned> Document<T> {
     /// Merges and checks the layers. `schema` is that of `T`.
     pub(crate) fn read(sources: &Sources, schema: SchemaNode) -> Result<Self, Problem> {
+        // Storage for the copies of texts that `dotted::parse` may make. The table borrows from them.
         let mut masked = vec![None; sources.0.len()];
         let mut table = DeTable::new();
         let mut notes = Vec::new();
@@ -98,8 +109,10 @@ impl<T: DeserializeOwned> Document<T> {
             }
         }
         let hidden = precedence::resolve(&mut table, sources, &mut notes)?;
+
         let table = Spanned::new(0..0, DeValue::Table(table));
         let document = Self::check(check::to_value(table.get_ref()), Some(table), schema)?;
+
         let settings = document.root.entry("settings").entries.iter();
         let properties = settings
             .filter(|at| sources.layer(at.span).kind == LayerKind::Property)
@@ -123,6 +136,8 @@ impl<T: DeserializeOwned> Document<T> {
         let root = check::check(&mut value, parsed, schema, KeyPath::table(""))?;
         let mut notes = Vec::new();
         root.note_bare_rates(&value, &mut notes);
+
+        // serde reports the path of a mistake. Follow that path to find its location.
         let file = serde_path_to_error::deserialize(value).map_err(|error| {
             let at = error
                 .path()
@@ -145,18 +160,18 @@ impl<T: DeserializeOwned> Document<T> {
 }
 
 impl Location {
-    /// Adds a note for each limit below 10 kB/s that has no unit. `value` is the value at this location.
+    /// Adds a note for each bandwidth below [`BARE_RATE_MIN`] that has no unit. `value` is the value at this location.
     fn note_bare_rates(&self, value: &Value, notes: &mut Vec<String>) {
+        let is_bandwidth = || {
+            self.schema
+                .text("x-accepts")
+                .starts_with("bytes per second")
+        };
         let visit = |(at, value): (&Self, _)| at.note_bare_rates(value, notes);
         match value {
             Value::Table(table) => self.entries.iter().zip(table.values()).for_each(visit),
             Value::Array(array) => self.elements.iter().zip(array).for_each(visit),
-            Value::Integer(rate @ ..10_000)
-                if self
-                    .schema
-                    .text("x-accepts")
-                    .starts_with("bytes per second") =>
-            {
+            Value::Integer(rate) if *rate < BARE_RATE_MIN && is_bandwidth() => {
                 notes.push(format!(
                     "{} = {rate} means {rate} bytes per second; for megabytes write \"{rate}MB/s\"",
                     self.path.text()
@@ -243,6 +258,7 @@ impl Location {
         }
     }
 
+    /// Fails if the table has both keys.
     pub(crate) fn forbid_both(&self, [first, second]: [&str; 2]) -> Result<(), Problem> {
         if self.has(first) && self.has(second) {
             return self.refuse(
@@ -269,6 +285,7 @@ impl Location {
 
 /// Explains a syntax error at `offset`, if it is in a number with a unit, as in `latency = 2ms`.
 fn unquoted_quantity(text: &str, offset: usize) -> Option<Problem> {
+    // The text did not parse, so find the value by the punctuation around the error.
     let (before, after) = text.split_at_checked(offset)?;
     let start = before.rfind(['=', '[', ',', '\n'])? + 1;
     let end = offset
@@ -277,6 +294,8 @@ fn unquoted_quantity(text: &str, offset: usize) -> Option<Problem> {
             .unwrap_or(after.len());
     let start = end - text[start..end].trim_start().len();
     let value = text[start..end].trim_end();
+
+    // The value must be digits and then a unit, outside any string.
     let unit = value
         .strip_prefix(|c: char| c.is_ascii_digit())?
         .trim_start_matches(|c: char| c.is_ascii_digit() || matches!(c, '.' | '_' | ' '));
@@ -287,7 +306,9 @@ fn unquoted_quantity(text: &str, offset: usize) -> Option<Problem> {
     if is_in_string || unit.is_empty() || !unit.chars().all(|c| c.is_alphabetic() || c == '/') {
         return None;
     }
-    let key = line.rsplit_once('=')?.0.rsplit(['{', ',']).next()?;
+
+    let (before_equals, _) = line.rsplit_once('=')?;
+    let key = before_equals.rsplit(['{', ',']).next()?;
     let key = excerpt(key.trim().trim_matches(['"', '\'']));
     let span = Span::from(start..start + value.len());
     let help = "put the value in quotes".to_owned();

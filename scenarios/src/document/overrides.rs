@@ -1,4 +1,7 @@
 //! `--set KEY=VALUE`: replaces a value of the parsed TOML before it is checked.
+//!
+//! A key is a path. In `producer.p.acks`, `producer` is the *section*, `p` names one of its tables, and `acks` is
+//! the key in that table. Keys of `[settings]` need no section, and `producer.acks` stands for all producers.
 
 use std::ops::Range;
 
@@ -16,6 +19,13 @@ use crate::schema::SchemaNode;
 use crate::source::{Sources, Span};
 use crate::suggest::{did_you_mean, excerpt};
 
+/// The most tables that a help text lists, so that it stays short.
+const LISTED_TABLES_MAX: usize = 10;
+
+/// The most paths that a help text suggests, so that it stays short.
+const SUGGESTED_PATHS_MAX: usize = 3;
+
+/// Describes the keys that can be set, for error messages.
 const ACCEPTED: &str = "a key of [settings]; a key of the top level such as duration; fuzz.KEY; machine.KEY; link.follower.KEY, \
                         link.producer.KEY, link.NAME.KEY; broker.ID.KEY; topic.NAME.KEY, producer.NAME.KEY, \
                         consumer.NAME.KEY, fault.NAME.KEY, mirror.NAME.KEY, share-group.NAME.KEY of an existing table; \
@@ -46,7 +56,7 @@ pub(super) fn apply<'a>(
     sources: &Sources,
 ) -> Result<Vec<String>, Problem> {
     let key_span = start..start + key.len();
-    let offset = key_span.end + 1 + value.len() - value.trim_start().len();
+    let value_start = key_span.end + 1 + value.len() - value.trim_start().len();
     add_broker_table(root, key, &key_span);
 
     let has_own_override = |path: &String| {
@@ -78,7 +88,8 @@ pub(super) fn apply<'a>(
                 .help(help)
         })?;
         let target = target.innermost()?;
-        let value = parse_value(value.trim(), offset, target.schema.key(target.key));
+        let value = parse_value(value.trim(), value_start, target.schema.key(target.key));
+
         for other in replaced_keys(target.key) {
             let removed = target
                 .table
@@ -91,6 +102,7 @@ pub(super) fn apply<'a>(
                 ));
             }
         }
+
         target.table.insert(
             Spanned::new(key_span.clone(), DeString::Owned(target.key.to_owned())),
             value,
@@ -112,6 +124,8 @@ fn full_paths(root: &mut DeTable<'_>, key: &str) -> Vec<String> {
         let mut tables = key.match_indices('.').map(|(dot, _)| &key[..dot]);
         schema.key(key).is_some() || tables.any(|table| schema.key(table).is_some())
     };
+
+    // A client's name may look like the start of a key. The name then takes precedence.
     let tables = named_tables(root, section);
     let names_one = tables
         .iter()
@@ -139,6 +153,7 @@ fn add_broker_table<'a>(root: &mut DeTable<'a>, key: &'a str, span: &Range<usize
     if has_table || !root.contains_key("brokers") || id.parse::<u32>().is_err() {
         return;
     }
+
     let id = parse_value(id, span.start + "broker.".len(), None);
     let table = DeTable::from_iter([(Spanned::new(span.clone(), "id".into()), id)]);
     push(
@@ -170,6 +185,7 @@ fn parse_value(text: &str, offset: usize, schema: Option<SchemaNode>) -> Spanned
             DeValue::Integer(_) | DeValue::Float(_) | DeValue::Boolean(_) => !is_text,
             _ => true,
         });
+
     if parsed.is_none() && element_schema.is_some() && text.contains(',') {
         let mut start = offset;
         let elements = text.split(',').map(|element| {
@@ -180,6 +196,7 @@ fn parse_value(text: &str, offset: usize, schema: Option<SchemaNode>) -> Spanned
         let array = DeValue::Array(elements.collect());
         return Spanned::new(offset..offset + text.len(), array);
     }
+
     shift(
         parsed.unwrap_or(Spanned::new(0..text.len(), DeValue::String(text.into()))),
         offset,
@@ -198,6 +215,8 @@ impl Target<'_, '_> {
     fn innermost(self) -> Result<Self, Problem> {
         let Target { table, schema, key } = self;
         join_dotted_keys(table, schema, "")?;
+
+        // Find the longest beginning of the key that is a table in the file, and a key in the schema.
         let nested = key.rmatch_indices('.').find_map(|(dot, _)| {
             table
                 .get(&key[..dot])
@@ -207,6 +226,7 @@ impl Target<'_, '_> {
         let Some((dot, schema)) = nested else {
             return Ok(Target { table, schema, key });
         };
+
         let table = table
             .get_mut(&key[..dot])
             .and_then(as_table)
@@ -229,7 +249,8 @@ fn find_target<'t, 'a>(
     key: &'t str,
     span: &Range<usize>,
 ) -> Result<Target<'t, 'a>, Option<String>> {
-    let (top, settings) = (SchemaNode::root(), SchemaNode::section("settings"));
+    let top = SchemaNode::root();
+    let settings = SchemaNode::section("settings");
     let mut top_keys = top.key_names().to_vec();
     top_keys.retain(|name| !top.key(name).is_some_and(SchemaNode::holds_tables));
     if top_keys.contains(&key) {
@@ -239,6 +260,7 @@ fn find_target<'t, 'a>(
             key,
         });
     }
+
     let (section, rest) = match settings.key(key) {
         Some(_) => ("settings", key),
         None => key.split_once('.').unwrap_or_default(),
@@ -252,6 +274,7 @@ fn find_target<'t, 'a>(
             });
         }
         "link" => {
+            // The default links can be set even if the file has no table for them.
             let links = table_or_insert(root, section, span).ok_or(None)?;
             let is_wanted = |name: &&str| *name != "rack" || rest.starts_with("rack.");
             for name in DEFAULT_LINKS.into_iter().filter(is_wanted) {
@@ -268,10 +291,20 @@ fn find_target<'t, 'a>(
             return Err(suggest_full_path(root, key).or_else(|| did_you_mean(key, names)));
         }
     }
+
+    find_named_target(root, section, rest)
+}
+
+/// Finds the table of `section` that `path` names. `path` is `NAME.KEY`. Fails like [`find_target`].
+fn find_named_target<'t, 'a>(
+    root: &'t mut DeTable<'a>,
+    section: &str,
+    path: &'t str,
+) -> Result<Target<'t, 'a>, Option<String>> {
     let tables = named_tables(root, section);
     let names: Vec<String> = tables.iter().map(|(name, _)| name.clone()).collect();
     let targets = tables.into_iter().filter_map(|(name, table)| {
-        let key = rest
+        let key = path
             .strip_prefix(&name)?
             .strip_prefix('.')
             .filter(|key| !key.is_empty())?;
@@ -281,21 +314,29 @@ fn find_target<'t, 'a>(
             key,
         })
     });
+
     // Names may contain dots, so the longest name that fits wins.
     targets
         .min_by_key(|target| target.key.len())
-        .ok_or_else(|| {
-            let mut listed = names
-                .iter()
-                .take(10)
-                .map(|name| format!("{section}.{name}"));
-            did_you_mean(rest.split('.').next()?, names.iter().map(String::as_str)).or(Some(
-                match listed.join(", ") {
-                    none if none.is_empty() => format!("the scenario has no [[{section}]]"),
-                    listed => format!("tables of this scenario: {listed}"),
-                },
-            ))
-        })
+        .ok_or_else(|| suggest_table(section, path, &names))
+}
+
+/// Returns the help for a `path` that starts with none of the `names` of a section's tables.
+fn suggest_table(section: &str, path: &str, names: &[String]) -> Option<String> {
+    let given_name = path.split('.').next()?;
+    if let Some(help) = did_you_mean(given_name, names.iter().map(String::as_str)) {
+        return Some(help);
+    }
+    if names.is_empty() {
+        return Some(format!("the scenario has no [[{section}]]"));
+    }
+
+    let listed = names
+        .iter()
+        .take(LISTED_TABLES_MAX)
+        .map(|name| format!("{section}.{name}"))
+        .join(", ");
+    Some(format!("tables of this scenario: {listed}"))
 }
 
 /// Finds a key or parameter of a `[[rule]]`. `path` may leave out the name of the only rule.
@@ -309,14 +350,16 @@ fn find_rule_target<'t, 'a>(
             "the scenario has no [[rule]]; --rule adds one".to_owned(),
         ));
     };
-    let is_only = rules.len() == 1;
-    let mut parameters = Vec::new();
+
+    let is_only_rule = rules.len() == 1;
+    let mut known_parameters = Vec::new();
     for rule in rules.iter_mut() {
         let name = label(rule.get_ref()).unwrap_or_else(|| Rule::default().name().to_owned());
         let key = path
             .strip_prefix(&format!("{name}."))
-            .or(is_only.then_some(path));
+            .or(is_only_rule.then_some(path));
         let table = as_table(rule).ok_or(None)?;
+
         // The profiles that run are chosen before the overrides, and depend on these two keys.
         if let Some(key @ ("name" | "base")) = key {
             return Err(Some(format!(
@@ -326,6 +369,7 @@ fn find_rule_target<'t, 'a>(
         if let Some(key) = key.filter(|key| schema.key(key).is_some()) {
             return Ok(Target { table, schema, key });
         }
+
         let Some(table) = table.get_mut("parameters").and_then(as_table) else {
             continue;
         };
@@ -334,25 +378,29 @@ fn find_rule_target<'t, 'a>(
             let schema = schema.key("parameters").ok_or(None)?;
             return Ok(Target { table, schema, key });
         }
-        parameters.extend(
+        known_parameters.extend(
             table
                 .keys()
                 .map(|key| format!("rule.{name}.{}", key.get_ref())),
         );
     }
-    Err(Some(match parameters.join(", ") {
-        none if none.is_empty() => "no rule has parameters".to_owned(),
-        listed => format!("parameters of the rules: {listed}"),
-    }))
+
+    let help = if known_parameters.is_empty() {
+        "no rule has parameters".to_owned()
+    } else {
+        format!("parameters of the rules: {}", known_parameters.join(", "))
+    };
+    Err(Some(help))
 }
 
-/// Suggests up to three full paths for a key that lacks its table, such as `producer.p.acks` for `acks`.
+/// Suggests a few full paths for a key that lacks its table, such as `producer.p.acks` for `acks`.
 fn suggest_full_path(root: &mut DeTable<'_>, key: &str) -> Option<String> {
     if find_rule_target(root, key).is_ok() {
         return Some(format!("did you mean \"rule.{}\"?", excerpt(key)));
     }
     let mut sections = vec!["producer", "consumer", "topic", "broker", "link", "fault"];
     sections.retain(|section| SchemaNode::section(section).key(key).is_some());
+
     let mut paths = Vec::new();
     for &section in &sections {
         let names: Vec<String> = match section {
@@ -368,7 +416,8 @@ fn suggest_full_path(root: &mut DeTable<'_>, key: &str) -> Option<String> {
                 .map(|name| format!("\"{section}.{}.{key}\"", excerpt(name))),
         );
     }
-    paths.truncate(3);
+    paths.truncate(SUGGESTED_PATHS_MAX);
+
     let section = sections.first()?;
     Some(if paths.is_empty() {
         format!("it is a key of [[{section}]], and the scenario has no such table")

@@ -2,6 +2,10 @@
 //!
 //! The specific values of a built-in scenario that is run by name yield to any override, and those
 //! of `--properties` to `--set` and `--vary`. All others stay, and hide the override.
+//!
+//! For example, `--set min.insync.replicas=2` changes the *default* in `[settings]`, and a topic has its own
+//! `min.insync.replicas = 1`. If the topic's value *yields*, it is removed and the topic gets 2. Otherwise it
+//! *hides* the override: the topic keeps 1, and the user gets a note.
 
 use toml::Spanned;
 use toml::de::{DeString, DeTable, DeValue};
@@ -24,7 +28,7 @@ const DEFAULTS: [(&str, &[&str]); 5] = [
     ("link.rack", &["link"]),
 ];
 
-/// The sections that have a table for everything that takes a default. A broker or link needs none.
+/// The sections whose tables are the only users of a default. In contrast, a broker or link can exist without a table.
 const COMPLETE_SECTIONS: [&str; 3] = ["settings", "topic", "share-group"];
 
 /// Whether the link `name` takes values from `defaults`.
@@ -40,9 +44,11 @@ fn inherits(name: &str, table: &DeTable<'_>, defaults: &str) -> bool {
 
 /// Returns the position of the override that sets a value or a part of it, such as `latency.median`.
 fn override_in(value: &Spanned<DeValue<'_>>) -> Option<Span> {
-    Some(Span::from(value.span()))
-        .filter(|span| span.is_override())
-        .or_else(|| value.get_ref().as_table()?.values().find_map(override_in))
+    let span = Span::from(value.span());
+    if span.is_override() {
+        return Some(span);
+    }
+    value.get_ref().as_table()?.values().find_map(override_in)
 }
 
 /// Returns the key for both directions, if `key` is for one.
@@ -67,6 +73,7 @@ fn stronger_keys<'k>(section: &str, key: &'k str) -> Vec<&'k str> {
         "message.max.bytes" => vec!["max.message.bytes"],
         "log.roll.ms" => vec!["segment.ms"],
         "log.retention.minutes" => vec!["log.retention.ms", "retention.ms"],
+        // Topics and share groups have the broker's name without its prefix.
         _ => [
             Some(key),
             key.strip_prefix("log."),
@@ -82,10 +89,12 @@ fn stronger_keys<'k>(section: &str, key: &'k str) -> Vec<&'k str> {
 struct Overridden<'a> {
     key: Spanned<DeString<'a>>,
     value: Spanned<DeValue<'a>>,
+    /// The position of the override, which may have set only a part of `value`.
     span: Span,
 }
 
 impl<'a> Overridden<'a> {
+    /// Returns the overridden keys of the table at the path `defaults`.
     fn all_in(root: &DeTable<'a>, defaults: &str) -> Vec<Self> {
         let table = defaults
             .split('.')
@@ -100,7 +109,8 @@ impl<'a> Overridden<'a> {
         overridden.collect()
     }
 
-    /// Removes the values of `table` that yield to this one, and returns the keys that hide it.
+    /// Removes the values of `table` that yield to this one.
+    /// Returns the keys that hide it, each with the position of its value.
     fn apply_to(
         &self,
         table: &mut DeTable<'a>,
@@ -115,19 +125,25 @@ impl<'a> Overridden<'a> {
             LayerKind::Property => sources.layer(self.span).kind > LayerKind::Property,
             _ => false,
         };
+
         let mut hiding = Vec::new();
         for stronger in stronger_keys(section, self.key.get_ref())
             .into_iter()
             .chain(two_way)
         {
             let is_two_way = Some(stronger) == two_way;
-            let own = table
-                .get(stronger)
-                .filter(|_| !(is_two_way && table.contains_key(&self.key)))
-                .map(|own| override_in(own).unwrap_or(own.span().into()));
-            let Some(own) = own.filter(|&own| value_at(own) != value_at(self.span)) else {
+            // The table's key for this direction already takes precedence over its key for both.
+            if is_two_way && table.contains_key(&self.key) {
+                continue;
+            }
+            let Some(own_value) = table.get(stronger) else {
                 continue;
             };
+            let own = override_in(own_value).unwrap_or(own_value.span().into());
+            if value_at(own) == value_at(self.span) {
+                continue;
+            }
+
             if !yields(own) {
                 hiding.push((stronger, own));
             } else if is_two_way {
@@ -141,10 +157,11 @@ impl<'a> Overridden<'a> {
     }
 }
 
-/// Adds a note for each hidden override, and returns those that count as unused.
+/// Removes the specific values that yield. Adds a note for each hidden override, and returns those that count as
+/// unused.
 ///
-/// A value of the same or a later kind of layer is a deliberate exception to the override. It
-/// counts only if it leaves a value of `--set` or `--vary` nothing to apply to.
+/// An override counts as unused if a value of an earlier kind of layer hides it. A value of the same or a later kind
+/// is a deliberate exception. Exceptions make a value of `--set` or `--vary` unused only if every table has one.
 pub(super) fn resolve(
     root: &mut DeTable<'_>,
     sources: &Sources,
@@ -152,19 +169,22 @@ pub(super) fn resolve(
 ) -> Result<Vec<UnusedSetting>, Problem> {
     let mut hidden = Vec::new();
     let overridden = DEFAULTS.map(|(defaults, _)| Overridden::all_in(root, defaults));
+
     for ((defaults, sections), overridden) in DEFAULTS.into_iter().zip(overridden) {
         for default in overridden {
             let setting = format!("{defaults}.{}", default.key.get_ref());
             let setting = setting.trim_start_matches("settings.");
             let layer = sources.layer(default.span);
+
             for section in sections {
                 let tables = inheriting_tables(root, section, defaults)?.into_iter();
                 let tables = Vec::from_iter(
                     tables.map(|(path, table)| (path, default.apply_to(table, section, sources))),
                 );
-                let is_void = layer.kind >= LayerKind::Set
+                let is_hidden_everywhere = layer.kind >= LayerKind::Set
                     && COMPLETE_SECTIONS.contains(section)
                     && tables.iter().all(|(_, hiding)| !hiding.is_empty());
+
                 for (path, hiding) in tables {
                     for (key, own) in hiding {
                         let reason = format!("does not apply to {path}, which has its own {key}");
@@ -172,7 +192,8 @@ pub(super) fn resolve(
                             "{setting} {reason} = {}",
                             excerpt(sources.text_of(own))
                         ));
-                        if is_void || sources.layer(own).kind < layer.kind {
+                        let is_exception = sources.layer(own).kind >= layer.kind;
+                        if is_hidden_everywhere || !is_exception {
                             hidden.push(UnusedSetting::new(
                                 setting,
                                 &layer.place,
@@ -195,8 +216,11 @@ fn inheriting_tables<'t, 'a>(
 ) -> Result<Vec<(String, &'t mut DeTable<'a>)>, Problem> {
     if section == defaults {
         let table = root.get_mut(section).and_then(as_table);
-        return Ok(Vec::from_iter(table.map(|it| (section.to_owned(), it))));
+        return Ok(Vec::from_iter(
+            table.map(|table| (section.to_owned(), table)),
+        ));
     }
+
     let mut tables = Vec::new();
     for (name, table) in named_tables(root, section) {
         join_dotted_keys(table, SchemaNode::section(section), section)?;

@@ -1,4 +1,7 @@
 //! Compares the changes of a partition with the `events` of an expectation.
+//!
+//! Each element of `events` is a *series*: all changes of one type, optionally for one broker. For example,
+//! `{ change = "isr-shrink", broker = 2, at = ["20s"] }` holds if broker 2 leaves the ISR at 20 s and at no other time.
 
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::event::{Change, IsrChangeKind, PartitionIndex};
@@ -12,11 +15,15 @@ use crate::file::{Duration, ExpectedEvents, PartitionChange};
 /// Number of events that are kept beyond the expected ones, to show them if the check fails.
 const EXTRA_EVENTS: usize = 8;
 
+/// The id that `leaders` has for a time without a leader.
+const NO_LEADER: i32 = -1;
+
 /// The expected and the observed changes of one partition.
 #[derive(Clone, Debug)]
 pub(crate) struct EventCheck {
-    /// The cluster-wide index.
+    /// The cluster-wide index of the partition.
     pub partition: PartitionIndex,
+    /// How much earlier or later than expected a change may happen.
     pub within: SimDuration,
     pub series: Vec<Series>,
 }
@@ -29,10 +36,12 @@ pub(crate) struct Series {
     times: Vec<Duration>,
     /// The first leader, and then the broker of each of these changes.
     brokers: Vec<i32>,
+    /// The number of later changes, which are only counted.
     omitted: u64,
 }
 
 impl EventCheck {
+    /// Adds a change to each series that it belongs to.
     pub(super) fn observe(&mut self, at: SimTime, change: &Change) {
         for series in &mut self.series {
             match change {
@@ -46,29 +55,37 @@ impl EventCheck {
                     }
                 }
                 Change::Election(change) if change.partition == self.partition => {
-                    series.record(at, Election, change.to.unwrap_or(-1));
+                    series.record(at, Election, change.to.unwrap_or(NO_LEADER));
                 }
                 _ => {}
             }
         }
     }
 
+    /// Whether any change must happen. Otherwise the check only forbids changes.
     pub(super) fn expects_a_change(&self) -> bool {
         self.series.iter().any(|Series { expected, .. }| {
-            expected.at.as_ref().is_some_and(|it| !it.is_empty())
-                || expected.leaders.as_ref().is_some_and(|it| it.len() > 1)
+            expected.at.as_ref().is_some_and(|times| !times.is_empty())
+                || expected
+                    .leaders
+                    .as_ref()
+                    .is_some_and(|leaders| leaders.len() > 1)
         })
     }
 
+    /// Returns the conditions without which a run has not tested the check.
     pub(super) fn premises(&self) -> Vec<Premise> {
-        let expected = || self.series.iter().map(|it| &it.expected);
+        let expected = || self.series.iter().map(|series| &series.expected);
         let never_leaves = |broker| {
-            let mut never = expected().filter(|it| it.change == IsrShrink && it.at == Some(vec![]));
-            never.any(|it| it.broker.is_none() || it.broker == broker)
+            let mut forbidden_shrinks =
+                expected().filter(|events| events.change == IsrShrink && events.at == Some(vec![]));
+            forbidden_shrinks.any(|events| events.broker.is_none() || events.broker == broker)
         };
-        let premises = expected().flat_map(|it| match it.change {
+
+        let premises = expected().flat_map(|events| match events.change {
             Election => vec![Premise::RAN],
-            IsrExpand if !never_leaves(it.broker) => {
+            // A follower that must never leave the ISR cannot be required to attempt a join.
+            IsrExpand if !never_leaves(events.broker) => {
                 vec![Premise::ISR_CHECKED, Premise::JOIN_ATTEMPTED]
             }
             _ => vec![Premise::ISR_CHECKED],
@@ -76,13 +93,18 @@ impl EventCheck {
         premises.collect()
     }
 
+    /// Returns the status, and the observed changes as evidence.
     pub(super) fn evaluate(&self) -> (Status, String) {
-        let all = || self.series.iter();
-        let got = all().map(Series::describe_observed).join("; ");
-        if all().all(|it| it.fits(self.within)) {
+        let got = self.series.iter().map(Series::describe_observed).join("; ");
+        if self.series.iter().all(|series| series.fits(self.within)) {
             return (Status::Held, got);
         }
-        let mut wanted = all().map(|it| describe(&it.expected)).join("; ");
+
+        let mut wanted = self
+            .series
+            .iter()
+            .map(|series| describe(&series.expected))
+            .join("; ");
         if !self.within.is_zero() {
             wanted += &format!(" (within {})", self.within);
         }
@@ -100,16 +122,16 @@ impl Series {
         }
     }
 
+    /// Stores or counts a change, unless it has another type or concerns another broker.
     fn record(&mut self, now: SimTime, change: PartitionChange, broker: i32) {
         let ExpectedEvents { at, leaders, .. } = &self.expected;
-        if change != self.expected.change || self.expected.broker.is_some_and(|it| it != broker) {
+        if change != self.expected.change || self.expected.broker.is_some_and(|id| id != broker) {
             return;
         }
-        let count = at
-            .as_ref()
-            .map(Vec::len)
-            .max(leaders.as_ref().map(Vec::len));
-        if self.times.len() < count.unwrap_or(0) + EXTRA_EVENTS {
+
+        let expected_times = at.as_ref().map_or(0, Vec::len);
+        let expected_leaders = leaders.as_ref().map_or(0, Vec::len);
+        if self.times.len() < expected_times.max(expected_leaders) + EXTRA_EVENTS {
             self.times.push((now - SimTime::ZERO).into());
             self.brokers.push(broker);
         } else {
@@ -119,13 +141,17 @@ impl Series {
 
     /// Whether the changes are as expected.
     fn fits(&self, within: SimDuration) -> bool {
-        let is_near = |(a, b): (&Duration, &Duration)| a.0.max(b.0) - a.0.min(b.0) <= within;
+        let is_near = |(&Duration(expected), &Duration(observed)): (&Duration, &Duration)| {
+            expected.max(observed) - expected.min(observed) <= within
+        };
         let times_fit = self.expected.at.as_ref().is_none_or(|expected| {
             expected.len() == self.times.len() && expected.iter().zip(&self.times).all(is_near)
         });
-        times_fit && (self.expected.leaders.as_ref()).is_none_or(|it| *it == self.brokers)
+        let leaders = self.expected.leaders.as_ref();
+        times_fit && leaders.is_none_or(|expected| *expected == self.brokers)
     }
 
+    /// Describes the observed changes in the same form as the expected ones.
     fn describe_observed(&self) -> String {
         let text = describe(&ExpectedEvents {
             at: self.expected.at.as_ref().map(|_| self.times.clone()),
@@ -147,6 +173,7 @@ fn describe(events: &ExpectedEvents) -> String {
         _ if events.change == Election => "a new leader".to_owned(),
         _ => "replicas".to_owned(),
     };
+
     let verb = match events.change {
         IsrShrink => "left",
         IsrExpand => "joined",
@@ -157,7 +184,7 @@ fn describe(events: &ExpectedEvents) -> String {
         Some([]) => format!("{subject} never {verb}"),
         Some(times) => format!(
             "{subject} {verb} at {}",
-            times.iter().map(|it| it.0).join(", ")
+            times.iter().map(|Duration(time)| time).join(", ")
         ),
     }
 }

@@ -1,19 +1,29 @@
 //! Measures how close a condition came to the opposite result.
+//!
+//! For example, `recovery_ms <= 10s` with a value of 8 s has a *margin* of 20 % of its limit.
+//! A condition with `&&` or `||` has the margins of the comparisons that decide its result.
 
 use isrlab_sim::interval::{INFINITY, Interval};
 use isrlab_sim::protocol::expression::{Expression, Operator, Quantity, Unit};
 use serde::{Deserialize, Serialize};
 
+const PARTS_PER_BILLION: f64 = 1e9;
+const NANOS_PER_MILLI: f64 = 1e6;
+const MILLIS_PER_SECOND: f64 = 1e3;
+/// Expressions hold a rate in millionths of one per second.
+const RATE_SCALE: f64 = 1e6;
+
 /// The distance of a value from a limit that it kept or exceeded. A smaller margin is closer.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Margin {
-    /// In billionths of the limit, so that limits with different units can be compared.
+    /// The distance in billionths of the limit, so that limits with different units can be compared.
     pub distance_ppb: u64,
     /// The rounded value with its unit, such as `8.606 s`.
     pub value: String,
 }
 
 /// Returns the margins of the comparisons that decide a condition, the smallest first.
+/// `read` returns the possible values of a quantity.
 pub(super) fn margins<Q: Quantity>(
     condition: &Expression<Q>,
     read: &impl Fn(Q) -> Interval,
@@ -23,8 +33,13 @@ pub(super) fn margins<Q: Quantity>(
         Expression::Not(operand) => margins(operand, read),
         Expression::Binary(operator @ (And | Or), operands) => {
             let truth = Interval::of(condition, read);
-            let deciding = operands.iter().filter(|it| Interval::of(it, read) == truth);
-            let deciding = deciding.map(|it| margins(it, read));
+            let deciding = operands
+                .iter()
+                .filter(|operand| Interval::of(operand, read) == truth);
+            let deciding = deciding.map(|operand| margins(operand, read));
+
+            // A true `&&` or a false `||` changes as soon as one operand does, so every margin counts.
+            // Otherwise one operand is enough to keep the result, and the safest one counts.
             let needs_both = (*operator == And) == (truth == Interval::TRUE);
             if needs_both {
                 let mut all = Vec::from_iter(deciding.flatten());
@@ -40,12 +55,15 @@ pub(super) fn margins<Q: Quantity>(
         }
         Expression::Binary(Less | AtMost | Greater | AtLeast | Equal, operands) => {
             let [left, right] = &**operands;
+            // The limit may be on either side.
             Vec::from_iter(margin(left, right, read).or_else(|| margin(right, left, read)))
         }
         _ => Vec::new(),
     }
 }
 
+/// Returns the margin of one comparison. Of a range of possible values, the highest counts.
+///
 /// Returns `None` if `measured` is a constant or infinite, and for 0 at a limit of 0, which means "never".
 fn margin<Q: Quantity>(
     measured: &Expression<Q>,
@@ -53,20 +71,32 @@ fn margin<Q: Quantity>(
     read: &impl Fn(Q) -> Interval,
 ) -> Option<Margin> {
     let unit = measured.quantities().next()?.unit();
-    let [value, limit] = [measured, limit].map(|it| Interval::of(it, read).1);
-    if value == INFINITY || (value, limit) == (0, 0) {
+    let Interval(_, value) = Interval::of(measured, read);
+    let Interval(_, limit) = Interval::of(limit, read);
+    if value == INFINITY || (value == 0 && limit == 0) {
         return None;
     }
-    let (value, limit) = (value as f64, limit as f64);
-    let rounded = |number: f64| (number * 1e3).round() / 1e3;
-    let millis = value * Q::TICK_NS as f64 / 1e6;
+
+    let value = value as f64;
+    let limit = limit as f64;
+    // The divisor is at least 1, because the limit may be 0.
+    let relative_distance = (value - limit).abs() / limit.abs().max(1.0);
     Some(Margin {
-        distance_ppb: ((value - limit).abs() / limit.abs().max(1.0) * 1e9) as u64,
-        value: match unit {
-            Unit::Time if millis.abs() >= 1e3 => format!("{} s", rounded(millis / 1e3)),
-            Unit::Time => format!("{} ms", rounded(millis)),
-            Unit::Rate => format!("{}/s", rounded(value / 1e6)),
-            _ => value.to_string(),
-        },
+        distance_ppb: (relative_distance * PARTS_PER_BILLION) as u64,
+        value: with_unit::<Q>(value, unit),
     })
+}
+
+/// Formats the value of an expression with its unit, rounded to three decimal places.
+fn with_unit<Q: Quantity>(value: f64, unit: Unit) -> String {
+    let rounded = |number: f64| (number * 1e3).round() / 1e3;
+    let millis = value * Q::TICK_NS as f64 / NANOS_PER_MILLI;
+    match unit {
+        Unit::Time if millis.abs() >= MILLIS_PER_SECOND => {
+            format!("{} s", rounded(millis / MILLIS_PER_SECOND))
+        }
+        Unit::Time => format!("{} ms", rounded(millis)),
+        Unit::Rate => format!("{}/s", rounded(value / RATE_SCALE)),
+        _ => value.to_string(),
+    }
 }

@@ -1,7 +1,17 @@
-//! Conditions on the metrics of a run.
+//! Evaluates conditions on the metrics of a run, such as `recovery_ms <= 10s`.
 //!
-//! A condition fails if it is false for the values that count. It holds only if the run proves it.
-//! So neither `!` nor arithmetic can turn a missing value into a pass.
+//! A run does not always give a metric an exact value. If it ends 3 s into a recovery, it shows only that
+//! `recovery_ms` is at least 3 s. So each metric is read as an [`Interval`] of possible values, and a condition
+//! is true, false or unknown. Here `recovery_ms <= 2s` fails, and `recovery_ms <= 10s` is not tested.
+//!
+//! There are four ways to read a metric:
+//!
+//! - [`range`] has the values that fit the run's measurement.
+//! - [`counted`] has the values that count against a limit. A condition *fails* if it is false for them.
+//! - [`proven`] also allows for what the run did not test. A condition *holds* only if it is true for them.
+//! - [`eventual`] includes any rise after the end of the load.
+//!
+//! Failing and holding both need evidence, so neither `!` nor arithmetic can turn a missing value into a pass.
 
 use isrlab_sim::history::Outages;
 use isrlab_sim::interval::{INFINITY, Interval};
@@ -12,6 +22,13 @@ use itertools::Itertools;
 
 use super::margin::{Margin, margins};
 use super::{Condition, Status, failure, never_happened};
+
+/// Expressions hold times and rates as whole millionths of their metric's unit, which is ms or 1/s.
+const SCALE: f64 = 1e6;
+const NANOS_PER_MILLI: i128 = 1_000_000;
+const NANOS_PER_SECOND: f64 = 1e9;
+/// An `f64` holds each whole number of nanoseconds up to here, which is just below 2<sup>53</sup>.
+const EXACT_NANOS_MAX: f64 = 9e15;
 
 /// A name in `given`, or in `holds` without `at`.
 #[derive(Clone, Copy, Debug)]
@@ -44,13 +61,13 @@ impl RunQuantity {
 }
 
 impl Condition<RunQuantity> {
-    /// Returns the metrics that it reads, each once.
+    /// Returns the metrics that the condition reads, each once.
     pub(crate) fn metrics(&self) -> Vec<&'static Metric> {
         let metrics = self.expression.quantities().filter_map(RunQuantity::metric);
-        metrics.unique_by(|it| it.id).collect()
+        metrics.unique_by(|metric| metric.id).collect()
     }
 
-    /// Returns a metric whose limits leave no value.
+    /// Returns the name of a metric whose limits leave no value, as in `isr_shrinks > 5 && isr_shrinks < 3`.
     pub(crate) fn contradiction(&self) -> Option<&'static str> {
         let metric = self.metrics().into_iter().find(|metric| {
             let (low, high) = limits(&self.expression, metric.id);
@@ -59,7 +76,7 @@ impl Condition<RunQuantity> {
         Some(metric?.name)
     }
 
-    /// Whether the run proves it.
+    /// Whether the run proves the condition.
     pub(crate) fn is_certain(&self, summary: &RunSummary) -> bool {
         truth(&self.expression, summary, proven) == Interval::TRUE && !self.is_too_fine(summary)
     }
@@ -68,18 +85,21 @@ impl Condition<RunQuantity> {
     pub(crate) fn rising_metric(&self, summary: &RunSummary) -> Option<MetricId> {
         let is_broken_later = self.is_certain(summary)
             && truth(&self.expression, summary, eventual) != Interval::TRUE;
+        if !is_broken_later {
+            return None;
+        }
+
         let mut metrics = self.metrics().into_iter();
-        let rising =
-            metrics.find(|it| is_broken_later && eventual(it, summary) != counted(it, summary));
-        rising.map(|it| it.id)
+        let rising = metrics.find(|metric| eventual(metric, summary) != counted(metric, summary));
+        rising.map(|metric| metric.id)
     }
 
-    /// Whether it is false for the values that count.
+    /// Whether the condition is false for the values that count.
     pub(super) fn is_false(&self, summary: &RunSummary) -> bool {
         truth(&self.expression, summary, counted) == Interval::FALSE
     }
 
-    /// Returns the distances from its limits, the smallest first.
+    /// Returns the distances from the condition's limits, the smallest first.
     pub(super) fn margins(&self, summary: &RunSummary) -> Vec<Margin> {
         let read = |quantity| truth(&Expression::Quantity(quantity), summary, counted);
         margins(&self.expression, &read)
@@ -97,29 +117,42 @@ impl Condition<RunQuantity> {
         truth(&self.expression, &RunSummary::default(), read) == Interval::FALSE
     }
 
-    /// Whether the periods that its metrics ignore would make it false, although shorter ones would not.
-    /// So a limit of 0 only says that a metric counted nothing.
+    /// Whether the condition has a limit that is finer than its metric can measure.
+    ///
+    /// Metrics of outages ignore waits below `outage.threshold`. After an ignored wait of 800 ms, such a metric
+    /// is still 0, but that does not prove a limit of 500 ms. A limit of 0 is never too fine: it only says that
+    /// the metric counted nothing.
     fn is_too_fine(&self, summary: &RunSummary) -> bool {
+        const SHORTEST_PERIOD_NS: u64 = 1;
+
+        // Evaluates the condition as if the `raised` metrics counted their ignored periods, up to a length.
         let holds_with = |raised: &[&Metric], period_max_ns: u64| {
             let read = |metric: &Metric, summary: &_| match metric.reading(summary) {
                 Some(Reading::Observed {
                     value, ignored_ns, ..
-                }) if raised.iter().any(|it| it.id == metric.id) => {
+                }) if raised.iter().any(|other| other.id == metric.id) => {
                     Interval::exactly(scaled(value).max(ignored_ns.min(period_max_ns).into()))
                 }
                 _ => counted(metric, summary),
             };
             truth(&self.expression, summary, read) == Interval::TRUE
         };
-        let mut limited = self.metrics();
-        limited.retain(|&metric| holds_with(&[metric], 1));
-        holds_with(&limited, 1) && !holds_with(&limited, u64::MAX)
+
+        // Even the shortest period breaks a limit of 0, so this leaves out the metrics with that limit.
+        let mut tolerant = self.metrics();
+        tolerant.retain(|&metric| holds_with(&[metric], SHORTEST_PERIOD_NS));
+        holds_with(&tolerant, SHORTEST_PERIOD_NS) && !holds_with(&tolerant, u64::MAX)
     }
 
+    /// Returns the status of the condition in a run, and the evidence for it.
     pub(super) fn evaluate(&self, summary: &RunSummary) -> (Status, String) {
         let metrics = self.metrics();
-        let values = metrics.iter().map(|it| describe(it, summary)).join(", ");
+        let values = metrics
+            .iter()
+            .map(|metric| describe(metric, summary))
+            .join(", ");
         let fails = |part: &_| truth(part, summary, counted) == Interval::FALSE;
+
         if fails(&self.expression) {
             failure(&values, self.failed_clause(fails))
         } else if self.is_too_fine(summary) {
@@ -130,7 +163,11 @@ impl Condition<RunQuantity> {
         } else if self.is_certain(summary) {
             (Status::Held, values)
         } else if truth(&self.expression, summary, range) == Interval::TRUE {
-            match metrics.iter().find_map(|it| it.unmet_premise(summary)) {
+            // The measured values meet the condition, but prove nothing. The evidence says why.
+            match metrics
+                .iter()
+                .find_map(|metric| metric.unmet_premise(summary))
+            {
                 Some(premise) => never_happened(premise),
                 None => (
                     Status::NotTested,
@@ -148,8 +185,8 @@ fn scaled(value: MetricValue) -> i128 {
     match value {
         MetricValue::Count(count) => count.into(),
         MetricValue::Nanos(nanos) => nanos.into(),
-        MetricValue::Millis(millis) => i128::from(millis) * 1_000_000,
-        MetricValue::PerSecond(rate) => (rate * 1e6).round() as i128,
+        MetricValue::Millis(millis) => i128::from(millis) * NANOS_PER_MILLI,
+        MetricValue::PerSecond(rate) => (rate * SCALE).round() as i128,
     }
 }
 
@@ -188,37 +225,34 @@ fn range(metric: &Metric, summary: &RunSummary) -> Interval {
 
 /// Like [`range`], but a record that was never acknowledged certainly waits forever.
 fn counted(metric: &Metric, summary: &RunSummary) -> Interval {
-    let range = range(metric, summary);
+    let Interval(low, high) = range(metric, summary);
     match metric.reading(summary) {
-        Some(Reading::Unacknowledged { .. }) => Interval::exactly(range.1),
-        _ => range,
+        Some(Reading::Unacknowledged { .. }) => Interval::exactly(high),
+        _ => Interval(low, high),
     }
 }
 
 /// Like [`counted`], with any rise after the load.
 fn eventual(metric: &Metric, summary: &RunSummary) -> Interval {
-    let so_far = counted(metric, summary);
+    let Interval(low, high) = counted(metric, summary);
     match metric.reading_after_load(summary) {
-        Some(Reading::Rising(_)) => Interval(so_far.0, INFINITY),
-        Some(Reading::Exact(value) | Reading::Observed { value, .. })
-            if scaled(value) > so_far.1 =>
-        {
+        Some(Reading::Rising(_)) => Interval(low, INFINITY),
+        Some(Reading::Exact(value) | Reading::Observed { value, .. }) if scaled(value) > high => {
             Interval::exactly(scaled(value))
         }
-        _ => so_far,
+        _ => Interval(low, high),
     }
 }
 
-/// A metric whose premise did not hold proves nothing.
+/// Like [`range`], but widened by the outages that the load missed. A metric whose premise did not hold is unknown.
 fn proven(metric: &Metric, summary: &RunSummary) -> Interval {
-    match (metric.unmet_premise(summary), metric.reading(summary)) {
-        (Some(_), _) => Interval::UNKNOWN,
-        (
-            _,
-            Some(Reading::Observed {
-                value, with_missed, ..
-            }),
-        ) => Interval(scaled(value), scaled(with_missed)),
+    if metric.unmet_premise(summary).is_some() {
+        return Interval::UNKNOWN;
+    }
+    match metric.reading(summary) {
+        Some(Reading::Observed {
+            value, with_missed, ..
+        }) => Interval(scaled(value), scaled(with_missed)),
         _ => range(metric, summary),
     }
 }
@@ -231,29 +265,42 @@ pub(super) fn limits(condition: &Expression<RunQuantity>, id: MetricId) -> (f64,
     let Binary(operator, operands) = condition else {
         return open;
     };
-    let (metric, limit, is_mirrored) = match &**operands {
+
+    let (metric, limit) = match &**operands {
         [left, right] if *operator == And => {
-            let (left, right) = (limits(left, id), limits(right, id));
-            return (left.0.max(right.0), left.1.min(right.1));
+            let (left_low, left_high) = limits(left, id);
+            let (right_low, right_high) = limits(right, id);
+            return (left_low.max(right_low), left_high.min(right_high));
         }
-        [Quantity(RunQuantity::Metric(metric)), Constant(limit, _)] => (metric, *limit, false),
-        [Constant(limit, _), Quantity(RunQuantity::Metric(metric))] => (metric, *limit, true),
+        [Quantity(RunQuantity::Metric(metric)), Constant(limit, _)]
+        | [Constant(limit, _), Quantity(RunQuantity::Metric(metric))] => (metric, *limit),
         _ => return open,
     };
+    if metric.id != id {
+        return open;
+    }
+
     let scale = if RunQuantity::Metric(metric).unit() == Unit::Count {
         1.0
     } else {
-        1e6
+        SCALE
     };
-    let margin = f64::from(matches!(operator, Less | Greater));
-    let low = (limit as f64 + margin) / scale;
-    let high = (limit as f64 - margin) / scale;
-    match (operator, is_mirrored) {
-        _ if metric.id != id => open,
-        (Equal, _) => (low, high),
-        (NotEqual, _) => open,
-        (Less | AtMost, false) | (Greater | AtLeast, true) => (open.0, high),
-        _ => (low, open.1),
+    // Scaled values are whole numbers, so `< 5` means `<= 4`.
+    let step = if matches!(operator, Less | Greater) {
+        1.0
+    } else {
+        0.0
+    };
+    let low = (limit as f64 + step) / scale;
+    let high = (limit as f64 - step) / scale;
+
+    let is_metric_first = matches!(operands[0], Quantity(_));
+    match operator {
+        Equal => (low, high),
+        NotEqual => open,
+        Less | AtMost if is_metric_first => (f64::NEG_INFINITY, high),
+        Greater | AtLeast if !is_metric_first => (f64::NEG_INFINITY, high),
+        _ => (low, f64::INFINITY),
     }
 }
 
@@ -262,15 +309,18 @@ pub(super) fn limits_only_extremes(condition: &Expression<RunQuantity>) -> bool 
     if let Expression::Binary(Operator::And, operands) = condition {
         return operands.iter().all(limits_only_extremes);
     }
+
     condition.quantities().all(|quantity| {
         quantity.metric().is_some_and(|metric| {
             let (low, high) = limits(condition, metric.id);
             let is_maximum = metric.over_seeds == metric::OverSeeds::Max;
-            low <= 0.0 && (high == 0.0 || is_maximum && high.is_finite())
+            let limits_a_maximum = is_maximum && high.is_finite();
+            low <= 0.0 && (high == 0.0 || limits_a_maximum)
         })
     })
 }
 
+/// Returns a metric's value as evidence, such as `recovery_ms = 8.606 s`.
 fn describe(metric: &Metric, summary: &RunSummary) -> String {
     let name = metric.name;
     let time = |nanos| with_unit(MetricValue::Nanos(nanos));
@@ -302,8 +352,10 @@ fn describe(metric: &Metric, summary: &RunSummary) -> String {
 fn with_unit(value: MetricValue) -> String {
     match (value, scaled(value) as f64) {
         (MetricValue::Count(count), _) => count.to_string(),
-        (MetricValue::PerSecond(_), millionths) => format!("{}/s", millionths / 1e6),
-        (_, nanos @ 1e9..9e15) => format!("{} s", nanos / 1e9),
+        (MetricValue::PerSecond(_), millionths) => format!("{}/s", millionths / SCALE),
+        (_, nanos) if (NANOS_PER_SECOND..EXACT_NANOS_MAX).contains(&nanos) => {
+            format!("{} s", nanos / NANOS_PER_SECOND)
+        }
         _ => format!("{value} ms"),
     }
 }

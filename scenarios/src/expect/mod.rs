@@ -1,4 +1,11 @@
-//! Expectations: the checks of `[[expect]]` tables, and their verdicts.
+//! Evaluates the `[[expect]]` tables of a scenario against a run.
+//!
+//! During the run, an [`ExpectationObserver`] collects events and samples. Afterwards each [`Expectation`]
+//! compares them, or the run's summary, with its table. The result is a [`Verdict`]: a [`Status`] and its
+//! *evidence*, which is a phrase such as `got isr_shrinks = 2, expected isr_shrinks == 0`.
+//!
+//! A *premise* is something that must happen for a check to test anything. Each type of check has its own,
+//! and the key `given` adds one. A check that passes without its premises is reported as not tested.
 
 mod events;
 mod margin;
@@ -32,40 +39,51 @@ pub struct Expectation {
     pub(crate) under: Option<Vec<Profile>>,
     /// Whether it belongs to a built-in scenario that overrides have changed.
     pub(crate) is_dropped: bool,
+    /// The user's premise, from the key `given`.
     pub(crate) given: Option<Condition<RunQuantity>>,
     /// The value of `of`.
     pub(crate) subject: Option<String>,
     pub(crate) check: Check,
+    /// The place of the table in the file.
     pub(crate) span: Span,
 }
 
+/// The comparison that an expectation makes.
 #[derive(Clone, Debug)]
 pub(crate) enum Check {
     /// The expectation is dropped, and is not valid in the changed cluster.
     Dropped,
+    /// A condition must hold for the metrics of the whole run.
     Metrics {
         condition: Condition<RunQuantity>,
         /// The records in `of`; `None` for the whole cluster.
         subset: Option<Subset>,
     },
+    /// A condition must hold for the state at one time.
     Sample(SampleCheck),
+    /// A partition must have exactly these ISR changes or elections.
     Events(EventCheck),
+    /// The run must violate this property, and with this cause if there is one.
     Violates(Property, Option<Cause>),
+    /// The run must violate the user's invariant with this name.
     ViolatesInvariant(String),
+    /// A partition must violate a property at one time.
     ViolatesAt {
         /// A property, or [`NOTHING`].
         name: &'static str,
-        /// The cluster-wide index.
+        /// The cluster-wide index of the partition.
         partition: PartitionIndex,
         at: SimTime,
     },
 }
 
+/// The value of `violates` which says that all sampled properties hold.
 const NOTHING: &str = "nothing";
 
+/// A parsed `holds` or `given`. `Q` is the type of the quantities that it can name.
 #[derive(Clone, Debug)]
 pub(crate) struct Condition<Q> {
-    /// As the user wrote it, on one line.
+    /// The condition as the user wrote it, on one line.
     pub text: String,
     pub expression: Expression<Q>,
 }
@@ -76,16 +94,21 @@ impl<Q> Condition<Q> {
         let is_balanced = |text: &str| text.matches('(').count() == text.matches(')').count();
         let mut text = self.text.as_str();
         let mut expression = &self.expression;
+
+        // `a && b && c` is parsed as `(a && b) && c`, so the top operator is the last one outside parentheses.
         while let Expression::Binary(Operator::And, operands) = expression
-            && let Some((at, _)) = text
+            && let Some((at, operator)) = text
                 .rmatch_indices("&&")
-                .find(|it| is_balanced(&text[..it.0]))
+                .find(|&(at, _)| is_balanced(&text[..at]))
         {
-            (text, expression) = if fails(&operands[0]) {
-                (&text[..at], &operands[0])
+            let [left, right] = &**operands;
+            if fails(left) {
+                text = &text[..at];
+                expression = left;
             } else {
-                (&text[at + 2..], &operands[1])
-            };
+                text = &text[at + operator.len()..];
+                expression = right;
+            }
         }
         text.trim()
     }
@@ -95,35 +118,38 @@ impl<Q> Condition<Q> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Status {
-    /// Its premise never held, or the run or search did not get far enough.
+    /// The check's premise never held, or the run or search did not get far enough.
     NotTested,
-    /// It had something to test, and passed.
+    /// The check had something to test, and passed.
     Held,
-    /// It is violated, and that was expected or allowed.
+    /// The check is violated, and that was expected or allowed.
     Allowed,
-    /// It is violated, and nothing excuses that.
+    /// The check is violated, and nothing excuses that.
     Violated,
 }
 
 /// The result of one expectation in one run.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Verdict {
-    /// Its index among the `[[expect]]` tables, from 0.
+    /// The index of the expectation among the `[[expect]]` tables, from 0.
     pub index: usize,
-    /// Never [`Status::Allowed`].
+    /// The result, which is never [`Status::Allowed`].
     pub status: Status,
     /// The observed values with their units, or the reason why it was not tested.
     pub evidence: String,
-    /// If it held: the distances from its limits, the smallest first.
+    /// The distances from the expectation's limits, the smallest first; empty if it was not tested.
     pub margins: Vec<Margin>,
 }
 
+/// Separates the observed from the expected part in the evidence of a failure.
 const EXPECTED: &str = ", expected ";
 
+/// Returns the status and the evidence of a check that failed.
 fn failure(got: &str, wanted: &str) -> (Status, String) {
     (Status::Violated, format!("got {got}{EXPECTED}{wanted}"))
 }
 
+/// Returns the status and the evidence of a check whose premise did not hold.
 fn never_happened(premise: &str) -> (Status, String) {
     (Status::NotTested, format!("this never happened: {premise}"))
 }
@@ -139,7 +165,7 @@ impl Expectation {
         self.subject.as_deref()
     }
 
-    /// Returns its index among the `[[expect]]` tables, from 0.
+    /// Returns the index of the expectation among the `[[expect]]` tables, from 0.
     pub fn index(&self) -> usize {
         self.index
     }
@@ -177,18 +203,22 @@ impl Expectation {
         (low.is_finite() || high.is_finite()).then_some((low, high))
     }
 
-    /// Whether it needs the scenario's own faults: it names a fault, or describes the course of the run.
+    /// Whether the expectation needs the scenario's own faults: it names one, or describes the course of the run.
     pub fn needs_own_faults(&self) -> bool {
         let describes_course = match &self.check {
             Check::Metrics { .. } => false,
             Check::Events(check) => check.expects_a_change(),
             _ => true,
         };
-        let mut given = self.given.iter().flat_map(|it| it.expression.quantities());
-        given.any(|it| it.metric().is_none()) || describes_course
+        let mut quantities = self
+            .given
+            .iter()
+            .flat_map(|given| given.expression.quantities());
+        let names_a_fault = quantities.any(|quantity| matches!(quantity, RunQuantity::Fault(_)));
+        names_a_fault || describes_course
     }
 
-    /// Whether the time after a cluster's recovery can decide it, as for a total, a rate or a percentile.
+    /// Whether the time after a cluster's recovery can decide the result, as for a total, a rate or a percentile.
     ///
     /// It cannot if the expectation only limits maximums, or says that something never happens.
     pub fn needs_whole_duration(&self) -> bool {
@@ -202,7 +232,7 @@ impl Expectation {
     pub fn is_conditional(&self) -> bool {
         self.given
             .as_ref()
-            .is_some_and(|it| !it.metrics().is_empty())
+            .is_some_and(|given| !given.metrics().is_empty())
     }
 
     /// Returns the operand of `&&` that the `evidence` of its failure names, if it is about metrics.
@@ -223,7 +253,7 @@ impl Expectation {
             .is_none_or(|under| under.iter().any(|listed| listed.name() == profile.name()))
     }
 
-    /// Whether it must hold in this replay or sweep cell under the profile.
+    /// Whether the expectation must hold in this replay or sweep cell under the profile.
     pub fn applies_to(&self, profile: &Profile) -> bool {
         !self.is_dropped && self.is_under(profile)
     }
@@ -241,12 +271,15 @@ impl Expectation {
         }
     }
 
-    /// Whether it expects a violation. It must name the property; for a loss that the settings
-    /// allow, a condition that requires lost records is enough, if its subject has records in that partition.
+    /// Whether the expectation asks for this violation, usually by naming its property.
+    ///
+    /// For a loss that the settings allow, a condition that requires lost records is enough. Its subject must
+    /// have records in the violation's partition.
     pub(crate) fn expects(&self, violation: &Violation, summary: &RunSummary) -> bool {
         match &self.check {
             Check::Violates(property, cause) => {
-                *property == violation.property && cause.is_none_or(|it| it == violation.cause)
+                *property == violation.property
+                    && cause.is_none_or(|cause| cause == violation.cause)
             }
             Check::Metrics { condition, subset } => {
                 let covers = |subset: &Subset| subset.covers(violation.partition, &summary.history);
@@ -279,15 +312,21 @@ impl Expectation {
         }
     }
 
+    /// Returns the verdict on a finished run, which `observer` has watched.
     pub(crate) fn evaluate(&self, summary: &RunSummary, observer: &ExpectationObserver) -> Verdict {
-        let is_excused =
-            self.is_conditional() && self.given.as_ref().is_some_and(|it| it.is_false(summary));
-        let (status, evidence) =
-            match (self.compare(summary, observer), self.unmet_premise(summary)) {
-                (_, Some(premise)) if is_excused => never_happened(premise),
-                ((Status::Held, _), Some(premise)) => never_happened(premise),
-                (result, _) => result,
-            };
+        let is_excused = self.is_conditional()
+            && self
+                .given
+                .as_ref()
+                .is_some_and(|given| given.is_false(summary));
+        let (status, evidence) = self.compare(summary, observer);
+
+        // An unmet premise voids a pass. A failure stands unless a false `given` excuses it.
+        let (status, evidence) = match self.unmet_premise(summary) {
+            Some(premise) if is_excused || status == Status::Held => never_happened(premise),
+            _ => (status, evidence),
+        };
+
         Verdict {
             index: self.index,
             status,
@@ -302,6 +341,7 @@ impl Expectation {
         }
     }
 
+    /// Returns the distances from the limits in `holds`, the smallest first.
     fn margins(&self, summary: &RunSummary, observer: &ExpectationObserver) -> Vec<Margin> {
         match &self.check {
             Check::Metrics { condition, subset } => {
@@ -311,29 +351,32 @@ impl Expectation {
             _ => observer
                 .samples
                 .get(&self.index)
-                .map_or(Vec::new(), |it| it.margins.clone()),
+                .map_or(Vec::new(), |sample| sample.margins.clone()),
         }
     }
 
+    /// Returns the text of the first premise that the run did not meet.
     fn unmet_premise(&self, summary: &RunSummary) -> Option<&str> {
+        if let Some(given) = &self.given
+            && !given.is_certain(summary)
+        {
+            return Some(&given.text);
+        }
+
         let premises = match &self.check {
-            // Each metric has its own.
+            // Each metric has its own premise, which the condition checks.
             Check::Metrics { .. } => Vec::new(),
             Check::Events(check) => check.premises(),
             Check::Sample(_) if !self.needs_samples() => vec![Premise::LAG],
             _ => vec![Premise::RAN],
         };
-        match &self.given {
-            Some(given) if !given.is_certain(summary) => Some(&given.text),
-            _ => Some(
-                premises
-                    .iter()
-                    .find(|it| !(it.holds)(summary.at(ReadAt::EndOfLoad)))?
-                    .sentence,
-            ),
-        }
+        let unmet = premises
+            .iter()
+            .find(|premise| !(premise.holds)(summary.at(ReadAt::EndOfLoad)))?;
+        Some(unmet.sentence)
     }
 
+    /// Returns the status and the evidence of the check, before [`Self::unmet_premise`] is considered.
     fn compare(&self, summary: &RunSummary, observer: &ExpectationObserver) -> (Status, String) {
         match &self.check {
             Check::Metrics { condition, subset } => {
@@ -346,72 +389,86 @@ impl Expectation {
                 (Status::NotTested, format!("the run ended before {at}"))
             }
             Check::Sample(SampleCheck { at, condition, .. }) => {
-                let found = observer
-                    .samples
-                    .get(&self.index)
-                    .map(|it| it.result.clone());
-                let wanted = format!("{} at {at}", condition.text);
-                found.unwrap_or_else(|| failure("no sample", &wanted))
+                match observer.samples.get(&self.index) {
+                    Some(sample) => (sample.status, sample.evidence.clone()),
+                    None => failure("no sample", &format!("{} at {at}", condition.text)),
+                }
             }
             Check::Events(_) | Check::Dropped => match observer.events.get(&self.index) {
                 Some(check) => check.evaluate(),
                 None => (Status::Violated, "the run was not observed".to_owned()),
             },
-            Check::Violates(property, cause) => {
-                let same = summary
-                    .history
-                    .violations
-                    .iter()
-                    .filter(|it| it.property == *property);
-                let best = same.max_by_key(|found| self.expects(found, summary));
-                let got = best.map_or(NO_VIOLATION.into(), |it| {
-                    violated(property.name(), Some(it.cause))
-                });
-                if best.is_some_and(|found| self.expects(found, summary)) {
-                    (Status::Held, got)
-                } else {
-                    failure(&got, &violated(property.name(), *cause))
-                }
-            }
-            Check::ViolatesInvariant(name) => {
-                let mut results = summary.invariants.iter();
-                let wanted = violated(name, None);
-                let first = results
-                    .find(|it| it.name == *name)
-                    .and_then(|it| it.violation.as_ref());
-                match first {
-                    Some(it) => (Status::Held, format!("{wanted} at {}", it.at)),
-                    None => failure(NO_VIOLATION, &wanted),
-                }
-            }
+            &Check::Violates(property, cause) => self.compare_violation(property, cause, summary),
+            Check::ViolatesInvariant(name) => compare_invariant(name, summary),
             &Check::ViolatesAt {
                 name,
                 partition,
                 at,
-            } => {
-                let describe =
-                    |names: &[&str]| format!("{} is violated at {at}", names.join(" and "));
-                let names = match summary
-                    .properties
-                    .get(partition.index())
-                    .map(|it| it.violated_at(at))
-                {
-                    None => return failure("no sample", &describe(&[name])),
-                    Some([]) => &[NOTHING],
-                    Some(names) => names,
-                };
-                if names.contains(&name) {
-                    (Status::Held, describe(names))
-                } else {
-                    failure(&describe(names), &describe(&[name]))
-                }
-            }
+            } => compare_violation_at(name, partition, at, summary),
         }
+    }
+
+    /// Checks that the run violated `property`, and with `cause` if there is one.
+    fn compare_violation(
+        &self,
+        property: Property,
+        cause: Option<Cause>,
+        summary: &RunSummary,
+    ) -> (Status, String) {
+        // Prefer a violation with the expected cause. Any other one serves as evidence of the failure.
+        let violations = summary.history.violations.iter();
+        let best = violations
+            .filter(|found| found.property == property)
+            .max_by_key(|found| self.expects(found, summary));
+        let got = match best {
+            Some(found) => violated(property.name(), Some(found.cause)),
+            None => NO_VIOLATION.to_owned(),
+        };
+
+        if best.is_some_and(|found| self.expects(found, summary)) {
+            (Status::Held, got)
+        } else {
+            failure(&got, &violated(property.name(), cause))
+        }
+    }
+}
+
+/// Checks that the run violated the user's invariant `name`.
+fn compare_invariant(name: &str, summary: &RunSummary) -> (Status, String) {
+    let wanted = violated(name, None);
+    let result = summary.invariants.iter().find(|result| result.name == name);
+    match result.and_then(|result| result.violation.as_ref()) {
+        Some(violation) => (Status::Held, format!("{wanted} at {}", violation.at)),
+        None => failure(NO_VIOLATION, &wanted),
+    }
+}
+
+/// Checks that a partition violated the property `name` at one time, or no property if `name` is [`NOTHING`].
+fn compare_violation_at(
+    name: &'static str,
+    partition: PartitionIndex,
+    at: SimTime,
+    summary: &RunSummary,
+) -> (Status, String) {
+    let describe = |names: &[&str]| format!("{} is violated at {at}", names.join(" and "));
+    let Some(history) = summary.properties.get(partition.index()) else {
+        return failure("no sample", &describe(&[name]));
+    };
+
+    let names: &[&str] = match history.violated_at(at) {
+        [] => &[NOTHING],
+        names => names,
+    };
+    if names.contains(&name) {
+        (Status::Held, describe(names))
+    } else {
+        failure(&describe(names), &describe(&[name]))
     }
 }
 
 const NO_VIOLATION: &str = "no violation of it";
 
+/// Returns a phrase such as `no-divergence is violated (cause: KAFKA-1211)`.
 fn violated(name: &str, cause: Option<Cause>) -> String {
     let cause = cause.map(|cause| format!(" (cause: {})", cause.name()));
     format!("{name} is violated{}", cause.unwrap_or_default())

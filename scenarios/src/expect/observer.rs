@@ -1,4 +1,7 @@
 //! Collects the events and samples that expectations compare.
+//!
+//! A run's summary has neither single changes nor the state at one time. So an expectation with `events`, or
+//! with `holds` and `at`, needs this observer while the run is in progress.
 
 use std::collections::BTreeMap;
 
@@ -13,16 +16,18 @@ use super::{Check, EventCheck, Expectation, SampleCheck};
 /// run: it keeps the expected number of events and a few more.
 #[derive(Clone, Debug, Default)]
 pub struct ExpectationObserver {
-    /// Later changes do not count, as in the metrics of leaders and ISRs.
+    /// The end of the scenario's `duration`. Later changes do not count, as in the metrics of leaders and ISRs.
     pub(super) end_of_load: SimTime,
-    /// By the index of the expectation.
+    /// The checks of `events` with the changes seen so far, by the index of the expectation.
     pub(super) events: BTreeMap<usize, EventCheck>,
     /// The results of [`SampleCheck::evaluate`], by the index of the expectation.
     pub(super) samples: BTreeMap<usize, SampleResult>,
+    /// The checks to evaluate at each time, each with the index of its expectation.
     due: BTreeMap<SimTime, Vec<(usize, SampleCheck)>>,
 }
 
 impl ExpectationObserver {
+    /// Returns an observer for those `expectations` that apply to the profile.
     pub(crate) fn for_expectations(
         expectations: &[Expectation],
         profile: &Profile,
@@ -32,9 +37,11 @@ impl ExpectationObserver {
             end_of_load,
             ..Self::default()
         };
-        for Expectation { index, check, .. } in
-            expectations.iter().filter(|it| it.applies_to(profile))
-        {
+
+        let applicable = expectations
+            .iter()
+            .filter(|expectation| expectation.applies_to(profile));
+        for Expectation { index, check, .. } in applicable {
             if let Check::Events(check) = check {
                 observer.events.insert(*index, check.clone());
             } else if let Check::Sample(check) = check {
@@ -52,14 +59,16 @@ impl ExpectationObserver {
 impl Observer for ExpectationObserver {
     fn event(&mut self, at: SimTime, event: &Event<'_>) {
         match event {
-            Event::Change(change) if at <= self.end_of_load => self
-                .events
-                .values_mut()
-                .for_each(|it| it.observe(at, change)),
+            Event::Change(change) if at <= self.end_of_load => {
+                for check in self.events.values_mut() {
+                    check.observe(at, change);
+                }
+            }
             Event::Sample(_) | Event::Lag(_) => {
                 for (index, check) in self.due.get(&at).into_iter().flatten() {
-                    self.samples
-                        .extend(check.evaluate(event).map(|result| (*index, result)));
+                    if let Some(result) = check.evaluate(event) {
+                        self.samples.insert(*index, result);
+                    }
                 }
             }
             _ => {}

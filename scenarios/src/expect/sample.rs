@@ -1,4 +1,8 @@
-//! Conditions on one sample of a partition, a mirror or a share group.
+//! Evaluates a condition on one *sample*: the state of a partition, a mirror or a share group at one time.
+//!
+//! For example, `holds = "in_isr(2) && hw >= 100"` with `at = "5s"` reads two *quantities* of a partition.
+//! A quantity can be unknown, such as the high watermark without a leader. A condition whose result depends
+//! on an unknown quantity fails.
 
 use std::fmt;
 
@@ -40,43 +44,52 @@ isrlab_sim::protocol::quantities! {
 
 /// A quantity, with the broker id if each replica has its own value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Sampled(SampleQuantity, Option<i32>);
+pub(crate) struct Sampled {
+    quantity: SampleQuantity,
+    broker: Option<i32>,
+}
 
 impl Quantity for Sampled {
     fn unit(self) -> Unit {
-        self.0.unit()
+        self.quantity.unit()
     }
 }
 
 impl fmt::Display for Sampled {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.0.name())?;
-        self.1.map_or(Ok(()), |broker| write!(f, "({broker})"))
+        f.write_str(self.quantity.name())?;
+        if let Some(broker) = self.broker {
+            write!(f, "({broker})")?;
+        }
+        Ok(())
     }
 }
 
+/// The part of the cluster whose sample is checked, from the key `of`.
 #[derive(Clone, Debug)]
 pub(crate) enum Subject {
     Partition {
-        /// The cluster-wide index.
+        /// The cluster-wide index of the partition.
         index: PartitionIndex,
         /// The brokers that have a replica at some time.
         brokers: Vec<i32>,
     },
+    /// A mirror or a share group, with the formula that computes its reported lag.
     Reader {
         kind: ReaderKind,
         name: String,
         formula: Formula,
-        /// A cluster-wide index; `None` for the total.
+        /// The cluster-wide index of one partition; `None` for the total of all that it reads.
         partition: Option<PartitionIndex>,
     },
 }
 
 impl Subject {
+    /// Returns the quantities that a condition on this subject can name.
     pub(crate) fn quantities(&self) -> Vec<Sampled> {
         const OF_LAG: &[SampleQuantity] =
             &[HasReportedLag, ReportedLag, Backlog, EndAge, EndOffset];
-        let plain = match self {
+        let of_subject = match self {
             Subject::Partition { .. } => vec![HighWatermark, IsrSize],
             Subject::Reader {
                 kind: ReaderKind::Mirror,
@@ -90,15 +103,28 @@ impl Subject {
             ]
             .concat(),
         };
-        let mut quantities = Vec::from_iter(plain.into_iter().map(|it| Sampled(it, None)));
+
+        let mut quantities = Vec::new();
+        for quantity in of_subject {
+            quantities.push(Sampled {
+                quantity,
+                broker: None,
+            });
+        }
         if let Subject::Partition { brokers, .. } = self {
             for &id in brokers {
-                quantities.extend([InIsr, HasOffset, Offset, Leo].map(|it| Sampled(it, Some(id))));
+                for quantity in [InIsr, HasOffset, Offset, Leo] {
+                    quantities.push(Sampled {
+                        quantity,
+                        broker: Some(id),
+                    });
+                }
             }
         }
         quantities
     }
 
+    /// Whether a sample of lag is about this subject.
     fn is_in(&self, sample: &LagSample<'_>) -> bool {
         let Subject::Reader {
             name,
@@ -109,11 +135,16 @@ impl Subject {
         else {
             return false;
         };
-        (name == sample.actor && formula == sample.formula)
-            && partition.map_or(sample.is_total, |it| sample.partition == Some(it))
+
+        let is_same_partition = match *partition {
+            Some(index) => sample.partition == Some(index),
+            None => sample.is_total,
+        };
+        name == sample.actor && formula == sample.formula && is_same_partition
     }
 }
 
+/// A condition that must hold for the subject's sample at one time.
 #[derive(Clone, Debug)]
 pub(crate) struct SampleCheck {
     pub subject: Subject,
@@ -121,61 +152,76 @@ pub(crate) struct SampleCheck {
     pub condition: Condition<Sampled>,
 }
 
+/// The result of a [`SampleCheck`], which becomes part of a [`super::Verdict`].
 #[derive(Clone, Debug)]
 pub(super) struct SampleResult {
-    /// The status and the evidence.
-    pub result: (Status, String),
+    pub status: Status,
+    pub evidence: String,
     pub margins: Vec<Margin>,
 }
 
 impl SampleCheck {
-    /// The condition holds only if it is known to be true. Returns `None`
-    /// unless the event is a sample of the subject.
+    /// Checks the condition, which holds only if it is known to be true.
+    /// Returns `None` unless the event is a sample of the subject.
     pub(super) fn evaluate(&self, event: &Event<'_>) -> Option<SampleResult> {
         let read: &dyn Fn(Sampled) -> Option<i64> = match (event, &self.subject) {
             (Event::Sample(sample), Subject::Partition { index, .. })
                 if sample.partition == *index =>
             {
-                &move |it| of_partition(it, sample)
+                &move |sampled| of_partition(sampled, sample)
             }
             (Event::Lag(sample), subject) if subject.is_in(sample) => {
-                &move |it| of_lag(it.0, sample)
+                &move |sampled: Sampled| of_lag(sampled.quantity, sample)
             }
             _ => return None,
         };
+
         let expression = &self.condition.expression;
-        let describe = |it: Sampled| match (read(it), it.unit()) {
-            (None, _) => format!("{it} = unknown"),
-            (Some(value), Unit::Condition) => format!("{it} = {}", value != 0),
-            (Some(value), Unit::Time) => format!("{it} = {value} ms"),
-            (Some(value), _) => format!("{it} = {value}"),
+        let describe = |sampled: Sampled| match (read(sampled), sampled.unit()) {
+            (None, _) => format!("{sampled} = unknown"),
+            (Some(value), Unit::Condition) => format!("{sampled} = {}", value != 0),
+            (Some(value), Unit::Time) => format!("{sampled} = {value} ms"),
+            (Some(value), _) => format!("{sampled} = {value}"),
         };
         let values = expression.quantities().map(describe).unique().join(", ");
-        let range = |it| read(it).map_or(Interval::UNKNOWN, Interval::exactly);
+
+        let range = |sampled| read(sampled).map_or(Interval::UNKNOWN, Interval::exactly);
         let fails = |part: &_| Interval::of(part, &range) != Interval::TRUE;
-        let result = if fails(expression) {
+        let (status, evidence) = if fails(expression) {
             let wanted = format!("{} at {}", self.condition.failed_clause(fails), self.at);
             failure(&values, &wanted)
         } else {
             (Status::Held, values)
         };
         Some(SampleResult {
-            result,
+            status,
+            evidence,
             margins: margins(expression, &range),
         })
     }
 }
 
-fn of_partition(Sampled(quantity, broker): Sampled, sample: &Sample<'_>) -> Option<i64> {
-    let replica = sample.replicas.iter().find(|it| Some(it.broker) == broker);
-    let assigned = replica.filter(|it| it.is_assigned);
+/// Reads a quantity from the sample of a partition; `None` if it is unknown.
+fn of_partition(Sampled { quantity, broker }: Sampled, sample: &Sample<'_>) -> Option<i64> {
+    let replica = sample
+        .replicas
+        .iter()
+        .find(|replica| Some(replica.broker) == broker);
+    let assigned = replica.filter(|replica| replica.is_assigned);
     let offset = assigned
-        .map(|it| it.known_leo)
-        .filter(|&it| it >= 0 && sample.is_led);
+        .map(|replica| replica.known_leo)
+        .filter(|&offset| offset >= 0 && sample.is_led);
+
     match quantity {
         HighWatermark => sample.is_led.then_some(sample.high_watermark),
-        IsrSize => Some(sample.replicas.iter().filter(|it| it.in_isr).count() as i64),
-        InIsr => Some(replica.is_some_and(|it| it.in_isr).into()),
+        IsrSize => Some(
+            sample
+                .replicas
+                .iter()
+                .filter(|replica| replica.in_isr)
+                .count() as i64,
+        ),
+        InIsr => Some(replica.is_some_and(|replica| replica.in_isr).into()),
         HasOffset => Some(offset.is_some().into()),
         Offset => offset,
         Leo => Some(assigned?.leo),
@@ -183,6 +229,7 @@ fn of_partition(Sampled(quantity, broker): Sampled, sample: &Sample<'_>) -> Opti
     }
 }
 
+/// Reads a quantity from the sample of a mirror or share group; `None` if it is unknown.
 fn of_lag(quantity: SampleQuantity, sample: &LagSample<'_>) -> Option<i64> {
     use LagParts::Share;
     let if_known = |value: i64| (value >= 0).then_some(value);
@@ -198,6 +245,7 @@ fn of_lag(quantity: SampleQuantity, sample: &LagSample<'_>) -> Option<i64> {
         (LeaderStartOffset, Share { leader, .. }) => Some(leader.start_offset()),
         (LeaderEndOffset, Share { leader, .. }) => Some(leader.end_offset()),
         (InFlight, Share { leader, .. }) => {
+            // A run is a range of offsets. Only its part from the start offset on counts.
             let start = leader.start_offset();
             let runs = leader.runs();
             Some(

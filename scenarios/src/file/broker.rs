@@ -1,4 +1,6 @@
-//! The `[machine]` and `[[broker]]` tables.
+//! The keys of the `[machine]` and `[[broker]]` tables, which describe the hardware and timing of brokers.
+//!
+//! `build/brokers.rs` fills in the defaults. The doc comments below are the text of the scenario reference.
 
 use isrlab_sim::spec::clock::ClockSpec;
 use schemars::JsonSchema;

@@ -1,4 +1,6 @@
-//! The `[[consumer]]` tables.
+//! The keys of a `[[consumer]]` table.
+//!
+//! `build/clients.rs` fills in the defaults. The doc comments below are the text of the scenario reference.
 
 use isrlab_sim::protocol::client::ConsumerSettings;
 use schemars::JsonSchema;

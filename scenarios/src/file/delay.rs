@@ -1,4 +1,7 @@
-//! Random durations.
+//! Reads and writes a [`Delay`], which is a duration that may be random.
+//!
+//! A file has either a string such as `"2ms"`, or a table such as `{ kind = "exponential", mean = "2ms" }`.
+//! Both become the simulator's [`Distribution`].
 
 use std::borrow::Cow;
 use std::fmt;
@@ -97,6 +100,7 @@ impl<'de> Deserialize<'de> for Delay {
     }
 }
 
+/// Accepts both forms of a [`Delay`]: a string and a table.
 struct DelayVisitor;
 
 impl<'de> Visitor<'de> for DelayVisitor {
@@ -117,6 +121,7 @@ impl<'de> Visitor<'de> for DelayVisitor {
                 .map(|value| value.0)
                 .ok_or_else(|| Error::missing_field(key))
         };
+
         let distribution = match table.kind {
             DistributionKind::Uniform => Distribution::Uniform {
                 min: table.min.unwrap_or_default().0,
@@ -130,6 +135,7 @@ impl<'de> Visitor<'de> for DelayVisitor {
                 sigma: table.sigma.ok_or_else(|| Error::missing_field("sigma"))?,
             },
         };
+
         distribution.validate().map_err(Error::custom)?;
         Ok(Delay(distribution))
     }

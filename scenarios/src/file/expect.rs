@@ -1,4 +1,7 @@
-//! The `[[expect]]` tables.
+//! The keys of an `[[expect]]` table, which says what a run must show.
+//!
+//! `build/expect.rs` parses the conditions, and the crate's module `expect` evaluates them.
+//! The doc comments below are the text of the scenario reference.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

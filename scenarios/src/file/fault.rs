@@ -1,4 +1,7 @@
-//! The `[[fault]]` tables.
+//! The keys of a `[[fault]]` table.
+//!
+//! One struct has the keys of all kinds, and [`FaultKind`] says which of them each kind takes.
+//! `build/faults.rs` fills in the defaults. The doc comments of the keys are the text of the scenario reference.
 
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::protocol::named_enum;
@@ -153,17 +156,18 @@ pub struct Fault {
 impl Fault {
     /// Returns `at` plus `for` or `restart.after`; `None` if the fault has neither.
     pub fn end(&self) -> Option<SimDuration> {
-        Some(self.at.0 + self.length.or(self.restart_after)?.0)
+        let Duration(length) = self.length.or(self.restart_after)?;
+        Some(self.at.0 + length)
     }
 
     /// Replaces `for` or `restart.after`, whichever the fault has.
     pub fn set_length(&mut self, length: SimDuration) {
-        for key in self.length.iter_mut().chain(&mut self.restart_after) {
-            key.0 = length;
+        for Duration(value) in self.length.iter_mut().chain(&mut self.restart_after) {
+            *value = length;
         }
     }
 
-    /// Moves its start, its end and `until`. `map` takes and returns a time since the start of the run.
+    /// Moves the fault's start, its end and `until`. `map` takes and returns a time since the start of the run.
     pub fn map_times(&mut self, map: impl Fn(SimDuration) -> SimDuration) {
         let end = self.end().map(&map);
         self.at.0 = map(self.at.0);
@@ -177,9 +181,9 @@ impl Fault {
 named_enum! {
     /// What a network partition does to packets.
     pub enum Packets: "treatment of packets" {
-        /// They are lost, as in a failed switch. TCP sends them again after ever longer waits.
+        /// Packets are lost, as in a failed switch. TCP sends them again after ever longer waits.
         Dropped = "dropped",
-        /// They arrive as soon as the fault ends, as behind a proxy that stalls.
+        /// Packets arrive as soon as the fault ends, as behind a proxy that stalls.
         Held = "held",
     }
 }

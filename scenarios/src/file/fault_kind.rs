@@ -168,7 +168,7 @@ pub enum FaultKind {
     Heartbeat,
 }
 
-/// Its `oneOf` has the keywords of each variant, in the order of their declaration.
+/// The JSON Schema of [`FaultKind`]. Its `oneOf` has the keywords of each variant, in the order of their declaration.
 static SCHEMA: LazyLock<Schema> = LazyLock::new(|| schema_for!(FaultKind));
 
 impl FaultKind {
@@ -177,7 +177,7 @@ impl FaultKind {
         Self::VARIANTS
     }
 
-    /// Returns its name in scenarios.
+    /// Returns the kind's name in scenarios, such as `power-loss`.
     pub fn name(self) -> String {
         fmt::from_fn(|f| self.serialize(f)).to_string()
     }
@@ -202,12 +202,14 @@ impl FaultKind {
         self.keyword("x-symptom").as_str()
     }
 
+    /// Whether the array under a `keyword` such as `x-requires` contains `key`.
     fn lists(self, keyword: &str, key: &str) -> bool {
         self.keyword(keyword)
             .as_array()
-            .is_some_and(|keys| keys.iter().any(|it| it == key))
+            .is_some_and(|keys| keys.iter().any(|listed| listed == key))
     }
 
+    /// Returns the value of one of this kind's keywords; JSON's `null` if it has none.
     fn keyword(self, name: &str) -> &'static serde_json::Value {
         &SCHEMA.as_value()["oneOf"][self as usize][name]
     }
@@ -220,7 +222,7 @@ impl FaultKind {
         )
     }
 
-    /// Whether it stops a broker's process or the controller, other than as a step of an operation.
+    /// Whether the fault stops a broker's process or the controller, other than as a step of an operation.
     pub fn stops_a_node(self) -> bool {
         use FaultKind::*;
         matches!(
@@ -229,17 +231,17 @@ impl FaultKind {
         )
     }
 
-    /// Whether it affects the links from a client to `broker`.
+    /// Whether the fault affects the links from a client to `broker`.
     pub fn affects_links(self) -> bool {
         matches!(self, Self::LinkStall | Self::LinkDelay | Self::LinkLoss)
     }
 
-    /// Whether it affects a mirror, so that the cluster must have one.
+    /// Whether the fault affects a mirror, so that the cluster must have one.
     pub fn needs_mirror(self) -> bool {
         self.accepts("mirror")
     }
 
-    /// Whether it affects a share group, so that the cluster must have one.
+    /// Whether the fault affects a share group, so that the cluster must have one.
     pub fn needs_share_group(self) -> bool {
         self.accepts("share-group")
     }
@@ -254,6 +256,7 @@ mod tests {
         let schema = schema_for!(FaultKind).to_value();
         let variants = schema["oneOf"].as_array().unwrap();
         assert_eq!(variants.len(), FaultKind::all().len());
+
         let known = ["x-requires", "x-allows", "x-clause", "x-symptom"];
         for (kind, variant) in FaultKind::all().iter().zip(variants) {
             assert_eq!(variant["const"], kind.name());
@@ -261,6 +264,7 @@ mod tests {
                 let is_known = !keyword.starts_with("x-") || known.contains(&keyword.as_str());
                 assert!(is_known, "{kind:?}: {keyword}");
             }
+
             let mut clause = kind.clause().unwrap_or_default().replace("{broker}", "");
             if kind.accepts("partition") {
                 clause = clause.replace("{partition}", "");

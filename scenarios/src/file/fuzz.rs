@@ -1,4 +1,6 @@
-//! The `[fuzz]` table.
+//! The keys of the `[fuzz]` table, which limits the random faults of `isrlab fuzz`.
+//!
+//! `build/fuzz.rs` checks them against the cluster. The doc comments below are the text of the scenario reference.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

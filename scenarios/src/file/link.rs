@@ -1,7 +1,7 @@
-//! The `[link.NAME]` tables.
+//! The keys of a `[link.NAME]` table.
 //!
-//! A link is the network path from a client to a broker, or from a broker to the controller. Clones
-//! are the copies of a producer that its `count` key creates.
+//! A link is the network path from a client to a broker, or from a broker to the controller.
+//! `build/links.rs` fills in the defaults. The doc comments of the keys are the text of the scenario reference.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

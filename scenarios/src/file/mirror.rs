@@ -1,4 +1,9 @@
-//! The `[[mirror]]` tables.
+//! The keys of a `[[mirror]]` table.
+//!
+//! A mirror copies topics, as MirrorMaker 2 does. Its *tasks* share the partitions, and each has a consumer
+//! and a producer. A task *flushes* its offsets to store how far it has copied.
+//!
+//! `build/mirror.rs` fills in the defaults. The doc comments of the keys are the text of the scenario reference.
 
 use isrlab_sim::protocol::client::{ConsumerSettings, ProducerSettings};
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
@@ -91,15 +96,16 @@ impl Mirror {
     pub(crate) const PRODUCER: &str = "producer.override.";
 }
 
+/// Returns the schema of [`Mirror::settings`]: the settings of both clients, each with its prefix.
 fn client_keys(generator: &mut SchemaGenerator) -> Schema {
     let mut keys = serde_json::Map::new();
     for (prefix, client) in [
         (Mirror::CONSUMER, ConsumerSettings::json_schema(generator)),
         (Mirror::PRODUCER, ProducerSettings::json_schema(generator)),
     ] {
-        let own = client.as_value()["properties"].as_object();
-        for (name, key) in own.into_iter().flatten() {
-            keys.insert(format!("{prefix}{name}"), key.clone());
+        let properties = client.as_value()["properties"].as_object();
+        for (name, schema) in properties.into_iter().flatten() {
+            keys.insert(format!("{prefix}{name}"), schema.clone());
         }
     }
     json_schema!({ "type": "object", "properties": keys })

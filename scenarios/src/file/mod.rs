@@ -64,11 +64,15 @@ pub use topic::*;
 pub use value::*;
 pub use write::*;
 
+/// Maximum number of brokers, and so also of racks.
 const BROKERS_MAX: u32 = 1_000;
+/// Maximum length of `controller.voters`.
 pub(crate) const VOTERS_MAX: usize = 15;
 
 /// Maximum length of an array of tables, and of the event lists of share groups.
 pub(crate) const TABLES_MAX: u32 = 10_000;
+
+const BYTES_PER_MEGABYTE: f64 = 1e6;
 
 /// These keys precede the tables. A scenario needs brokers and at least one `[[topic]]`.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize, JsonSchema)]
@@ -215,10 +219,13 @@ impl ScenarioFile {
     pub fn clone_rates(&self) -> impl Iterator<Item = String> {
         self.producers.iter().filter_map(|table| {
             let count = table.count.filter(|&count| count > 1)?;
-            let Rate::Bytes(bytes) = table.rate.or_else(|| table.arrivals.as_ref()?.rate)? else {
+            let rate = table.rate.or_else(|| table.arrivals.as_ref()?.rate)?;
+            let Rate::Bytes(bytes) = rate else {
                 return None;
             };
-            let [each, total] = [1, count].map(|clones| bytes as f64 * clones as f64 / 1e6);
+
+            let each = bytes as f64 / BYTES_PER_MEGABYTE;
+            let total = bytes as f64 * count as f64 / BYTES_PER_MEGABYTE;
             Some(format!(
                 "Each of the {count} clones of producer {} sends {each} MB/s, which is {total} MB/s in total.",
                 table.name
@@ -241,7 +248,7 @@ impl ScenarioFile {
         self.summary.as_deref().unwrap_or_default().trim()
     }
 
-    /// Makes it compare only this profile, and removes the other ISR rules.
+    /// Makes the scenario compare only this profile, and removes the other ISR rules. Formulas for lag stay.
     pub fn compare_only(&mut self, profile: &Profile) {
         self.compare = vec![profile.name().into()];
         let used = profile.custom_rule().map(|rule| rule.name());
@@ -249,7 +256,7 @@ impl ScenarioFile {
             .retain(|rule| rule.lag.is_some() || Some(rule.name()) == used);
     }
 
-    /// Returns the names of its invariants, including those of its rules.
+    /// Returns the names of the scenario's invariants, including those of its rules.
     pub(crate) fn invariant_names(&self) -> impl Iterator<Item = &str> {
         let of_rules = self.rules.iter().flat_map(|rule| &rule.invariants);
         self.invariants

@@ -1,4 +1,9 @@
-//! The `[[producer]]` tables.
+//! The keys of a `[[producer]]` table, and of the table `arrivals` within it.
+//!
+//! An *arrival* is the moment at which the application passes records to its producer. *Clones* are the copies
+//! of a producer that `count` makes.
+//!
+//! `build/clients.rs` fills in the defaults. The doc comments of the keys are the text of the scenario reference.
 
 use isrlab_sim::protocol::client::ProducerSettings;
 use isrlab_sim::protocol::named_enum;

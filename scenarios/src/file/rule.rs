@@ -1,4 +1,7 @@
 //! The `[[rule]]` and `[[invariant]]` tables. A rule file has the keys of one `[[rule]]` table.
+//!
+//! A *clause* is a key such as `joins` or `leaves`, whose expression makes one of the leader's decisions.
+//! `build/rules.rs` parses the expressions. The doc comments of the keys are the text of the scenario reference.
 
 use std::collections::BTreeMap;
 
@@ -70,10 +73,11 @@ pub struct Rule {
     pub invariants: Vec<Invariant>,
 }
 
+/// Maximum number of `[[invariant]]` tables at the top level, and in each rule.
 pub(super) const INVARIANTS_MAX: u32 = 100;
 
 impl Rule {
-    /// Returns its name in results; `custom` if the table has none.
+    /// Returns the rule's name in results; `custom` if the table has none.
     pub fn name(&self) -> &str {
         self.name.as_deref().unwrap_or("custom")
     }

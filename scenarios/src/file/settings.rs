@@ -2,6 +2,10 @@
 //!
 //! A setting that the protocol reads is declared there, for example in [`ReplicationSettings`]. This
 //! module declares only those that the loader reads.
+//!
+//! [`Settings`] keeps the values by name, because their defaults depend on the profile. `build/settings.rs`
+//! converts them to typed structs. `BrokerKeys` and `ShareKeys` are never constructed: they only combine
+//! the schemas of those structs.
 
 use std::collections::BTreeMap;
 
@@ -39,6 +43,7 @@ impl Settings {
     pub fn set(&mut self, name: &str, value: impl Serialize) {
         // JSON accepts more types, such as the `u128` of `Duration::as_millis`.
         let value = match serde_json::to_value(&value) {
+            // JSON has `null` both for `None` and for floats that are not finite. TOML accepts only the floats.
             Ok(serde_json::Value::Null) => match Value::try_from(value) {
                 Ok(infinite_or_nan) => Ok(infinite_or_nan),
                 Err(_) => {
@@ -74,17 +79,24 @@ impl Settings {
 
     /// Returns the values as Kafka reads them, with plain numbers of milliseconds and bytes.
     pub fn to_properties(&self) -> BTreeMap<String, String> {
-        let property = |(name, value): (&String, &Value)| {
-            let text = match value {
-                Value::String(text) if name.ends_with(".ms") => (text.parse::<SimDuration>())
-                    .map_or(text.clone(), |time| time.as_millis().to_string()),
-                Value::String(text) => parse_size(text.trim_end_matches("/s"))
-                    .map_or(text.clone(), |bytes| bytes.to_string()),
-                other => serde_json::json!(other).to_string(),
-            };
-            (name.clone(), text)
-        };
-        self.0.iter().map(property).collect()
+        self.0
+            .iter()
+            .map(|(name, value)| (name.clone(), property_value(name, value)))
+            .collect()
+    }
+}
+
+/// Returns the value of the setting `name` without a unit: `"2s"` becomes `2000`, and `"1KiB"` becomes `1024`.
+fn property_value(name: &str, value: &Value) -> String {
+    let Value::String(text) = value else {
+        return serde_json::json!(value).to_string();
+    };
+
+    if name.ends_with(".ms") {
+        text.parse::<SimDuration>()
+            .map_or(text.clone(), |time| time.as_millis().to_string())
+    } else {
+        parse_size(text.trim_end_matches("/s")).map_or(text.clone(), |bytes| bytes.to_string())
     }
 }
 

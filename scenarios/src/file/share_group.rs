@@ -1,4 +1,5 @@
-//! The `[[share-group]]` tables.
+//! The keys of a `[[share-group]]` table. `build/lag.rs` and `build/share.rs` fill in the defaults.
+//! The doc comments of the keys are the text of the scenario reference.
 //!
 //! A "write" is a `WriteShareGroupState` request from the share-partition leader to the share
 //! coordinator. The "summary" is the persisted start offset and delivery complete count.
@@ -135,6 +136,7 @@ pub struct ShareGroup {
     pub defect: Option<ShareDefect>,
 }
 
+/// Returns the schema of [`ShareGroup::settings`]: the settings of share groups and of consumers.
 fn member_keys(generator: &mut SchemaGenerator) -> Schema {
     let schemas = [
         ShareKeys::json_schema(generator),
@@ -142,7 +144,7 @@ fn member_keys(generator: &mut SchemaGenerator) -> Schema {
     ];
     let keys = schemas
         .iter()
-        .flat_map(|it| it.as_value()["properties"].as_object().cloned());
+        .flat_map(|schema| schema.as_value()["properties"].as_object().cloned());
     // Kafka's share consumer refuses this key too.
     let keys = keys
         .flatten()

@@ -1,4 +1,5 @@
-//! The `[[topic]]` tables.
+//! The keys of a `[[topic]]` table: its replicas, retention, throttles and timestamps.
+//! The doc comments of the keys are the text of the scenario reference.
 //!
 //! The `earlier.` keys describe the state before time 0. An "earlier term" is an earlier leader
 //! epoch in which the same broker was the leader.

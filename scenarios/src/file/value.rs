@@ -1,5 +1,8 @@
 //! Values with their own syntax: rates, names and references. Those of settings are in
 //! [`isrlab_sim::protocol::value`].
+//!
+//! The macro `scalar!` implements serde's traits and the JSON Schema for each type. Its part `read` matches
+//! the value in a file, `write` converts back to such a value, and `schema` describes the accepted values.
 
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::protocol::profile::ClientProfile;
@@ -18,6 +21,15 @@ pub use isrlab_sim::spec::Wait;
 /// Kafka's rule for topic names. It applies to all names in a scenario.
 pub(crate) const NAME_PATTERN: &str = "^[A-Za-z0-9._-]{1,249}$";
 
+/// The lowest rate of events: one in about 31 years.
+const EVENTS_PER_SECOND_MIN: f64 = 1e-9;
+/// The highest rate of events: one each nanosecond, which is the resolution of the virtual clock.
+const EVENTS_PER_SECOND_MAX: f64 = 1e9;
+const NANOS_PER_MILLI: u64 = 1_000_000;
+
+/// The message for a word that is none of a value's keywords.
+const NOT_ACCEPTED: &str = "is not one of the accepted values";
+
 /// A duration that may have a minus sign.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct SignedDuration {
@@ -29,7 +41,10 @@ scalar! {
     impl [] SignedDuration;
     read {
         Value::String(text) => {
-            let (sign, digits) = text.strip_prefix('-').map_or((1, text.as_str()), |rest| (-1, rest));
+            let (sign, digits) = match text.strip_prefix('-') {
+                Some(rest) => (-1, rest),
+                None => (1, text.as_str()),
+            };
             match i64::try_from(parse_duration(digits)?.as_nanos()) {
                 Ok(nanos) => Ok(Self { nanos: sign * nanos }),
                 Err(_) => Err(invalid(&text, "is longer than 9223372036 s")),
@@ -85,16 +100,15 @@ pub enum Rate {
 }
 
 impl Rate {
-    /// Parses a number of events per second.
+    /// Parses a text such as `0.5/s`; `None` unless it has a plain decimal number within the accepted range.
     pub(crate) fn parse_events(text: &str) -> Option<f64> {
         let number = text.strip_suffix("/s")?;
         let is_plain = number
             .bytes()
             .all(|byte| byte.is_ascii_digit() || byte == b'.');
-        number
-            .parse()
-            .ok()
-            .filter(|rate| is_plain && (1e-9..=1e9).contains(rate))
+        number.parse().ok().filter(|rate| {
+            is_plain && (EVENTS_PER_SECOND_MIN..=EVENTS_PER_SECOND_MAX).contains(rate)
+        })
     }
 
     /// Returns the number of events per second, if each has `event_bytes`.
@@ -110,7 +124,9 @@ scalar! {
     impl [] Rate;
     read {
         Value::String(text) if text.contains(['b', 'B']) => parse_bandwidth(&text).map(Self::Bytes),
-        Value::String(text) => Self::parse_events(&text).map(Self::Events).ok_or_else(|| invalid(&text, "is not a rate")),
+        Value::String(text) => Self::parse_events(&text)
+            .map(Self::Events)
+            .ok_or_else(|| invalid(&text, "is not a rate")),
     }
     write |rate| match rate {
         Self::Events(events) => format!("{events}/s").into(),
@@ -159,6 +175,16 @@ pub enum BrokerRef {
     Subject,
 }
 
+/// Parses a text such as `leader of orders-0`.
+fn parse_leader_of(text: &str) -> Option<BrokerRef> {
+    let (topic, number) = text.strip_prefix("leader of ")?.rsplit_once('-')?;
+    Some(BrokerRef::LeaderOf {
+        topic: topic.into(),
+        partition: number.parse().ok()?,
+    })
+}
+
+/// Checks that a broker's id or a partition's number is from 0 to [`INT_MAX`].
 fn parse_id(id: i64) -> Result<i32, ValueError> {
     in_range(id, 0, INT_MAX).map(|id| id as i32)
 }
@@ -168,11 +194,7 @@ scalar! {
     read {
         Value::Integer(id) => parse_id(id).map(Self::Id),
         Value::String(text) if text == "subject" => Ok(Self::Subject),
-        Value::String(text) => text
-            .strip_prefix("leader of ")
-            .and_then(|partition| partition.rsplit_once('-'))
-            .and_then(|(topic, number)| Some(Self::LeaderOf { topic: topic.into(), partition: number.parse().ok()? }))
-            .ok_or_else(|| invalid(&text, "is not a broker")),
+        Value::String(text) => parse_leader_of(&text).ok_or_else(|| invalid(&text, "is not a broker")),
     }
     write |broker| match broker {
         Self::Id(id) => (*id).into(),
@@ -243,7 +265,12 @@ scalar! {
         Self::Id(id) => (*id).into(),
         Self::All => "all".into(),
     };
-    schema { "type": ["integer", "string"], "pattern": "^all$", "x-label": "id or `all`", "x-accepts": "the id of a broker, or \"all\"" }
+    schema {
+        "type": ["integer", "string"],
+        "pattern": "^all$",
+        "x-label": "id or `all`",
+        "x-accepts": "the id of a broker, or \"all\"",
+    }
 }
 
 /// How a producer chooses partitions.
@@ -258,8 +285,6 @@ pub enum Partitioner {
     /// Clone `i` writes to partition `i`, modulo the number of partitions.
     ByClone,
 }
-
-const NOT_ACCEPTED: &str = "is not one of the accepted values";
 
 scalar! {
     impl [] Partitioner;
@@ -294,6 +319,7 @@ impl From<&str> for ProfileName {
     }
 }
 
+/// The description of a valid [`ProfileName`] in error messages.
 pub(crate) const PROFILE_NAMES: &str =
     "a profile such as \"kafka-2.5\" or \"post-4485\", or the name of a [[rule]] in this file";
 
@@ -324,7 +350,7 @@ scalar! {
     read {
         Value::Integer(number) => Ok(Self::Number(number)),
         Value::String(text) => match parse_duration(&text)? {
-            duration if duration.as_nanos().is_multiple_of(1_000_000) => Ok(Self::Duration(duration)),
+            duration if duration.as_nanos().is_multiple_of(NANOS_PER_MILLI) => Ok(Self::Duration(duration)),
             _ => Err(invalid(&text, "is not a whole number of milliseconds")),
         },
     }

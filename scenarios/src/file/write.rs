@@ -1,4 +1,8 @@
 //! Writes a scenario as TOML, laid out like the files of the library.
+//!
+//! serde converts the scenario to one TOML value, which becomes a `toml_edit` document with only inline tables.
+//! The outer tables then become sections such as `[settings]` and `[[topic]]`. Inner ones, such as a
+//! producer's `arrivals`, stay inline.
 
 use std::fmt;
 
@@ -31,6 +35,7 @@ impl ScenarioFile {
         make_sections(&mut document);
         if let Some(links) = document.get_mut("link").and_then(Item::as_table_mut) {
             make_sections(links);
+            // Write `[link.follower]` without an empty `[link]` above it.
             links.set_implicit(true);
         }
         Ok(TomlDocument(document))
@@ -42,6 +47,7 @@ impl ScenarioFile {
         serde_path_to_error::deserialize(value).ok()
     }
 
+    /// Converts the scenario to a TOML table. The error names the key of an integer that is too large.
     pub(crate) fn to_value(&self) -> Result<toml::Value, LoadError> {
         toml::Value::try_from(self).map_err(|cause| {
             let mut error = LoadError::in_file("scenario", cause.to_string(), None);
@@ -69,10 +75,12 @@ fn path_of_huge_integer(value: &serde_json::Value) -> Option<Vec<String>> {
             let name = inner["name"].as_str();
             search(name.map_or(format!("{number}"), str::to_owned), inner)
         }),
-        _ => (value.is_u64() && !value.is_i64()).then(Vec::new),
+        _ if value.is_u64() && !value.is_i64() => Some(Vec::new()),
+        _ => None,
     }
 }
 
+/// Converts a value of the crate `toml` to one of `toml_edit`, which can have a layout and comments.
 fn editable(value: toml::Value) -> Value {
     match value {
         toml::Value::String(text) => text.into(),
@@ -82,7 +90,7 @@ fn editable(value: toml::Value) -> Value {
         toml::Value::Datetime(time) => time.into(),
         toml::Value::Array(array) => array.into_iter().map(editable).collect(),
         toml::Value::Table(table) => {
-            Value::from_iter(table.into_iter().map(|(key, it)| (key, editable(it))))
+            Value::from_iter(table.into_iter().map(|(key, inner)| (key, editable(inner))))
         }
     }
 }
@@ -90,9 +98,10 @@ fn editable(value: toml::Value) -> Value {
 /// Turns inline tables into `[key]` sections, and lays out the arrays.
 fn make_sections(table: &mut Table) {
     for (_, item) in table.iter_mut() {
-        *item = std::mem::take(item)
-            .into_table()
-            .map_or_else(|other| other, Item::Table);
+        *item = match std::mem::take(item).into_table() {
+            Ok(section) => Item::Table(section),
+            Err(other) => other,
+        };
     }
     lay_out_arrays(table);
 }
@@ -107,13 +116,14 @@ fn lay_out_arrays(table: &mut Table) {
             }
             Err(other) => other,
         };
-        if let Some(lists) = item
-            .as_array_mut()
-            .filter(|lists| lists.get(1).is_some_and(Value::is_array))
+
+        // An array with a single list stays on one line.
+        if let Some(lists) = item.as_array_mut()
+            && lists.get(1).is_some_and(Value::is_array)
         {
-            lists
-                .iter_mut()
-                .for_each(|list| list.decor_mut().set_prefix("\n  "));
+            for list in lists.iter_mut() {
+                list.decor_mut().set_prefix("\n  ");
+            }
             lists.set_trailing_comma(true);
             lists.set_trailing("\n");
         }
@@ -141,6 +151,7 @@ fn add_comment(parent: &mut Item, path: &str, lines: &str) -> Option<()> {
     if !rest.is_empty() {
         return add_comment(item, rest, lines);
     }
+
     if let Some(table) = item.as_table_mut() {
         table.decor_mut().set_prefix(format!("\n{lines}"));
     } else if let Some(table) = parent.as_table_mut() {
@@ -203,6 +214,7 @@ mod tests {
             links: [("follower".to_owned(), link)].into(),
             ..ScenarioFile::default()
         };
+
         let mut document = file.to_document().unwrap();
         for path in [
             "settings/replica.lag.time.max.ms",
@@ -211,6 +223,7 @@ mod tests {
         ] {
             document.comment(path, path);
         }
+
         let expected = r#"title = "T"
 about = """
 One

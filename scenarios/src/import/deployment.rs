@@ -1,4 +1,10 @@
 //! Finds the version of Kafka and the number of brokers in a user's files.
+//!
+//! The YAML reader stores each mapping that may describe brokers as a [`Component`]. A Compose service with
+//! `image: apache/kafka:3.9.0` is an example. [`Deployment`] combines the components of all files, and reports
+//! where they differ from the simulated cluster.
+//!
+//! A *chart* is the values of a Helm chart. A *pool* is a `KafkaNodePool` of Strimzi. A *place* is `FILE:LINE`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -70,21 +76,21 @@ impl<'a> Version<'a> {
 /// A mapping that may describe brokers: a service, a container, a chart or a resource.
 #[derive(Clone, Default)]
 pub(super) struct Component {
-    /// By the paths in [`KEYS`], or by [`VERSION_VARIABLE`].
+    /// The values at the paths in [`KEYS`], and that of [`VERSION_VARIABLE`].
     pub values: BTreeMap<&'static str, Value>,
-    /// Its `node.id` or `broker.id`.
+    /// The `node.id` or `broker.id` among its settings.
     pub node_id: Option<String>,
-    /// The tag of its image comes from [`VERSION_VARIABLE`], so it is a version of Kafka for any image.
+    /// Whether the image's tag comes from [`VERSION_VARIABLE`]. The tag is then a version of Kafka for any image.
     pub has_kafka_tag: bool,
-    /// Its own key is a broker's name, such as `kafka`.
+    /// Whether the mapping's own key is a broker's name, such as `kafka`.
     pub is_named_kafka: bool,
-    /// It is where a Helm chart of Kafka would have its values.
+    /// Whether the mapping is where a Helm chart of Kafka would have its values.
     pub is_chart: bool,
-    /// It is a service of Compose.
+    /// Whether the mapping is a service of Compose.
     pub is_service: bool,
-    /// It has a setting that only brokers have.
+    /// Whether the mapping has a setting that only brokers have.
     pub has_settings: bool,
-    /// Whether its roles include `broker`; `None` if it lists no roles.
+    /// Whether the roles include `broker`; `None` if the mapping lists no roles.
     pub has_broker_role: Option<bool>,
     /// The files that contribute to it.
     pub files: BTreeSet<String>,
@@ -104,6 +110,7 @@ impl Component {
         self.has_broker_role = later.has_broker_role.or(self.has_broker_role);
     }
 
+    /// Returns the value of the first of `keys` that is present and not empty.
     fn first(&self, keys: &[&str]) -> Option<&Value> {
         keys.iter()
             .filter_map(|&key| self.values.get(key))
@@ -114,6 +121,7 @@ impl Component {
         self.values.get(key).map_or("", |value| &value.text)
     }
 
+    /// Whether the mapping's name or content shows that it describes Kafka itself.
     fn is_kafka_chart(&self) -> bool {
         let has_nodes = self
             .first(&["controller.replicaCount", "broker.replicaCount"])
@@ -137,35 +145,47 @@ impl Component {
         let declared = self.declared_version();
         // In a client, the variable selects a protocol.
         let runs_kafka = declared.is_some() || self.has_settings || self.is_named_kafka;
-        let variable = self.first(&[VERSION_VARIABLE]).filter(|_| runs_kafka);
+        let variable = if runs_kafka {
+            self.first(&[VERSION_VARIABLE])
+        } else {
+            None
+        };
         declared.into_iter().chain(variable.map(Version::bare))
     }
 
+    /// Returns the version that a key or the tag of the image states.
     fn declared_version(&self) -> Option<Version<'_>> {
-        let own = self.first(&["version"]).filter(|_| self.is_kafka_chart());
-        let explicit = own
-            .filter(|_| self.is_named_kafka)
-            .or(self.first(&["kafkaVersion", "kafka_version"]));
+        let explicit = if self.is_named_kafka {
+            self.first(&["version", "kafkaVersion", "kafka_version"])
+        } else {
+            self.first(&["kafkaVersion", "kafka_version"])
+        };
         if let Some(source) = explicit {
             return Some(Version::bare(source));
         }
 
         // A `version` at the top may be that of the chart, so any tag takes precedence.
-        let tag = self.first(&["image.tag", "image.version", "imageTag"]);
+        let mut separate_tag = self.first(&["image.tag", "image.version", "imageTag"]);
         let Some(image) = self.image() else {
-            return tag
-                .filter(|_| self.is_kafka_chart())
-                .or(own)
-                .map(Version::bare);
+            if !self.is_kafka_chart() {
+                return None;
+            }
+            return separate_tag.or(self.first(&["version"])).map(Version::bare);
         };
-        let (repository, own_tag) = split_image(&image.text);
-        let tag = tag.or(own.filter(|_| own_tag == "latest"));
+        let (repository, image_tag) = split_image(&image.text);
+        if separate_tag.is_none() && image_tag == "latest" && self.is_kafka_chart() {
+            separate_tag = self.first(&["version"]);
+        }
 
-        let is_known = is_broker_image(repository);
-        (is_known || self.has_settings).then_some(Version {
-            source: tag.unwrap_or(image),
-            repository: (is_known || !self.has_kafka_tag).then_some(repository),
-            tag: tag.map_or(own_tag, |tag| &tag.text),
+        let is_known_image = is_broker_image(repository);
+        if !is_known_image && !self.has_settings {
+            return None;
+        }
+        let has_image_numbering = is_known_image || !self.has_kafka_tag;
+        Some(Version {
+            source: separate_tag.unwrap_or(image),
+            repository: has_image_numbering.then_some(repository),
+            tag: separate_tag.map_or(image_tag, |tag| &tag.text),
         })
     }
 
@@ -175,35 +195,39 @@ impl Component {
 
     /// Returns the values whose sum is its number of brokers.
     fn sizes(&self) -> Vec<&Value> {
-        if self.is_pool() && self.has_broker_role == Some(true) || self.text("kind") == "Kafka" {
+        let is_broker_pool = self.is_pool() && self.has_broker_role == Some(true);
+        if is_broker_pool || self.text("kind") == "Kafka" {
             return Vec::from_iter(self.first(&["spec.replicas"]));
         }
         if !self.is_kafka_chart() {
             return Vec::new();
         }
 
-        let is_combined = self.text("controller.controllerOnly") != "true";
-        let combined = self
-            .first(&["controller.replicaCount"])
-            .filter(|_| is_combined);
         let brokers = self.first(&["broker.replicaCount", "replicaCount", "replicas", "brokers"]);
-        brokers.into_iter().chain(combined).collect()
+        let mut sizes = Vec::from_iter(brokers);
+        let controllers_are_brokers = self.text("controller.controllerOnly") != "true";
+        if controllers_are_brokers {
+            sizes.extend(self.first(&["controller.replicaCount"]));
+        }
+        sizes
     }
 }
 
 /// The versions and the size of the user's cluster, each with its `FILE:LINE`.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Deployment {
-    /// `None` for a version that cannot be read or has no profile.
+    /// The profile of each version, and its place. The profile is `None` if the version is unreadable or unknown.
     versions: Vec<(Option<Profile>, String)>,
     /// The versions of the protocol or the metadata. They limit the features of newer brokers.
     feature_levels: Vec<(Profile, String)>,
+    /// The number of brokers, and one of the places that contribute to it.
     brokers: Option<(usize, String)>,
     /// The files that state any of this.
     pub(super) files: BTreeSet<String>,
 }
 
 impl Deployment {
+    /// Records the versions and the number of brokers that the components state.
     pub(super) fn add(&mut self, components: &[Component]) {
         self.add_versions(components);
         self.add_brokers(components);
@@ -222,6 +246,7 @@ impl Deployment {
         let has_broker = components
             .iter()
             .any(|component| is_broker(component) && component.versions().next().is_some());
+
         for component in components {
             if let Some(level) = component.first(&["metadataVersion"]) {
                 self.files.insert(level.file.clone());
@@ -239,9 +264,11 @@ impl Deployment {
                 }
             }
         }
-        self.versions.sort_by(|left, right| left.1.cmp(&right.1));
+        self.versions
+            .sort_by(|(_, place), (_, other_place)| place.cmp(other_place));
     }
 
+    /// Adds up the brokers of all charts, resources and services.
     fn add_brokers(&mut self, components: &[Component]) {
         // Strimzi ignores `spec.kafka.replicas` if there are pools.
         let has_pools = components.iter().any(Component::is_pool);
@@ -266,11 +293,11 @@ impl Deployment {
             })
             .map(|service| Some((1, service.first(&["image"])?.place())));
         let services: Option<Vec<_>> = services.collect();
-        sizes.extend(
-            services
-                .filter(|services| services.len() > 1)
-                .unwrap_or_default(),
-        );
+        if let Some(services) = services
+            && services.len() > 1
+        {
+            sizes.extend(services);
+        }
 
         let total = sizes.iter().map(|(size, _)| size).sum();
         if total > 0 {
@@ -325,6 +352,7 @@ impl Deployment {
                 unused.push(UnusedSetting::new(VERSION, place, &reason));
             }
         }
+
         unused
             .into_iter()
             .unique_by(|setting| setting.reason.clone())

@@ -23,7 +23,7 @@ impl ScenarioFile {
             .and_then(Value::as_array)
             .into_iter()
             .flatten();
-        let table = tables.find(|it| it.get("name").and_then(Value::as_str) == Some(name));
+        let table = tables.find(|table| table.get("name").and_then(Value::as_str) == Some(name));
         table
             .and_then(Value::as_table)
             .map(lines)

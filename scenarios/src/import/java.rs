@@ -36,15 +36,18 @@ pub(super) fn entries(text: &str, first_line: usize) -> Vec<Entry> {
         if part.is_empty() || part.starts_with(['#', '!']) {
             continue;
         }
+
         let mut joined = String::new();
-        while part.chars().rev().take_while(|&c| c == '\\').count() % 2 == 1 {
+        while is_continued(part) {
             joined += &part[..part.len() - 1];
             part = lines.next().map_or("", |(_, next)| next);
             part = part.trim_start_matches(SPACES);
         }
         joined += part;
+
         let (name, mut value) = split(joined.strip_prefix("export ").unwrap_or(&joined));
         if name.starts_with("KAFKA_") {
+            // A variable follows the rules of a shell, which has trailing comments and quotes.
             value = value.split_once(" #").map_or(value, |(before, _)| before);
             value = value.trim().trim_matches(QUOTES);
         }
@@ -57,6 +60,12 @@ pub(super) fn entries(text: &str, first_line: usize) -> Vec<Entry> {
         });
     }
     entries
+}
+
+/// Whether a line ends with a backslash that is not itself escaped.
+fn is_continued(line: &str) -> bool {
+    let backslashes = line.chars().rev().take_while(|&c| c == '\\').count();
+    backslashes % 2 == 1
 }
 
 /// Splits a line at the first separator that no backslash escapes.
@@ -72,6 +81,7 @@ fn split(line: &str) -> (&str, &str) {
     (name, rest.strip_prefix(['=', ':']).unwrap_or(rest))
 }
 
+/// Replaces Java's escapes, such as `\n` and `\u00e9`. A backslash before any other character is dropped.
 fn unescape(escaped: &str) -> String {
     let mut text = String::new();
     let mut chars = escaped.chars();
@@ -80,6 +90,7 @@ fn unescape(escaped: &str) -> String {
             text.push(c);
             continue;
         }
+
         text.extend(match chars.next() {
             Some('f') => Some('\x0c'),
             Some('n') => Some('\n'),

@@ -1,10 +1,12 @@
-//! The names and values of librdkafka, from its CONFIGURATION.md.
+//! Translates the settings of librdkafka, the client library in C, to those of the Java clients.
+//!
+//! Scenarios use the Java names. The names and values of librdkafka are from its CONFIGURATION.md.
 
 use super::java::Entry;
 use super::{BROKER, split_client};
 use crate::kafka::{is_setting, is_setting_of};
 
-/// Its names, each with the name in the Java clients. Brokers also have three of them.
+/// The names of librdkafka, each with the name in the Java clients. Brokers also have three of them.
 pub(super) const NAMES: [(&str, &str); 15] = [
     ("compression.codec", "compression.type"),
     ("fetch.error.backoff.ms", "consumer.retry.backoff.ms"),
@@ -23,37 +25,50 @@ pub(super) const NAMES: [(&str, &str); 15] = [
     ("socket.send.buffer.bytes", "send.buffer.bytes"),
 ];
 
+/// Returns the name without the prefix `producer.` or `consumer.`.
 fn bare(entry: &Entry) -> &str {
     split_client(&entry.name).map_or(&entry.name, |(_, name)| name)
 }
 
+/// Returns the Java name of a setting, if librdkafka has another name for it.
 pub(super) fn java_name(entry: &Entry) -> Option<&'static str> {
-    NAMES.iter().find(|it| it.0 == bare(entry)).map(|it| it.1)
+    let &(_, java) = NAMES.iter().find(|&&(name, _)| name == bare(entry))?;
+    Some(java)
 }
 
 /// Whether the names fit librdkafka, and neither a Java client nor a broker.
 fn fits(entries: &[Entry]) -> bool {
-    let known = || entries.iter().filter(|it| is_setting(bare(it)));
-    entries
-        .iter()
-        .any(|it| java_name(it).is_some() && !is_setting(bare(it)))
-        || known().all(|it| is_setting_of("librdkafka", bare(it)))
-            && known().any(|it| !is_setting_of(BROKER, &it.name))
-            && known().any(|it| java_name(it).is_some() || is_setting_of("not-java", bare(it)))
+    // A synonym that Kafka itself lacks decides alone.
+    let is_own_synonym = |entry: &Entry| java_name(entry).is_some() && !is_setting(bare(entry));
+    if entries.iter().any(is_own_synonym) {
+        return true;
+    }
+
+    let known = || entries.iter().filter(|entry| is_setting(bare(entry)));
+    let rules_out_broker = |entry: &Entry| !is_setting_of(BROKER, &entry.name);
+    let rules_out_java =
+        |entry: &Entry| java_name(entry).is_some() || is_setting_of("not-java", bare(entry));
+    known().all(|entry| is_setting_of("librdkafka", bare(entry)))
+        && known().any(rules_out_broker)
+        && known().any(rules_out_java)
 }
 
-/// Rewrites the settings for the Java clients if they are librdkafka's. Returns whether they are its producer's.
+/// Rewrites the settings for the Java clients if they are librdkafka's.
+/// Returns whether they configure a producer of librdkafka.
 pub(super) fn translate(entries: &mut [Entry]) -> bool {
     if !fits(entries) {
         return false;
     }
+
     for entry in &mut *entries {
         if let Some(java) = java_name(entry) {
+            // One Java name has the prefix `consumer.`, which the entry may already have.
             entry.name = entry
                 .name
                 .replace(bare(entry), java)
                 .replace("consumer.consumer.", "consumer.");
         }
+
         let value = match (bare(entry), entry.value.as_str()) {
             ("auto.offset.reset", "smallest" | "beginning") => "earliest",
             ("auto.offset.reset", "largest" | "end") => "latest",
@@ -63,10 +78,12 @@ pub(super) fn translate(entries: &mut [Entry]) -> bool {
         };
         entry.value = value.to_owned();
     }
-    // Its consumer also takes `message.max.bytes`.
-    let lacks = |client| {
-        let mut names = entries.iter().map(bare).filter(|it| is_setting(it));
-        names.any(|it| !is_setting_of(client, it) && it != "max.request.size")
+
+    // The settings are a producer's unless they fit only a consumer.
+    // librdkafka's consumer also takes `message.max.bytes`, which is now called `max.request.size`.
+    let lacks_a_setting = |client| {
+        let mut names = entries.iter().map(bare).filter(|name| is_setting(name));
+        names.any(|name| !is_setting_of(client, name) && name != "max.request.size")
     };
-    lacks("consumer") || !lacks("producer")
+    lacks_a_setting("consumer") || !lacks_a_setting("producer")
 }

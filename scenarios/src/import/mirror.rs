@@ -1,4 +1,8 @@
 //! The settings of MirrorMaker 2. A *flow* such as `A->B` copies from cluster A to cluster B.
+//!
+//! MirrorMaker runs on Kafka Connect: a *worker* process runs a *connector*, whose *tasks* each have a consumer and
+//! a producer. The prefix of a name decides whether it reaches a task. For example, `A->B.producer.override.acks`
+//! and `B.producer.acks` both become the key `producer.override.acks` of a `[[mirror]]`, and the first one wins.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,6 +16,7 @@ use crate::file::{Mirror, ScenarioFile};
 use crate::kafka::{fixed_default, is_connect_setting, is_setting, is_setting_of};
 use crate::schema::SchemaNode;
 
+/// The reason for a setting that is unused because of its prefix.
 pub(super) const WRONG_PREFIX: &str = "Kafka gives a setting with this prefix to no task of the simulated flow; \
     a connector or an enabled flow takes `consumer.` and `producer.override.`";
 
@@ -19,6 +24,19 @@ pub(super) const TASKS_MAX: &str = "tasks.max";
 const FLUSH: &str = "offset.flush.";
 const HEARTBEATS: &str = "emit.heartbeats.enabled";
 const LAG_METRIC: &str = "replication.record.lag.metric.";
+
+/// The most clusters that are combined into flows. The number of pairs grows quadratically.
+const CLUSTERS_MAX: usize = 16;
+
+/// The most parts between dots in the alias of a target. This limits the work for a very long name.
+const ALIAS_PARTS_MAX: usize = 16;
+
+/// The aliases of the two clusters in `SOURCE->TARGET`.
+#[derive(Clone, Copy)]
+struct Flow<'a> {
+    source: &'a str,
+    target: &'a str,
+}
 
 /// The part of Kafka Connect that reads some settings.
 #[derive(Clone, Copy)]
@@ -30,18 +48,20 @@ pub(super) enum Reader {
 }
 
 impl Reader {
+    /// Guesses the reader from typical names; `None` if the settings are not for Connect.
     pub(super) fn of(entries: &[Entry], scenario: &ScenarioFile) -> Option<Reader> {
-        let has = |starts: &[&str]| {
+        let has_prefix = |starts: &[&str]| {
             entries
                 .iter()
-                .any(|it| starts.iter().any(|start| it.name.starts_with(start)))
+                .any(|entry| starts.iter().any(|start| entry.name.starts_with(start)))
         };
+
         if entries
             .iter()
-            .any(|it| it.name == "clusters" || it.name.contains("->"))
+            .any(|entry| entry.name == "clusters" || entry.name.contains("->"))
         {
             Some(Reader::MirrorMaker)
-        } else if has(&[
+        } else if has_prefix(&[
             "connector.class",
             TASKS_MAX,
             Mirror::PRODUCER,
@@ -49,77 +69,129 @@ impl Reader {
             "source.cluster.",
         ]) {
             Some(Reader::Connector)
-        } else if has(&["offset.storage.", "key.converter", FLUSH]) {
+        } else if has_prefix(&["offset.storage.", "key.converter", FLUSH]) {
             Some(Reader::Worker)
         } else {
             let only_mirrors_read = scenario.consumers.is_empty() && !scenario.mirrors.is_empty();
-            let is_for_consumer = |it: &Entry| it.name.starts_with(Mirror::CONSUMER);
+            let is_for_consumer = |entry: &Entry| entry.name.starts_with(Mirror::CONSUMER);
             (only_mirrors_read && entries.iter().all(is_for_consumer)).then_some(Reader::Connector)
         }
     }
 }
 
-/// Returns the aliases of the source and the target, if the name starts with a flow. Those in
-/// `clusters` may contain dots.
-fn flow_of<'a>(name: &'a str, clusters: &BTreeSet<&str>) -> Option<(&'a str, &'a str)> {
+/// Returns the flow with which a name starts. The target ends at the first dot, unless `clusters` has a longer alias.
+fn flow_of<'a>(name: &'a str, clusters: &BTreeSet<&str>) -> Option<Flow<'a>> {
     let (source, rest) = name.split_once("->")?;
-    let mut targets = rest.match_indices('.').take(16).map(|it| &rest[..it.0]);
-    let listed = targets.clone().filter(|it| clusters.contains(it)).last();
-    Some((source, listed.or(targets.next())?))
+    let mut candidates = rest
+        .match_indices('.')
+        .take(ALIAS_PARTS_MAX)
+        .map(|(dot, _)| &rest[..dot]);
+    let listed = candidates
+        .clone()
+        .filter(|alias| clusters.contains(alias))
+        .last();
+    let target = listed.or(candidates.next())?;
+    Some(Flow { source, target })
 }
 
 /// Returns the flows that run, starting with those that the file names (`MirrorMakerConfig`).
-fn enabled_flows<'a>(
-    entries: &'a [Entry],
-    last: &BTreeMap<&str, &'a Entry>,
-) -> Vec<(&'a str, &'a str)> {
-    let listed = last.get("clusters").map_or("", |it| &it.value);
+/// `last` has the last entry of each name.
+fn enabled_flows<'a>(entries: &'a [Entry], last: &BTreeMap<&str, &'a Entry>) -> Vec<Flow<'a>> {
+    let listed = last.get("clusters").map_or("", |entry| &entry.value);
     let listed = listed.split(',').map(str::trim);
     let clusters = listed.clone().collect();
-    let named = entries.iter().filter_map(|it| flow_of(&it.name, &clusters));
-    let pairs = listed.take(16).permutations(2).map(|it| (it[0], it[1]));
-    let flag = |name: &str| Some(last.get(name)?.value.eq_ignore_ascii_case("true"));
-    Vec::from_iter(named.chain(pairs).filter(|(a, b)| {
-        let own = |name| flag(&format!("{a}->{b}.{name}"));
-        // Without its own `enabled`, a flow only gets a worker for its heartbeats.
-        let has_worker = own(HEARTBEATS).or(flag(HEARTBEATS)) != Some(false);
-        let common = flag("enabled").map(|it| it && has_worker);
-        // A file without `clusters` is an excerpt, and need not enable its flow.
-        own("enabled")
-            .or(common)
-            .unwrap_or(!last.contains_key("clusters"))
-    }))
+    let named = entries
+        .iter()
+        .filter_map(|entry| flow_of(&entry.name, &clusters));
+    let pairs = listed.take(CLUSTERS_MAX).permutations(2).map(|pair| Flow {
+        source: pair[0],
+        target: pair[1],
+    });
+
+    named
+        .chain(pairs)
+        .filter(|&flow| is_enabled(flow, last))
+        .collect()
 }
 
-/// Returns the beginnings of the names that reach a task, each with the beginning of the mirror's
-/// key. Later ones take precedence (`MirrorMakerConfig`, `MirrorConnectorConfig`, `Worker`).
-fn prefixes(reader: Reader, flow: Option<(&str, &str)>) -> [(Option<String>, &'static str); 10] {
-    let bare = || Some(String::new());
-    let [common, connector, source, worker] = match (reader, flow) {
-        (Reader::Worker, _) => [None, None, None, bare()],
-        (Reader::Connector, _) => [None, bare(), None, None],
-        (_, Some((a, b))) => [
-            String::new(),
-            format!("{a}->{b}."),
-            format!("{a}."),
-            format!("{b}."),
-        ]
-        .map(Some),
-        (_, None) => Default::default(),
+/// Whether a flow copies records. Its own `enabled` takes precedence over the one for all flows.
+fn is_enabled(Flow { source, target }: Flow<'_>, last: &BTreeMap<&str, &Entry>) -> bool {
+    let flag = |name: &str| Some(last.get(name)?.value.eq_ignore_ascii_case("true"));
+    let own_flag = |name: &str| flag(&format!("{source}->{target}.{name}"));
+    if let Some(enabled) = own_flag("enabled") {
+        return enabled;
+    }
+
+    // Without its own `enabled`, a flow only gets a worker for its heartbeats.
+    let has_worker = own_flag(HEARTBEATS).or(flag(HEARTBEATS)) != Some(false);
+    match flag("enabled") {
+        Some(enabled) => enabled && has_worker,
+        // A file without `clusters` is an excerpt, and need not enable its flow.
+        None => !last.contains_key("clusters"),
+    }
+}
+
+/// The prefix with which a file addresses each part of Connect; `None` if it cannot address that part.
+#[derive(Default)]
+struct Scopes {
+    all_flows: Option<String>,
+    connector: Option<String>,
+    source_cluster: Option<String>,
+    worker: Option<String>,
+}
+
+impl Scopes {
+    fn of(reader: Reader, flow: Option<Flow<'_>>) -> Self {
+        match (reader, flow) {
+            (Reader::Worker, _) => Scopes {
+                worker: Some(String::new()),
+                ..Scopes::default()
+            },
+            (Reader::Connector, _) => Scopes {
+                connector: Some(String::new()),
+                ..Scopes::default()
+            },
+            (Reader::MirrorMaker, Some(Flow { source, target })) => Scopes {
+                all_flows: Some(String::new()),
+                connector: Some(format!("{source}->{target}.")),
+                source_cluster: Some(format!("{source}.")),
+                worker: Some(format!("{target}.")),
+            },
+            (Reader::MirrorMaker, None) => Scopes::default(),
+        }
+    }
+}
+
+/// One way in which settings reach a task.
+struct Route {
+    /// The beginning of the names in the file, such as `B.producer.`.
+    name_prefix: String,
+    /// The beginning of the mirror's keys that replaces it, such as `producer.override.`.
+    key_prefix: &'static str,
+}
+
+/// Returns all routes, with `None` for those that the reader lacks. The index of a route is its *rank*, and a
+/// higher rank takes precedence (`MirrorMakerConfig`, `MirrorConnectorConfig`, `Worker`).
+fn routes(reader: Reader, flow: Option<Flow<'_>>) -> [Option<Route>; 10] {
+    let scopes = Scopes::of(reader, flow);
+    let route = |scope: &Option<String>, name: &str, key_prefix: &'static str| {
+        Some(Route {
+            name_prefix: scope.clone()? + name,
+            key_prefix,
+        })
     };
     [
-        (&common, TASKS_MAX, TASKS_MAX),
-        (&common, LAG_METRIC, LAG_METRIC),
-        (&worker, FLUSH, FLUSH),
-        (&worker, "producer.", Mirror::PRODUCER),
-        (&connector, TASKS_MAX, TASKS_MAX),
-        (&connector, LAG_METRIC, LAG_METRIC),
-        (&connector, Mirror::PRODUCER, Mirror::PRODUCER),
-        (&connector, Mirror::CONSUMER, Mirror::CONSUMER),
-        (&source, Mirror::CONSUMER, Mirror::CONSUMER),
-        (&connector, "source.consumer.", Mirror::CONSUMER),
+        route(&scopes.all_flows, TASKS_MAX, TASKS_MAX),
+        route(&scopes.all_flows, LAG_METRIC, LAG_METRIC),
+        route(&scopes.worker, FLUSH, FLUSH),
+        route(&scopes.worker, "producer.", Mirror::PRODUCER),
+        route(&scopes.connector, TASKS_MAX, TASKS_MAX),
+        route(&scopes.connector, LAG_METRIC, LAG_METRIC),
+        route(&scopes.connector, Mirror::PRODUCER, Mirror::PRODUCER),
+        route(&scopes.connector, Mirror::CONSUMER, Mirror::CONSUMER),
+        route(&scopes.source_cluster, Mirror::CONSUMER, Mirror::CONSUMER),
+        route(&scopes.connector, "source.consumer.", Mirror::CONSUMER),
     ]
-    .map(|(scope, name, key)| (scope.clone().map(|scope| scope + name), key))
 }
 
 /// Returns a `name` that ends with a `known` setting, for messages. Any part of its prefix that is
@@ -129,7 +201,7 @@ fn with_prefix(name: &str, known: &str) -> String {
         "cluster", "consumer", "override", "producer", "source", "target",
     ];
     let words = name[..name.len() - known.len()].split_terminator('.');
-    let words = words.map(|it| if WORDS.contains(&it) { it } else { "*" });
+    let words = words.map(|word| if WORDS.contains(&word) { word } else { "*" });
     words.dedup().chain([known]).join(".")
 }
 
@@ -142,33 +214,38 @@ impl Properties {
         file: &str,
         scenario: &ScenarioFile,
     ) -> Result<usize, LoadError> {
-        let last = BTreeMap::from_iter(entries.iter().map(|it| (it.name.as_str(), it)));
+        let last = BTreeMap::from_iter(entries.iter().map(|entry| (entry.name.as_str(), entry)));
         let is_mirror = last
             .get("connector.class")
-            .is_none_or(|it| it.value.contains("MirrorSource"));
+            .is_none_or(|entry| entry.value.contains("MirrorSource"));
         let mirrors = if is_mirror {
             &scenario.mirrors[..]
         } else {
             &[]
         };
         let flows = enabled_flows(entries, &last);
-        let (mut handled, mut used) = (BTreeSet::new(), 0);
+
+        let mut handled = BTreeSet::new();
+        let mut used = 0;
         for mirror in mirrors {
+            // A mirror takes the flow whose source has its name, or else the first flow.
             let flow = flows
                 .iter()
-                .find(|it| it.0 == mirror.name)
+                .find(|flow| flow.source == mirror.name)
                 .or(flows.first());
-            for (rank, (prefix, start)) in prefixes(reader, flow.copied()).into_iter().enumerate() {
-                let Some(prefix) = prefix else { continue };
-                let (client, _) = start.split_once('.').unwrap_or_default();
+            for (rank, route) in routes(reader, flow.copied()).into_iter().enumerate() {
+                let Some(route) = route else { continue };
+                let (client, _) = route.key_prefix.split_once('.').unwrap_or_default();
                 for Entry {
                     name, value, line, ..
                 } in last.values()
                 {
-                    let Some(rest) = name.strip_prefix(&prefix) else {
+                    let Some(rest) = name.strip_prefix(&route.name_prefix) else {
                         continue;
                     };
-                    let (key, place) = (format!("{start}{rest}"), format!("{file}:{line}"));
+
+                    let key = format!("{}{rest}", route.key_prefix);
+                    let place = format!("{file}:{line}");
                     if let Some(schema) = SchemaNode::section("mirror").key(&key) {
                         let key = format!("mirror.{}.{key}", mirror.name);
                         self.insert(&key, rank, value, schema, &place, scenario)?;
@@ -184,31 +261,36 @@ impl Properties {
                 }
             }
         }
-        for Entry {
-            name, value, line, ..
-        } in last.values().filter(|it| !handled.contains(&it.name))
-        {
-            used += self.add_other(name, value, &format!("{file}:{line}"), !mirrors.is_empty());
+
+        for entry in last.values() {
+            if !handled.contains(&entry.name) {
+                let place = format!("{file}:{}", entry.line);
+                used += self.add_other(&entry.name, &entry.value, &place, mirrors);
+            }
         }
         Ok(used)
     }
 
-    /// Records a setting of Connect that no mirror has got. Returns the same as `check_default`.
-    fn add_other(&mut self, name: &str, value: &str, place: &str, has_mirror: bool) -> usize {
+    /// Records a setting of Connect that has reached none of the `mirrors`. Returns 1 if it counts as used, else 0.
+    fn add_other(&mut self, name: &str, value: &str, place: &str, mirrors: &[Mirror]) -> usize {
+        let has_mirror = !mirrors.is_empty();
         let is_simulated = |name: &str| {
-            let keys = [Mirror::CONSUMER, Mirror::PRODUCER].map(|it| format!("{it}{name}"));
+            let keys = [Mirror::CONSUMER, Mirror::PRODUCER].map(|prefix| format!("{prefix}{name}"));
             name == TASKS_MAX
                 || name.starts_with(FLUSH)
                 || keys
                     .iter()
                     .any(|key| SchemaNode::section("mirror").key(key).is_some())
         };
+
+        // The prefix is unknown, so look for the longest ending that is a setting.
         let endings = name.match_indices('.').map(|(dot, _)| &name[dot + 1..]);
-        match [name]
+        let known = [name]
             .into_iter()
             .chain(endings)
-            .find(|it| is_setting(it) || is_connect_setting(it))
-        {
+            .find(|ending| is_setting(ending) || is_connect_setting(ending));
+        match known {
+            // These have already selected the flows and the mirrors.
             Some("clusters" | "enabled" | "connector.class") => {}
             Some(known @ "connector.client.config.override.policy")
                 if has_mirror
@@ -220,8 +302,10 @@ impl Properties {
             }
             Some(known) if !is_simulated(known) || name.ends_with(&format!("admin.{known}")) => {
                 self.not_simulated.insert(known.to_owned());
-                let default = fixed_default("connect", known).filter(|_| has_mirror);
-                return self.check_default(Owner::Mirrors, known, value, default, place);
+                if has_mirror {
+                    let default = fixed_default("connect", known);
+                    return self.check_default(Owner::Mirrors, known, value, default, place);
+                }
             }
             Some(known) => {
                 let name = with_prefix(name, known);
@@ -233,8 +317,8 @@ impl Properties {
             None => {
                 let bare = ["override.", "producer.", "consumer."]
                     .iter()
-                    .find_map(|it| name.rsplit_once(it));
-                self.add_unknown(bare.map_or(name, |it| it.1), place);
+                    .find_map(|prefix| name.rsplit_once(prefix));
+                self.add_unknown(bare.map_or(name, |(_, rest)| rest), place);
             }
         }
         0

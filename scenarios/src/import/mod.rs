@@ -1,5 +1,16 @@
 //! The settings of real brokers and clients (`--properties`).
 //!
+//! [`Properties::read`] parses the files, and sorts each setting into one of four groups: simulated, not simulated,
+//! not applicable, or unknown. A simulated setting becomes overrides of the scenario ([`Properties::layers`]).
+//!
+//! - An *entry* is a name and its value, and its *place* is `FILE:LINE`.
+//! - A *section* is the entries of one broker or application. A YAML file can have many.
+//! - An *owner* reads a setting: `broker`, `producer` or `consumer`.
+//! - An [`UnusedSetting`] could change the result, but does not take effect.
+//!
+//! The methods that add settings count those that they have *used*: applied, or compared with the simulation.
+//! The count only serves to refuse a file that contributes nothing.
+//!
 //! These files hold passwords. So no text of a file is kept or shown, except the name of a known
 //! setting, and the value of a simulated one if it is a number or an accepted word.
 
@@ -41,6 +52,12 @@ pub(crate) const CLIENTS: [&str; 2] = ["producer", "consumer"];
 /// Number of unknown names that get a suggestion. Finding one takes a comparison with every setting.
 const SUGGESTIONS_MAX: usize = 256;
 
+/// The most edits between a name and a typo of it. A higher limit would also match unrelated names.
+const TYPO_EDITS_MAX: usize = 2;
+
+/// The rank of a [`Setting`] that is not a mirror's, and so has no competing prefixes.
+const DEFAULT_RANK: usize = 0;
+
 /// The beginnings of the names of the settings that decide about losses and outages.
 const REPLICATION_PREFIXES: [&str; 14] = [
     "acks",
@@ -66,6 +83,7 @@ const PLUGIN_PREFIXES: [&str; 4] = ["confluent.", "cruise.control.", "rlmm.", "r
 const ENV_FILE_HELP: &str =
     "`env_file` is not read; pass the output of `docker compose config` instead";
 
+// The reasons why a setting is unused.
 const DIFFERS: &str = "it is not simulated, and differs from its default";
 const MISSPELT: &str = "its name is misspelt";
 const OTHER_NAME: &str = "the file has it under a name that Kafka lacks";
@@ -79,6 +97,7 @@ fn split_client(name: &str) -> Option<(&str, &str)> {
         .filter(|(client, _)| CLIENTS.contains(client))
 }
 
+/// Whether a setting decides about losses and outages.
 pub(crate) fn concerns_replication(name: &str) -> bool {
     REPLICATION_PREFIXES
         .iter()
@@ -87,10 +106,12 @@ pub(crate) fn concerns_replication(name: &str) -> bool {
 
 /// Whether a value equals a default in the format of `fixed_settings.txt`.
 fn is_default(default: &str, value: &str) -> bool {
-    default.split('|').any(|it| match it.strip_suffix('*') {
-        Some(start) => value.starts_with(start),
-        None => it.eq_ignore_ascii_case(value),
-    })
+    default
+        .split('|')
+        .any(|pattern| match pattern.strip_suffix('*') {
+            Some(start) => value.starts_with(start),
+            None => pattern.eq_ignore_ascii_case(value),
+        })
 }
 
 /// The key of Docker Compose that names another file with settings.
@@ -104,7 +125,7 @@ pub(crate) const DEPLOYMENT_NAMES: [&str; 3] = [ENV_FILE, VERSION, BROKERS];
 /// A setting of the user that could change the result, and does not take effect. It holds no secret.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UnusedSetting {
-    /// For a misspelt name, this is the correct one.
+    /// The name of the setting. For a misspelt name, this is the correct one.
     pub name: String,
     /// `FILE:LINE`; empty for a setting from the command line.
     pub place: String,
@@ -149,7 +170,7 @@ struct Setting {
 pub(crate) struct Properties {
     /// The paths of the files, in the order of reading.
     pub(crate) files: Vec<String>,
-    /// By names such as `min.insync.replicas`, `producer.acks` or `topic.NAME.partitions`.
+    /// The simulated settings, by names such as `min.insync.replicas`, `producer.acks` or `topic.NAME.partitions`.
     simulated: BTreeMap<String, Setting>,
     /// Settings of Kafka that are not simulated.
     not_simulated: BTreeSet<String>,
@@ -173,6 +194,7 @@ pub(crate) struct Properties {
     controllers: quorum::Controllers,
     /// A file whose producer settings have a name that only librdkafka has.
     librdkafka_file: Option<String>,
+    /// The settings whose default depends on the version, and so on the profile.
     versioned: Vec<VersionedSetting>,
     pub(crate) deployment: deployment::Deployment,
     /// `FILE:LINE` of each client setting without the prefix `producer.` or `consumer.`.
@@ -184,7 +206,7 @@ impl Properties {
     pub(crate) fn is_ambiguous(&self, name: &str) -> bool {
         self.unused
             .iter()
-            .any(|it| it.name == name && it.reason == AMBIGUOUS_HELP)
+            .any(|unused| unused.name == name && unused.reason == AMBIGUOUS_HELP)
     }
 
     /// Returns the overrides that would give a setting to its other possible owner: the clients, or the
@@ -199,16 +221,21 @@ impl Properties {
             place,
             reason,
         } = unused;
-        if let Some((_, value)) = self.skipped_on_brokers.iter().find(|it| it.0 == *unused) {
+        if let Some((_, value)) = self
+            .skipped_on_brokers
+            .iter()
+            .find(|(skipped, _)| skipped == unused)
+        {
             return Some(layers_for(name, value, place, scenario));
         }
-        let setting = self
-            .simulated
-            .get(name)
-            .filter(|_| reason == AMBIGUOUS_HELP)?;
+        if reason != AMBIGUOUS_HELP {
+            return None;
+        }
+
+        let setting = self.simulated.get(name)?;
         let clients = CLIENTS
             .iter()
-            .filter(|it| SchemaNode::section(it).key(name).is_some());
+            .filter(|client| SchemaNode::section(client).key(name).is_some());
         let layers =
             |client| layers_for(&format!("{client}.{name}"), &setting.value, place, scenario);
         Some(clients.flat_map(layers).collect())
@@ -224,13 +251,17 @@ impl Properties {
         if self.files.is_empty() {
             return Vec::new();
         }
-        let layers = self.simulated.values().flat_map(|it| &it.layers);
-        let overridden = layers.filter(|it| is_overridden(it)).filter_map(Layer::key);
+
+        let layers = self.simulated.values().flat_map(|setting| &setting.layers);
+        let overridden = layers
+            .filter(|layer| is_overridden(layer))
+            .filter_map(Layer::key);
         let used = self.simulated.iter().filter(|(name, setting)| {
             !(setting.layers.iter().any(&is_overridden)
                 || is_ignored(name)
                 || self.is_ambiguous(name))
         });
+
         let count = self.simulated.len()
             + self.not_simulated.len()
             + self.not_applicable.len()
@@ -243,10 +274,11 @@ impl Properties {
         ];
         let total = (count > 0).then(|| format!("{} of {count} settings are used", used.count()));
         let account = [total].into_iter().chain(lists).flatten().join("; ");
+
         self.file_notes
             .iter()
             .cloned()
-            .chain(self.other_controller(profiles).map(|it| it.reason))
+            .chain(self.other_controller(profiles).map(|unused| unused.reason))
             .chain((!account.is_empty()).then_some(account))
             .map(|note| format!("--properties: {note}"))
             .collect()
@@ -254,11 +286,14 @@ impl Properties {
 
     /// Returns the settings that could change the result, and that have no layer.
     pub(crate) fn unused(&self, profiles: &[Profile]) -> impl Iterator<Item = UnusedSetting> {
-        let fits = |it: &Profile| Some(it.controller.has_zookeeper()) == self.has_zookeeper;
-        let controller = self
-            .other_controller(profiles)
-            .filter(|_| !profiles.iter().any(fits));
-        let skipped = self.skipped_on_brokers.iter().map(|(it, _)| it);
+        let fits =
+            |profile: &Profile| Some(profile.controller.has_zookeeper()) == self.has_zookeeper;
+        let controller = if profiles.iter().any(fits) {
+            None
+        } else {
+            self.other_controller(profiles)
+        };
+        let skipped = self.skipped_on_brokers.iter().map(|(setting, _)| setting);
         let unused = self.unused.iter().chain(skipped);
         let versions = self.deployment.other_versions(profiles, self.has_zookeeper);
         unused.cloned().chain(controller).chain(versions)
@@ -281,23 +316,31 @@ impl Properties {
         if self.versioned.is_empty() {
             return Vec::new();
         }
-        specs
-            .flat_map(|spec| (self.versioned.iter()).filter_map(move |it| it.unused_in(&spec)))
-            .collect()
+
+        let mut unused = Vec::new();
+        for spec in specs {
+            for setting in &self.versioned {
+                unused.extend(setting.unused_in(&spec));
+            }
+        }
+        unused
     }
 
     /// Reports the brokers' kind of controller if one of the `profiles` has the other kind. It
     /// suggests the profile of the brokers' version or protocol version, or else the newest.
     fn other_controller(&self, profiles: &[Profile]) -> Option<UnusedSetting> {
         let has_zookeeper = self.has_zookeeper?;
-        let (name, wanted, simulated) = if has_zookeeper {
-            ("zookeeper.connect", "ZooKeeper", "KRaft")
+        let name = if has_zookeeper {
+            "zookeeper.connect"
         } else {
-            ("process.roles", "KRaft", "ZooKeeper")
+            "process.roles"
         };
-        let others = profile_names(profiles, |it| {
-            it.controller.has_zookeeper() != has_zookeeper
+        let wanted = if has_zookeeper { "ZooKeeper" } else { "KRaft" };
+        let simulated = if has_zookeeper { "KRaft" } else { "ZooKeeper" };
+        let others = profile_names(profiles, |profile| {
+            profile.controller.has_zookeeper() != has_zookeeper
         })?;
+
         let limit = self
             .protocol_version
             .map(|(major, minor)| vec![major.into(), minor.into(), u32::MAX]);
@@ -305,6 +348,7 @@ impl Properties {
             Some((profile, _)) if profile.controller.has_zookeeper() == has_zookeeper => profile,
             _ => Profile::latest(limit.as_deref(), Some(has_zookeeper)),
         };
+
         let reason = format!(
             "the settings are for {wanted}, but {simulated} is simulated under {others}; use a profile such as --profile {}",
             suggested.name()
@@ -314,7 +358,11 @@ impl Properties {
 
     /// Returns the overrides that apply the settings to a scenario, first those of the brokers.
     pub(crate) fn layers(&self, scenario: &ScenarioFile) -> Vec<Layer> {
-        let mut layers = Vec::from_iter(self.simulated.values().flat_map(|it| it.layers.clone()));
+        let mut layers = Vec::from_iter(
+            self.simulated
+                .values()
+                .flat_map(|setting| setting.layers.clone()),
+        );
         layers.sort_by_key(|layer| !layer.key().is_some_and(is_settings_key));
         if let Some(file) = &self.librdkafka_file {
             layers.extend(layers_for(
@@ -346,6 +394,7 @@ impl Properties {
         Ok(())
     }
 
+    /// Adds the settings of one file. Fails if none of them is used.
     fn add_file(
         &mut self,
         file: String,
@@ -354,17 +403,18 @@ impl Properties {
     ) -> Result<(), LoadError> {
         self.files.push(file.clone());
         let earlier_unused = self.unused.len();
-        let mut used = usize::from(self.deployment.files.contains(&file));
-        let mut has_env_file = false;
-        let mut has_only_other_topics = false;
         let had_zookeeper = self.has_zookeeper;
+        let mut used = if self.deployment.files.contains(&file) {
+            1
+        } else {
+            0
+        };
+
         let is_yaml = matches!(content, Content::Yaml(_));
+        let mut yaml_help = None;
         let mut sections = match content {
             Content::Yaml(found) => {
-                has_env_file = found.has_env_file;
-                let is_own = |name: &str| scenario.topics.iter().any(|it| it.name == name);
-                has_only_other_topics =
-                    !found.topics.is_empty() && !found.topics.iter().any(|it| is_own(&it.0));
+                yaml_help = help_for_unused_yaml(&found, scenario);
                 used += self.add_resources(&found, &file, scenario)?;
                 found.sections
             }
@@ -375,36 +425,17 @@ impl Properties {
                 vec![entries]
             }
         };
+
         for entries in &mut sections {
-            let is_broker = entries
-                .iter()
-                .any(|it| BROKER_MARKS.contains(&setting_name(&it.name).as_str()));
-            if !is_broker && let Some(reader) = Reader::of(entries, scenario) {
-                used += self.add_connect(reader, &std::mem::take(entries), &file, scenario)?;
-            }
-            entries
-                .iter_mut()
-                .for_each(|it| it.name = setting_name(&it.name));
-            if !is_broker && librdkafka::translate(entries) {
-                self.librdkafka_file = Some(file.clone());
-                self.file_notes.push(format!(
-                    "{file}: the names are librdkafka's, so its producer is simulated"
-                ));
-            }
+            used += self.prepare_section(entries, &file, scenario)?;
         }
-        let simulated = SchemaNode::section("settings").key_names();
-        // Most sections of a YAML file are about other things.
-        sections.retain(|entries| {
-            !is_yaml
-                || entries.iter().any(|Entry { name, .. }| {
-                    is_known(name)
-                        || name == "min.isr"
-                        || simulated.iter().any(|known| is_typo_of(name, known))
-                })
-        });
+        if is_yaml {
+            // Most sections of a YAML file are about other things.
+            sections.retain(|entries| entries.iter().any(|entry| resembles_setting(&entry.name)));
+        }
 
         for entries in &sections {
-            used += self.add(entries, &file, scenario)?;
+            used += self.add_section(entries, &file, scenario)?;
         }
         if self.has_zookeeper != had_zookeeper {
             self.controller_file.clone_from(&file);
@@ -413,37 +444,62 @@ impl Properties {
             return Ok(());
         }
 
-        let hint = self.unused[earlier_unused..]
+        let help = spelling_help(&self.unused[earlier_unused..])
+            .or(yaml_help.map(str::to_owned))
+            .unwrap_or_else(|| self.help_for_unused_file(&sections).to_owned());
+        let message = "has no setting that isrlab uses";
+        Err(LoadError::in_file(&file, message, Some(help)))
+    }
+
+    /// Converts the names of a section to those of brokers and Java clients.
+    ///
+    /// A section of Kafka Connect is added immediately instead, and left empty. Returns how many settings that used.
+    fn prepare_section(
+        &mut self,
+        entries: &mut Vec<Entry>,
+        file: &str,
+        scenario: &ScenarioFile,
+    ) -> Result<usize, LoadError> {
+        let is_broker = entries
             .iter()
-            .find(|unused| [MISSPELT, OTHER_NAME].contains(&unused.reason.as_str()))
-            .map(|unused| {
-                format!(
-                    "{} is not a setting of Kafka; did you mean \"{}\"?",
-                    unused.place, unused.name
-                )
-            });
-        let help = if let Some(hint) = &hint {
-            hint
-        } else if has_env_file {
-            ENV_FILE_HELP
-        } else if has_only_other_topics {
-            "no topic of the scenario has the name of a topic in this file; rename the scenario's topic"
-        } else if self
+            .any(|entry| BROKER_MARKS.contains(&setting_name(&entry.name).as_str()));
+        if !is_broker && let Some(reader) = Reader::of(entries, scenario) {
+            return self.add_connect(reader, &std::mem::take(entries), file, scenario);
+        }
+
+        for entry in entries.iter_mut() {
+            entry.name = setting_name(&entry.name);
+        }
+        if !is_broker {
+            let is_librdkafka_producer = librdkafka::translate(entries);
+            if is_librdkafka_producer {
+                self.librdkafka_file = Some(file.to_owned());
+                self.file_notes.push(format!(
+                    "{file}: the names are librdkafka's, so its producer is simulated"
+                ));
+            }
+        }
+        Ok(0)
+    }
+
+    /// Returns the general advice for a file of which nothing is used.
+    fn help_for_unused_file(&self, sections: &[Vec<Entry>]) -> &'static str {
+        if self
             .unused
             .iter()
-            .any(|it| it.reason == mirror::WRONG_PREFIX)
+            .any(|unused| unused.reason == mirror::WRONG_PREFIX)
         {
-            mirror::WRONG_PREFIX
-        } else if !sections.iter().flatten().any(is_known_entry)
-            && self.not_simulated.is_empty()
-            && self.not_applicable.is_empty()
-        {
-            "--properties reads Java properties, KAFKA_* variables, Compose files, Helm values and Strimzi resources"
-        } else {
+            return mirror::WRONG_PREFIX;
+        }
+
+        let has_known_setting = sections.iter().flatten().any(is_known_entry)
+            || !self.not_simulated.is_empty()
+            || !self.not_applicable.is_empty();
+        if has_known_setting {
             "its settings are not simulated, or are for a kind of client that the scenario lacks; leave the file out"
-        };
-        let message = "has no setting that isrlab uses";
-        Err(LoadError::in_file(&file, message, Some(help.to_owned())))
+        } else {
+            "--properties reads Java properties, KAFKA_* variables, Compose files, Helm values and Strimzi resources"
+        }
     }
 
     /// Adds all of a YAML file but its `sections`, and returns how many settings are used.
@@ -459,8 +515,11 @@ impl Properties {
             self.unused
                 .push(UnusedSetting::new(ENV_FILE, file, ENV_FILE_HELP));
         }
+
         let mut used = self.add_topics(&found.topics, file, scenario)?;
-        used += usize::from(found.changes_earlier_file);
+        if found.changes_earlier_file {
+            used += 1;
+        }
         for pool in &found.pools {
             self.controllers.add_pool(pool, file);
             used += 1;
@@ -472,7 +531,7 @@ impl Properties {
     }
 
     /// Adds the settings of one broker or application, and returns how many of them are used.
-    fn add(
+    fn add_section(
         &mut self,
         entries: &[Entry],
         file: &str,
@@ -481,19 +540,26 @@ impl Properties {
         // The last value counts, as in Kafka.
         let last = BTreeMap::from_iter(entries.iter().map(|entry| (entry.name.as_str(), entry)));
         let readers = readers(&Vec::from_iter(last.keys().copied()));
+
         let mut used = 0;
         if readers == [BROKER] {
             self.record_controller(&last);
-            used += usize::from(self.controllers.add_node(&last, file));
+            let describes_controllers = self.controllers.add_node(&last, file);
+            if describes_controllers {
+                used += 1;
+            }
         }
-        for entry in entries
-            .iter()
-            .filter(|it| std::ptr::eq(last[it.name.as_str()], *it))
-        {
+
+        for entry in entries {
+            let is_last = std::ptr::eq(last[entry.name.as_str()], entry);
+            if !is_last {
+                continue;
+            }
             if entry.is_replaced {
                 used += 1;
                 continue;
             }
+
             let place = format!("{file}:{}", entry.line);
             if !is_known(&entry.name) {
                 self.add_unknown(&entry.name, &place);
@@ -502,67 +568,77 @@ impl Properties {
             if entry.name == "inter.broker.protocol.version" {
                 self.deployment.add_feature_level(&entry.value, &place);
             }
-            if self.skip_on_broker(entry, &last, &place) {
+
+            let is_skipped = self.skip_on_broker(entry, &last, &place);
+            if is_skipped {
                 used += 1;
-                continue;
+            } else {
+                used += self.add_known(entry, &readers, &place, scenario)?;
             }
-            let (mut owners, name) = match split_client(&entry.name) {
-                Some((client, name)) if !is_setting(&entry.name) => (vec![client], name),
-                // `[settings]` also has a setting of share consumers.
-                _ if is_only_in_settings(&entry.name) => (vec![BROKER], entry.name.as_str()),
-                _ => (readers.clone(), entry.name.as_str()),
+        }
+        Ok(used)
+    }
+
+    /// Gives a known setting to its owners, and returns how often it is used.
+    /// The owners are among the `readers` of its section, unless the name itself says otherwise.
+    fn add_known(
+        &mut self,
+        entry: &Entry,
+        readers: &[&str],
+        place: &str,
+        scenario: &ScenarioFile,
+    ) -> Result<usize, LoadError> {
+        let (mut owners, name) = match split_client(&entry.name) {
+            Some((client, name)) if !is_setting(&entry.name) => (vec![client], name),
+            // `[settings]` also has a setting of share consumers.
+            _ if is_only_in_settings(&entry.name) => (vec![BROKER], entry.name.as_str()),
+            _ => (readers.to_vec(), entry.name.as_str()),
+        };
+        owners.retain(|&owner| match owner {
+            BROKER => is_broker_setting(name) || is_settings_key(name),
+            client => is_setting_of(client, name) && !client_names(scenario, client).is_empty(),
+        });
+        if owners.is_empty() {
+            self.not_applicable.insert(entry.name.clone());
+            let reason = "no broker or client of the scenario reads it from this file";
+            self.add_unused(name, place, reason);
+            return Ok(0);
+        }
+
+        let mut used = 0;
+        let mut is_simulated = false;
+        for owner in owners {
+            let section = if owner == BROKER { "settings" } else { owner };
+            let applies = match name {
+                // In Kafka this selects a follower to fetch from, which is not simulated.
+                "client.rack" => false,
+                "socket.timeout.ms" => self.is_librdkafka(scenario),
+                _ => true,
             };
-            owners.retain(|&owner| match owner {
-                BROKER => is_broker_setting(name) || is_settings_key(name),
-                client => is_setting_of(client, name) && !client_names(scenario, client).is_empty(),
-            });
-            if owners.is_empty() {
-                self.not_applicable.insert(entry.name.clone());
-                self.add_unused(
-                    name,
-                    &place,
-                    "no broker or client of the scenario reads it from this file",
-                );
-                continue;
-            }
-            let mut is_simulated = false;
-            for owner in owners {
-                let section = if owner == BROKER { "settings" } else { owner };
-                let applies = match name {
-                    // In Kafka this selects a follower to fetch from, which is not simulated.
-                    "client.rack" => false,
-                    "socket.timeout.ms" => self.is_librdkafka(scenario),
-                    _ => true,
-                };
-                if let Some(schema) = SchemaNode::section(section).key(name).filter(|_| applies) {
-                    let key = format!("{section}.{name}");
-                    self.insert(&key, 0, &entry.value, schema, &place, scenario)?;
-                    if owner != BROKER && name == entry.name {
-                        self.unprefixed.insert(place.clone());
-                    }
-                    is_simulated = true;
-                    used += 1;
-                } else {
-                    let default = self.default_of(owner, name, scenario);
-                    used += self.check_default(
-                        Owner::named(owner),
-                        name,
-                        &entry.value,
-                        default,
-                        &place,
-                    );
+            if applies && let Some(schema) = SchemaNode::section(section).key(name) {
+                let key = format!("{section}.{name}");
+                self.insert(&key, DEFAULT_RANK, &entry.value, schema, place, scenario)?;
+                if owner != BROKER && name == entry.name {
+                    self.unprefixed.insert(place.to_owned());
                 }
-            }
-            if !is_simulated {
-                self.not_simulated.insert(name.to_owned());
-            }
-            if name == "default.replication.factor" {
+                is_simulated = true;
                 used += 1;
-                let fits = |topic| has_factor(topic, &entry.value);
-                if entry.value != "1" && !scenario.topics.iter().all(fits) {
-                    let reason = "a topic of the scenario has another number of replicas";
-                    self.add_unused(name, &place, reason);
-                }
+            } else {
+                let default = self.default_of(owner, name, scenario);
+                used += self.check_default(Owner::named(owner), name, &entry.value, default, place);
+            }
+        }
+        if !is_simulated {
+            self.not_simulated.insert(name.to_owned());
+        }
+
+        // This default changes no topic of the scenario, so it is only compared with them.
+        if name == "default.replication.factor" {
+            used += 1;
+            let fits = |topic| has_factor(topic, &entry.value);
+            if entry.value != "1" && !scenario.topics.iter().all(fits) {
+                let reason = "a topic of the scenario has another number of replicas";
+                self.add_unused(name, place, reason);
             }
         }
         Ok(used)
@@ -579,7 +655,8 @@ impl Properties {
         let is_complete = scenario
             .topics
             .iter()
-            .all(|own| topics.iter().any(|it| it.0 == own.name));
+            .all(|own| topics.iter().any(|(name, _)| *name == own.name));
+
         let mut used = 0;
         for (topic, entries) in topics {
             for Entry {
@@ -594,21 +671,25 @@ impl Properties {
                     used += 1;
                     continue;
                 }
+
                 let place = format!("{file}:{line}");
-                let schema = SchemaNode::section("topic")
-                    .key(name)
-                    .filter(|_| !name.ends_with(".throttled.replicas"));
+                let schema = if name.ends_with(".throttled.replicas") {
+                    None
+                } else {
+                    SchemaNode::section("topic").key(name)
+                };
                 let default = fixed_default("topic", name);
+
                 if !is_setting(name) && schema.is_none() {
                     self.add_unknown(name, &place);
                 } else if !scenario.topics.iter().any(|own| own.name == *topic) {
                     self.not_applicable.insert(name.clone());
-                    if !is_complete && !default.is_some_and(|it| is_default(it, value)) {
+                    if !is_complete && !default.is_some_and(|default| is_default(default, value)) {
                         self.add_unused(name, &place, "the scenario has no topic of this name");
                     }
                 } else if let Some(schema) = schema {
                     let key = format!("topic.{topic}.{name}");
-                    self.insert(&key, 0, value, schema, &place, scenario)?;
+                    self.insert(&key, DEFAULT_RANK, value, schema, &place, scenario)?;
                     used += 1;
                 } else {
                     self.not_simulated.insert(name.clone());
@@ -624,15 +705,23 @@ impl Properties {
 
     /// Returns [`fixed_default`] for a broker or client. That of a producer depends on its library.
     fn default_of(&self, owner: &str, name: &str, scenario: &ScenarioFile) -> Option<&'static str> {
-        fixed_default("librdkafka", name)
-            .filter(|_| owner == "producer" && self.is_librdkafka(scenario))
-            .or(fixed_default(owner, name))
+        if owner == "producer"
+            && self.is_librdkafka(scenario)
+            && let Some(default) = fixed_default("librdkafka", name)
+        {
+            return Some(default);
+        }
+        fixed_default(owner, name)
     }
 
     /// Whether all producers use librdkafka.
     fn is_librdkafka(&self, scenario: &ScenarioFile) -> bool {
-        let mut libraries = scenario.producers.iter().map(|it| it.client_library);
-        self.librdkafka_file.is_some() || libraries.all(|it| it == Some(ClientLibrary::Librdkafka))
+        let mut libraries = scenario
+            .producers
+            .iter()
+            .map(|producer| producer.client_library);
+        self.librdkafka_file.is_some()
+            || libraries.all(|library| library == Some(ClientLibrary::Librdkafka))
     }
 
     /// Records a setting that is not simulated as unused, if it differs from its [`fixed_default`].
@@ -645,15 +734,19 @@ impl Properties {
         default: Option<&str>,
         place: &str,
     ) -> usize {
-        if default == Some(BY_VERSION) {
+        let Some(default) = default else {
+            return 0;
+        };
+
+        if default == BY_VERSION {
             self.versioned
                 .push(VersionedSetting::new(owner, name, value, place));
-        } else if let Some(default) = default.filter(|it| !is_default(it, value)) {
-            let shown = default.split('|').next().filter(|it| !it.is_empty());
+        } else if !is_default(default, value) {
+            let shown = default.split('|').next().filter(|text| !text.is_empty());
             let reason = format!("{DIFFERS} ({})", shown.unwrap_or("not set"));
             self.unused.push(UnusedSetting::new(name, place, &reason));
         }
-        usize::from(default.is_some())
+        1
     }
 
     /// Records an unused setting, with a note for the user.
@@ -673,12 +766,20 @@ impl Properties {
     fn add_unknown(&mut self, name: &str, place: &str) {
         let name = split_client(name).map_or(name, |(_, name)| name);
         let names = setting_names()
-            .chain(librdkafka::NAMES.map(|it| it.0))
+            .chain(librdkafka::NAMES.map(|(synonym, _)| synonym))
             .chain([mirror::TASKS_MAX]);
-        let is_plugin = PLUGIN_PREFIXES.iter().any(|it| name.starts_with(it));
-        let is_checked = !is_plugin && self.unknown.len() < SUGGESTIONS_MAX;
-        let meant = is_checked.then(|| setting_in(name)).flatten();
-        let near = meant.or_else(|| is_checked.then(|| nearest(name, names)).flatten());
+        let is_plugin = PLUGIN_PREFIXES
+            .iter()
+            .any(|prefix| name.starts_with(prefix));
+
+        // `meant` is a setting that the name abbreviates or contains. `near` may also be just similar.
+        let mut meant = None;
+        let mut near = None;
+        if !is_plugin && self.unknown.len() < SUGGESTIONS_MAX {
+            meant = setting_in(name);
+            near = meant.or_else(|| nearest(name, names));
+        }
+
         if let Some(meant) = meant {
             self.unused
                 .push(UnusedSetting::new(meant, place, OTHER_NAME));
@@ -695,6 +796,7 @@ impl Properties {
                 "there are too many to check their spelling",
             ));
         }
+
         let hint = near.map(|near| format!(" (did you mean \"{near}\"?)"));
         self.unknown
             .push(format!("{place}{}", hint.unwrap_or_default()));
@@ -712,16 +814,17 @@ impl Properties {
     ) -> Result<(), LoadError> {
         let value = plain_value(key, value, schema)
             .ok_or_else(|| invalid_value(place, key, value, schema))?;
+
         let name = key.trim_start_matches("settings.");
         let earlier = self.simulated.get(name);
-        if let Some(earlier) = earlier.filter(|it| it.rank != rank) {
+        if let Some(earlier) = earlier.filter(|earlier| earlier.rank != rank) {
             self.file_notes.push(format!(
                 "{name} is given twice; the more specific prefix counts"
             ));
             if earlier.rank > rank {
                 return Ok(());
             }
-        } else if let Some(earlier) = earlier.filter(|it| it.value != value) {
+        } else if let Some(earlier) = earlier.filter(|earlier| earlier.value != value) {
             let message = format!(
                 "{name} is {value}, and {} in another file or section",
                 earlier.value
@@ -729,6 +832,7 @@ impl Properties {
             let help = "all brokers share their settings, and so do all clients; keep one value";
             return Err(LoadError::in_file(place, message, Some(help.to_owned())));
         }
+
         let layers = layers_for(name, &value, place, scenario);
         self.simulated.insert(
             name.to_owned(),
@@ -741,20 +845,55 @@ impl Properties {
         Ok(())
     }
 
+    /// Records a broker's kind of controller and its protocol version.
+    ///
     /// Follows `KafkaConfig.requiresZookeeper` in Kafka 3.9: a node with `process.roles` uses KRaft.
     fn record_controller(&mut self, entries: &BTreeMap<&str, &Entry>) {
-        let value = |name| Some(entries.get(name)?.value.as_str()).filter(|it| !it.is_empty());
+        let value = |name| Some(entries.get(name)?.value.as_str()).filter(|text| !text.is_empty());
         if value("process.roles").is_some() {
             self.has_zookeeper = Some(false);
         } else if value("zookeeper.connect").is_some() {
             self.has_zookeeper = Some(true);
         }
+
         let version = value("inter.broker.protocol.version").and_then(|version| {
             let mut numbers = version.split(['.', '-']).map(|number| number.parse().ok());
-            numbers.next()?.zip(numbers.next()?)
+            let major = numbers.next()??;
+            let minor = numbers.next()??;
+            Some((major, minor))
         });
         self.protocol_version = version.or(self.protocol_version);
     }
+}
+
+/// Suggests the correct name for the first of the settings that is unused because of its name.
+fn spelling_help(unused: &[UnusedSetting]) -> Option<String> {
+    let misnamed = unused
+        .iter()
+        .find(|setting| [MISSPELT, OTHER_NAME].contains(&setting.reason.as_str()))?;
+    Some(format!(
+        "{} is not a setting of Kafka; did you mean \"{}\"?",
+        misnamed.place, misnamed.name
+    ))
+}
+
+/// Returns the advice in case nothing of a YAML file is used; `None` if its content suggests no reason.
+fn help_for_unused_yaml(found: &yaml::Found, scenario: &ScenarioFile) -> Option<&'static str> {
+    if found.has_env_file {
+        return Some(ENV_FILE_HELP);
+    }
+
+    let is_own = |name: &str| scenario.topics.iter().any(|topic| topic.name == name);
+    let has_only_other_topics =
+        !found.topics.is_empty() && !found.topics.iter().any(|(name, _)| is_own(name));
+    let help = "no topic of the scenario has the name of a topic in this file; rename the scenario's topic";
+    has_only_other_topics.then_some(help)
+}
+
+/// Whether a name is a setting, or an abbreviation or typo of a key of `[settings]`.
+fn resembles_setting(name: &str) -> bool {
+    let simulated = SchemaNode::section("settings").key_names();
+    is_known(name) || name == "min.isr" || simulated.iter().any(|known| is_typo_of(name, known))
 }
 
 /// Returns one override for each table of the scenario that gets a setting.
@@ -770,7 +909,7 @@ fn layers_for(name: &str, value: &str, place: &str, scenario: &ScenarioFile) -> 
     match split_client(name) {
         Some((client, name)) => client_names(scenario, client)
             .iter()
-            .map(|it| layer(&format!("{client}.{it}.{name}")))
+            .map(|table| layer(&format!("{client}.{table}.{name}")))
             .collect(),
         None if scenario.topics.iter().any(is_same) => vec![],
         None => vec![layer(name)],
@@ -796,7 +935,7 @@ pub(crate) fn profile_names(
 ) -> Option<String> {
     let names = profiles
         .iter()
-        .filter(|it| condition(it))
+        .filter(|profile| condition(profile))
         .map(Profile::name)
         .join(", ");
     (!names.is_empty()).then_some(names)
@@ -813,6 +952,7 @@ fn setting_in(name: &str) -> Option<&'static str> {
     if name == "min.isr" {
         return Some("min.insync.replicas");
     }
+
     let name = name
         .trim_end_matches(']')
         .to_lowercase()
@@ -820,38 +960,41 @@ fn setting_in(name: &str) -> Option<&'static str> {
     // Other libraries also have names such as `retries`.
     let is_spring =
         name.starts_with("spring.") && name.contains(".kafka.") && !name.contains(".admin.");
+
     // Plugins have a `replication.factor` for their own topics.
     setting_names()
-        .filter(|it| *it != "replication.factor")
-        .filter(|it| concerns_replication(it) || is_spring && !is_not_simulated(it))
-        .filter(|it| {
-            name.strip_suffix(it)
+        .filter(|known| *known != "replication.factor")
+        .filter(|known| concerns_replication(known) || is_spring && !is_not_simulated(known))
+        .filter(|known| {
+            name.strip_suffix(known)
                 .is_some_and(|rest| rest.ends_with('.'))
         })
-        .max_by_key(|it| it.len())
+        .max_by_key(|known| known.len())
 }
 
 /// Returns the simulated client settings of a file that fits both a broker and a client of the scenario.
 fn ambiguous_entries<'a>(entries: &'a [Entry], scenario: &ScenarioFile) -> Vec<&'a Entry> {
-    let known = || entries.iter().filter(|it| is_known_entry(it));
-    let fits = |owner| known().all(|it| is_setting_of(owner, &it.name));
+    let known = || entries.iter().filter(|entry| is_known_entry(entry));
+    let fits = |owner| known().all(|entry| is_setting_of(owner, &entry.name));
     let ambiguous = CLIENTS
         .into_iter()
         .filter(|&client| {
             fits(BROKER) && fits(client) && !client_names(scenario, client).is_empty()
         })
         .flat_map(|client| {
-            known().filter(move |it| SchemaNode::section(client).key(&it.name).is_some())
+            known().filter(move |entry| SchemaNode::section(client).key(&entry.name).is_some())
         })
-        .filter(|it| it.name != "compression.type");
-    let last = BTreeMap::from_iter(ambiguous.map(|it| (&it.name, it)));
+        .filter(|entry| entry.name != "compression.type");
+    let last = BTreeMap::from_iter(ambiguous.map(|entry| (&entry.name, entry)));
     last.into_values().collect()
 }
 
 fn is_typo_of(name: &str, known: &str) -> bool {
-    name.len().abs_diff(known.len()) <= 2 && strsim::osa_distance(name, known) <= 2
+    name.len().abs_diff(known.len()) <= TYPO_EDITS_MAX
+        && strsim::osa_distance(name, known) <= TYPO_EDITS_MAX
 }
 
+/// Whether `value` is the topic's number of replicas.
 fn has_factor(topic: &Topic, value: &str) -> bool {
     let factor = topic
         .replication_factor
@@ -860,11 +1003,14 @@ fn has_factor(topic: &Topic, value: &str) -> bool {
 }
 
 /// Converts the name of a container's variable, and drops the prefix of one listener's setting.
+/// For example, `KAFKA_CFG_NODE_ID` becomes `node.id`.
 fn setting_name(name: &str) -> String {
     let variable = name
         .strip_prefix("KAFKA_CFG_")
         .or(name.strip_prefix("KAFKA_"));
-    let name = variable.map_or(name.to_owned(), |it| it.to_lowercase().replace('_', "."));
+    let name = variable.map_or(name.to_owned(), |variable| {
+        variable.to_lowercase().replace('_', ".")
+    });
     let of_listener = name.strip_prefix("listener.name.").and_then(|rest| {
         let mut endings = rest.match_indices('.').map(|(dot, _)| &rest[dot + 1..]);
         endings.find(|ending| is_setting(ending) && !is_settings_key(ending))
@@ -886,10 +1032,12 @@ fn is_settings_key(name: &str) -> bool {
     SchemaNode::section("settings").key(name).is_some()
 }
 
+/// Whether an entry is a known setting in any spelling: Kafka's, a container's or librdkafka's.
 fn is_known_entry(entry: &Entry) -> bool {
     is_known(&setting_name(&entry.name)) || librdkafka::java_name(entry).is_some()
 }
 
+/// Whether Kafka or `[settings]` has this name. A client's setting may have its prefix.
 fn is_known(name: &str) -> bool {
     is_setting(name)
         || is_settings_key(name)
@@ -915,12 +1063,23 @@ fn is_only_in_settings(name: &str) -> bool {
 /// Returns who reads a file with these names: a broker, or one or both kinds of client. They share
 /// some names, such as `request.timeout.ms`, so the other names decide.
 fn readers(names: &[&str]) -> Vec<&'static str> {
-    let count = |owner: &str| names.iter().filter(|it| is_setting_of(owner, it)).count();
+    let count = |owner: &str| {
+        names
+            .iter()
+            .filter(|name| is_setting_of(owner, name))
+            .count()
+    };
     let [producer, consumer] = CLIENTS;
-    let most = count(producer).max(count(consumer));
-    if count(BROKER) + names.iter().filter(|it| is_only_in_settings(it)).count() >= most {
+    let client_count = count(producer).max(count(consumer));
+    let broker_count = count(BROKER)
+        + names
+            .iter()
+            .filter(|name| is_only_in_settings(name))
+            .count();
+    if broker_count >= client_count {
         return vec![BROKER];
     }
+
     // An application may give one file to its producer and its consumer.
     let has_own = |client: &str, other: &str| {
         names
@@ -934,10 +1093,21 @@ fn readers(names: &[&str]) -> Vec<&'static str> {
     }
 }
 
+/// Returns the names of the scenario's producers or consumers. `client` is one of [`CLIENTS`].
 pub(crate) fn client_names<'a>(scenario: &'a ScenarioFile, client: &str) -> Vec<&'a str> {
     match client {
-        "producer" => Vec::from_iter(scenario.producers.iter().map(|it| it.name.as_str())),
-        _ => Vec::from_iter(scenario.consumers.iter().map(|it| it.name.as_str())),
+        "producer" => Vec::from_iter(
+            scenario
+                .producers
+                .iter()
+                .map(|producer| producer.name.as_str()),
+        ),
+        _ => Vec::from_iter(
+            scenario
+                .consumers
+                .iter()
+                .map(|consumer| consumer.name.as_str()),
+        ),
     }
 }
 
@@ -953,6 +1123,7 @@ fn plain_value(key: &str, value: &str, schema: SchemaNode) -> Option<String> {
         let word = words.iter().find(|word| word.eq_ignore_ascii_case(value));
         return word.map(|&word| word.to_owned());
     }
+
     let size = value.strip_suffix("/s").unwrap_or(value);
     let has_unit = value.parse::<SimDuration>().is_ok() || parse_size(size).is_ok();
     let number = value.parse::<i64>().ok().map(|number| number.to_string());
@@ -965,6 +1136,7 @@ fn is_own_key(key: &str) -> bool {
         .is_some_and(|name| !is_setting(name))
 }
 
+/// Returns the error for a value that [`plain_value`] refuses. It does not quote the value, which may be a secret.
 fn invalid_value(place: &str, key: &str, value: &str, schema: SchemaNode) -> LoadError {
     let help = "replace its placeholder with the value, as `docker compose config` does";
     let help = (value.is_empty() || value.contains(['$', '{'])).then(|| help.to_owned());
@@ -985,8 +1157,9 @@ mod tests {
 
     #[test]
     fn each_setting_that_could_be_unused_has_a_default() {
-        let names = setting_names().filter(|it| is_not_simulated(it) && concerns_replication(it));
-        for name in names.filter(|&it| it != "default.replication.factor") {
+        let names =
+            setting_names().filter(|name| is_not_simulated(name) && concerns_replication(name));
+        for name in names.filter(|&name| name != "default.replication.factor") {
             let default = fixed_default(BROKER, name).or(fixed_default("topic", name));
             assert!(default.is_some(), "{name}");
         }

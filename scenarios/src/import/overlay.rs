@@ -1,4 +1,8 @@
 //! Parses the files, and applies later YAML files to earlier ones, as Helm and Compose do.
+//!
+//! For example, with `values.yaml` and then `production.yaml`, a setting in the second file replaces the one at the
+//! same path in the first. Without this step, the two values would be reported as a conflict.
+//! The *components*, which hold images and numbers of brokers, are merged by their paths too.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -43,14 +47,15 @@ pub(super) fn replace_entries(files: &mut [(String, Content)]) {
     for (_, content) in files.iter_mut().rev() {
         if let Content::Yaml(found) = content {
             for later in later_files.iter_mut().rev() {
-                apply(found, later);
+                apply_later_file(found, later);
             }
             later_files.push(found);
         }
     }
 }
 
-fn apply(earlier: &mut Found, later: &mut Found) {
+/// Marks the entries of `earlier` that `later` replaces, or removes with a `null`.
+fn apply_later_file(earlier: &mut Found, later: &mut Found) {
     let entries = later.groups().flatten();
     let values = BTreeMap::from_iter(
         entries.map(|entry| ((entry.path, entry.name.clone()), entry.value.clone())),
@@ -113,12 +118,14 @@ pub(super) fn take_components(files: &mut [(String, Content)]) -> Vec<Component>
                     file: file.clone(),
                     line: entry.line,
                 };
+                // Any entry may be a variable that a Compose file refers to.
                 variables.extend(
                     entries
                         .iter()
                         .map(|entry| (entry.name.clone(), value_of(entry))),
                 );
 
+                // A version is no setting of Kafka, so it moves into a component of its own.
                 let versions = entries.extract_if(.., |entry| {
                     matches!(
                         entry.name.as_str(),
@@ -183,6 +190,7 @@ fn replace_variables(component: &mut Component, variables: &BTreeMap<String, Val
             let name_end = reference.find([':', '-', '?']).unwrap_or(reference.len());
             let (name, modifier) = reference.split_at(name_end);
             let default = modifier.trim_start_matches(':').strip_prefix('-');
+            // With a colon, an empty variable counts as unset.
             let variable = variables
                 .get(name)
                 .filter(|variable| !(variable.text.is_empty() && modifier.starts_with(':')));
@@ -190,8 +198,9 @@ fn replace_variables(component: &mut Component, variables: &BTreeMap<String, Val
             component
                 .files
                 .extend(variable.map(|variable| variable.file.clone()));
-            component.has_kafka_tag |=
-                *key == "image" && name == VERSION_VARIABLE && text.ends_with(':');
+            let is_image_tag = *key == "image" && text.ends_with(':');
+            component.has_kafka_tag |= is_image_tag && name == VERSION_VARIABLE;
+
             match variable.map(|variable| variable.text.as_str()).or(default) {
                 Some(found) if found.len() <= VALUE_BYTES_MAX => text.extend([found, rest]),
                 _ => text.extend(["${", part]),

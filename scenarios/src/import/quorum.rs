@@ -1,4 +1,7 @@
 //! Derives `controller.voters` from the roles and the voters in a user's files.
+//!
+//! A *voter* is a member of the KRaft controller quorum. It is *combined* if it is also a broker, and *dedicated*
+//! otherwise. A scenario names a combined voter by its broker's id, and a dedicated one by its rack.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,14 +10,15 @@ use itertools::Itertools;
 
 use super::java::Entry;
 use super::yaml::Pool;
-use super::{Properties, Setting, UnusedSetting, layers_for};
+use super::{DEFAULT_RANK, Properties, Setting, UnusedSetting, layers_for};
 use crate::file::{Node, ScenarioFile, VOTERS_MAX};
 
 const ROLES: &str = "process.roles";
 const VOTERS: &str = "controller.quorum.voters";
 const BOOTSTRAP: &str = "controller.quorum.bootstrap.servers";
 
-/// With KRaft, the controllers' values of these decide about fencing and elections (`ControllerServer`, `QuorumConfig` in Kafka 4.3).
+/// The settings about fencing and elections. With KRaft, the controllers' values decide (`ControllerServer`,
+/// `QuorumConfig` in Kafka 4.3).
 const CONTROLLER_SETTINGS: [&str; 6] = [
     "auto.leader.rebalance.enable",
     "broker.session.timeout.ms",
@@ -29,7 +33,7 @@ const ONLY_A_BROKER: &str = "the controllers' value decides, and this node is on
 pub(crate) const UNPLACED: &str = "the files do not say which of the scenario's nodes are voters; \
     name them, as in controller.voters = [1, 2, 3]";
 
-/// What all files together say about the controllers.
+/// The facts about the controllers, collected from all files.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Controllers {
     /// `FILE:LINE` of the latest information; empty without any.
@@ -38,31 +42,43 @@ pub(super) struct Controllers {
     has_combined: bool,
     /// The `node.id` of each node that is only a controller.
     dedicated: BTreeSet<i32>,
-    /// The listed voters. Bootstrap servers have no ids.
+    /// The id of each listed voter. Bootstrap servers have no ids.
     listed: Vec<Option<i32>>,
-    /// By name. They take precedence over `listed`.
+    /// The pools of controllers, by name. They take precedence over `listed`.
     pools: BTreeMap<String, Pool>,
 }
 
 impl Controllers {
     /// Reads the settings of one node. Returns whether they are about controllers.
     pub(super) fn add_node(&mut self, entries: &BTreeMap<&str, &Entry>, file: &str) -> bool {
-        let value = |name| entries.get(name).map_or("", |it| it.value.as_str());
-        let [is_broker, is_controller] =
-            ["broker", "controller"].map(|it| value(ROLES).contains(it));
+        let value = |name| entries.get(name).map_or("", |entry| entry.value.as_str());
+        let is_broker = value(ROLES).contains("broker");
+        let is_controller = value(ROLES).contains("controller");
         self.has_combined |= is_broker && is_controller;
         if is_controller && !is_broker {
             self.dedicated.extend(value("node.id").parse::<i32>());
         }
-        // A single bootstrap server may be a name for all voters.
-        let mut lists = [(VOTERS, '@'), (BOOTSTRAP, ',')].into_iter();
-        let list = lists.find_map(|(name, mark)| value(name).contains(mark).then_some(name));
+
+        // A voter is `ID@HOST:PORT`. A single bootstrap server may be a name for all voters, so it does not count.
+        let list = if value(VOTERS).contains('@') {
+            Some(VOTERS)
+        } else if value(BOOTSTRAP).contains(',') {
+            Some(BOOTSTRAP)
+        } else {
+            None
+        };
         if let Some(name) = list {
-            let id = |voter: &str| voter.split_once('@')?.0.trim().parse().ok();
-            self.listed = value(name).split_terminator(',').map(id).collect();
+            let id_of = |voter: &str| {
+                let (id, _address) = voter.split_once('@')?;
+                id.trim().parse().ok()
+            };
+            self.listed = value(name).split_terminator(',').map(id_of).collect();
         }
-        let Some(name) = list.or(is_controller.then_some(ROLES)) else {
-            return false;
+
+        let name = match list {
+            Some(name) => name,
+            None if is_controller => ROLES,
+            None => return false,
         };
         self.place = format!("{file}:{}", entries[name].line);
         true
@@ -79,25 +95,37 @@ impl Controllers {
     /// Combined nodes are the brokers with their ids, or else the first brokers. Dedicated voters get
     /// the racks in turn.
     fn voters(&self, brokers: &[BrokerSpec]) -> Option<Vec<String>> {
-        let (mut combined, mut dedicated): (Vec<Option<i32>>, Vec<_>) = (self.listed.iter())
-            .filter(|_| self.pools.is_empty())
-            .partition(|id| {
-                self.has_combined && !id.is_some_and(|id| self.dedicated.contains(&id))
-            });
-        for pool in self.pools.values() {
-            let kind = if pool.is_combined {
-                &mut combined
-            } else {
-                &mut dedicated
-            };
-            kind.extend(vec![None; pool.size?.into()]);
+        let mut combined: Vec<Option<i32>> = Vec::new();
+        let mut dedicated_count = 0;
+        if self.pools.is_empty() {
+            for &id in &self.listed {
+                let is_dedicated = id.is_some_and(|id| self.dedicated.contains(&id));
+                if self.has_combined && !is_dedicated {
+                    combined.push(id);
+                } else {
+                    dedicated_count += 1;
+                }
+            }
         }
-        let named = brokers.iter().filter(|it| combined.contains(&Some(it.id)));
+        for pool in self.pools.values() {
+            let size = usize::from(pool.size?);
+            if pool.is_combined {
+                // The nodes of a pool have no known ids.
+                combined.resize(combined.len() + size, None);
+            } else {
+                dedicated_count += size;
+            }
+        }
+
+        let named = brokers
+            .iter()
+            .filter(|broker| combined.contains(&Some(broker.id)));
         let mut hosts = named.collect_vec();
         if hosts.len() < combined.len() {
             hosts = brokers.get(..combined.len())?.iter().collect();
         }
-        let racks = brokers.iter().map(|it| match &it.rack {
+
+        let racks = brokers.iter().map(|broker| match &broker.rack {
             Some(rack) => format!("\"rack {rack}\""),
             None => "\"controller\"".to_owned(),
         });
@@ -105,8 +133,14 @@ impl Controllers {
             .unique()
             .cycle()
             .skip(hosts.len())
-            .take(dedicated.len());
-        let voters = Vec::from_iter(hosts.iter().map(|it| it.id.to_string()).chain(racks));
+            .take(dedicated_count);
+
+        let voters = Vec::from_iter(
+            hosts
+                .iter()
+                .map(|broker| broker.id.to_string())
+                .chain(racks),
+        );
         (1..=VOTERS_MAX).contains(&voters.len()).then_some(voters)
     }
 }
@@ -119,7 +153,9 @@ impl Properties {
         entries: &BTreeMap<&str, &Entry>,
         place: &str,
     ) -> bool {
-        let is_only_broker = entries.get(ROLES).is_some_and(|it| it.value == "broker");
+        let is_only_broker = entries
+            .get(ROLES)
+            .is_some_and(|entry| entry.value == "broker");
         if !is_only_broker || !CONTROLLER_SETTINGS.contains(&name.as_str()) {
             return false;
         }
@@ -140,27 +176,32 @@ impl Properties {
         let Some(voters) = self.controllers.voters(brokers) else {
             return self.note_unused(ROLES, &place, UNPLACED);
         };
+
         if !scenario.voters.is_empty() {
-            let combined = voters.iter().filter(|it| it.parse::<i32>().is_ok());
+            let combined = voters.iter().filter(|voter| voter.parse::<i32>().is_ok());
             let own = scenario.voters.iter();
-            let own_combined = own.filter(|it| matches!(it, Node::Broker(_)));
-            if (voters.len(), combined.count()) != (scenario.voters.len(), own_combined.count()) {
+            let own_combined = own.filter(|voter| matches!(voter, Node::Broker(_)));
+            if voters.len() != scenario.voters.len() || combined.count() != own_combined.count() {
                 let reason = "the scenario's controller.voters differ in their number or roles";
                 return self.note_unused(ROLES, &place, reason);
             }
             let note = format!("{place}: the scenario's controller.voters replace these voters");
             return self.file_notes.push(note);
         }
+
         let value = format!("[{}]", voters.join(", "));
         self.file_notes.push(format!(
             "{place}: the quorum is read as controller.voters = {value}"
         ));
+
+        // The settings that describe the quorum now count as simulated. Only the first carries the override.
         let mut layers = layers_for("controller.voters", &value, &place, scenario);
         for name in [ROLES, VOTERS, BOOTSTRAP] {
-            if self.not_simulated.remove(name) || name == ROLES {
+            let was_given = self.not_simulated.remove(name);
+            if was_given || name == ROLES {
                 let setting = Setting {
                     value: value.clone(),
-                    rank: 0,
+                    rank: DEFAULT_RANK,
                     layers: std::mem::take(&mut layers),
                 };
                 self.simulated.insert(name.to_owned(), setting);

@@ -1,4 +1,7 @@
 //! Converts the tags of container images to versions of Kafka.
+//!
+//! Vendors number their images differently: `apache/kafka:3.9.0` and `confluentinc/cp-kafka:7.9.0` both mean
+//! Kafka 3.9. The *repository* is the part before the tag. A *bare* version is one without an image.
 
 use isrlab_sim::protocol::Profile;
 use itertools::Itertools;
@@ -10,6 +13,9 @@ const CONFLUENT_IMAGES: [&str; 4] = [
     "cp-kafka",
     "cp-server",
 ];
+
+/// A bare version from this major number on is read as Confluent's, because no profile has such a version of Kafka.
+const CONFLUENT_MAJOR_MIN: u32 = 5;
 
 /// Some tags start with the version of Scala, as in `2.13-2.8.1`. Kafka has no such versions.
 const SCALA_PREFIXES: [&str; 4] = ["2.10-", "2.11-", "2.12-", "2.13-"];
@@ -57,17 +63,20 @@ pub(super) fn profile_of(repository: Option<&str>, tag: &str) -> Option<Profile>
         .collect();
 
     let major = *numbers.first()?;
-    if repository.map_or(major >= 5, |name| {
-        CONFLUENT_IMAGES.contains(&image_name(name))
-    }) {
-        numbers = confluent_to_kafka(major, *numbers.get(1)?)?
-            .into_iter()
-            .chain(numbers.get(2).copied())
-            .collect();
+    let is_confluent = match repository {
+        Some(name) => CONFLUENT_IMAGES.contains(&image_name(name)),
+        None => major >= CONFLUENT_MAJOR_MIN,
+    };
+    if is_confluent {
+        let minor = *numbers.get(1)?;
+        let patch = numbers.get(2).copied();
+        numbers = confluent_to_kafka(major, minor)?;
+        numbers.extend(patch);
     }
     Profile::covering(&numbers.iter().join("."))
 }
 
+/// Returns the numbers of the Kafka version in a release of Confluent Platform.
 /// Follows Confluent's table "Supported Versions and Interoperability".
 fn confluent_to_kafka(major: u32, minor: u32) -> Option<Vec<u32>> {
     Some(match (major, minor) {

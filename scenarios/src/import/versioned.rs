@@ -1,20 +1,65 @@
 //! Settings that are not simulated, and whose default depends on the version of Kafka.
+//!
+//! There are two: the message format of brokers, and the recovery strategy of clients. The version is not yet
+//! known when a file is read. So a [`VersionedSetting`] is stored then, and is later compared with each cluster.
 
 use isrlab_sim::protocol::client::ClientRules;
 use isrlab_sim::protocol::timestamp::TimestampRules;
 use isrlab_sim::spec::ClusterSpec;
 
 use super::{DIFFERS, UnusedSetting, is_default};
+use crate::file::Mirror;
 
-/// Stands for the default of such a setting in `fixed_settings.txt`.
+/// Stands for a default that depends on the version, in `fixed_settings.txt`.
 pub(super) const BY_VERSION: &str = "*";
 
-/// The values of `metadata.recovery.strategy` (KIP-1102).
-const RECOVERY_STRATEGIES: [&str; 2] = ["none", "rebootstrap"];
+// The values of `metadata.recovery.strategy` (KIP-1102).
+const NO_RECOVERY: &str = "none";
+const REBOOTSTRAP: &str = "rebootstrap";
 
-/// The releases with each message format, written as in `fixed_settings.txt`. Format 1 added
-/// timestamps (KIP-32), and format 2 added leader epochs (KIP-101).
-const MESSAGE_FORMATS: [&str; 3] = ["0.8*|0.9*", "0.10*", "0.11*|1.*|2.*|3.*"];
+// The releases with each message format, written as in `fixed_settings.txt`. Format 1 added
+// timestamps (KIP-32), and format 2 added leader epochs (KIP-101).
+const FORMAT_0: &str = "0.8*|0.9*";
+const FORMAT_1: &str = "0.10*";
+const FORMAT_2: &str = "0.11*|1.*|2.*|3.*";
+
+/// The settings whose default is [`BY_VERSION`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum SettingKind {
+    MessageFormat,
+    RecoveryStrategy,
+}
+
+impl SettingKind {
+    /// Identifies a setting by its name, which may have the prefix of a mirror's client.
+    fn named(name: &str) -> Option<Self> {
+        let bare_name = name
+            .strip_prefix(Mirror::PRODUCER)
+            .or(name.strip_prefix(Mirror::CONSUMER))
+            .unwrap_or(name);
+        match bare_name {
+            "log.message.format.version" | "message.format.version" => Some(Self::MessageFormat),
+            "metadata.recovery.strategy" => Some(Self::RecoveryStrategy),
+            _ => None,
+        }
+    }
+
+    /// Returns each value that is the default in some version.
+    fn defaults(self) -> &'static [&'static str] {
+        match self {
+            Self::MessageFormat => &[FORMAT_0, FORMAT_1, FORMAT_2],
+            Self::RecoveryStrategy => &[NO_RECOVERY, REBOOTSTRAP],
+        }
+    }
+
+    /// Describes the default for a message.
+    fn default_text(self) -> &'static str {
+        match self {
+            Self::MessageFormat => "the broker's own version",
+            Self::RecoveryStrategy => "rebootstrap; none before client 4.0",
+        }
+    }
+}
 
 /// The nodes that read a setting.
 #[derive(Clone, Copy, Debug)]
@@ -36,87 +81,116 @@ impl Owner {
         }
     }
 
-    /// Returns the value that each of these nodes has in a cluster.
-    fn simulated(self, spec: &ClusterSpec) -> Vec<&'static str> {
-        // The clients of mirrors come last.
-        let (producers, consumers) = match spec.lag.mirrors.first() {
+    /// Returns the rules of each of these clients in a cluster. The list is empty for brokers.
+    fn client_rules(self, spec: &ClusterSpec) -> Vec<ClientRules> {
+        // The clients of mirrors come last, so the indices of the first mirror's clients count the others.
+        let (producer_count, consumer_count) = match spec.lag.mirrors.first() {
             Some(mirror) => (mirror.producer as usize, mirror.consumer as usize),
             None => (spec.producers.len(), spec.consumers.len()),
         };
-        let of_producers = spec.producers.iter().map(|it| it.settings.rules);
-        let of_consumers = spec.consumers.iter().map(|it| it.client.producer.rules);
+
+        let of_producers = spec
+            .producers
+            .iter()
+            .map(|producer| producer.settings.rules);
+        let of_consumers = spec
+            .consumers
+            .iter()
+            .map(|consumer| consumer.client.producer.rules);
         match self {
-            Owner::Brokers => vec![message_format(spec.profile.timestamp_rules)],
-            Owner::Producers => of_producers.take(producers).map(recovery).collect(),
-            Owner::Consumers => of_consumers.take(consumers).map(recovery).collect(),
-            Owner::Mirrors => of_producers.skip(producers).map(recovery).collect(),
+            Owner::Brokers => Vec::new(),
+            Owner::Producers => of_producers.take(producer_count).collect(),
+            Owner::Consumers => of_consumers.take(consumer_count).collect(),
+            Owner::Mirrors => of_producers.skip(producer_count).collect(),
         }
     }
 }
 
-fn recovery(rules: ClientRules) -> &'static str {
-    RECOVERY_STRATEGIES[usize::from(rules.rebootstrap || rules.is_librdkafka)]
+fn recovery_strategy(rules: ClientRules) -> &'static str {
+    if rules.rebootstrap || rules.is_librdkafka {
+        REBOOTSTRAP
+    } else {
+        NO_RECOVERY
+    }
 }
 
 fn message_format(rules: Option<TimestampRules>) -> &'static str {
     match rules {
-        None => MESSAGE_FORMATS[0],
-        Some(TimestampRules::Proposed3026 | TimestampRules::V0_10) => MESSAGE_FORMATS[1],
-        Some(_) => MESSAGE_FORMATS[2],
+        None => FORMAT_0,
+        Some(TimestampRules::Proposed3026 | TimestampRules::V0_10) => FORMAT_1,
+        Some(_) => FORMAT_2,
     }
 }
 
-/// One such setting in a user's file. Brokers have the message format, and clients have the recovery strategy.
+/// A setting in a user's file whose default depends on the version.
 #[derive(Clone, Debug)]
 pub(super) struct VersionedSetting {
+    kind: SettingKind,
     owner: Owner,
     /// The default of some version that equals the user's value. The value itself is not kept.
     value: Option<&'static str>,
+    /// The report for a cluster that simulates another value.
     report: UnusedSetting,
 }
 
 impl VersionedSetting {
+    /// Stores the setting at `place`, which is `FILE:LINE`.
+    ///
+    /// # Panics
+    /// If `name` has no [`SettingKind`]. A test checks that each setting with the default [`BY_VERSION`] has one.
     pub(super) fn new(owner: Owner, name: &str, value: &str, place: &str) -> Self {
-        let (values, default) = match owner {
-            Owner::Brokers => (&MESSAGE_FORMATS[..], "the broker's own version"),
-            _ => (
-                &RECOVERY_STRATEGIES[..],
-                "rebootstrap; none before client 4.0",
-            ),
-        };
+        let kind = SettingKind::named(name).expect("each versioned setting has a kind");
+        let mut defaults = kind.defaults().iter().copied();
+        let reason = format!("{DIFFERS} ({})", kind.default_text());
         VersionedSetting {
+            kind,
             owner,
-            value: values.iter().copied().find(|it| is_default(it, value)),
-            report: UnusedSetting::new(name, place, &format!("{DIFFERS} ({default})")),
+            value: defaults.find(|default| is_default(default, value)),
+            report: UnusedSetting::new(name, place, &reason),
         }
     }
 
     /// Reports the setting if the cluster simulates another value for one of its owners.
     pub(super) fn unused_in(&self, spec: &ClusterSpec) -> Option<UnusedSetting> {
-        let mut simulated = self.owner.simulated(spec).into_iter();
-        simulated
-            .any(|it| Some(it) != self.value)
-            .then(|| self.report.clone())
+        let differs = |simulated: &'static str| Some(simulated) != self.value;
+        let is_unused = match self.kind {
+            SettingKind::MessageFormat => differs(message_format(spec.profile.timestamp_rules)),
+            SettingKind::RecoveryStrategy => {
+                let clients = self.owner.client_rules(spec);
+                clients.into_iter().map(recovery_strategy).any(differs)
+            }
+        };
+        is_unused.then(|| self.report.clone())
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use super::SettingKind::{MessageFormat, RecoveryStrategy};
     use super::*;
 
-    /// `VersionedSetting` knows a setting only by its owner, so a new one needs code here.
     #[test]
-    fn only_the_message_format_and_the_recovery_strategy_depend_on_the_version() {
-        let lines = include_str!("../fixed_settings.txt").lines();
-        let settings = lines.filter_map(|line| line.split_once('='));
-        let names = settings.filter_map(|(name, default)| (default == BY_VERSION).then_some(name));
+    fn each_setting_that_depends_on_the_version_has_a_kind() {
+        let kinds = include_str!("../fixed_settings.txt")
+            .lines()
+            .filter_map(|line| line.split_once('='))
+            .filter(|&(_, default)| default == BY_VERSION)
+            .map(|(name, _)| (name, SettingKind::named(name)));
         assert_eq!(
-            Vec::from_iter(names),
+            Vec::from_iter(kinds),
             [
-                "log.message.format.version",
-                "message.format.version",
-                "metadata.recovery.strategy"
+                ("log.message.format.version", Some(MessageFormat)),
+                ("message.format.version", Some(MessageFormat)),
+                ("metadata.recovery.strategy", Some(RecoveryStrategy)),
             ]
         );
+    }
+
+    #[test]
+    fn the_prefix_of_a_mirror_does_not_change_the_kind() {
+        for prefix in [Mirror::PRODUCER, Mirror::CONSUMER] {
+            let name = format!("{prefix}metadata.recovery.strategy");
+            assert_eq!(SettingKind::named(&name), Some(RecoveryStrategy));
+        }
     }
 }

@@ -1,6 +1,10 @@
 //! Finds Kafka's settings in Compose files, Helm values and Kubernetes resources such as Strimzi's.
 //!
 //! Charts differ in where they put settings, so the search follows the shape of a value, not its path.
+//!
+//! [`parse`] builds a tree of [`Node`]s. [`Found::visit`] walks it, and makes a *section* of each mapping, list or
+//! embedded text that may hold settings, such as the `environment` of a service. Each section has a [`PathId`], so
+//! that a later file can replace its entries. A *chart* is the values of a Helm chart.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -15,10 +19,20 @@ use super::release::is_broker_image;
 use super::{is_only_for_brokers, node_id, setting_name};
 use crate::kafka::is_setting;
 
+/// Limits the nesting of a file, because the search is recursive.
 const DEPTH_MAX: usize = 64;
 
-/// Maximum size of a file in bytes once its aliases are replaced. Each node counts as 16 bytes more.
+/// Maximum size of a file in bytes once its aliases are replaced. Nested aliases can make a small file huge.
 const EXPANDED_BYTES_MAX: usize = 16 * 1024 * 1024;
+
+/// The size that each node has in addition to its text, so that empty nodes also count towards the limit.
+const NODE_BYTES: usize = 16;
+
+/// The parser numbers anchors from 1, and gives this number to a node without one.
+const NO_ANCHOR: usize = 0;
+
+/// A cluster's alias is cut to the longest name that a mirror can have.
+const ALIAS_CHARS_MAX: usize = 249;
 
 /// Keys whose settings are not those of brokers or clients.
 const SKIPPED_KEYS: [&str; 4] = ["cruiseControl", "provisioning", "topics", "zookeeper"];
@@ -37,18 +51,23 @@ pub(super) enum YamlError {
 /// A hash of the keys that lead to a node, and of the name of its Kubernetes resource.
 pub(super) type PathId = u64;
 
+/// The path of a document.
+const ROOT_PATH: PathId = 0;
+
 fn child_path(parent: PathId, step: impl Hash) -> PathId {
     let mut hasher = DefaultHasher::new();
     (parent, step).hash(&mut hasher);
     hasher.finish()
 }
 
+/// Gives a path to the entries that have none yet.
 fn set_path(entries: &mut [Entry], path: PathId) {
     for entry in entries {
         entry.path.get_or_insert(path);
     }
 }
 
+/// The results of searching one file.
 #[derive(Default)]
 pub(super) struct Found {
     /// The entries of each mapping, list or embedded file that may hold settings.
@@ -61,12 +80,13 @@ pub(super) struct Found {
     pub has_zookeeper: Option<bool>,
     /// Whether a Compose service that may be a broker takes variables from another file.
     pub has_env_file: bool,
+    /// The mappings that may state the version or the number of brokers, each with its path.
     pub components: Vec<(PathId, Component)>,
     /// The texts and lists that replace all settings at their path in an earlier file.
     pub replaced_whole: BTreeSet<PathId>,
     /// The names whose value is `null`, each with the path of its mapping.
     pub nulls: BTreeSet<(PathId, String)>,
-    /// Whether it replaces or removes a setting of an earlier file.
+    /// Whether this file replaces or removes a setting of an earlier file.
     pub changes_earlier_file: bool,
     file: String,
     pub pools: Vec<Pool>,
@@ -78,7 +98,7 @@ pub(super) struct Pool {
     pub name: String,
     /// The number of nodes; `None` if it is not valid.
     pub size: Option<u8>,
-    /// They are also brokers.
+    /// Whether the nodes are also brokers.
     pub is_combined: bool,
     pub line: usize,
 }
@@ -90,6 +110,7 @@ enum Value {
     Mapping(BTreeMap<String, Rc<Node>>),
 }
 
+/// A YAML value with its line in the file, from 1.
 struct Node {
     value: Value,
     line: usize,
@@ -108,13 +129,14 @@ pub(crate) fn looks_like_yaml(text: &str) -> bool {
     })
 }
 
+/// Searches all documents in a text. `file` is its name in messages.
 pub(super) fn find(text: &str, file: &str) -> Result<Found, YamlError> {
     let mut found = Found {
         file: file.to_owned(),
         ..Found::default()
     };
     for document in parse(text)? {
-        found.visit(&document, "", "", 0);
+        found.visit(&document, "", "", ROOT_PATH);
     }
     Ok(found)
 }
@@ -126,6 +148,7 @@ fn parse(text: &str) -> Result<Vec<Rc<Node>>, YamlError> {
     let mut open = Vec::new();
     let mut nodes: Vec<Rc<Node>> = Vec::new();
     let mut total_bytes = 0;
+
     for event in Parser::new_from_str(text) {
         let (event, span) = event.map_err(|error| YamlError::Syntax(error.marker().line()))?;
         let line = span.start.line();
@@ -139,9 +162,8 @@ fn parse(text: &str) -> Result<Vec<Rc<Node>>, YamlError> {
             }
             Event::SequenceEnd | Event::MappingEnd => {
                 let (anchor, first) = open.pop().ok_or(YamlError::Syntax(line))?;
-                let node =
-                    Node::collection(nodes.split_off(first), event == Event::MappingEnd, line);
-                total_bytes += 16;
+                let node = Node::collection(nodes.split_off(first), &event, line);
+                total_bytes += NODE_BYTES;
                 (anchor, Rc::new(node))
             }
             Event::Scalar(text, style, anchor, _) => {
@@ -149,13 +171,13 @@ fn parse(text: &str) -> Result<Vec<Rc<Node>>, YamlError> {
                 // The text of a block starts on the line after its `|` or `>`.
                 let is_block = matches!(style, ScalarStyle::Literal | ScalarStyle::Folded);
                 let node = Node {
-                    bytes: 16 + text.len(),
+                    bytes: NODE_BYTES + text.len(),
                     value: if is_null {
                         Value::Null
                     } else {
                         Value::Text(text.into())
                     },
-                    line: line + usize::from(is_block),
+                    line: if is_block { line + 1 } else { line },
                     depth: 0,
                 };
                 total_bytes += node.bytes;
@@ -164,18 +186,19 @@ fn parse(text: &str) -> Result<Vec<Rc<Node>>, YamlError> {
             Event::Alias(anchor) => {
                 let node: &Rc<Node> = anchors.get(&anchor).ok_or(YamlError::Syntax(line))?;
                 total_bytes += node.bytes;
-                (0, node.clone())
+                (NO_ANCHOR, node.clone())
             }
             _ => continue,
         };
+
         if node.depth > DEPTH_MAX {
             return Err(YamlError::TooDeep(line));
         }
         if total_bytes > EXPANDED_BYTES_MAX {
             return Err(YamlError::TooLarge);
         }
-        // The parser numbers anchors from 1.
-        if anchor > 0 {
+
+        if anchor != NO_ANCHOR {
             anchors.insert(anchor, node.clone());
         }
         nodes.push(node);
@@ -184,13 +207,13 @@ fn parse(text: &str) -> Result<Vec<Rc<Node>>, YamlError> {
 }
 
 impl Node {
-    /// The `children` of a mapping are its keys and values in turn.
-    fn collection(children: Vec<Rc<Node>>, is_mapping: bool, line: usize) -> Node {
+    /// Builds the list or mapping that the event `end` closes. A mapping's `children` are its keys and values in turn.
+    fn collection(children: Vec<Rc<Node>>, end: &Event<'_>, line: usize) -> Node {
         Node {
             line,
-            bytes: 16 + children.iter().map(|child| child.bytes).sum::<usize>(),
+            bytes: NODE_BYTES + children.iter().map(|child| child.bytes).sum::<usize>(),
             depth: 1 + children.iter().map(|child| child.depth).max().unwrap_or(0),
-            value: if is_mapping {
+            value: if matches!(end, Event::MappingEnd) {
                 Value::Mapping(mapping(&children))
             } else {
                 Value::List(children)
@@ -223,12 +246,25 @@ impl Node {
         key == "kafka" || key.is_empty() && self.get("kafka").is_none()
     }
 
+    /// Whether the Compose service called `key` may be a broker.
+    fn may_be_broker(&self, key: &str) -> bool {
+        let is_kafka = |name: &str| name.contains("kafka") || name.contains("broker");
+        if is_kafka(key) {
+            return true;
+        }
+        match self.text_at("image") {
+            Some(image) => is_kafka(image),
+            None => self.get("build").is_none(),
+        }
+    }
+
     fn text_at(&self, key: &str) -> Option<&str> {
         self.get(key)?.text()
     }
 
+    /// Returns the elements of the list under `key`; none if there is no such list.
     fn elements(&self, key: &str) -> impl Iterator<Item = &Node> {
-        let elements = match self.get(key).map(|it| &it.value) {
+        let elements = match self.get(key).map(|node| &node.value) {
             Some(Value::List(elements)) => &elements[..],
             _ => &[],
         };
@@ -238,11 +274,11 @@ impl Node {
     /// Reads `config`, and the keys of a Strimzi connector that stand for settings. Adds a prefix to the names.
     fn config(&self, prefix: &str) -> Vec<Entry> {
         let mut nodes = Vec::new();
-        if let Some(Value::Mapping(config)) = self.get("config").map(|it| &it.value) {
+        if let Some(Value::Mapping(config)) = self.get("config").map(|node| &node.value) {
             nodes.extend(config.iter().map(|(name, node)| (name.as_str(), &**node)));
         }
-        nodes.extend(self.get("class").map(|it| ("connector.class", it)));
-        nodes.extend(self.get("tasksMax").map(|it| (TASKS_MAX, it)));
+        nodes.extend(self.get("class").map(|node| ("connector.class", node)));
+        nodes.extend(self.get("tasksMax").map(|node| (TASKS_MAX, node)));
         let entry = |(name, node): (_, &Node)| {
             node.entry(&format!("{prefix}{name}"), node.text().unwrap_or_default())
         };
@@ -266,6 +302,7 @@ impl Node {
         let name = spec
             .text_at("topicName")
             .or_else(|| self.get("metadata").unwrap_or(self).text_at("name"));
+
         let get = |key, default| spec.get(key).or_else(|| defaults?.get(default));
         let factor = get("replicationFactor", "replicationFactor");
         let nodes = [
@@ -285,19 +322,28 @@ impl Node {
     fn as_pool(&self, key: &str) -> Option<Pool> {
         let (size, is_combined) = if self.text_at("kind") == Some("KafkaNodePool") {
             let spec = self.get("spec")?;
-            let has_role = |role| spec.elements("roles").any(|it| it.text() == Some(role));
-            (
-                spec.get("replicas").filter(|_| has_role("controller"))?,
-                has_role("broker"),
-            )
+            let has_role = |role| {
+                spec.elements("roles")
+                    .any(|listed| listed.text() == Some(role))
+            };
+            if !has_role("controller") {
+                return None;
+            }
+            (spec.get("replicas")?, has_role("broker"))
         } else {
-            let nodes = self.get("controller").filter(|_| self.is_chart(key))?;
+            if !self.is_chart(key) {
+                return None;
+            }
+            let nodes = self.get("controller")?;
             (
                 nodes.get("replicaCount")?,
                 nodes.text_at("controllerOnly") != Some("true"),
             )
         };
-        let name = self.get("metadata").and_then(|it| it.text_at("name"));
+
+        let name = self
+            .get("metadata")
+            .and_then(|metadata| metadata.text_at("name"));
         let pool = Pool {
             name: name.unwrap_or_default().to_owned(),
             size: size.text()?.parse().ok(),
@@ -310,7 +356,8 @@ impl Node {
     /// Reads each `--override NAME=VALUE` of a command, unless it only passes on a `KAFKA_*` variable.
     fn overrides(&self, command: &str) -> Vec<Entry> {
         let arguments = command.split("--override").skip(1);
-        let pairs = arguments.filter_map(|it| it.split_whitespace().next()?.split_once('='));
+        let pairs =
+            arguments.filter_map(|argument| argument.split_whitespace().next()?.split_once('='));
         pairs
             .filter(|(_, value)| !value.contains("KAFKA_"))
             .map(|(name, value)| self.entry(name.trim_matches(QUOTES), value.trim_matches(QUOTES)))
@@ -321,25 +368,29 @@ impl Node {
     fn has_zookeeper(&self) -> Option<bool> {
         if self.text_at("kind") == Some("Kafka") {
             let spec = self.get("spec")?;
-            // A whole resource has listeners. A patch may leave out ZooKeeper, too.
-            let is_whole = spec
-                .get("kafka")
-                .and_then(|it| it.get("listeners"))
-                .is_some();
-            return spec
-                .get("zookeeper")
-                .map(|_| true)
-                .or(is_whole.then_some(false));
+            if spec.get("zookeeper").is_some() {
+                return Some(true);
+            }
+            // Only a whole resource, which has listeners, implies KRaft. A patch may just leave out ZooKeeper.
+            let is_whole = spec.descendant("kafka.listeners").is_some();
+            return if is_whole { Some(false) } else { None };
         }
+
         // Helm gives a subchart only the values below its name.
-        let decides = |it: &&Node| it.get("kraft").or(it.get("zookeeper")).is_some();
+        let decides = |node: &&Node| node.get("kraft").or(node.get("zookeeper")).is_some();
         let chart = self.get("kafka").filter(decides).unwrap_or(self);
-        let is_enabled = |key| chart.get(key).and_then(|it| it.text_at("enabled")) == Some("true");
-        is_enabled("zookeeper")
-            .then_some(true)
-            .or(is_enabled("kraft").then_some(false))
+        let is_enabled =
+            |key| chart.get(key).and_then(|node| node.text_at("enabled")) == Some("true");
+        if is_enabled("zookeeper") {
+            Some(true)
+        } else if is_enabled("kraft") {
+            Some(false)
+        } else {
+            None
+        }
     }
 
+    /// Returns an entry on the line of this node.
     fn entry(&self, name: &str, value: &str) -> Entry {
         Entry {
             name: name.trim().to_owned(),
@@ -353,9 +404,12 @@ impl Node {
 
 /// Pairs keys with values. The key `<<` merges other mappings, whose values yield to earlier ones.
 fn mapping(children: &[Rc<Node>]) -> BTreeMap<String, Rc<Node>> {
-    let pairs = children.as_chunks::<2>().0.iter();
-    let pairs = pairs.filter_map(|[key, value]| Some((key.text()?.to_owned(), value.clone())));
+    let (pairs, _) = children.as_chunks::<2>();
+    let pairs = pairs
+        .iter()
+        .filter_map(|[key, value]| Some((key.text()?.to_owned(), value.clone())));
     let mut entries: BTreeMap<String, Rc<Node>> = pairs.collect();
+
     let Some(merged) = entries.remove("<<") else {
         return entries;
     };
@@ -385,14 +439,40 @@ fn chart_setting(key: &str) -> Option<String> {
     is_setting(&name).then_some(name)
 }
 
+/// Whether the name of a key says that it holds settings, as `extraConfig` and `server.properties` do.
+fn is_for_settings(key: &str) -> bool {
+    let key = key.to_lowercase();
+    key.contains("config") || key.ends_with("properties")
+}
+
+/// Returns an entry for each scalar in the mapping under `key`.
+fn scalar_entries(children: &BTreeMap<String, Rc<Node>>, key: &str) -> Vec<Entry> {
+    // A chart converts its own keys, but Kafka gets those of `config` as they are.
+    let converts_names = !is_for_settings(key);
+    let mut entries = Vec::new();
+    for (name, child) in children {
+        let Some(value) = child.text() else { continue };
+        let converted = if converts_names && !value.is_empty() {
+            chart_setting(name)
+        } else {
+            None
+        };
+        entries.push(child.entry(converted.as_ref().unwrap_or(name), value));
+    }
+    entries
+}
+
 impl Found {
     /// Reads a `KafkaMirrorMaker2` of API version v1beta2 or v1. The target's `config` is the worker's.
     /// A source's gets the prefix `source.cluster.`, which only passes on addresses and security settings.
     fn visit_mirror_maker(&mut self, spec: &Node) {
-        let is_target = |it: &&Node| it.text_at("alias") == spec.text_at("connectCluster");
+        let is_target =
+            |cluster: &&Node| cluster.text_at("alias") == spec.text_at("connectCluster");
         let (mut targets, mut sources): (Vec<_>, Vec<_>) =
             spec.elements("clusters").partition(is_target);
         targets.extend(spec.get("target"));
+
+        // Write each mirror as a flow `SOURCE->INDEX`, as in MirrorMaker's own file.
         let mut entries = Vec::new();
         for (index, mirror) in spec.elements("mirrors").enumerate() {
             sources.extend(mirror.get("source"));
@@ -400,26 +480,33 @@ impl Found {
                 let alias = mirror
                     .text_at("sourceCluster")
                     .or_else(|| mirror.get("source")?.text_at("alias"));
-                let flow = format!(
-                    "{:.249}->{index}.",
-                    alias.unwrap_or("source").replace('.', "-")
-                );
+                let alias = alias.unwrap_or("source").replace('.', "-");
+                let flow = format!("{alias:.ALIAS_CHARS_MAX$}->{index}.");
                 entries.push(connector.entry(&format!("{flow}enabled"), "true"));
                 entries.extend(connector.config(&flow));
             }
         }
-        entries.extend(sources.iter().flat_map(|it| it.config("source.cluster.")));
+
+        entries.extend(
+            sources
+                .iter()
+                .flat_map(|source| source.config("source.cluster.")),
+        );
         self.connect.push((Reader::MirrorMaker, entries));
-        self.connect
-            .extend(targets.iter().map(|it| (Reader::Worker, it.config(""))));
+        self.connect.extend(
+            targets
+                .iter()
+                .map(|target| (Reader::Worker, target.config(""))),
+        );
     }
 
     /// Searches the value of `key`. `prefix` is `producer.` or `consumer.` below a key of that name.
     fn visit(&mut self, node: &Node, key: &str, prefix: &str, path: PathId) {
+        // A Kubernetes resource is identified by its kind and name, wherever it is in the file.
         let resource =
             ["kind", "metadata.namespace", "metadata.name"].map(|key| node.descendant(key)?.text());
         let path = if node.get("metadata").is_some() {
-            child_path(0, resource)
+            child_path(ROOT_PATH, resource)
         } else {
             path
         };
@@ -492,7 +579,7 @@ impl Found {
             has_kafka_tag: false,
             is_named_kafka: is_broker_image(key),
             is_chart: node.is_chart(key),
-            is_service: path == child_path(child_path(0, "services"), key),
+            is_service: path == child_path(child_path(ROOT_PATH, "services"), key),
             has_settings,
             has_broker_role,
             files: [self.file.clone()].into(),
@@ -520,104 +607,140 @@ impl Found {
         })
     }
 
+    /// Collects the settings in a node and below it. The arguments are those of [`Found::visit`].
     fn visit_value(&mut self, node: &Node, key: &str, prefix: &str, path: PathId) {
         // Compose and Kubernetes merge lists of variables by name. An empty document replaces nothing.
         if !matches!(node.value, Value::Mapping(_)) && !matches!(key, "environment" | "env" | "") {
             self.replaced_whole.insert(path);
         }
 
-        let lower_key = key.to_lowercase();
-        let is_for_settings = lower_key.contains("config") || lower_key.ends_with("properties");
-        let mut entries = match &node.value {
-            Value::Null => Vec::new(),
-            Value::Text(text) if is_for_settings => java::entries(text, node.line),
-            Value::Text(text) => node.overrides(text),
+        match &node.value {
+            Value::Null => {}
+            Value::Text(text) if is_for_settings(key) => {
+                self.add_section(java::entries(text, node.line), key, prefix, path);
+            }
+            Value::Text(text) => self.add_section(node.overrides(text), key, prefix, path),
             Value::List(elements) => {
                 for (index, element) in elements.iter().enumerate() {
+                    // An element is identified by its name, or else by its index.
                     let step = element.text_at("name").ok_or(index);
                     self.visit(element, "", prefix, child_path(path, step));
                 }
-                elements.iter().filter_map(|it| it.as_entry()).collect()
+                let entries = elements.iter().filter_map(|element| element.as_entry());
+                self.add_section(entries.collect(), key, prefix, path);
             }
-            Value::Mapping(children) => {
-                let kind = node.text_at("kind").unwrap_or_default();
-                if kind == "KafkaTopic" {
-                    return self.topics.push(node.as_topic(None));
-                }
-                if let Some(chart) = node.get("provisioning")
-                    && chart.text_at("enabled") != Some("false")
-                {
-                    self.topics
-                        .extend(chart.elements("topics").map(|it| it.as_topic(Some(chart))));
-                }
-                match (kind, node.get("spec")) {
-                    ("Secret", _) => return,
-                    ("KafkaConnect", Some(spec)) => {
-                        return self.connect.push((Reader::Worker, spec.config("")));
-                    }
-                    ("KafkaConnector", Some(spec)) => {
-                        return self.connect.push((Reader::Connector, spec.config("")));
-                    }
-                    ("KafkaMirrorMaker2", Some(spec)) => return self.visit_mirror_maker(spec),
-                    _ => {}
-                }
+            Value::Mapping(children) => self.visit_mapping(node, children, key, prefix, path),
+        }
+    }
+
+    /// Reads a mapping as a resource of a known `kind`, or else searches its `children`.
+    fn visit_mapping(
+        &mut self,
+        node: &Node,
+        children: &BTreeMap<String, Rc<Node>>,
+        key: &str,
+        prefix: &str,
+        path: PathId,
+    ) {
+        let kind = node.text_at("kind").unwrap_or_default();
+        if kind == "KafkaTopic" {
+            self.topics.push(node.as_topic(None));
+            return;
+        }
+        if let Some(chart) = node.get("provisioning")
+            && chart.text_at("enabled") != Some("false")
+        {
+            for topic in chart.elements("topics") {
+                self.topics.push(topic.as_topic(Some(chart)));
+            }
+        }
+
+        match (kind, node.get("spec")) {
+            ("Secret", _) => {}
+            ("KafkaConnect", Some(spec)) => self.connect.push((Reader::Worker, spec.config(""))),
+            ("KafkaConnector", Some(spec)) => {
+                self.connect.push((Reader::Connector, spec.config("")))
+            }
+            ("KafkaMirrorMaker2", Some(spec)) => self.visit_mirror_maker(spec),
+            _ => {
                 self.has_zookeeper = self.has_zookeeper.or(node.has_zookeeper());
                 self.pools.extend(node.as_pool(key));
-                let is_kafka = |name: &str| name.contains("kafka") || name.contains("broker");
-                let may_be_broker = is_kafka(key)
-                    || node
-                        .text_at("image")
-                        .map_or(!children.contains_key("build"), is_kafka);
-                self.has_env_file |= may_be_broker && children.contains_key("env_file");
-                for (name, child) in children {
-                    // In Compose, `null` takes the value from the shell.
-                    if matches!(child.value, Value::Null) && key != "environment" {
-                        let name = chart_setting(name)
-                            .filter(|_| !is_for_settings)
-                            .unwrap_or_else(|| name.clone());
-                        self.nulls.insert((path, format!("{prefix}{name}")));
-                    }
-                }
-                for (key, child) in children {
-                    let had_zookeeper = self.has_zookeeper;
-                    let path = child_path(path, key);
-                    match key.as_str() {
-                        // Compose ignores `x-` keys. They hold anchors, which services may override.
-                        key if key.starts_with("x-") || SKIPPED_KEYS.contains(&key) => {}
-                        "producer" => self.visit(child, key, "producer.", path),
-                        "consumer" => self.visit(child, key, "consumer.", path),
-                        _ => self.visit(child, key, prefix, path),
-                    }
-                    // A chart beside Kafka's may have its own ZooKeeper.
-                    if key != "kafka" && children.contains_key("kafka") {
-                        self.has_zookeeper = had_zookeeper;
-                    }
-                }
-                let entry = |(name, child): (&String, &Rc<Node>)| {
-                    let value = child.text()?;
-                    // A chart converts its own keys, but Kafka gets those of `config` as they are.
-                    let converted =
-                        chart_setting(name).filter(|_| !is_for_settings && !value.is_empty());
-                    Some(child.entry(converted.as_ref().unwrap_or(name), value))
-                };
-                children.iter().filter_map(entry).collect()
+                self.has_env_file |= node.may_be_broker(key) && children.contains_key("env_file");
+
+                self.add_nulls(children, key, prefix, path);
+                self.visit_children(children, prefix, path);
+                self.add_section(scalar_entries(children, key), key, prefix, path);
             }
-        };
-        // Elsewhere a single word means something else, such as `retries` of a health check.
-        let takes_words = is_for_settings || matches!(key, "producer" | "consumer");
+        }
+    }
+
+    /// Records the names whose value is `null` in the mapping under `key`. They remove settings of earlier files.
+    fn add_nulls(
+        &mut self,
+        children: &BTreeMap<String, Rc<Node>>,
+        key: &str,
+        prefix: &str,
+        path: PathId,
+    ) {
+        // In Compose, `null` takes the value from the shell.
+        if key == "environment" {
+            return;
+        }
+
+        let converts_names = !is_for_settings(key);
+        for (name, child) in children {
+            if matches!(child.value, Value::Null) {
+                let name = match chart_setting(name) {
+                    Some(setting) if converts_names => setting,
+                    _ => name.clone(),
+                };
+                self.nulls.insert((path, format!("{prefix}{name}")));
+            }
+        }
+    }
+
+    fn visit_children(
+        &mut self,
+        children: &BTreeMap<String, Rc<Node>>,
+        prefix: &str,
+        path: PathId,
+    ) {
+        for (key, child) in children {
+            let had_zookeeper = self.has_zookeeper;
+            let path = child_path(path, key);
+            match key.as_str() {
+                // Compose ignores `x-` keys. They hold anchors, which services may override.
+                key if key.starts_with("x-") || SKIPPED_KEYS.contains(&key) => {}
+                "producer" => self.visit(child, key, "producer.", path),
+                "consumer" => self.visit(child, key, "consumer.", path),
+                _ => self.visit(child, key, prefix, path),
+            }
+
+            // A chart beside Kafka's may have its own ZooKeeper.
+            if key != "kafka" && children.contains_key("kafka") {
+                self.has_zookeeper = had_zookeeper;
+            }
+        }
+    }
+
+    /// Stores those entries under `key` that may be settings as one section.
+    fn add_section(&mut self, mut entries: Vec<Entry>, key: &str, prefix: &str, path: PathId) {
+        // Under other keys a single word means something else, such as `retries` of a health check.
+        let takes_words = is_for_settings(key) || matches!(key, "producer" | "consumer");
         let has_setting = entries
             .iter()
-            .any(|it| it.name.contains('.') && is_setting(&it.name));
+            .any(|entry| entry.name.contains('.') && is_setting(&entry.name));
         entries.retain(|Entry { name, .. }| {
             takes_words
                 || name.contains('.')
                 || name.starts_with("KAFKA_")
                 || has_setting && is_setting(name)
         });
+
         entries.sort_by_key(|entry| entry.line);
         for entry in entries
             .iter_mut()
-            .filter(|it| !it.name.starts_with("KAFKA_"))
+            .filter(|entry| !entry.name.starts_with("KAFKA_"))
         {
             entry.name.insert_str(0, prefix);
         }

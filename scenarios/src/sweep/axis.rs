@@ -1,10 +1,14 @@
 //! One varied key with its values: `KEY=V1,V2,FIRST..LAST/COUNT`.
+//!
+//! Each value has two forms: a text for `--set`, and a text for the axis's *column* in tables of results.
+//! For example, `link.follower.latency=500us,1ms..3ms/3` has the column `link.follower.latency_ms`, with the
+//! values 0.5, 1, 2 and 3.
 
 use std::collections::HashSet;
 use std::str::FromStr;
 
 use super::quantity::Quantity;
-use super::range::{self, RangeError, VALUES_MAX};
+use super::range::{self, RangeError, Scale, VALUES_MAX};
 use crate::suggest::excerpt;
 
 /// A key and the values that it takes in a sweep.
@@ -90,26 +94,19 @@ impl FromStr for Axis {
         if key.is_empty() {
             return Err(refuse("names no key"));
         }
+
         let mut values = parse_values(key, list).map_err(VaryError)?;
-        let all = |fits: fn(&Quantity) -> bool| values.iter().all(|value| fits(&value.quantity));
-        let is_whole = all(|quantity| matches!(quantity, Quantity::Whole(_)));
-        let is_size = all(|quantity| matches!(quantity, Quantity::Bytes(_) | Quantity::Whole(_)));
-        let unit = if all(|quantity| matches!(quantity, Quantity::Nanos(_))) {
-            Some("ms")
-        } else if is_size && (key.ends_with(".bytes") || !is_whole) {
-            Some("bytes")
-        } else {
-            all(|quantity| matches!(quantity, Quantity::PerSecond(_))).then_some("per_s")
-        };
-        if unit.is_none()
-            && !all(|quantity| matches!(quantity, Quantity::Whole(_) | Quantity::Real(_)))
-        {
+        let unit = common_unit(key, &values);
+        let is_plain_number =
+            |value: &AxisValue| matches!(value.quantity, Quantity::Whole(_) | Quantity::Real(_));
+        if unit.is_none() && !values.iter().all(is_plain_number) {
             // Values without a common unit are texts in a table.
             for value in &mut values {
                 value.column_text.clone_from(&value.text);
                 value.quantity = Quantity::Text;
             }
         }
+
         let column = match unit {
             Some(unit) if !key.ends_with(&format!(".{unit}")) => format!("{key}_{unit}"),
             _ => key.to_owned(),
@@ -124,15 +121,34 @@ impl FromStr for Axis {
     }
 }
 
+/// Returns the unit that all values share. Integers are bytes if the key or another value says so.
+fn common_unit(key: &str, values: &[AxisValue]) -> Option<&'static str> {
+    let all = |fits: fn(&Quantity) -> bool| values.iter().all(|value| fits(&value.quantity));
+    let is_whole = all(|quantity| matches!(quantity, Quantity::Whole(_)));
+    let is_size = all(|quantity| matches!(quantity, Quantity::Bytes(_) | Quantity::Whole(_)));
+
+    if all(|quantity| matches!(quantity, Quantity::Nanos(_))) {
+        Some("ms")
+    } else if is_size && (key.ends_with(".bytes") || !is_whole) {
+        Some("bytes")
+    } else if all(|quantity| matches!(quantity, Quantity::PerSecond(_))) {
+        Some("per_s")
+    } else {
+        None
+    }
+}
+
+/// Parses the list after `KEY=`. Refuses a duplicate even in another spelling, such as `1s` and `1000ms`.
 fn parse_values(key: &str, list: &str) -> Result<Vec<AxisValue>, String> {
     let mut values = Vec::new();
     let mut seen = HashSet::new();
-    for item in split(list).into_iter().map(str::trim) {
-        if item.is_empty() {
+    for element in split(list).into_iter().map(str::trim) {
+        if element.is_empty() {
             return Err(format!("{key} has an empty value"));
         }
-        let range_error = |reason| format!("{key}: the range \"{}\" {reason}", excerpt(item));
-        for (text, quantity) in expand(key, item).map_err(range_error)? {
+
+        let range_error = |reason| format!("{key}: the range \"{}\" {reason}", excerpt(element));
+        for (text, quantity) in expand(key, element).map_err(range_error)? {
             if values.len() == VALUES_MAX {
                 return Err(format!("{key} has more than {VALUES_MAX} values"));
             }
@@ -150,34 +166,36 @@ fn parse_values(key: &str, list: &str) -> Result<Vec<AxisValue>, String> {
     Ok(values)
 }
 
-/// Returns the value of one list item, or all values if the item is a range. Each comes as text for
+/// Returns the value of one list element, or all values if it is a range. Each comes as text for
 /// `--set` and in parsed form.
-fn expand(key: &str, item: &str) -> Result<Vec<(String, Quantity)>, RangeError> {
-    let Some((first, rest)) = item
-        .split_once("..")
-        .filter(|_| !item.starts_with(['{', '[', '"', '\'']))
-    else {
-        return Ok(vec![(item.to_owned(), Quantity::of(key, item))]);
+fn expand(key: &str, element: &str) -> Result<Vec<(String, Quantity)>, RangeError> {
+    // Two dots within a TOML table, array or string make no range.
+    let is_enclosed = element.starts_with(['{', '[', '"', '\'']);
+    let (first, rest) = match element.split_once("..") {
+        Some(parts) if !is_enclosed => parts,
+        _ => return Ok(vec![(element.to_owned(), Quantity::of(key, element))]),
     };
+
     // The slash of a rate, `1000/s`, does not end the value.
-    let slash = rest.find('/').ok_or(RangeError::NoCount)?;
-    let (last, options) = rest.split_at(if rest[slash..].starts_with("/s/") {
-        slash + 2
-    } else {
-        slash
-    });
+    let mut last_end = rest.find('/').ok_or(RangeError::NoCount)?;
+    if rest[last_end..].starts_with("/s/") {
+        last_end += "/s".len();
+    }
+    let (last, options) = rest.split_at(last_end);
+
     let options: Vec<&str> = options[1..].split('/').map(str::trim).collect();
     let count = options[0].parse().map_err(|_| RangeError::NoCount)?;
-    let logarithmic = match options[1..] {
-        [] => false,
-        ["log"] => true,
+    let scale = match options[1..] {
+        [] => Scale::Linear,
+        ["log"] => Scale::Logarithmic,
         _ => return Err(RangeError::UnknownScale),
     };
+
     let values = range::values(
         Quantity::of(key, first.trim()),
         Quantity::of(key, last.trim()),
         count,
-        logarithmic,
+        scale,
     )?;
     Ok(values
         .into_iter()

@@ -1,4 +1,6 @@
-//! The axes of a sweep. A cell is one value of each axis.
+//! The axes of a sweep, which runs a scenario with every combination of some values.
+//!
+//! An *axis* is one varied key with its values. A *cell* is one value of each axis.
 
 mod axis;
 mod quantity;

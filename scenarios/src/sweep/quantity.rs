@@ -1,10 +1,15 @@
 //! A value of an axis, parsed as a number with a unit.
+//!
+//! An *axis* is a key that a sweep varies. Its values must be numbers to fill a range, or to share a unit in a table.
 
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::summary::MetricValue;
 
 use crate::file::{Rate, parse_size};
 
+const NANOS_PER_MILLI: u64 = 1_000_000;
+
+/// A value with the type that its spelling implies: `5s` is a duration, and `64KiB` is a size.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) enum Quantity {
     /// A duration in nanoseconds. The offset of a clock may be negative.
@@ -25,20 +30,24 @@ impl Quantity {
     /// Parses a value of `key`. Without a unit, Kafka's settings that end in `.ms` are in milliseconds.
     pub(crate) fn of(key: &str, text: &str) -> Quantity {
         if let Ok(whole) = text.parse::<i64>() {
-            let millis = u64::try_from(whole).ok().filter(|_| key.ends_with(".ms"));
-            return match millis.and_then(|millis| millis.checked_mul(1_000_000)) {
-                Some(nanos) => Quantity::Nanos(nanos.into()),
-                None => Quantity::Whole(whole),
-            };
+            if key.ends_with(".ms")
+                && let Ok(millis) = u64::try_from(whole)
+                && let Some(nanos) = millis.checked_mul(NANOS_PER_MILLI)
+            {
+                return Quantity::Nanos(nanos.into());
+            }
+            return Quantity::Whole(whole);
         }
+
+        // Rust also parses words such as `inf` and `nan` as numbers.
         let starts_plain = text.starts_with(|c: char| c.is_ascii_digit() || c == '-' || c == '+');
-        if let Some(real) = text
-            .parse::<f64>()
-            .ok()
-            .filter(|real| real.is_finite() && starts_plain)
+        if let Ok(real) = text.parse::<f64>()
+            && real.is_finite()
+            && starts_plain
         {
             return Quantity::Real(real);
         }
+
         if let Some(rate) = Rate::parse_events(text) {
             return Quantity::PerSecond(rate);
         }
@@ -46,13 +55,15 @@ impl Quantity {
         if let Ok(duration) = digits.parse::<SimDuration>() {
             return Quantity::Nanos(sign * i128::from(duration.as_nanos()));
         }
+
+        // A bandwidth such as `10MiB/s` counts as a size.
         parse_size(text.strip_suffix("/s").unwrap_or(text)).map_or(Quantity::Text, Quantity::Bytes)
     }
 
     /// Returns the number, with durations in milliseconds; `None` for a text.
     pub(crate) fn number(self) -> Option<f64> {
         match self {
-            Quantity::Nanos(nanos) => Some(nanos as f64 / 1e6),
+            Quantity::Nanos(nanos) => Some(nanos as f64 / NANOS_PER_MILLI as f64),
             Quantity::Bytes(whole) | Quantity::Whole(whole) => Some(whole as f64),
             Quantity::Real(real) | Quantity::PerSecond(real) => Some(real),
             Quantity::Text => None,
@@ -92,7 +103,7 @@ impl Quantity {
     }
 }
 
-/// Formats a duration as its sign and its `length`.
+/// Formats a duration that may be negative. `length` formats its absolute value.
 fn signed<T: std::fmt::Display>(nanos: i128, length: fn(u64) -> T) -> String {
     let sign = if nanos < 0 { "-" } else { "" };
     format!("{sign}{}", length(nanos.unsigned_abs() as u64))

@@ -1,5 +1,8 @@
 //! Typed expressions over named quantities. ISR rules, invariants and expectations are written in them.
 //!
+//! A *quantity* is a named input, such as `leo` in `leo - offset > 100`. Each has a [`Unit`], so that the loader
+//! can refuse mistakes such as comparing an offset with a duration.
+//!
 //! Every value is an `i64`. A condition is 0 or 1, and a time is in the unit of the clock. The
 //! scenario loader parses the text and checks the units.
 
@@ -31,10 +34,10 @@ pub enum Unit {
 
 /// A value that an expression can read.
 pub trait Quantity: Copy {
-    /// The unit of its times, in nanoseconds.
+    /// The unit of quantities that are times, in nanoseconds. The default is one millisecond.
     const TICK_NS: u64 = 1_000_000;
 
-    /// Returns its type, which decides the operators that accept it.
+    /// Returns the quantity's type, which decides the operators that accept it.
     fn unit(self) -> Unit;
 }
 
@@ -99,23 +102,30 @@ impl Operator {
     pub fn unit(self, left: Unit, right: Unit) -> Option<Unit> {
         use Operator::*;
         use Unit::{Condition, Number, Offset, Records};
-        let is_same = left == right;
+
+        let units_match = left == right;
         match (self, left, right) {
+            // Conditions combine only with each other.
             (And | Or | Equal | NotEqual, Condition, Condition) => Some(Condition),
             (And | Or, ..) | (_, Condition, _) | (_, _, Condition) => None,
             (Equal | NotEqual | Less | AtMost | Greater | AtLeast, ..) => {
-                is_same.then_some(Condition)
+                units_match.then_some(Condition)
             }
+
+            // Offsets are positions, and records are the distances between them.
             (Subtract, Offset, Offset) => Some(Records),
             (Add | Subtract, Offset, Records) | (Add, Records, Offset) => Some(Offset),
             (Add | Multiply | Divide, Offset, _) | (Multiply, _, Offset) => None,
-            (Add | Subtract | Min | Max, ..) => is_same.then_some(left),
+
+            // Other values need equal units, or a plain number to scale by.
+            (Add | Subtract | Min | Max, ..) => units_match.then_some(left),
             (Multiply | Divide, unit, Number) | (Multiply, Number, unit) => Some(unit),
             (Multiply | Divide, ..) => None,
         }
     }
 
-    /// Arithmetic saturates. A division rounds towards zero, and gives 0 for a divisor of 0.
+    /// Computes `left operator right`. Arithmetic saturates. A division rounds towards zero, and gives 0 for a
+    /// divisor of 0.
     #[inline]
     pub fn apply(self, left: i64, right: i64) -> i64 {
         match self {
@@ -151,7 +161,7 @@ pub enum Expression<Q> {
 }
 
 impl<Q: Quantity> Expression<Q> {
-    /// Returns its value. `value_of` gives the value of a quantity.
+    /// Returns the expression's value. `value_of` gives the value of a quantity.
     #[inline]
     pub fn evaluate(&self, value_of: &impl Fn(Q) -> i64) -> i64 {
         match self {
@@ -161,6 +171,7 @@ impl<Q: Quantity> Expression<Q> {
             Expression::Binary(operator, operands) => {
                 let [left, right] = &**operands;
                 match (operator, left.evaluate(value_of)) {
+                    // `&&` and `||` skip their right operand if the left one decides.
                     (Operator::And, 0) => 0,
                     (Operator::Or, 1) => 1,
                     (_, left) => operator.apply(left, right.evaluate(value_of)),
@@ -182,7 +193,8 @@ impl<Q: Quantity> Expression<Q> {
             Expression::Quantity(quantity) => Some(quantity.unit()),
             Expression::Not(operand) => operand.unit().filter(|&unit| unit == Unit::Condition),
             Expression::Binary(operator, operands) => {
-                operator.unit(operands[0].unit()?, operands[1].unit()?)
+                let [left, right] = &**operands;
+                operator.unit(left.unit()?, right.unit()?)
             }
         }
     }
@@ -201,7 +213,7 @@ impl<Q: Quantity> Expression<Q> {
         })
     }
 
-    /// Returns the quantities that it reads, with repetitions.
+    /// Returns the quantities that the expression reads, with repetitions.
     pub fn quantities(&self) -> impl Iterator<Item = Q> {
         self.parts().filter_map(|part| match part {
             Expression::Quantity(quantity) => Some(*quantity),

@@ -1,4 +1,7 @@
 //! The leader's state for one follower.
+//!
+//! A leader learns about a follower only from its fetches. The rules in [`crate::membership`] turn each
+//! [`FetchObservation`] into a new [`FollowerState`], and decide from that state who is in the ISR.
 
 use super::types::{Offset, TimeMs, UNKNOWN_OFFSET};
 
@@ -55,13 +58,14 @@ impl FollowerState {
 /// sets both to the current time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct FollowerTimers {
-    /// When it joined or left the committed ISR.
+    /// When the follower last joined or left the committed ISR.
     pub isr_changed: TimeMs,
     /// When the rule last restarted its timer.
     pub restarted: TimeMs,
 }
 
 impl FollowerTimers {
+    /// Returns timers that both start at `now`.
     pub(crate) fn started(now: TimeMs) -> Self {
         FollowerTimers {
             isr_changed: now,
@@ -73,6 +77,7 @@ impl FollowerTimers {
 /// A fetch and the leader's offsets at its arrival.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct FetchObservation {
+    /// The fetch offset: the first offset that the follower lacks.
     pub offset: Offset,
     /// The leader's log end offset before the read.
     pub leader_leo: Offset,

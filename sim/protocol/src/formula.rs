@@ -1,5 +1,9 @@
 //! The formulas that compute the lag of a mirror or share group, and their inputs.
 //!
+//! A *reader* is a mirror or a share group. Its *lag* estimates how many records it still has to process.
+//! The *LRO* is a mirror's last replicated offset. For example, if the source ends at offset 10 and the LRO is 6,
+//! the records 7, 8 and 9 are left. `end_offset - lro - 1` reports 3, and `end_offset - lro` one too many.
+//!
 //! [`properties::lag`](crate::properties::lag) defines what a lag should be.
 
 use std::sync::Arc;
@@ -139,38 +143,42 @@ impl ShareFormula {
 /// A formula of the user. It gets the inputs of the [recommended](Formula::recommended) formula.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct OwnFormula {
-    /// Its name in results. No built-in formula has it.
+    /// The name in results. It differs from the name of every built-in formula.
     pub name: String,
     /// The expression as the user wrote it, on one line.
     pub text: String,
-    /// Its value is a number of records.
+    /// The parsed expression, whose value is a number of records.
     pub expression: Expression<LagInput>,
 }
 
 impl OwnFormula {
     /// Whether this kind of reader has every input that the formula reads.
     pub fn fits(&self, kind: ReaderKind) -> bool {
-        let mut read = self.expression.quantities();
-        read.all(|input| kind.inputs().contains(&input))
+        self.expression
+            .quantities()
+            .all(|input| kind.inputs().contains(&input))
     }
 
     /// Returns the lag in records; `None` if an input that it reads is unknown. Arithmetic saturates.
     pub fn evaluate(&self, inputs: LagInputs) -> Option<i64> {
-        let mut read = self.expression.quantities();
+        let is_known = |input| inputs.get(input).is_some();
+        if !self.expression.quantities().all(is_known) {
+            return None;
+        }
+
         let value_of = |input| inputs.get(input).unwrap_or_default();
-        read.all(|input| inputs.get(input).is_some())
-            .then(|| self.expression.evaluate(&value_of))
+        Some(self.expression.evaluate(&value_of))
     }
 }
 
 /// A way to compute a lag. It is serialised as its name.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Formula {
-    /// Built in, for mirrors.
+    /// A built-in formula for mirrors.
     Mirror(MirrorFormula),
-    /// Built in, for share groups.
+    /// A built-in formula for share groups.
     Share(ShareFormula),
-    /// From `--rule` or a `[[rule]]` table.
+    /// A user's formula, from `--rule` or a `[[rule]]` table.
     Own(Arc<OwnFormula>),
 }
 
@@ -181,12 +189,8 @@ impl Formula {
             ReaderKind::Mirror => MirrorFormula::ALL.map(Self::Mirror).to_vec(),
             ReaderKind::ShareGroup => ShareFormula::ALL.map(Self::Share).to_vec(),
         };
-        all.extend(
-            own.iter()
-                .filter(|it| it.fits(kind))
-                .cloned()
-                .map(Self::Own),
-        );
+        let fitting = own.iter().filter(|formula| formula.fits(kind));
+        all.extend(fitting.cloned().map(Self::Own));
         all
     }
 
@@ -210,12 +214,12 @@ impl Formula {
         ReaderKind::ALL.map(Self::recommended).contains(self)
     }
 
-    /// Whether the user wrote it.
+    /// Whether the user wrote this formula.
     pub fn is_own(&self) -> bool {
         matches!(self, Self::Own(_))
     }
 
-    /// Returns its name in scenarios and reports.
+    /// Returns the formula's name in scenarios and reports.
     pub fn name(&self) -> &str {
         match self {
             Self::Mirror(formula) => formula.name(),
@@ -238,7 +242,7 @@ impl Formula {
         }
     }
 
-    /// Says in one sentence where it comes from, and how it reads its inputs.
+    /// Says in one sentence where the formula comes from, and how it reads its inputs.
     pub fn about(&self) -> &'static str {
         use MirrorFormula::*;
         match self {

@@ -1,4 +1,4 @@
-//! The offsets of a replica's log.
+//! The two offsets of a replica's log, and how a follower moves them when it appends or truncates.
 
 use super::types::Offset;
 
@@ -7,7 +7,7 @@ use super::types::Offset;
 pub struct LogOffsets {
     /// Next offset to be written, which is also the next offset to be fetched.
     pub log_end_offset: Offset,
-    /// A follower takes it from the leader's fetch responses.
+    /// The first offset that is not known to be committed. A follower takes it from the leader's fetch responses.
     pub high_watermark: Offset,
 }
 

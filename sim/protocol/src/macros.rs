@@ -4,6 +4,15 @@
 /// serde and the JSON Schema use the same names.
 ///
 /// The literal after the enum's name describes it in errors. A variant can have aliases after `|`.
+///
+/// ```text
+/// named_enum! {
+///     pub enum Acks: "value of acks" {
+///         Leader = "1",
+///         All = "all" | "-1",
+///     }
+/// }
+/// ```
 #[macro_export]
 macro_rules! named_enum {
     ($(#[$meta:meta])* pub enum $enum:ident: $kind:literal {
@@ -74,6 +83,8 @@ macro_rules! described_enum {
 /// Implements `Deserialize`, `Serialize` and `JsonSchema` for a type that is one number or string.
 ///
 /// `read` has match arms over a [`Value`](crate::value::Value); any other value is an error.
+/// `write` converts the type to a `Value`, and `schema` is its JSON Schema. The brackets after `impl` hold the
+/// generic parameters. The caller must import `Value` and `ValueError`. `value.rs` has several examples.
 #[macro_export]
 macro_rules! scalar {
     (
@@ -107,7 +118,7 @@ macro_rules! scalar {
     };
 }
 
-/// Implements `JsonSchema` with a literal schema.
+/// Implements `JsonSchema` with a literal schema. The brackets hold the type's generic parameters, if any.
 #[macro_export]
 macro_rules! inline_schema {
     ([$($generics:tt)*] $type:ty: $schema:tt) => {
@@ -131,7 +142,7 @@ macro_rules! inline_schema {
 macro_rules! index_types {
     ($($name:ident),*) => {$(
         impl $name {
-            /// Returns it as a position in a slice.
+            /// Returns the number as a position in a slice.
             #[inline]
             pub fn index(self) -> usize {
                 self.0 as usize
@@ -157,12 +168,14 @@ macro_rules! index_types {
 }
 
 /// Implements `Serialize` for each type by serialising another value.
+///
+/// For example, `serialize_as! { Formula: |formula| formula.name(); }` writes a formula as its name.
 #[macro_export]
 macro_rules! serialize_as {
-    ($($type:ty: |$it:ident| $value:expr;)*) => {$(
+    ($($type:ty: |$this:ident| $value:expr;)*) => {$(
         impl serde::Serialize for $type {
             fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-                let $it = self;
+                let $this = self;
                 serde::Serialize::serialize(&$value, serializer)
             }
         }

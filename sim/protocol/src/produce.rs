@@ -1,4 +1,6 @@
-//! The acknowledgement modes and errors of produce requests.
+//! The acknowledgement modes, errors and sequence numbers of produce requests. Brokers and producers share them.
+//!
+//! An idempotent producer gives each record a *sequence number*, so that a leader can detect duplicates and gaps.
 
 named_enum! {
     /// `acks`: the replicas that must have a record before the broker responds.
@@ -63,7 +65,7 @@ impl ProduceError {
         }
     }
 
-    /// Whether it is a `RetriableException`. An idempotent producer also retries
+    /// Whether the error is a `RetriableException`. An idempotent producer also retries
     /// `OUT_OF_ORDER_SEQUENCE_NUMBER`.
     pub fn is_retriable(self) -> bool {
         use ProduceError::{NotEnoughReplicas, NotEnoughReplicasAfterAppend, RequestTimedOut};
@@ -79,7 +81,7 @@ impl ProduceError {
         !self.is_retriable() && self != ProduceError::OutOfOrderSequenceNumber
     }
 
-    /// Whether a broker only sends it before it appends the batch.
+    /// Whether a broker only sends this error before it appends the batch.
     pub(crate) fn means_not_appended(self) -> bool {
         matches!(
             self,
@@ -87,7 +89,7 @@ impl ProduceError {
         )
     }
 
-    /// Whether it is an `InvalidMetadataException`, after which a client refreshes its metadata.
+    /// Whether the error is an `InvalidMetadataException`, after which a client refreshes its metadata.
     pub(crate) fn means_stale_metadata(self) -> bool {
         matches!(
             self,
@@ -108,6 +110,7 @@ pub(crate) fn sequence_after(first: u32, records: u32) -> u32 {
 /// Whether a sequence number comes before another one. They must be less than 2³⁰ records apart.
 #[inline]
 pub(crate) fn sequence_precedes(one: u32, other: u32) -> bool {
+    // Sequence numbers have 31 bits. The shift moves the top bit of their difference into the sign bit.
     (one.wrapping_sub(other) << 1).cast_signed() < 0
 }
 

@@ -2,6 +2,8 @@
 //!
 //! A property *applies* to a cluster if its version promises it, and if the cluster has what it is about, such as a
 //! mirror. It is *tested* only if its check runs while its *premise* is true.
+//!
+//! This file only names and describes the properties. [`crate::properties`], the nodes and the simulator check them.
 
 use crate::controller::ControllerRules;
 use crate::membership::IsrProfile;
@@ -39,12 +41,15 @@ impl<'a> Subject<'a> {
     }
 }
 
+/// The first word of a row in the table of properties.
 enum Kind {
+    /// Kafka promises the property.
     Guarantee,
+    /// A violation is a bug in isrlab.
     SelfCheck,
 }
 
-/// Declares [`Property`] from one row for each variant.
+/// Declares [`Property`] from one row for each variant. Each key of a row becomes the method of the same name.
 macro_rules! properties {
     ($($kind:ident $variant:ident {
         name: $name:literal,
@@ -92,7 +97,8 @@ macro_rules! properties {
 
             /// Whether a violation is a bug in isrlab. No change of the protocol can cause one.
             pub const fn is_self_check(self) -> bool {
-                matches!(match self { $(Property::$variant => Kind::$kind,)* }, Kind::SelfCheck)
+                let kind = match self { $(Property::$variant => Kind::$kind,)* };
+                matches!(kind, Kind::SelfCheck)
             }
         }
     };
@@ -168,7 +174,7 @@ properties! {
         premise: "a leader with enough members appends, or a follower advances",
         concerns_records: true,
         // A custom rule decides which followers the high watermark waits for.
-        applies: |it| it.profile.custom.is_none(),
+        applies: |subject| subject.profile.custom.is_none(),
     }
     Guarantee TruncationKeepsPrefix {
         name: "truncation-keeps-prefix",
@@ -176,7 +182,7 @@ properties! {
         premise: "a follower truncates its log",
         concerns_records: true,
         // Before KIP-320 a follower can fall back to its own high watermark.
-        applies: |it| it.profile.follower_truncation >= FollowerTruncation::SharedEpochEndFenced,
+        applies: |subject| subject.profile.follower_truncation >= FollowerTruncation::SharedEpochEndFenced,
     }
     Guarantee CurrentPartitionEpoch {
         name: "current-partition-epoch",
@@ -239,14 +245,16 @@ properties! {
         sentence: "no fenced broker is in the ISR, unless it is the last member",
         premise: "the controller changes a partition",
         concerns_records: false,
-        applies: |it| !it.profile.controller.has_zookeeper(),
+        applies: |subject| !subject.profile.controller.has_zookeeper(),
     }
     Guarantee IsrAndElrDisjoint {
         name: "isr-and-elr-apart",
         sentence: "no broker is both in the ISR and among the eligible leader replicas",
         premise: "a partition has eligible leader replicas",
         concerns_records: false,
-        applies: |it| matches!(it.profile.controller, ControllerRules::Kraft(rules) if rules.eligible_leader_replicas),
+        applies: |subject| {
+            matches!(subject.profile.controller, ControllerRules::Kraft(rules) if rules.eligible_leader_replicas)
+        },
     }
     Guarantee StaysInIsr {
         name: "stays-in-isr",
@@ -254,7 +262,7 @@ properties! {
         premise: "the leader looks for slow followers while one keeps up",
         concerns_records: false,
         // Before KIP-16 a burst of records removes a follower on purpose.
-        applies: |it| it.profile.isr_profile != IsrProfile::MaxMessages || it.profile.custom.is_some(),
+        applies: |subject| subject.profile.isr_profile != IsrProfile::MaxMessages || subject.profile.custom.is_some(),
     }
     Guarantee NewLeaderKeepsIsr {
         name: "new-leader-keeps-isr",
@@ -276,16 +284,16 @@ properties! {
         premise: "an ISR member lacks a record for longer than replica.lag.time.max.ms",
         concerns_records: false,
         // Other rules, and KIP-501, keep such a follower on purpose.
-        applies: |it| it.profile.custom.is_none()
-            && !matches!(it.profile.isr_profile, IsrProfile::MaxMessages | IsrProfile::Proposed4485)
-            && it.profile.defects.contains(Defect::Kafka8733),
+        applies: |subject| subject.profile.custom.is_none()
+            && !matches!(subject.profile.isr_profile, IsrProfile::MaxMessages | IsrProfile::Proposed4485)
+            && subject.profile.defects.contains(Defect::Kafka8733),
     }
     Guarantee ReassignedInSync {
         name: "reassigned-in-sync",
         sentence: "a reassignment completes only with its added replicas in the ISR",
         premise: "a reassignment adds a replica and completes",
         concerns_records: false,
-        applies: |it| it.has_reassignment,
+        applies: |subject| subject.has_reassignment,
     }
     Guarantee ReassignedToTarget {
         name: "reassigned-to-target",
@@ -299,84 +307,86 @@ properties! {
         sentence: "a leader recognises a retry of one of the last five batches of an idempotent producer",
         premise: "a leader gets a batch that it already has",
         concerns_records: true,
-        applies: |it| it.profile.keeps_five_batches,
+        applies: |subject| subject.profile.keeps_five_batches,
     }
+
+    // Mirrors and share groups.
     Guarantee LagNeverUnderstated {
         name: "never-understated",
         sentence: "when it is computed, the lag (0 if negative) is at least the backlog, apart from records that have just arrived",
         premise: "a lag is reported",
         concerns_records: false,
-        applies: |it| it.has_mirror || it.has_share_group,
+        applies: |subject| subject.has_mirror || subject.has_share_group,
     }
     Guarantee LagNeverOverstated {
         name: "never-overstated",
         sentence: "a mirror's lag is at most the backlog when its inputs were read",
         premise: "a lag is reported",
         concerns_records: false,
-        applies: |it| it.has_mirror,
+        applies: |subject| subject.has_mirror,
     }
     Guarantee LagNeverNegative {
         name: "never-negative",
         sentence: "the lag is at least 0",
         premise: "a lag is reported",
         concerns_records: false,
-        applies: |it| it.has_mirror || it.has_share_group,
+        applies: |subject| subject.has_mirror || subject.has_share_group,
     }
     Guarantee LagMonotone {
         name: "monotone",
         sentence: "without new records, the lag never rises",
         premise: "a lag is reported while no record arrives",
         concerns_records: false,
-        applies: |it| it.has_mirror || it.has_share_group,
+        applies: |subject| subject.has_mirror || subject.has_share_group,
     }
     Guarantee LagRiseIsReal {
         name: "rise-is-real",
         sentence: "without new records, the lag rises only if the backlog rose",
         premise: "a lag is reported while no record arrives",
         concerns_records: false,
-        applies: |it| it.has_mirror || it.has_share_group,
+        applies: |subject| subject.has_mirror || subject.has_share_group,
     }
     Guarantee LagReachesZero {
         name: "reaches-zero",
         sentence: "the lag becomes 0 when the backlog is gone",
         premise: "the backlog is gone",
         concerns_records: false,
-        applies: |it| it.has_mirror || it.has_share_group,
+        applies: |subject| subject.has_mirror || subject.has_share_group,
     }
     Guarantee CommitsAcknowledged {
         name: "commits-acknowledged",
         sentence: "a mirror saves an offset only after the target has acknowledged all records up to it",
         premise: "a task has an offset to commit",
         concerns_records: true,
-        applies: |it| it.has_mirror,
+        applies: |subject| subject.has_mirror,
     }
     Guarantee LagExact {
         name: "exact",
         sentence: "with no write in flight, a share group's new lag equals its backlog",
         premise: "a lag is reported with no write in flight",
         concerns_records: false,
-        applies: |it| it.has_share_group,
+        applies: |subject| subject.has_share_group,
     }
     Guarantee StartOffsetNeverBack {
         name: "start-offset-never-back",
         sentence: "only an offset reset lowers the start offset of a share group's leader",
         premise: "the start offset moves",
         concerns_records: false,
-        applies: |it| it.has_share_group,
+        applies: |subject| subject.has_share_group,
     }
     Guarantee NoRecordSkipped {
         name: "no-record-lost",
         sentence: "the leader of a share group skips no unfinished record",
         premise: "a record is in flight",
         concerns_records: true,
-        applies: |it| it.has_share_group,
+        applies: |subject| subject.has_share_group,
     }
     Guarantee AcquiredUntilExpiry {
         name: "acquired-until-expiry",
         sentence: "every acquired record of a share group has a running lock",
         premise: "a record is acquired",
         concerns_records: true,
-        applies: |it| it.has_share_group,
+        applies: |subject| subject.has_share_group,
     }
     Guarantee WithinDeliveryLimit {
         name: "within-delivery-limit",
@@ -390,57 +400,60 @@ properties! {
         sentence: "the leader of a share group never waits for a record that it knows is deleted",
         premise: "records were deleted",
         concerns_records: true,
-        applies: |it| it.has_share_group,
+        applies: |subject| subject.has_share_group,
     }
+
+    // Record timestamps.
     Guarantee CreateTimeWithinLimits {
         name: "create-time-within-limits",
         sentence: "a stored CreateTime was within the limits, or the record has none (from 0.11 on)",
         premise: "a CreateTime is stored",
         concerns_records: true,
-        applies: |it| it.has_timestamps,
+        applies: |subject| subject.has_timestamps,
     }
     Guarantee ValidIsAccepted {
         name: "valid-is-accepted",
         sentence: "a batch with valid timestamps is never rejected for them",
         premise: "a batch has only valid timestamps",
         concerns_records: true,
-        applies: |it| it.has_timestamps,
+        applies: |subject| subject.has_timestamps,
     }
     Guarantee RejectedLeavesLog {
         name: "rejected-leaves-log",
         sentence: "a rejected batch leaves the log as it was",
         premise: "a batch is rejected for its timestamps",
         concerns_records: true,
-        applies: |it| it.has_timestamps,
+        applies: |subject| subject.has_timestamps,
     }
     Guarantee WholeBatch {
         name: "whole-batch-or-nothing",
         sentence: "a batch is stored whole and in order, or not at all",
         premise: "a batch's timestamps are accepted",
         concerns_records: true,
-        applies: |it| it.has_timestamps,
+        applies: |subject| subject.has_timestamps,
     }
     Guarantee RecordTime {
         name: "record-time",
         sentence: "a record has its producer's CreateTime, or its leader's LogAppendTime",
         premise: "a batch's timestamps are accepted",
         concerns_records: true,
-        applies: |it| it.has_timestamps,
+        applies: |subject| subject.has_timestamps,
     }
     Guarantee BatchTime {
         name: "batch-time",
         sentence: "a batch has its largest time (proposed-3026's CreateTime wrapper: −1)",
         premise: "a batch's timestamps are accepted",
         concerns_records: true,
-        applies: |it| it.has_timestamps,
+        applies: |subject| subject.has_timestamps,
     }
     Guarantee LogAppendTimeMonotonic {
         name: "log-append-time-holds",
         sentence: "LogAppendTime never falls under one leader",
         premise: "one leader stores two LogAppendTimes",
         concerns_records: true,
-        applies: |it| it.has_timestamps,
+        applies: |subject| subject.has_timestamps,
     }
+
     SelfCheck TimeMonotonic {
         name: "time-moves-forward",
         sentence: "events happen in the order of their times",
@@ -463,7 +476,7 @@ impl std::fmt::Display for Property {
     }
 }
 
-/// A set of properties that does not allocate.
+/// A set of properties, stored as a bit mask with one bit for each variant.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct PropertySet(u64);
 
@@ -505,7 +518,10 @@ impl PropertySet {
     #[inline]
     pub fn iter(mut self) -> impl Iterator<Item = Property> {
         std::iter::from_fn(move || {
-            let first = (self.0 != 0).then(|| self.0.trailing_zeros())?;
+            if self.0 == 0 {
+                return None;
+            }
+            let first = self.0.trailing_zeros();
             self.0 ^= 1 << first;
             Some(Property::ALL[first as usize])
         })

@@ -102,7 +102,7 @@ impl ReplicaSet {
         self.0.count_ones() as usize
     }
 
-    /// Whether it equals [`Self::EMPTY`].
+    /// Whether the set has no members.
     #[inline]
     pub fn is_empty(self) -> bool {
         self.0 == 0
@@ -117,13 +117,14 @@ impl ReplicaSet {
                 return None;
             }
             let slot = rest.trailing_zeros() as usize;
+            // Clears the lowest set bit.
             rest &= rest - 1;
             Some(slot)
         })
     }
 }
 
-/// A slot is tagged, so that a report can replace it with a broker id.
+/// A slot that is serialised as `{"slot": 1}`, so that a report can find it and replace it with a broker id.
 #[derive(Serialize)]
 struct Tagged {
     slot: ReplicaSlot,
@@ -141,12 +142,15 @@ pub(crate) fn serialize_by_slot<S: Serializer>(
     serializer: S,
 ) -> Result<S::Ok, S::Error> {
     let slots = values.iter().enumerate();
-    serializer.collect_seq(slots.filter_map(|(slot, &value)| Some((Tagged { slot }, value?))))
+    let known = slots.filter_map(|(slot, &value)| value.map(|value| (Tagged { slot }, value)));
+    serializer.collect_seq(known)
 }
 
 impl FromIterator<ReplicaSlot> for ReplicaSet {
     fn from_iter<I: IntoIterator<Item = ReplicaSlot>>(slots: I) -> Self {
-        ReplicaSet(slots.into_iter().fold(0, |bits, slot| bits | 1 << slot))
+        let mut set = ReplicaSet::EMPTY;
+        slots.into_iter().for_each(|slot| set.insert(slot));
+        set
     }
 }
 

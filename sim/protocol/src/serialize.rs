@@ -9,6 +9,7 @@ use crate::controller::kraft::ControllerError;
 use crate::node::{IsrAuthor, Removal};
 use crate::profile::Defect;
 
+/// A number that is serialised with the name of its variant as the key.
 #[derive(Serialize)]
 #[serde(rename_all = "snake_case")]
 enum Tagged {
@@ -16,7 +17,7 @@ enum Tagged {
 }
 
 serialize_as! {
-    BrokerIndex: |id| Tagged::BrokerIndex(id.0);
+    BrokerIndex: |index| Tagged::BrokerIndex(index.0);
     ControllerError: |error| error.to_string();
     IsrAuthor: |author| match *author {
         IsrAuthor::Leader => "leader",

@@ -3,6 +3,9 @@
 //! A field declares a setting: its attributes give Kafka's name and the accepted values, and its
 //! comment is the text of the reference page. Scenario files accept every field. The settings of
 //! clients ([`crate::client`]) and share groups ([`crate::share`]) work in the same way.
+//!
+//! For example, `with = "As::<Millis<0>>"` accepts whole milliseconds from 0 on; see [`crate::value`].
+//! A *fitted* default was chosen to match recordings of real Kafka.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -12,6 +15,9 @@ use crate::time::{SimDuration, millis};
 use crate::value::{
     As, Bytes, Duration, MILLIS_MAX, Millis, NonZeroDuration, SocketBuffer, ThrottleRate,
 };
+
+const KIB: u64 = 1 << 10;
+const MIB: u64 = 1 << 20;
 
 /// The partitions of a fetch that take no time. A link's latency is taken to include their cost.
 const FREE_PARTITIONS: usize = 50;
@@ -234,17 +240,17 @@ impl ReplicationSettings {
         replica_lag_max_messages: 4_000,
         replica_fetch_wait_max: millis(500),
         replica_fetch_min_bytes: 1,
-        replica_fetch_max_bytes: 1 << 20,
+        replica_fetch_max_bytes: MIB,
         replica_fetch_response_max_bytes: u64::MAX,
         replica_fetch_backoff: millis(1_000),
         request_timeout: millis(30_000),
         setup_timeout: millis(10_000),
         setup_timeout_max: millis(30_000),
         num_replica_fetchers: 1,
-        replica_socket_receive_buffer: 64 << 10,
-        socket_send_buffer: 100 << 10,
-        socket_receive_buffer: 100 << 10,
-        socket_request_max_bytes: 100 << 20,
+        replica_socket_receive_buffer: 64 * KIB,
+        socket_send_buffer: 100 * KIB,
+        socket_receive_buffer: 100 * KIB,
+        socket_request_max_bytes: 100 * MIB,
         message_max_bytes: 1_000_012,
         leader_throttled_rate: ThrottleRate(None),
         follower_throttled_rate: ThrottleRate(None),
@@ -288,7 +294,8 @@ impl ReplicationSettings {
 
     /// Returns the timeout of a fetcher's request. A fetch that only waits for data must not time out.
     pub fn fetch_timeout(&self) -> SimDuration {
-        let (timeout, wait) = (self.request_timeout, self.replica_fetch_wait_max);
+        let timeout = self.request_timeout;
+        let wait = self.replica_fetch_wait_max;
         if timeout > wait {
             timeout
         } else {

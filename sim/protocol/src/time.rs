@@ -1,4 +1,7 @@
 //! Virtual time: integer nanoseconds since the start of the run.
+//!
+//! [`SimTime`] is a point in time, and [`SimDuration`] is a length of time. This file also prints both, and parses
+//! durations such as `1.5s`. Kafka's rules read a clock in milliseconds instead, which is a [`TimeMs`](crate::TimeMs).
 
 use std::fmt;
 use std::iter::Sum;
@@ -33,43 +36,43 @@ macro_rules! units {
             /// About 584 years. It stands for "never" or "no limit".
             pub const MAX: Self = Self(u64::MAX);
 
-            /// Converts exactly.
+            /// Converts from nanoseconds, exactly.
             #[inline]
             pub const fn from_nanos(nanos: u64) -> Self {
                 Self(nanos)
             }
 
-            /// Saturates at [`Self::MAX`].
+            /// Converts from microseconds. Saturates at [`Self::MAX`].
             #[inline]
             pub const fn from_micros(micros: u64) -> Self {
                 Self(micros.saturating_mul(NANOS_PER_MICRO))
             }
 
-            /// Saturates at [`Self::MAX`].
+            /// Converts from milliseconds. Saturates at [`Self::MAX`].
             #[inline]
             pub const fn from_millis(millis: u64) -> Self {
                 Self(millis.saturating_mul(NANOS_PER_MILLI))
             }
 
-            /// Saturates at [`Self::MAX`].
+            /// Converts from seconds. Saturates at [`Self::MAX`].
             #[inline]
             pub const fn from_secs(secs: u64) -> Self {
                 Self(secs.saturating_mul(NANOS_PER_SEC))
             }
 
-            /// Returns the exact value.
+            /// Returns the exact value in nanoseconds.
             #[inline]
             pub const fn as_nanos(self) -> u64 {
                 self.0
             }
 
-            /// Rounds down.
+            /// Returns the whole milliseconds, rounded down.
             #[inline]
             pub const fn as_millis(self) -> u64 {
                 self.0 / NANOS_PER_MILLI
             }
 
-            /// Rounds down.
+            /// Returns the whole seconds, rounded down.
             #[inline]
             pub const fn as_secs(self) -> u64 {
                 self.0 / NANOS_PER_SEC
@@ -182,12 +185,15 @@ impl fmt::Display for SimTime {
 /// hours are written in seconds.
 impl fmt::Display for SimDuration {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (unit, nanos_per_unit, digits) = match self.0 {
-            0 | NANOS_PER_SEC.. => ("s", NANOS_PER_SEC, 9),
-            NANOS_PER_MILLI.. => ("ms", NANOS_PER_MILLI, 6),
-            NANOS_PER_MICRO.. => ("us", NANOS_PER_MICRO, 3),
-            _ => ("ns", 1, 0),
+        let (unit, nanos_per_unit) = match self.0 {
+            0 | NANOS_PER_SEC.. => ("s", NANOS_PER_SEC),
+            NANOS_PER_MILLI.. => ("ms", NANOS_PER_MILLI),
+            NANOS_PER_MICRO.. => ("us", NANOS_PER_MICRO),
+            _ => ("ns", 1),
         };
+
+        // Write all decimals down to the nanosecond, and then drop the trailing zeros.
+        let digits = u64::ilog10(nanos_per_unit) as usize;
         let whole = self.0 / nanos_per_unit;
         let rest = self.0 % nanos_per_unit;
         let number = format!("{whole}.{rest:0digits$}");
@@ -207,6 +213,7 @@ pub struct ParseDurationError {
     pub(crate) problem: Problem,
 }
 
+/// Why a text is not a duration. The message continues a sentence about that text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Problem {
     #[error("does not start with a plain decimal number")]
@@ -228,7 +235,8 @@ impl FromStr for SimDuration {
     /// Rounds to the nearest nanosecond, so that a script can pass a computed number.
     ///
     /// # Errors
-    /// Also if a positive value would be rounded to 0, or is above [`SimDuration::MAX`].
+    /// If the number or the unit is invalid, if a positive value would be rounded to 0, or if the value is above
+    /// [`SimDuration::MAX`].
     fn from_str(text: &str) -> Result<SimDuration, ParseDurationError> {
         parse_nanos(text)
             .map(SimDuration)
@@ -239,6 +247,7 @@ impl FromStr for SimDuration {
     }
 }
 
+/// Parses a duration into nanoseconds. It uses only integers, because an `f64` would lose digits.
 fn parse_nanos(text: &str) -> Result<u64, Problem> {
     let unit_start = text
         .find(|c: char| !c.is_ascii_digit() && c != '.')
@@ -252,6 +261,7 @@ fn parse_nanos(text: &str) -> Result<u64, Problem> {
     if whole.is_empty() || decimals.contains('.') {
         return Err(Problem::NotANumber);
     }
+
     let nanos_per_unit = match unit {
         "ns" => 1,
         "us" => NANOS_PER_MICRO,
@@ -263,6 +273,7 @@ fn parse_nanos(text: &str) -> Result<u64, Problem> {
         "" => return Err(Problem::NoUnit),
         _ => return Err(Problem::UnknownUnit),
     };
+
     let whole: u64 = whole.parse().map_err(|_| Problem::TooLong)?;
     let whole_nanos = whole.checked_mul(nanos_per_unit).ok_or(Problem::TooLong)?;
     let decimals = decimals.trim_end_matches('0');
@@ -276,6 +287,7 @@ fn parse_nanos(text: &str) -> Result<u64, Problem> {
 /// Returns `0.decimals` of a unit, rounded to the nearest nanosecond.
 fn decimal_part(decimals: &str, nanos_per_unit: u64) -> u64 {
     // Long multiplication from the last digit, so that no number of digits overflows.
+    // It counts half nanoseconds, so that the last step can round to the nearest whole one.
     let half_nanos = decimals.bytes().rev().fold(0, |carry, digit| {
         (u64::from(digit - b'0') * 2 * nanos_per_unit + carry) / 10
     });

@@ -3,6 +3,18 @@
 //! Kafka has had five rules for it ([`FollowerTruncation`]). This module has the leader's response
 //! and the follower's reaction, as pure functions of two logs. The caller does the fencing.
 //!
+//! For example, the records of two logs have these leader epochs:
+//!
+//! ```text
+//! offset    0 1 2 3 4
+//! follower  0 1 3 3 3
+//! leader    0 1 2 2 4
+//! ```
+//!
+//! The follower asks where epoch 3 ends, and the leader answers "epoch 2, at offset 4". With KIP-101 alone, the
+//! follower truncates to 4, and keeps two wrong records. With KIP-279 it notices that it has no epoch 2. It asks again
+//! for epoch 1, and truncates to 2.
+//!
 //! Sources: KIP-101 (leader epochs instead of the high watermark), KIP-279 (a second request after
 //! quick elections) and KIP-320 (leader epochs in fetches).
 
@@ -57,6 +69,8 @@ pub(crate) fn offset_for_leader_epoch<L: EpochLog>(
 
 /// Returns the diverging epoch for a fetch at `offset`, or `None` if the follower need not truncate
 /// (`Partition.readRecords`, Kafka 2.7 and later).
+///
+/// The logs diverge if the leader lacks the epoch of the follower's last record, or if that epoch ends before `offset`.
 #[inline]
 pub fn divergence<L: EpochLog>(
     leader: &L,
@@ -106,6 +120,7 @@ pub(crate) fn truncation_step<F: EpochLog>(
             if local.epoch == leader.epoch {
                 TruncationStep::last(local.end.min(leader.end))
             } else {
+                // The two logs share no epoch after the follower's `local.epoch`, so it asks about that one.
                 TruncationStep {
                     to: local.end,
                     next_epoch: Some(local.epoch),
@@ -142,31 +157,36 @@ mod tests {
     use super::FollowerTruncation::*;
     use super::*;
 
-    /// The epochs of its records.
+    /// A log that is given by the epoch of each record.
     struct Log(&'static [i32]);
 
     impl EpochLog for Log {
         fn end_of_epoch(&self, epoch: i32) -> EndOfEpoch {
-            let end = self
-                .0
+            let Log(epochs) = *self;
+            let end = epochs
                 .iter()
                 .position(|&later| later > epoch)
-                .unwrap_or(self.0.len());
+                .unwrap_or(epochs.len());
             EndOfEpoch {
-                epoch: self.0[..end].last().copied().unwrap_or(NO_EPOCH),
+                epoch: epochs[..end].last().copied().unwrap_or(NO_EPOCH),
                 end: end as Offset,
             }
         }
     }
 
     /// Where a follower with a high watermark of 1 truncates. The leader leads in epoch 9.
-    fn to(rule: FollowerTruncation, follower: &'static [i32], leader: &'static [i32]) -> Offset {
+    fn truncates_to(
+        rule: FollowerTruncation,
+        follower: &'static [i32],
+        leader: &'static [i32],
+    ) -> Offset {
         truncation_offset(rule, &Log(follower), 1, &Log(leader), 9)
     }
 
     #[test]
     fn each_generation_finds_another_offset_after_quick_elections() {
-        let (follower, leader) = (&[0, 1, 3, 3, 3], &[0, 1, 2, 2, 4]);
+        let follower = &[0, 1, 3, 3, 3];
+        let leader = &[0, 1, 2, 2, 4];
         let offsets = [
             ToHighWatermark,
             EpochEnd,
@@ -174,16 +194,16 @@ mod tests {
             SharedEpochEndFenced,
             InFetch,
         ]
-        .map(|rule| to(rule, follower, leader));
+        .map(|rule| truncates_to(rule, follower, leader));
         assert_eq!(offsets, [1, 4, 2, 2, 2]);
     }
 
     #[test]
     fn the_common_prefix_is_kept() {
         for rule in [EpochEnd, SharedEpochEnd] {
-            assert!(to(rule, &[0, 1], &[0, 1, 1, 2]) >= 2);
-            assert_eq!(to(rule, &[0, 1, 1], &[0, 1, 2]), 2);
-            assert_eq!(to(rule, &[0, 1, 1], &[]), 0);
+            assert!(truncates_to(rule, &[0, 1], &[0, 1, 1, 2]) >= 2);
+            assert_eq!(truncates_to(rule, &[0, 1, 1], &[0, 1, 2]), 2);
+            assert_eq!(truncates_to(rule, &[0, 1, 1], &[]), 0);
         }
     }
 

@@ -1,4 +1,4 @@
-//! Basic types of the protocol.
+//! Basic types of the protocol: offsets, clock readings and replica slots, and the error for an unknown name.
 
 use std::fmt;
 use std::ops::{Add, AddAssign, Div, Mul, Neg, Rem, Sub};
@@ -42,6 +42,7 @@ pub type Offset = i64;
 #[serde(transparent)]
 pub struct TimeMs(pub i64);
 
+/// Forwards each listed method of `i64` to [`TimeMs`]. A method takes another time if `other` is given.
 macro_rules! integer_methods {
     ($($name:ident($($other:ident)?)),*) => {$(
         #[doc = concat!("Like [`i64::", stringify!($name), "`].")]
@@ -66,13 +67,13 @@ impl TimeMs {
         self.0
     }
 
-    /// Returns it as a length of virtual time; 0 if it is negative.
+    /// Converts to a length of virtual time. A negative value becomes 0.
     #[inline]
     pub fn to_duration(self) -> SimDuration {
         SimDuration::from_millis(self.0.max(0) as u64)
     }
 
-    /// Multiplies it, and stops at [`Self::MIN`] and [`Self::MAX`].
+    /// Multiplies by `factor`, and stops at [`Self::MIN`] and [`Self::MAX`].
     #[inline]
     pub(crate) const fn saturating_mul(self, factor: i64) -> Self {
         Self(self.0.saturating_mul(factor))

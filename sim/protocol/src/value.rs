@@ -1,5 +1,8 @@
 //! The syntax of settings: durations, sizes and rates, as serde types with a JSON Schema.
 //!
+//! A file has a [`Value`]: an integer, or a string such as `"25ms"` or `"64KiB"`. For each type, a `scalar!` block says
+//! how to `read` it from a value, how to `write` it back, and which `schema` describes it.
+//!
 //! The schema's keyword `x-accepts` describes the accepted values for error messages.
 
 use std::borrow::Cow;
@@ -10,11 +13,16 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::time::{SimDuration, SimTime};
 
+const NANOS_PER_MILLI: u64 = 1_000_000;
+
+/// The most bytes of a value that an error message quotes, so that a long value does not hide the reason.
+const EXCERPT_BYTES_MAX: usize = 60;
+
 /// The largest value of a Kafka setting of type INT.
 pub const INT_MAX: i64 = i32::MAX as i64;
 
 /// The longest virtual time, in milliseconds.
-pub const MILLIS_MAX: i64 = (u64::MAX / 1_000_000) as i64;
+pub const MILLIS_MAX: i64 = (u64::MAX / NANOS_PER_MILLI) as i64;
 
 /// The largest value of a Kafka setting of type LONG.
 pub(crate) const LONG_MAX: i64 = i64::MAX;
@@ -85,7 +93,7 @@ pub enum ValueError {
 
 /// Shortens a value for one line of a message, and escapes control characters.
 fn excerpt(text: &str) -> String {
-    let (start, rest) = text.split_at(text.floor_char_boundary(60));
+    let (start, rest) = text.split_at(text.floor_char_boundary(EXCERPT_BYTES_MAX));
     format!(
         "{}{}",
         start.escape_debug(),
@@ -109,7 +117,7 @@ pub struct Duration<const MAY_BE_ZERO: bool = true>(pub SimDuration);
 pub type NonZeroDuration = Duration<false>;
 
 impl<const MAY_BE_ZERO: bool> Duration<MAY_BE_ZERO> {
-    /// Saturates at [`SimDuration::MAX`].
+    /// Converts from milliseconds. Saturates at [`SimDuration::MAX`].
     pub fn from_millis(millis: u64) -> Self {
         Self(SimDuration::from_millis(millis))
     }
@@ -166,7 +174,7 @@ scalar! {
         Value::Integer(millis) => in_range(millis, MIN, MAX).map(Self),
         Value::String(text) => {
             let duration = parse_duration(&text)?;
-            if !duration.as_nanos().is_multiple_of(1_000_000) {
+            if !duration.as_nanos().is_multiple_of(NANOS_PER_MILLI) {
                 return Err(invalid(&text, "is not a whole number of milliseconds"));
             }
             let millis = duration.as_millis() as i64;
@@ -260,6 +268,7 @@ pub fn parse_size(text: &str) -> Result<i64, ValueError> {
     if whole.is_empty() || fraction.is_empty() || fraction.contains('.') {
         return Err(invalid(text, "does not start with a number"));
     }
+
     let unit_bytes: i128 = match unit {
         "B" => 1,
         "kB" => 1_000,
@@ -275,12 +284,19 @@ pub fn parse_size(text: &str) -> Result<i64, ValueError> {
         "Gbit" => 125_000_000,
         _ => return Err(invalid(text, &describe_unknown_unit(unit))),
     };
-    let scale = 10i128.checked_pow(fraction.len() as u32);
-    let digits = format!("{whole}{fraction}").parse::<i128>().ok();
-    let bytes = digits.zip(scale);
-    let bytes = bytes.and_then(|(digits, scale)| Some(digits.checked_mul(unit_bytes)? / scale));
-    (bytes.and_then(|bytes| bytes.try_into().ok()))
+
+    whole_bytes(whole, fraction, unit_bytes)
         .ok_or_else(|| invalid(text, "does not fit into a signed 64-bit integer"))
+}
+
+/// Returns `whole.fraction` times `unit_bytes`, rounded down; `None` if that overflows.
+///
+/// Integers keep the result exact: 1.5 KiB is 15 × 1,024 / 10.
+fn whole_bytes(whole: &str, fraction: &str, unit_bytes: i128) -> Option<i64> {
+    let scale = 10i128.checked_pow(fraction.len() as u32)?;
+    let digits: i128 = format!("{whole}{fraction}").parse().ok()?;
+    let bytes = digits.checked_mul(unit_bytes)? / scale;
+    i64::try_from(bytes).ok()
 }
 
 /// Parses bytes per second above 0, such as `125MB/s`. The `/s` is optional.
@@ -288,11 +304,8 @@ pub fn parse_size(text: &str) -> Result<i64, ValueError> {
 /// # Errors
 /// As [`parse_size`], or if the rate is below one byte per second.
 pub fn parse_bandwidth(text: &str) -> Result<u64, ValueError> {
-    in_range(
-        parse_size(text.strip_suffix("/s").unwrap_or(text))?,
-        1,
-        i64::MAX,
-    )
+    let size = text.strip_suffix("/s").unwrap_or(text);
+    in_range(parse_size(size)?, 1, i64::MAX)
 }
 
 /// Says why a unit is refused. People write `Gb`, `G` and `gbps` for both bits and bytes.
@@ -364,10 +377,11 @@ impl<S: JsonSchema> JsonSchema for As<S> {
     }
 }
 
+/// Implements `From` for each row of `[generics] Source => Target: |source| target;`. [`As`] relies on these.
 macro_rules! conversions {
-    ($([$($generics:tt)*] $from:ty => $to:ty: |$it:ident| $value:expr;)*) => {$(
+    ($([$($generics:tt)*] $from:ty => $to:ty: |$source:ident| $value:expr;)*) => {$(
         impl<$($generics)*> From<$from> for $to {
-            fn from($it: $from) -> Self {
+            fn from($source: $from) -> Self {
                 $value
             }
         }

@@ -1,4 +1,7 @@
 //! Generates the times at which an application passes records to its producer.
+//!
+//! An *arrival* is a group of records that the application passes at one time. [`Arrivals`] describes their
+//! pattern, and [`ArrivalSchedule`] computes one time after another from it.
 
 use crate::engine::sampler::Sampler;
 use crate::engine::{Distribution, SimDuration, SimTime, Streams};
@@ -44,6 +47,7 @@ impl Pauses {
 }
 
 impl ArrivalSchedule {
+    /// Creates the schedule of the producer with this name, which selects its random streams.
     pub(crate) fn new(arrivals: &Arrivals, streams: &Streams, producer: &str) -> Self {
         let exponential = |mean, purpose| {
             Sampler::new(
@@ -53,50 +57,58 @@ impl ArrivalSchedule {
                 purpose,
             )
         };
+
+        let gaps = match *arrivals {
+            Poisson { mean, .. } | Paused { mean, .. } => {
+                Some(Box::new(exponential(mean, "arrivals")))
+            }
+            _ => None,
+        };
+        let pauses = match *arrivals {
+            Paused {
+                start,
+                pause_every,
+                pause_mean,
+                ..
+            } => Some(Box::new(Pauses {
+                every: exponential(pause_every, "time to the next pause"),
+                length: exponential(pause_mean, "length of a pause"),
+                from: start,
+                to: start,
+            })),
+            _ => None,
+        };
+
         ArrivalSchedule {
             arrivals: arrivals.clone(),
             count: 0,
             elapsed: SimDuration::ZERO,
             delay: SimDuration::ZERO,
-            gaps: match *arrivals {
-                Poisson { mean, .. } | Paused { mean, .. } => {
-                    Some(Box::new(exponential(mean, "arrivals")))
-                }
-                _ => None,
-            },
-            pauses: match *arrivals {
-                Paused {
-                    start,
-                    pause_every,
-                    pause_mean,
-                    ..
-                } => Some(Box::new(Pauses {
-                    every: exponential(pause_every, "time to the next pause"),
-                    length: exponential(pause_mean, "length of a pause"),
-                    from: start,
-                    to: start,
-                })),
-                _ => None,
-            },
+            gaps,
+            pauses,
         }
     }
 
-    /// Delays a regular process. `delay` gets the time between two of its arrivals.
-    pub(crate) fn shift(&mut self, delay: impl FnOnce(SimDuration) -> SimDuration) {
-        self.delay = delay(match self.arrivals {
+    /// Delays all arrivals of a regular pattern. `choose_delay` gets the time between two of them.
+    /// Random and recorded arrivals keep their times.
+    pub(crate) fn shift(&mut self, choose_delay: impl FnOnce(SimDuration) -> SimDuration) {
+        let interval = match self.arrivals {
             Constant { interval, .. } => interval,
             OnOff {
                 on, off, interval, ..
             } => interval.min(on + off),
             Ramp { .. } => SimDuration::from_nanos((1e9 / self.arrivals.rate()) as u64),
             Poisson { .. } | Paused { .. } | Recorded { .. } => return,
-        });
+        };
+        self.delay = choose_delay(interval);
     }
 
+    /// Returns the next arrival; `None` after the last.
     #[inline]
     pub(crate) fn next(&mut self) -> Option<RecordedArrival> {
         let index = self.count;
         self.count += 1;
+
         let (at, until) = match self.arrivals {
             Constant {
                 first,
@@ -105,8 +117,11 @@ impl ArrivalSchedule {
             } => (first + interval * index, until),
             Poisson { start, until, .. } | Paused { start, until, .. } => {
                 self.elapsed += self.gaps.as_mut()?.sample();
-                let at = start + self.elapsed;
-                (self.pauses.as_mut().map_or(at, |it| it.delay(at)), until)
+                let mut at = start + self.elapsed;
+                if let Some(pauses) = &mut self.pauses {
+                    at = pauses.delay(at);
+                }
+                (at, until)
             }
             OnOff {
                 on,
@@ -115,13 +130,14 @@ impl ArrivalSchedule {
                 interval,
                 until,
             } => {
-                let mut within = first + interval * index;
-                if within >= on {
+                let mut within_cycle = first + interval * index;
+                if within_cycle >= on {
+                    // The burst has ended, so this is the first arrival of the next cycle.
                     self.elapsed += on + off;
                     self.count = 1;
-                    within = first;
+                    within_cycle = first;
                 }
-                (SimTime::ZERO + self.elapsed + within, until)
+                (SimTime::ZERO + self.elapsed + within_cycle, until)
             }
             Ramp {
                 start,
@@ -135,6 +151,7 @@ impl ArrivalSchedule {
             ),
             Recorded { ref arrivals } => return arrivals.get(index as usize).copied(),
         };
+
         let at = at + self.delay;
         (at < until.unwrap_or(SimTime::MAX)).then_some(RecordedArrival { at, records: None })
     }

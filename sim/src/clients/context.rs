@@ -1,4 +1,4 @@
-//! What a client's handler can read and do.
+//! The access of a client to the rest of the simulation, while it handles one message or timer.
 
 use crate::engine::SimTime;
 use crate::environment::Environment;
@@ -8,10 +8,12 @@ use crate::monitor::{Monitor, Reporter};
 use crate::protocol::node::{Arena, Broker, Config, Context};
 use crate::view::View;
 
+/// Lets a producer, mirror or share group read the cluster, schedule its next steps and emit events.
 pub(crate) struct ClientContext<'a> {
     pub now: SimTime,
     pub config: &'a Config,
     pub brokers: &'a [Broker],
+    /// The data that all nodes share, such as the records and the versions of the metadata.
     pub arena: &'a mut Arena,
     pub environment: &'a mut Environment,
     pub observer: &'a mut dyn Observer,
@@ -29,6 +31,7 @@ impl ClientContext<'_> {
         effects.call(self.arena, handler)
     }
 
+    /// Returns read access to the true state of the brokers and the network.
     pub(super) fn view(&self) -> View<'_> {
         View {
             config: self.config,

@@ -1,6 +1,10 @@
 //! A producer: it generates records, and connects the protocol's client to the network.
 //!
 //! An arrival is a group of records that the application passes to the producer at one time.
+//!
+//! [`Producer`] chooses a partition for each arrival. The *client* (`client::Producer`) batches, sends and retries
+//! the records. It acts through [`ClientEffects`], which turns its calls into messages, timers and events.
+//! The producer of a mirror has no arrivals. Its task calls [`Producer::send`], and gets a [`Callback`] for each batch.
 
 use std::ops::Range;
 
@@ -21,6 +25,7 @@ use crate::protocol::{Acks, ProduceError};
 use crate::spec::{ClusterSpec, Partitioner, TimerPhases};
 use crate::summary::{RunSummary, WaitEnd};
 
+/// A producer's client, with the load that its application offers.
 #[derive(Clone, Debug)]
 pub(crate) struct Producer {
     arrivals: ArrivalSchedule,
@@ -44,18 +49,21 @@ struct Sticky {
     random: engine::Stream,
 }
 
-/// A producer's identity on the network.
+/// The connections of a producer, and the other state that [`ClientEffects`] needs while the client is borrowed.
 #[derive(Clone, Debug)]
 struct Sockets {
+    /// The index of the producer in the specification.
     producer: u32,
     acks: Acks,
     is_idempotent: bool,
+    /// Whether each batch stands for many (`records.per.request`), so that size limits apply to each record.
     is_merged: bool,
     request_timeout: engine::SimDuration,
     /// A shorter wait for a connection is not reported.
     outage_threshold: engine::SimDuration,
+    /// The link to the first broker. The links to the other brokers follow it.
     first_link: ConnectionId,
-    /// By broker: the generation of the current connection.
+    /// The generation of the current connection to each broker.
     generations: Vec<Generation>,
     /// Chooses among equal brokers, and varies backoffs.
     random: Box<engine::Stream>,
@@ -90,13 +98,14 @@ impl Producer {
         let spec = &cluster.producers[producer as usize];
         let partitions = cluster.partitions_written_by(producer);
         let brokers = cluster.brokers.len();
-        let (acks, is_idempotent) = (spec.settings.acks, spec.settings.enable_idempotence);
         let settings = cluster.profile.with_client_defects(spec.settings);
+
         let mut arrivals = ArrivalSchedule::new(&spec.arrivals, streams, &spec.name);
         let phases = cluster.timer_phases;
         if !spec.has_fixed_phase {
             arrivals.shift(|interval| phases.offset(streams, &spec.name, "arrivals", interval));
         }
+
         // Clones in step would send bursts to one broker after another.
         let first_turn = if spec.is_clone && phases == TimerPhases::Random {
             streams
@@ -105,6 +114,7 @@ impl Producer {
         } else {
             0
         };
+
         Producer {
             arrivals,
             records_per_arrival: spec.records_per_arrival,
@@ -122,8 +132,8 @@ impl Producer {
             partitions,
             sockets: Sockets {
                 producer,
-                acks,
-                is_idempotent,
+                acks: spec.settings.acks,
+                is_idempotent: spec.settings.enable_idempotence,
                 request_timeout: spec.settings.request_timeout,
                 is_merged: settings.arrival_is_request,
                 outage_threshold: cluster.outage_threshold,
@@ -160,19 +170,21 @@ impl Producer {
         partition
     }
 
+    /// Passes the records of the due arrival to the client, and schedules the next arrival.
     pub(crate) fn on_arrival(&mut self, cx: &mut ClientContext<'_>) {
+        // A sticky partitioner can split the records over several partitions.
         let mut remaining = self.next_records;
         while remaining > 0 {
             let (partition, records) = match &mut self.sticky {
                 Some(sticky) => {
-                    let records = (remaining, self.record_bytes);
-                    let below = |n| sticky.random.below(n);
+                    let records_and_size = (remaining, self.record_bytes);
+                    let draw_below = |bound| sticky.random.below(bound);
                     sticky.partitioner.assign(
                         &self.client,
-                        records,
+                        records_and_size,
                         cx.now,
                         &cx.arena.metadata,
-                        below,
+                        draw_below,
                     )
                 }
                 None => (self.take_turn(), remaining),
@@ -182,6 +194,7 @@ impl Producer {
                 .append(partition, records, self.record_bytes, effects);
             remaining -= records;
         }
+
         self.schedule_arrival(cx);
     }
 
@@ -191,14 +204,23 @@ impl Producer {
     }
 
     /// Passes records to the client, unless it has just refused earlier ones.
-    pub(crate) fn send(&mut self, to: u32, records: u32, size: u32, cx: &mut ClientContext<'_>) {
-        let latest = self.sockets.callbacks.iter().flatten().next_back();
-        if records > 0 && latest.is_none_or(|it| it.error.is_none()) {
+    pub(crate) fn send(
+        &mut self,
+        partition: u32,
+        records: u32,
+        record_bytes: u32,
+        cx: &mut ClientContext<'_>,
+    ) {
+        let latest = self.sockets.callbacks.as_deref().unwrap_or_default().last();
+        let has_failed = latest.is_some_and(|callback| callback.error.is_some());
+        if records > 0 && !has_failed {
+            let effects = &mut self.sockets.effects(cx);
             self.client
-                .append(to, records, size, &mut self.sockets.effects(cx));
+                .append(partition, records, record_bytes, effects);
         }
     }
 
+    /// Removes and returns the outcomes since the last call, oldest first.
     pub(crate) fn take_callbacks(&mut self) -> Vec<Callback> {
         self.sockets
             .callbacks
@@ -223,6 +245,7 @@ impl Producer {
             .on_timer(timer, broker.index(), &mut self.sockets.effects(cx));
     }
 
+    /// Passes a broker's message to the client, unless it belongs to a connection that the client has closed.
     #[inline(always)]
     pub(crate) fn on_message(
         &mut self,
@@ -233,7 +256,9 @@ impl Producer {
         if self.sockets.generations[broker] != message.generation {
             return;
         }
-        let (broker, effects) = (broker.index(), &mut self.sockets.effects(cx));
+
+        let broker = broker.index();
+        let effects = &mut self.sockets.effects(cx);
         match message.body {
             Body::Connected => self.client.on_connected(broker, effects),
             Body::ProduceResponse(response) => {
@@ -271,6 +296,7 @@ impl ClientEffects<'_, '_> {
         }
     }
 
+    /// Converts a batch of the client to its form in a request.
     fn batch(&self, batch: &ProducerBatch) -> ProduceBatch {
         ProduceBatch {
             producer: self.sockets.producer,
@@ -295,6 +321,7 @@ impl ClientEffects<'_, '_> {
         }
     }
 
+    /// Converts a batch of the client to its form in events.
     fn records(&self, batch: &ProducerBatch) -> Batch {
         Batch {
             stream: self.stream(batch.partition),
@@ -303,6 +330,7 @@ impl ClientEffects<'_, '_> {
         }
     }
 
+    /// Stores the outcome of a batch, if the application wants it.
     fn call_back(&mut self, batch: &ProducerBatch, error: Option<ProduceError>) {
         if let Some(callbacks) = &mut self.sockets.callbacks {
             let records = batch.first_record..batch.first_record + u64::from(batch.records);
@@ -314,6 +342,7 @@ impl ClientEffects<'_, '_> {
         }
     }
 
+    /// Adds to the run's statistics how a wait for this partition has ended.
     fn end_wait(&mut self, partition: u32, end: WaitEnd) {
         let now = self.cx.now;
         self.stats()
@@ -481,6 +510,7 @@ impl ProducerEffects for ClientEffects<'_, '_> {
 
     fn refused(&mut self, partition: u32, records: u32) {
         if let Some(callbacks) = &mut self.sockets.callbacks {
+            // Refused records never get numbers, so the range is empty.
             callbacks.push(Callback {
                 partition,
                 records: 0..0,
@@ -489,6 +519,7 @@ impl ProducerEffects for ClientEffects<'_, '_> {
         } else {
             self.timed_out(partition, "max.block.ms");
         }
+
         self.created();
         self.count_failure();
         self.cx.emit(RecordEvent::Refused {

@@ -1,4 +1,7 @@
 //! The pending steps of a mirror or share group. The scheduler holds one small event for each.
+//!
+//! A step can own data, but an event of the scheduler must be `Copy`. So the step stays here. The owner of the
+//! queue schedules an event for each time in `unscheduled`, and calls [`TimerQueue::next`] when one is due.
 
 use std::collections::BTreeMap;
 
@@ -31,6 +34,7 @@ impl<S> TimerQueue<S> {
         self.unscheduled.push(at);
     }
 
+    /// Removes and returns the earliest step.
     pub(crate) fn next(&mut self) -> Option<S> {
         self.steps.pop_first().map(|(_, step)| step)
     }

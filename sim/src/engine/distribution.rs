@@ -16,7 +16,7 @@ pub enum Distribution {
     Uniform {
         /// The shortest possible sample.
         min: SimDuration,
-        /// A value below `min` counts as `min`.
+        /// The longest possible sample. A value below `min` counts as `min`.
         max: SimDuration,
     },
     /// Gaps of a Poisson process. One draw per sample.
@@ -116,7 +116,7 @@ impl Stream {
     #[inline]
     pub(crate) fn duration_up_to(&mut self, max: SimDuration) -> SimDuration {
         SimDuration::from_nanos(match max.as_nanos().checked_add(1) {
-            Some(n) => self.below(n),
+            Some(choices) => self.below(choices),
             None => self.next_u64(),
         })
     }

@@ -31,7 +31,7 @@ pub struct Streams {
 }
 
 impl Streams {
-    /// Any seed is valid, including 0.
+    /// Creates the streams of a run. Any seed is valid, including 0.
     pub const fn new(seed: u64) -> Self {
         Self { seed }
     }
@@ -66,6 +66,7 @@ impl Stream {
     #[inline]
     pub fn below(&mut self, n: u64) -> u64 {
         assert!(n > 0, "a number below 0 was asked for");
+
         // Lemire's method: take the high half of a product, and reject the few low halves that
         // would bias the result.
         let mut product = u128::from(self.next_u64()) * u128::from(n);
@@ -81,18 +82,21 @@ impl Stream {
     /// Draws a multiple of 2⁻⁵³ from [0, 1).
     #[inline]
     pub(crate) fn unit(&mut self) -> f64 {
-        (self.next_u64() >> 11) as f64 * TWO_POW_MINUS_53
+        (self.next_u64() >> SURPLUS_BITS) as f64 * TWO_POW_MINUS_53
     }
 
     /// Draws a multiple of 2⁻⁵³ from (0, 1], so its logarithm is finite.
     #[inline]
     pub(crate) fn unit_open(&mut self) -> f64 {
-        ((self.next_u64() >> 11) + 1) as f64 * TWO_POW_MINUS_53
+        ((self.next_u64() >> SURPLUS_BITS) + 1) as f64 * TWO_POW_MINUS_53
     }
 }
 
+/// The bits of a draw that exceed the 53 bits of precision of an `f64`.
+const SURPLUS_BITS: u32 = u64::BITS - f64::MANTISSA_DIGITS;
 const TWO_POW_MINUS_53: f64 = 1.0 / (1u64 << 53) as f64;
 
+/// Derives the ChaCha key of a stream, by the steps at the top of this file.
 fn key(seed: u64, actor: &str, purpose: &str) -> [u8; 32] {
     let mut key = [0; 32];
     for (lane, word) in (0..).zip(key.chunks_exact_mut(8)) {

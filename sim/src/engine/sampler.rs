@@ -1,8 +1,10 @@
 //! A distribution with the random stream that it draws from.
+//!
+//! A sampler owns its stream, so it can draw several samples ahead without changing any result.
 
 use crate::engine::{Distribution, SimDuration, Stream, Streams};
 
-/// The number of samples that are drawn together.
+/// The number of samples that are drawn together. More would save visits to the stream, but enlarge every sampler.
 const AHEAD: usize = 6;
 
 /// Draws durations. A constant distribution needs no stream.
@@ -13,11 +15,12 @@ pub(crate) enum Sampler {
         source: Box<Random>,
         /// Samples that were drawn ahead. In a large cluster each visit of `source` misses the cache.
         samples: [SimDuration; AHEAD],
-        /// The index of the next one.
+        /// The index of the next unused sample; [`AHEAD`] if all are used.
         next: usize,
     },
 }
 
+/// The large part of a sampler, which is needed only to refill its samples.
 #[derive(Clone, Debug)]
 pub(crate) struct Random {
     distribution: Distribution,
@@ -32,6 +35,7 @@ impl Random {
 }
 
 impl Sampler {
+    /// Creates a sampler that draws from the stream of this actor and purpose.
     pub(crate) fn new(
         distribution: Distribution,
         streams: &Streams,

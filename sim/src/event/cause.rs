@@ -1,6 +1,7 @@
 //! Explanations of violations.
 //!
-//! [`Cause::describe`] explains each cause.
+//! A [`Cause`] says why a property was violated, and [`Cause::describe`] explains it to the user.
+//! An [`Allowance`] names the setting under which Kafka permits that violation.
 
 use crate::protocol::profile::Defect;
 
@@ -25,7 +26,7 @@ pub enum Cause {
     OwnFormula,
     /// A known bug that the profile has.
     Defect(Defect),
-    /// It may be a new bug in Kafka, in a custom ISR rule, or in isrlab.
+    /// No known cause fits. This may be a new bug in Kafka, in a custom ISR rule, or in isrlab.
     Unknown,
 }
 
@@ -60,14 +61,16 @@ impl Cause {
         )
     }
 
-    /// Its name in scenarios and reports.
+    /// Returns the name of the cause in scenarios and reports.
     pub const fn name(self) -> &'static str {
-        self.describe().0
+        let (name, _) = self.describe();
+        name
     }
 
-    /// Its name and an explanation in whole sentences.
+    /// Returns the name of the cause, and an explanation in whole sentences.
     pub const fn describe(self) -> (&'static str, &'static str) {
         match self {
+            // Settings and faults.
             Cause::AcksZero => (
                 "acks=0",
                 "The producer did not wait for a response. The broker dropped the records, or the next leader had not \
@@ -90,6 +93,8 @@ impl Cause {
                 "disk-loss",
                 "A broker lost its disk with the records, and it led without them.",
             ),
+
+            // Bugs in Kafka, or in the user's own code.
             Cause::MovingLogEnd => (
                 "KAFKA-4485",
                 "Each fetch read all records, but new ones arrived before the next fetch. In Kafka 0.9.0 to 0.10.1, a \

@@ -1,4 +1,10 @@
-//! The rare events of a cluster.
+//! The rare events of a cluster: ISR changes, elections, truncations, restarts and faults.
+//!
+//! Every observer gets each [`Change`]. The other types here are the details of its variants.
+//! The *ISR* is the set of in-sync replicas. The *ELR* is the set of eligible leader replicas (KIP-966), which
+//! have left the ISR but may still be elected. `leo` is a log end offset.
+//!
+//! The doc comments of these types are also the descriptions in their JSON Schema.
 
 use schemars::JsonSchema;
 use serde::Serialize;

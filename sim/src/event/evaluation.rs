@@ -1,4 +1,7 @@
 //! The table of evaluations. A property holds only if a check has recorded that here.
+//!
+//! A property has a *premise*, under which it tests anything, and a *statement*, which must then be true.
+//! One run checks a property many times, and the table keeps the worst result.
 
 use std::collections::BTreeMap;
 
@@ -36,6 +39,7 @@ impl From<bool> for Evaluation {
 /// The worst evaluation of each property in one run. `Violated` is the worst, and `Held` the best.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Evaluations {
+    /// The properties that held at least once.
     held: PropertySet,
     /// The first violation of a property, or else the first reason why it did not hold.
     not_held: BTreeMap<Property, Evaluation>,
@@ -49,6 +53,7 @@ impl Evaluations {
         if evaluation == Held {
             return self.held.insert(property);
         }
+
         let previous = self.not_held.get(&property);
         let is_worse = matches!(
             (previous, evaluation),
@@ -95,7 +100,8 @@ mod tests {
             }
             table.get(Property::Recovers)
         };
-        let (excused, violated) = (NotPromised("first"), Violated(Cause::Unknown));
+        let excused = NotPromised("first");
+        let violated = Violated(Cause::Unknown);
         assert_eq!(result(&[]), None);
         assert_eq!(result(&[Held]), Some(Held));
         assert_eq!(

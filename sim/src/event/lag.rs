@@ -1,4 +1,8 @@
 //! The samples of the lags of mirrors and share groups.
+//!
+//! A *reader* is a mirror or a share group. Its *backlog* is the true number of records that it still has to
+//! process. A *formula* estimates that number from the values that Kafka has, and its result is the
+//! *reported lag*. A [`LagSample`] holds both, so that observers can compare them.
 
 use serde::Serialize;
 
@@ -13,7 +17,7 @@ pub struct LagSample<'a> {
     /// The partition that the mirror or share group reads; `None` for the sum of several.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub partition: Option<PartitionIndex>,
-    /// It is the sum, or about the only partition.
+    /// Whether the sample covers the whole reader: it is the sum of all partitions, or there is only one.
     #[serde(skip)]
     pub is_total: bool,
     /// The mirror's or group's name.
@@ -35,10 +39,10 @@ pub struct LagSample<'a> {
     /// The age of the mirror's last replicated offset (LRO) or of the share group's state summary,
     /// in milliseconds.
     pub progress_age_ms: Option<TimeMs>,
-    /// Counted since time 0.
+    /// The rises of the reported lag without new records, counted since time 0.
     #[serde(skip)]
     pub rises: QuietRises,
-    /// The worst result since time 0.
+    /// The worst report for an empty backlog since time 0.
     #[serde(skip)]
     pub drained: Drained,
     /// The reader's state at the sampling time.
@@ -60,6 +64,7 @@ pub struct QuietRises {
 }
 
 impl QuietRises {
+    /// Adds the rises of another partition.
     pub(crate) fn plus(self, other: Self) -> Self {
         QuietRises {
             compared: self.compared + other.compared,
@@ -73,20 +78,21 @@ impl QuietRises {
 /// The lag that a formula reports for a partition whose backlog is gone, once it has read its inputs again.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Drained {
-    /// That situation never occurred.
+    /// The formula never had to report on an empty backlog.
     #[default]
     NotTested,
-    /// It always reported 0.
+    /// The formula always reported 0.
     Zero,
-    /// It reported no lag at least once, and otherwise 0.
+    /// The formula reported an unknown lag at least once, and otherwise 0.
     Unknown,
     /// The report that was farthest from 0, in records.
     Stays(i64),
 }
 
 impl Drained {
+    /// Returns the worse of two results: the later variant, or the lag that is farther from 0.
     pub(crate) fn worse(self, other: Self) -> Self {
-        std::cmp::max_by_key(self, other, |it| match it {
+        std::cmp::max_by_key(self, other, |result| match result {
             Drained::NotTested => (0, 0),
             Drained::Zero => (1, 0),
             Drained::Unknown => (2, 0),
@@ -147,7 +153,7 @@ pub enum LagParts<'a> {
         persisted: StateSummary,
         /// The partition's high watermark.
         high_watermark: Offset,
-        /// As [`LagSample::processed`], with the records that reached the delivery limit.
+        /// The records that members have accepted or rejected, or that reached the delivery limit.
         finished: u64,
         /// The group coordinator's latest `DescribeShareGroupOffsets` response, if any.
         described: Option<ShareOffset>,
@@ -161,7 +167,7 @@ pub enum LagParts<'a> {
 /// The state of a mirror's Connect task.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum TaskState {
-    /// It polls, waits for its producer, or is stopping in an orderly way.
+    /// The task polls, waits for its producer, or is stopping in an orderly way.
     #[default]
     Running,
     /// A fault has stopped the task.

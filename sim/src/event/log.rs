@@ -1,4 +1,7 @@
-//! Logs as ranges of records.
+//! A copy of a replica's log, stored as ranges of offsets.
+//!
+//! A *term* is the records that one leader appended in one epoch. A [`Span`] is a range of offsets within one
+//! term. Two logs have the same record at an offset if their spans there have the same term.
 
 use crate::protocol::Offset;
 pub use crate::protocol::log::Span;
@@ -17,10 +20,12 @@ impl Log {
         self.last
     }
 
+    /// Returns the log end offset.
     pub(crate) fn end(&self) -> Offset {
         self.last.map_or(0, |last| last.end)
     }
 
+    /// Appends records that start at the log end offset. Records of the same term extend the last span.
     #[inline(always)]
     pub(crate) fn append(&mut self, span: Span) {
         match &mut self.last {
@@ -78,24 +83,24 @@ impl Log {
         other: &'a Log,
         end: Offset,
     ) -> impl Iterator<Item = [Span; 2]> + 'a {
+        // Skip the spans at the start that both logs have.
         let common = self
             .earlier
             .iter()
             .zip(&other.earlier)
             .take_while(|(ours, theirs)| ours == theirs);
         let start = common.last().map_or(0, |(ours, _)| ours.end);
+
         self.between(start, end).flat_map(|ours| {
             let others = other
                 .between(ours.start, ours.end)
                 .filter(move |theirs| theirs.term != ours.term);
             others.map(move |theirs| {
-                [
-                    Span {
-                        term: ours.term,
-                        ..theirs
-                    },
-                    theirs,
-                ]
+                let our_part = Span {
+                    term: ours.term,
+                    ..theirs
+                };
+                [our_part, theirs]
             })
         })
     }

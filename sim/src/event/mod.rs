@@ -58,6 +58,7 @@ pub trait Observer {
 }
 
 impl dyn Observer + '_ {
+    /// Converts a value to an [`Event`], and passes it to the observer.
     #[inline(always)]
     pub(crate) fn emit<'a, E: Into<Event<'a>>>(&mut self, at: SimTime, event: E) {
         let event = event.into();
@@ -146,7 +147,7 @@ pub enum Event<'a> {
         follower: i32,
         /// The records that the follower lacks, as far as the leader knows.
         lag_messages: Offset,
-        /// As in [`StepKind::Fetched`].
+        /// The time since the follower was last caught up, as in [`StepKind::Fetched`].
         lag_ms: Option<TimeMs>,
         /// `replica.lag.time.max.ms`; `None` under a custom ISR rule.
         limit_ms: Option<TimeMs>,
@@ -157,7 +158,7 @@ pub enum Event<'a> {
     Mirror {
         /// The name of the step, such as `poll` or `offset-flush`.
         kind: &'static str,
-        /// Its name in the scenario and in reports.
+        /// The mirror's name in the scenario and in reports.
         actor: &'a str,
         /// The number of the task, from 0.
         task: u32,
@@ -166,7 +167,7 @@ pub enum Event<'a> {
     Share {
         /// The name of the step, such as `fetch` or `acknowledge`.
         kind: &'static str,
-        /// Its name in the scenario and in reports.
+        /// The group's name in the scenario and in reports.
         actor: &'a str,
         /// The partition that the group reads.
         partition: PartitionIndex,
@@ -187,23 +188,23 @@ pub enum Event<'a> {
     },
     /// A node passed a message to the network. It leaves the node at `departs`.
     MessageSent {
-        /// Its id is the same when it is sent and when it arrives.
+        /// The message. Its id stays the same until it arrives.
         message: SentMessage<'a>,
-        /// Later than the event if the broker needs time for the request.
+        /// When the message leaves. That is later than the event if the broker needs time for the request.
         departs: SimTime,
     },
     /// A message reached its destination, which may be stopped. Some messages never arrive.
     ///
     /// A message that bypasses the network, such as a client's `Closed`, arrives when it is sent.
     MessageArrived {
-        /// Its id is the same when it is sent and when it arrives.
+        /// The message, with the id that it had when it was sent.
         message: SentMessage<'a>,
         /// The broker is paused. The message arrives again when the pause ends.
         is_deferred: bool,
     },
-    /// The scheduler runs its next event. They are numbered from 1.
+    /// The scheduler runs its next event.
     Scheduled {
-        /// Its position in the run.
+        /// The position of that event in the run, from 1.
         number: u64,
     },
     /// A rare change of a partition, a broker or a fault.
@@ -249,7 +250,7 @@ pub struct Tee<'a, A> {
 }
 
 impl<'a, A> Tee<'a, A> {
-    /// Sampling starts at the later of their two first sampling times.
+    /// Combines two observers. Sampling starts at the later of their two first sampling times.
     pub fn new(first: &'a mut A, second: &'a mut dyn Observer) -> Self {
         Tee {
             second_wants_records: second.interest().records,
@@ -261,16 +262,17 @@ impl<'a, A> Tee<'a, A> {
 
 impl<A: Observer> Observer for Tee<'_, A> {
     fn interest(&self) -> Interest {
-        let (a, b) = (self.first.interest(), self.second.interest());
+        let first = self.first.interest();
+        let second = self.second.interest();
         Interest {
-            records: a.records || b.records,
-            leaders: a.leaders || b.leaders,
-            idle_fetches: a.idle_fetches || b.idle_fetches,
-            states: a.states || b.states,
-            divergence: a.divergence || b.divergence,
-            messages: a.messages || b.messages,
-            scheduler: a.scheduler || b.scheduler,
-            samples_from: a.samples_from.max(b.samples_from),
+            records: first.records || second.records,
+            leaders: first.leaders || second.leaders,
+            idle_fetches: first.idle_fetches || second.idle_fetches,
+            states: first.states || second.states,
+            divergence: first.divergence || second.divergence,
+            messages: first.messages || second.messages,
+            scheduler: first.scheduler || second.scheduler,
+            samples_from: first.samples_from.max(second.samples_from),
         }
     }
 
@@ -290,7 +292,7 @@ impl<A: Observer> Observer for Tee<'_, A> {
 /// A message in the network.
 #[derive(Clone, Copy, Debug, Serialize)]
 pub struct SentMessage<'a> {
-    /// Unique among the messages in flight.
+    /// A number that is unique among the messages in flight.
     pub id: u32,
     /// The sender: the client for a request, the server for a response.
     pub from: &'a Node,
@@ -312,7 +314,7 @@ impl Observer for NoObserver {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum StepKind {
-    /// It appended records.
+    /// The leader appended records.
     Appended {
         /// The number of records in the batch.
         records: Offset,
@@ -343,7 +345,7 @@ pub enum StepKind {
         /// fetch). `None` if it never was under this leader.
         lag_ms: Option<TimeMs>,
     },
-    /// It ran the ISR check.
+    /// The leader ran the ISR check.
     Checked,
 }
 
@@ -392,14 +394,14 @@ pub struct ReplicaSample {
     pub high_watermark: Offset,
     /// The first offset and the exclusive end of its records that the latest leader's log lacks.
     pub diverged: Option<(Offset, Offset)>,
-    /// Its log end offset in the leader's state; −1 if unknown. For the leader it equals `leo`.
+    /// The replica's log end offset in the leader's state; −1 if unknown. For the leader it equals `leo`.
     pub known_leo: Offset,
     /// The number of records by which its log is behind the leader's.
     pub lag_messages: Offset,
     /// Milliseconds since it was last caught up; 0 for the leader. `None` if it never was under
     /// this leader, or if no broker leads.
     pub lag_ms: Option<TimeMs>,
-    /// It is in the controller's ISR. The leader's may differ.
+    /// Whether the replica is in the controller's ISR. The leader's ISR may differ.
     pub in_isr: bool,
     /// False while the broker has no replica: before a reassignment has added it, or after one has
     /// removed it.
@@ -426,7 +428,7 @@ pub struct TimestampCheck<'a> {
     /// The batch as sent.
     #[serde(skip)]
     pub batch: SentBatch<'a>,
-    /// It is serialised as the error of the response, or as null.
+    /// The result of the check. It is serialised as the error of the response, or as null.
     #[serde(rename = "error", serialize_with = "error_of")]
     pub outcome: BatchOutcome<'a>,
 }

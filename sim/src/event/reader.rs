@@ -1,4 +1,7 @@
-//! The facts that mirrors and share groups emit. They get nothing in return.
+//! The events that mirrors and share groups report to the monitor, which checks their lags and guarantees.
+//!
+//! A *reader* is a mirror or a share group. Each event comes with a *view*, which borrows the reader's state in
+//! one partition. The monitor returns nothing, so it cannot change what the reader does.
 
 use std::ops::Range;
 
@@ -22,8 +25,11 @@ pub(crate) type ByFormula<T> = [T; MirrorFormula::ALL.len()];
 /// The state of one partition of a mirror.
 #[derive(Clone, Copy)]
 pub(crate) struct MirrorView<'a> {
+    /// The read position and the records in flight.
     pub task: &'a SourceTask,
+    /// The state of each formula that computes the lag.
     pub meters: &'a ByFormula<LagMeter>,
+    /// The source offset after which a restarted task would resume; `None` until a flush has stored one.
     pub flushed_offset: Option<Offset>,
 }
 
@@ -32,6 +38,7 @@ pub(crate) type MirrorSample<'a> = (MirrorView<'a>, (u32, TaskState));
 
 /// A step of a mirror in one partition. Offsets are those of the source.
 pub(crate) enum MirrorEvent {
+    /// The task starts, for the first time or after a stop.
     Started,
     /// The task has dropped its records in flight. It would resume after the flushed offset.
     Stopped,
@@ -66,6 +73,7 @@ pub(crate) enum MirrorEvent {
 /// The state of one partition of a share group.
 #[derive(Clone, Copy)]
 pub(crate) struct ShareView<'a> {
+    /// The leader's in-memory state of the records.
     pub leader: &'a SharePartition,
     /// The share coordinator's summary.
     pub persisted: StateSummary,
@@ -77,11 +85,11 @@ pub(crate) struct ShareView<'a> {
     /// The group is not meant to read the records below it. It is the start offset at the first fetch,
     /// unless an offset reset or a truncation has gone below that.
     pub first_offset: Offset,
-    /// It has no start offset, and the next fetch will choose the end of the log.
+    /// Whether the group has no start offset, and its next fetch will choose the end of the log.
     pub starts_at_end: bool,
     /// The records that members have accepted or rejected.
     pub acknowledged: u64,
-    /// The same, with those that reached the delivery limit.
+    /// The records that members have accepted or rejected, or that reached the delivery limit.
     pub finished: u64,
 }
 
@@ -92,23 +100,20 @@ pub(crate) enum SharePartitionEvent {
     /// An administrator has set the start offset. The leader still has the old state.
     Altered(Offset),
     /// A new leader has read the persisted state. `old_start` is the start offset of the previous one.
-    FailedOver {
-        old_start: Offset,
-    },
+    FailedOver { old_start: Offset },
     /// The log has lost its committed records from this offset on. The view still has the old log.
     Truncated(Offset),
     /// A member has accepted or rejected these records.
     Processed(Range<Offset>),
-    WriteSent {
-        will_fail: bool,
-    },
+    /// The leader has sent the state of records to the share coordinator.
+    WriteSent { will_fail: bool },
     /// The response to a write has arrived. The leader has not handled it yet.
     WriteReturned,
-    /// The leader has handled that response.
+    /// The leader has handled the response to a write.
     WriteCompleted,
     /// The group coordinator has read the share coordinator's summary.
     SummaryRead,
-    /// It has also read the end offset, and responded. `lag` is `None` if it is unknown.
+    /// The group coordinator has read the end offset too, and responded. `lag` is `None` if it is unknown.
     Described {
         summary: StateSummary,
         response: ShareOffset,

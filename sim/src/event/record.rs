@@ -1,4 +1,8 @@
 //! The events about records, and the evidence for the history checker.
+//!
+//! Events identify records in two ways. A producer numbers its records for one partition, its [`Stream`], and
+//! a [`Batch`] is a range of those numbers. In a log, a [`Span`] is a range of offsets within one *term*: the records
+//! that one leader appended in one epoch. [`RecordEvent::Appended`] has both, and so links them.
 
 use serde::Serialize;
 
@@ -18,14 +22,14 @@ pub enum RecordEvent {
     Sent {
         /// The producer and the partition that it writes to.
         stream: Stream,
-        /// How many. They get the next numbers of the stream.
+        /// The number of records. They get the next numbers of the stream.
         records: u32,
     },
     /// The application passed records to its producer, which cannot take them yet.
     Blocked {
         /// The producer and the partition that it writes to.
         stream: Stream,
-        /// How many. They have no numbers yet.
+        /// The number of records. They have no place in the stream yet.
         records: u32,
         /// Whether they wait for metadata or for memory.
         shortage: Shortage,
@@ -34,14 +38,14 @@ pub enum RecordEvent {
     Unblocked {
         /// The producer and the partition that it writes to.
         stream: Stream,
-        /// How many. They get the next numbers of the stream.
+        /// The number of records. They get the next numbers of the stream.
         records: u32,
     },
     /// The oldest blocked records failed after `max.block.ms`.
     Refused {
         /// The producer and the partition that it writes to.
         stream: Stream,
-        /// How many. They never get numbers.
+        /// The number of records. They never get a place in the stream.
         records: u32,
     },
     /// An attempt to send a batch failed. If `is_uncertain`, no response arrived, and a broker may
@@ -51,7 +55,7 @@ pub enum RecordEvent {
         batch: Batch,
         /// The request timed out, or its connection closed.
         is_uncertain: bool,
-        /// `None` if a real client did not report it.
+        /// The reason for the failure; `None` if a real client did not report it.
         error: Option<ProduceError>,
         /// The time since the batch was created.
         age_ns: u64,
@@ -69,7 +73,7 @@ pub enum RecordEvent {
         batch: Batch,
         /// The last attempt has no response yet. A broker may also have the batch from an earlier one.
         is_uncertain: bool,
-        /// `None` if a real client did not report it.
+        /// The reason for the failure; `None` if a real client did not report it.
         error: Option<ProduceError>,
         /// The time since the batch was created.
         age_ns: u64,
@@ -197,7 +201,7 @@ pub enum Evidence {
         replica: Replica,
         /// The leader's `broker.id`.
         leader: i32,
-        /// It is blamed if the logs still differ.
+        /// The defect to blame if the logs still differ.
         rule: Defect,
     },
     /// A leader served a fetch from outside the ISR. If `is_behind`, the fetch offset is too low to
@@ -241,7 +245,7 @@ pub enum Evidence {
     CandidatesChanged {
         /// The partition whose ISR, ELR or brokers changed.
         partition: PartitionIndex,
-        /// They apply from now on.
+        /// The candidates from now on.
         #[serde(skip)]
         candidates: Candidates,
     },
@@ -249,7 +253,7 @@ pub enum Evidence {
     StatusChanged {
         /// The partition whose health changed.
         partition: PartitionIndex,
-        /// It applies from now on.
+        /// The health from now on.
         status: Status,
     },
     /// A leader assumes that a replica has records that it may lack: those in `span`, and older
@@ -259,14 +263,14 @@ pub enum Evidence {
         replica: Replica,
         /// The term and the offsets of the records.
         span: Span,
-        /// It is blamed if the replica later leads without the records.
+        /// The cause to blame if the replica later leads without the records.
         cause: Cause,
     },
     /// A defect keeps a partition from making progress.
     Stalled {
         /// The stuck partition.
         partition: PartitionIndex,
-        /// It is blamed if the partition does not recover.
+        /// The cause to blame if the partition does not recover.
         cause: Cause,
     },
     /// A node or the monitor has checked a property. Only violations are reported more than once.
@@ -304,7 +308,7 @@ pub enum Evidence {
     },
     /// The cluster need not recover until the matching `DisturbanceEnded`, as during a fault.
     DisturbanceBegan,
-    /// It also suspends a fault whose operator waits for the cluster.
+    /// A disturbance ends. This also suspends a fault whose operator waits for the cluster.
     DisturbanceEnded,
 }
 
@@ -336,12 +340,15 @@ pub struct Replica {
     pub broker: i32,
 }
 
-/// The replicas that must have every committed record. Slots index [`PartitionInfo::brokers`](crate::history::PartitionInfo::brokers).
+/// The replicas that must have every committed record.
+///
+/// Slots index [`PartitionInfo::brokers`](crate::history::PartitionInfo::brokers).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Candidates {
     /// The members of the controller's ISR and ELR whose brokers accept connections.
     pub serving: ReplicaSet,
-    /// The members of the ELR that a reassignment has removed (`removed-replica-elected`). They only serve to name a cause.
+    /// The members of the ELR that a reassignment has removed (`removed-replica-elected`).
+    /// They only serve to name a cause.
     pub removed: ReplicaSet,
 }
 
@@ -352,16 +359,16 @@ pub struct Status {
     pub replication_factor: u8,
     /// The replication factor minus the size of the ISR, at least 0.
     pub missing_replicas: u8,
-    /// It counts as under-replicated during a reassignment (before KIP-352). That is no failure.
+    /// The partition counts as under-replicated during a reassignment (before KIP-352). That is no failure.
     pub lacks_added_replica: bool,
     /// The ISR is smaller than `min.insync.replicas`. That alone does not count as unhealthy,
     /// because the setting can be too high.
     pub is_under_min_isr: bool,
     /// The ISR has exactly `min.insync.replicas` members.
     pub is_at_min_isr: bool,
-    /// It has no leader (`OfflinePartitionsCount`).
+    /// The partition has no leader (`OfflinePartitionsCount`).
     pub is_offline: bool,
-    /// It is offline, or its leader is stopped, paused or not leading yet.
+    /// The partition is offline, or its leader is stopped, paused or not leading yet.
     pub is_leaderless: bool,
     /// During a reassignment, the number of old and new replicas outside the ISR.
     pub reassignment_backlog: Option<u8>,
@@ -378,6 +385,7 @@ impl Status {
         }
     }
 
+    /// Whether the partition is under-replicated, or has no working leader.
     pub(crate) fn is_failing(self) -> bool {
         self.missing_replicas > 0 || self.is_leaderless || self.is_offline
     }

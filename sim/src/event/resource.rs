@@ -1,4 +1,8 @@
 //! The resources that limit a cluster, and how much they were used.
+//!
+//! A *share* is the used fraction of a resource's capacity, from 0 to 1. A [`Meter`] averages it over each whole
+//! second of the run. For example, a disk that is fully used from 0.5 s to 3.95 s is *full* from 1 s to 4 s:
+//! its first second has a share of only 0.5, and its last one of 0.95.
 
 use serde::Serialize;
 
@@ -45,8 +49,16 @@ pub enum Resource {
 impl Resource {
     /// Returns whether it belongs to one of these brokers, or lies between two of them.
     pub(crate) fn serves(&self, brokers: &[&BrokerSpec]) -> bool {
-        let has_node = |node: &Node| brokers.iter().any(|it| *node == Node::Broker(it.id));
-        let has_rack = |rack| brokers.iter().any(|it| it.rack.as_ref() == Some(rack));
+        let has_node = |node: &Node| {
+            brokers
+                .iter()
+                .any(|broker| *node == Node::Broker(broker.id))
+        };
+        let has_rack = |rack| {
+            brokers
+                .iter()
+                .any(|broker| broker.rack.as_ref() == Some(rack))
+        };
         match self {
             Resource::Inbound(node) | Resource::Outbound(node) => has_node(node),
             Resource::Disk(id) => has_node(&Node::Broker(*id)),
@@ -82,20 +94,31 @@ pub struct Utilisation<'a> {
     pub bytes_per_s: f64,
     /// Bytes per second at the time of the sample; `None` while it has no limit.
     pub capacity: Option<u64>,
-    /// From 0 to 1.
+    /// The used fraction of the capacity, from 0 to 1.
     pub share: f64,
+}
+
+/// The seconds in which a resource was full. Seconds that were not can lie between them.
+#[derive(Clone, Copy, Debug)]
+struct FullSeconds {
+    /// The first full second, counted from 0.
+    first: u64,
+    /// The second after the last full one.
+    end: u64,
+    count: u64,
 }
 
 /// Measures how busy a resource is in each second of the run.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Meter {
+    /// The bytes that the resource has carried. The owner of the meter adds them.
     pub bytes: f64,
-    /// The current second, counted from 0, and the nanoseconds of it that were used.
+    /// The current second, counted from 0.
     second: u64,
+    /// The nanoseconds of the current second that were used.
     busy_ns: f64,
-    full_seconds: u64,
-    /// The first full second, and the one after the last.
-    full: Option<(u64, u64)>,
+    full: Option<FullSeconds>,
+    /// The largest share of any second that has ended.
     peak: f64,
 }
 
@@ -106,11 +129,15 @@ impl Meter {
     pub(crate) fn add(&mut self, from: SimTime, until: SimTime, share: f64) {
         let mut from = from.as_nanos().max(self.second.saturating_mul(SECOND_NS));
         let until = until.as_nanos().max(from);
+
         while until / SECOND_NS > self.second {
+            // The period reaches the end of the current second, so the share of that second is final.
             let end = (self.second + 1) * SECOND_NS;
             self.busy_ns += end.saturating_sub(from) as f64 * share;
             from = from.max(end);
             self.close(self.busy_ns / 1e9, 1);
+
+            // Skip the idle seconds before the period. Its whole seconds have the same share, and end together.
             self.second = from / SECOND_NS;
             if from.is_multiple_of(SECOND_NS) {
                 let seconds = (until - from) / SECOND_NS;
@@ -118,19 +145,27 @@ impl Meter {
                 from += seconds * SECOND_NS;
             }
         }
+
         self.busy_ns += (until - from) as f64 * share;
     }
 
     /// Ends a number of seconds in which `share` was used.
     fn close(&mut self, share: f64, seconds: u64) {
-        let (first, end) = (self.second, self.second + seconds);
+        let first = self.second;
+        let end = first + seconds;
         if seconds > 0 {
             self.peak = self.peak.max(share.min(1.0));
         }
         if seconds > 0 && share >= FULL {
-            self.full_seconds += seconds;
-            self.full = Some((self.full.map_or(first, |(first, _)| first), end));
+            let full = self.full.get_or_insert(FullSeconds {
+                first,
+                end,
+                count: 0,
+            });
+            full.end = end;
+            full.count += seconds;
         }
+
         self.second = end;
         self.busy_ns = 0.0;
     }
@@ -138,19 +173,28 @@ impl Meter {
     /// Returns the totals for a run that ends at `end`.
     pub(crate) fn usage(mut self, resource: Resource, end: SimTime) -> ResourceUsage {
         self.close(self.busy_ns / 1e9, 1);
-        // A socket buffer is booked in advance, and so can be full beyond the end.
-        let last = self.full.map(|(_, last)| SimTime::from_secs(last));
-        let beyond = last.map_or(0, |last| last.as_secs().saturating_sub(end.as_secs()));
-        let full_ns = (self.full_seconds.saturating_sub(beyond)).saturating_mul(SECOND_NS);
-        let full = self.full.filter(|_| full_ns > 0);
-        ResourceUsage {
+        let mut usage = ResourceUsage {
             resource,
             bytes: self.bytes.round() as u64,
-            full_ns,
-            first_full: full.map(|(first, _)| SimTime::from_secs(first)),
-            last_full: full.and(last).map(|last| last.min(end)),
+            full_ns: 0,
+            first_full: None,
+            last_full: None,
             peak: self.peak,
+        };
+        let Some(full) = self.full else {
+            return usage;
+        };
+
+        // A socket buffer is booked in advance, and so can be full beyond the end.
+        let full_until = SimTime::from_secs(full.end);
+        let seconds_beyond = full_until.as_secs().saturating_sub(end.as_secs());
+        let seconds = full.count.saturating_sub(seconds_beyond);
+        if seconds > 0 {
+            usage.full_ns = seconds.saturating_mul(SECOND_NS);
+            usage.first_full = Some(SimTime::from_secs(full.first));
+            usage.last_full = Some(full_until.min(end));
         }
+        usage
     }
 }
 
@@ -160,7 +204,8 @@ mod tests {
 
     #[test]
     fn only_seconds_that_are_nearly_all_used_count_as_full() {
-        let (mut meter, ms) = (Meter::default(), SimTime::from_millis);
+        let mut meter = Meter::default();
+        let ms = SimTime::from_millis;
         meter.add(ms(500), ms(3_950), 1.0);
         meter.add(ms(7_000), ms(9_000), 0.5);
         meter.add(ms(20_050), ms(21_200), 1.0);

@@ -1,4 +1,7 @@
-//! What a fault touches.
+//! The brokers, links or partitions that a fault affects. Reports use this to match faults with their effects.
+//!
+//! A scenario can name a broker by a *role*, such as the leader of a partition. A scope has the broker that had
+//! the role when the fault started.
 
 use crate::protocol::controller::PartitionIndex;
 use crate::spec::Node;
@@ -8,7 +11,7 @@ use crate::spec::Node;
 pub enum Scope {
     /// The controller, or a message of any broker.
     Cluster,
-    /// Values of `broker.id`.
+    /// The brokers with these values of `broker.id`.
     Brokers(Vec<i32>),
     /// The messages between two groups of nodes.
     Links {
@@ -32,10 +35,11 @@ impl Scope {
     pub fn affects_broker(&self, id: i32) -> bool {
         // If the other side has brokers, the side with the controller is the healthy one.
         let cuts_off = |side: &[Node], other: &[Node]| {
-            side.contains(&Node::Broker(id))
-                && !(side.contains(&Node::Controller)
-                    && other.iter().any(|it| matches!(it, Node::Broker(_))))
+            let is_healthy = side.contains(&Node::Controller)
+                && other.iter().any(|node| matches!(node, Node::Broker(_)));
+            side.contains(&Node::Broker(id)) && !is_healthy
         };
+
         match self {
             Scope::Cluster | Scope::Partitions(_) => true,
             Scope::Brokers(ids) => ids.contains(&id),
@@ -47,19 +51,24 @@ impl Scope {
         }
     }
 
-    /// Whether the fault can affect the writes to a partition. `is_other` is true of the nodes that take no part in them.
+    /// Whether the fault can affect the writes to a partition.
+    ///
+    /// `is_uninvolved` is true of the nodes that take no part in those writes.
     pub fn affects_partition(
         &self,
         partition: PartitionIndex,
-        is_other: impl Fn(&Node) -> bool,
+        is_uninvolved: impl Fn(&Node) -> bool,
     ) -> bool {
         match self {
             Scope::Cluster => true,
-            Scope::Brokers(ids) => ids.iter().any(|&id| !is_other(&Node::Broker(id))),
+            Scope::Brokers(ids) => ids.iter().any(|&id| !is_uninvolved(&Node::Broker(id))),
             Scope::Links { from, to, .. } => {
-                !from.iter().chain(to).any(|it| it.iter().all(&is_other))
+                let is_involved = |side: &[Node]| side.iter().any(|node| !is_uninvolved(node));
+                from.as_deref().is_none_or(is_involved) && to.as_deref().is_none_or(is_involved)
             }
-            Scope::Partitions(all) | Scope::Reader(all) => all.contains(&partition),
+            Scope::Partitions(partitions) | Scope::Reader(partitions) => {
+                partitions.contains(&partition)
+            }
         }
     }
 }

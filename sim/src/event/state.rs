@@ -39,24 +39,25 @@ crate::protocol::described_enum! {
     UnderMinIsr, "under-min-isr", "an ISR is smaller than min.insync.replicas";
 }
 
-/// The abstract state of one replica: the set of conditions that hold.
+/// The abstract state of one replica: the set of conditions that hold. Bit N stands for the Nth [`Condition`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 pub struct AbstractState(pub u32);
 
 impl AbstractState {
     /// Whether the condition holds for this replica.
     pub fn contains(self, condition: Condition) -> bool {
-        self.0 & 1 << condition as u32 != 0
+        self.0 & (1 << condition as u32) != 0
     }
 
     /// Returns each of its conditions as a state of its own.
     pub fn singles(self) -> impl Iterator<Item = AbstractState> + Clone {
-        let bits = (0..Condition::ALL.len()).map(move |bit| self.0 & 1 << bit);
+        let bits = (0..Condition::ALL.len()).map(move |index| self.0 & (1 << index));
         bits.filter(|&bit| bit != 0).map(AbstractState)
     }
 }
 
 impl FromIterator<(Condition, bool)> for AbstractState {
+    /// Collects the conditions that are paired with `true`. No condition may occur twice.
     fn from_iter<I: IntoIterator<Item = (Condition, bool)>>(conditions: I) -> Self {
         let bits = conditions
             .into_iter()

@@ -1,4 +1,8 @@
 //! The machine of a broker: request handlers, pauses, and the clock of the ISR check.
+//!
+//! A machine decides when its broker's process gets to handle an event. A *request handler* is one of the
+//! `num.io.threads` threads. A *pause* freezes the process, as a garbage collection does, and defers its events.
+//! After a pause, a link can stay *asleep* until its own wake-up time.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -16,15 +20,17 @@ const ZOOKEEPER_RECONNECT: Distribution = Distribution::Uniform {
 };
 
 /// The request handlers are saturated while a request waits for one for longer than this.
+/// The value is a judgement: a lower one would also count short bursts.
 const QUEUE_TIME_MAX: SimDuration = SimDuration::from_secs(1);
 
+/// The timing of one broker. It outlasts the broker's restarts.
 #[derive(Clone, Debug)]
 pub(crate) struct Machine {
     /// The indices of the faults that pause the current process.
     pauses: Vec<u32>,
     /// Events that became due during a pause, in the order in which they will be handled.
     pub deferred: VecDeque<Scheduled>,
-    /// `Some` while it has no power: the latest reset of each link, which it sends when it is back.
+    /// The messages that close the broker's connections once the power is back; `None` while the machine has power.
     pub resets: Option<BTreeMap<ConnectionId, Message>>,
     /// The links that it does not serve yet after a pause, with their waiting events.
     pub asleep: BTreeMap<ConnectionId, VecDeque<Scheduled>>,
@@ -33,7 +39,7 @@ pub(crate) struct Machine {
     service_time: Sampler,
     /// The time that slow-disk faults add to each request.
     pub disk_delay: SimDuration,
-    /// By request handler: the time at which it becomes free.
+    /// The time at which each request handler becomes free.
     handlers: Vec<SimTime>,
     /// When the handlers were last saturated, or until when they will be.
     pub saturated_until: Option<SimTime>,
@@ -57,11 +63,14 @@ impl Machine {
     ) -> Self {
         let actor = format!("broker {}", spec.id);
         let sampler = |time, purpose| Sampler::new(time, streams, &actor, purpose);
+
+        // Uniform from 0 to `metadata_time`.
         let metadata = Distribution::around(settings.metadata_time / 2, 100);
         let backoff = Distribution::around(
             settings.replica_fetch_backoff,
             settings.fetch_jitter_percent,
         );
+
         Machine {
             pauses: Vec::new(),
             deferred: VecDeque::new(),
@@ -95,10 +104,11 @@ impl Machine {
 
     /// If an ISR check is due, advances the timer and returns the time of the next check.
     pub(crate) fn advance_check(&mut self, now: SimTime) -> Option<SimTime> {
-        (self.next_check <= now).then(|| {
-            self.next_check += self.check_period;
-            self.next_check
-        })
+        if now < self.next_check {
+            return None;
+        }
+        self.next_check += self.check_period;
+        Some(self.next_check)
     }
 
     pub(crate) fn is_paused(&self) -> bool {
@@ -128,6 +138,7 @@ impl Machine {
         std::mem::take(&mut self.deferred)
     }
 
+    /// Defers the events of the links that are still asleep after an earlier pause.
     fn stop_waking(&mut self) {
         let asleep = std::mem::take(&mut self.asleep);
         self.deferred.extend(asleep.into_values().flatten());
@@ -158,12 +169,13 @@ impl Machine {
         {
             return None;
         }
-        let handler = self.handlers.iter_mut().min()?;
-        if *handler > now + QUEUE_TIME_MAX {
-            self.saturated_until = Some(*handler);
+
+        let free_at = self.handlers.iter_mut().min()?;
+        if *free_at > now + QUEUE_TIME_MAX {
+            self.saturated_until = Some(*free_at);
         }
-        *handler = now.max(*handler) + self.service_time.sample() + self.disk_delay;
-        Some(*handler)
+        *free_at = now.max(*free_at) + self.service_time.sample() + self.disk_delay;
+        Some(*free_at)
     }
 }
 

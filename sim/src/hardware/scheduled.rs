@@ -1,4 +1,4 @@
-//! The events of the scheduler.
+//! The entries of the event queue. The event loop pops one at a time, and passes it to its node.
 //!
 //! A `u32` in an event is the index of a producer, consumer, fault or mirror.
 
@@ -8,19 +8,23 @@ use crate::protocol::controller::{BrokerIndex, PartitionIndex};
 use crate::protocol::node::broker::BrokerTimer;
 use crate::protocol::node::{Body, ConnectionId, Timer};
 
+/// Something that is due at a virtual time.
 // A tag of its own is quicker to match than one that hides in a field.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[repr(u32)]
 pub(crate) enum Scheduled {
+    /// A message reaches its destination.
     Deliver(MessageId),
     /// A message may have passed the shared resources of its route.
     #[default]
     Transfer,
     /// TCP sends the dropped packets of a channel again.
     Retransmit(ConnectionId, Channel),
+    /// A timer that a node has set expires.
     Timer(NodeId, Timer),
     /// An application passes records to this producer.
     Arrival(u32),
+    /// A timer that this producer's client has set expires.
     ProducerTimer(u32, BrokerIndex, client::Timer),
     /// The broker's periodic check for followers that are out of sync.
     IsrCheck(BrokerIndex),
@@ -40,7 +44,7 @@ pub(crate) enum Scheduled {
     Flush(u32),
     /// The next step in the timer queue of this task of a mirror is due.
     MirrorStep(u32),
-    /// With the index of its share group.
+    /// An event of the share group with this index is due.
     Share(u16, ShareEvent),
     /// The lags that mirrors and share groups report are compared with their backlogs, for the metrics.
     CheckLags,
@@ -48,6 +52,7 @@ pub(crate) enum Scheduled {
     SampleLags,
 }
 
+/// Something that is due in one share group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ShareEvent {
     /// The application of this member has worked or slept long enough.
@@ -65,7 +70,7 @@ pub(crate) enum ShareEvent {
 pub(crate) enum NodeId {
     Broker(BrokerIndex),
     Consumer(u32),
-    /// See [`Peer::Member`].
+    /// The index of a share group, and a member of it, counted from 1.
     Member(u16, u16),
     Controller,
 }
@@ -98,14 +103,18 @@ impl Scheduled {
             Scheduled::Deliver(id) => {
                 let envelope = network.peek(id);
                 let link = network.link(envelope.connection);
-                match (link.peer, envelope.is_request) {
-                    _ if matches!(envelope.message.body, Body::Connect) => None,
-                    (Peer::Fetcher(follower, _), false) => Some(follower),
-                    // `link.broker` receives the requests of clients and followers, but the
-                    // responses of the controller.
-                    (peer, is_request) => {
-                        (is_request != (peer == Peer::Controller)).then_some(link.broker)
-                    }
+                if matches!(envelope.message.body, Body::Connect) {
+                    return None;
+                }
+
+                // `link.broker` receives the requests of clients and followers, but the
+                // responses of the controller.
+                match link.peer {
+                    Peer::Controller if envelope.is_request => None,
+                    Peer::Controller => Some(link.broker),
+                    _ if envelope.is_request => Some(link.broker),
+                    Peer::Fetcher(follower, _) => Some(follower),
+                    _ => None,
                 }
             }
             _ => None,

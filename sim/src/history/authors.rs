@@ -3,18 +3,27 @@
 //! Producers alternate, so their exact order grows with every batch. Only the order of the latest batches is kept.
 //! Of older ones, each producer's total is kept between the offsets at which the replicas' logs end.
 //! An election drops records from such an offset on.
+//!
+//! A *turn* is consecutive records of one producer. A *block* is a range of older records whose order is forgotten.
+//! A *cut* is an offset at which a block ends.
+//!
+//! For example, producers A and B write the turns `A2 B1 A3 B4` at offsets 0 to 9. As one block they become `A5 B5`.
+//! A loss from offset 0 or 10 on can still be divided between A and B. A loss from offset 4 on cannot.
 
 use std::collections::BTreeMap;
 
 use smallvec::SmallVec;
 
+use super::acks_log::RECENT_RANGES;
 use crate::event::{Log, Span};
 use crate::protocol::Offset;
 
-/// The number of turns that all partitions share.
+/// The number of turns that all partitions share. More turns need more memory, and attribute older losses exactly.
 const CLUSTER_TURNS: usize = 32_768;
 /// The number of turns that a partition of a large cluster keeps.
 const PARTITION_TURNS_MIN: usize = 64;
+/// With this many turns, a partition counts as busy, and reserves the memory for all its turns.
+const BUSY_TURNS: usize = PARTITION_TURNS_MIN * 4;
 
 /// Offsets at which a later loss is likely to begin or end.
 type Cuts = SmallVec<[Offset; 5]>;
@@ -62,6 +71,8 @@ impl Range {
         let records: Offset = older.map(|turn| Offset::from(turn.records)).sum();
         let merged_end = self.block_ends.last().copied().unwrap_or(0);
         let recent_start = merged_end.max(self.span.start + records);
+
+        // A cut inside an existing block is useless, because the order there is already forgotten.
         cuts.retain(|cut| {
             (self.span.start + 1..recent_start).contains(&*cut) && self.can_split_at(*cut)
         });
@@ -135,6 +146,7 @@ fn cuts<'a>(span: Span, logs: impl Iterator<Item = &'a Log>) -> Cuts {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Authors {
     ranges: SmallVec<[Range; 1]>,
+    /// A range is compacted when it has at least this many turns, and no spare capacity.
     turns_max: usize,
 }
 
@@ -158,25 +170,26 @@ impl Authors {
         let records = span.records() as u32;
         let turn = Turn { producer, records };
 
-        // An old leader and a new one can write alternately, so search the last few ranges.
-        let mut latest = self.ranges.iter_mut().rev().take(4);
+        let mut latest = self.ranges.iter_mut().rev().take(RECENT_RANGES);
         let same_term = latest.find(|range| range.span.term == span.term);
         let Some(range) = same_term.filter(|range| range.span.end == span.start) else {
-            return self.ranges.push(Range {
+            self.ranges.push(Range {
                 span,
                 turns: SmallVec::from_slice(&[turn]),
                 block_ends: Cuts::new(),
             });
+            return;
         };
 
-        if !range.turns.last_mut().is_some_and(|last| last.absorb(turn)) {
+        let is_absorbed = range.turns.last_mut().is_some_and(|last| last.absorb(turn));
+        if !is_absorbed {
             if range.turns.len() >= self.turns_max.max(range.turns.capacity()) {
                 range.compact(cuts(range.span, logs));
-            } else if range.turns.len() == PARTITION_TURNS_MIN * 4 {
+            } else if range.turns.len() == BUSY_TURNS {
                 // A busy partition grows once, so that a steady run does not allocate.
                 range
                     .turns
-                    .reserve(self.turns_max.saturating_sub(PARTITION_TURNS_MIN * 4));
+                    .reserve(self.turns_max.saturating_sub(BUSY_TURNS));
             }
             range.turns.push(turn);
         }
@@ -197,10 +210,10 @@ impl Authors {
                 let end = start + Offset::from(turn.records);
                 if !is_known {
                     counts.insert(turn.producer, None);
-                } else if let Some(own) = part.clip(start, end)
+                } else if let Some(overlap) = part.clip(start, end)
                     && let Some(count) = counts.entry(turn.producer).or_insert(Some(0))
                 {
-                    *count += own.records();
+                    *count += overlap.records();
                 }
                 start = end;
             }

@@ -20,21 +20,24 @@ use crate::protocol::{Acks, ReplicaSlot};
 impl HistoryChecker {
     /// Checks the partitions in which a candidate may have become incomplete.
     ///
-    /// It runs after all events of an instant. For example, a leader reports a commit before the ISR change that allows it.
+    /// Call it after all events of an instant. For example, a leader reports a commit before the ISR change that
+    /// allows it.
     #[cold]
     pub(super) fn check_candidates(&mut self) {
-        self.doubted.sort_unstable();
-        self.doubted.dedup();
-        for index in 0..self.doubted.len() {
-            let partition = self.doubted[index];
+        self.partitions_to_check.sort_unstable();
+        self.partitions_to_check.dedup();
+
+        for index in 0..self.partitions_to_check.len() {
+            let partition = self.partitions_to_check[index];
             let candidates = self.partitions[partition].replicas.candidates;
             for slot in candidates.serving.iter() {
                 self.check_candidate(partition, slot);
             }
         }
-        self.doubted.clear();
+        self.partitions_to_check.clear();
     }
 
+    /// Reports a violation if electing this replica would lose records. A partition reports each cause once.
     fn check_candidate(&mut self, partition: PartitionIndex, slot: ReplicaSlot) {
         let broker = self.config.partitions[partition].brokers[slot];
         let history = &self.partitions[partition];
@@ -71,7 +74,7 @@ impl HistoryChecker {
 }
 
 impl PartitionHistory {
-    /// The premise of `candidates-complete`.
+    /// Whether a record with `acks=all` was committed. Without one, `candidates-complete` has nothing to test.
     pub(super) fn has_promised_commit(&self) -> bool {
         self.replicas
             .committed()
@@ -106,8 +109,8 @@ impl PartitionHistory {
         missing
     }
 
-    /// Whether a broker has other records in place of `span`, which faults took from its leader as the settings allow.
-    /// The settings then also allow the two logs to differ.
+    /// Whether a broker has other records at the offsets of `span`, and the settings allow the loss of those others
+    /// because faults destroyed their copies. The settings then also allow its log to differ from the leader's.
     fn keeps_allowed_loss(&self, broker: i32, span: Span) -> bool {
         let replicas = &self.replicas;
         let others = replicas.log(broker).between(span.start, span.end);
@@ -118,7 +121,8 @@ impl PartitionHistory {
         })
     }
 
-    /// Imagines that a broker leads without the `missing` records. Returns each part whose loss is not allowed, with its cause.
+    /// Imagines that a broker leads without the `missing` records. Returns each part whose loss is not allowed,
+    /// with its cause.
     ///
     /// `defect` is the bug without which the broker would be no candidate.
     fn losses_if_elected(

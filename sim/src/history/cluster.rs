@@ -1,7 +1,11 @@
 //! Handles the events of the cluster: elections, truncations, faults, and the evidence of defects.
+//!
+//! A [`Change`] is a change of the cluster's state. [`Evidence`] is a detail that the checker needs to judge a run,
+//! or to name the cause of a violation. This file passes each event to the part of the checker that stores it.
 
 use super::HistoryChecker;
 use super::diagnosis::still_stalls;
+use super::gauges::Obstacles;
 use super::records::PartitionHistory;
 use crate::engine::SimTime;
 use crate::event::{BrokerChangeKind, Change, Evidence, PartitionIndex, Removal, Status, Stream};
@@ -12,19 +16,27 @@ impl HistoryChecker {
     pub(super) fn on_change(&mut self, at: SimTime, change: &Change) {
         let now = self.advance(at);
         self.changed_at = now;
+
         match *change {
-            Change::Election(it) => self.replicas(it.partition).elect(now, it),
-            Change::Role(it) if !it.leads => self.replicas(it.partition).resign(it.broker),
-            Change::Role(it) if it.is_starting => self
-                .replicas(it.partition)
-                .take_role(it.broker, it.leader_epoch),
-            Change::Role(it) => self.lead(it.partition, it.broker, it.leader_epoch),
-            Change::Truncation(it) => self.truncate(it.partition, it.broker, it.to, it.reason),
+            Change::Election(election) => self.replicas(election.partition).elect(now, election),
+            Change::Role(role) if !role.leads => self.replicas(role.partition).resign(role.broker),
+            Change::Role(role) if role.is_starting => self
+                .replicas(role.partition)
+                .take_role(role.broker, role.leader_epoch),
+            Change::Role(role) => self.lead(role.partition, role.broker, role.leader_epoch),
+
+            Change::Truncation(truncation) => self.truncate(
+                truncation.partition,
+                truncation.broker,
+                truncation.to,
+                truncation.reason,
+            ),
             Change::LogDeleted {
                 partition,
                 broker,
                 reason,
             } => self.truncate(partition, broker, 0, reason),
+
             Change::MinIsr { partition, value } => {
                 let PartitionHistory {
                     replicas, written, ..
@@ -35,9 +47,10 @@ impl HistoryChecker {
                 let committed_at = self.partitions[period.partition].commits.last_before(now);
                 self.gauges.on_obstacle(period, committed_at, &self.waits);
             }
+
             // Kafka leaves it to an operator to start this broker again.
-            Change::Broker(it) if it.kind == BrokerChangeKind::RegistrationTimedOut => {
-                self.recovery.broker_stopped(now, it.broker)
+            Change::Broker(change) if change.kind == BrokerChangeKind::RegistrationTimedOut => {
+                self.recovery.broker_stopped(now, change.broker)
             }
             Change::FaultStarted {
                 fault, ref scope, ..
@@ -55,12 +68,14 @@ impl HistoryChecker {
     #[inline(never)]
     pub(super) fn on_evidence(&mut self, at: SimTime, evidence: &Evidence) {
         let now = self.advance(at);
+
         match *evidence {
             Evidence::LeaderEpochFell { stream } => self.stream(stream).mark_misrouted(),
             Evidence::Renumbered { batch } => self.stream(batch.stream).mark_renumbered(batch),
             Evidence::SequenceUnchecked { batch } => {
                 self.stream(batch.stream).mark_unchecked(batch)
             }
+
             Evidence::StaleCheckpoint { replica, offset } => self
                 .replicas(replica.partition)
                 .restore_checkpoint(replica.broker, offset),
@@ -73,6 +88,7 @@ impl HistoryChecker {
                     self.replicas(replica.partition)
                         .reconcile(replica.broker, leader, rule);
             }
+
             Evidence::FetchedOutsideIsr {
                 partition,
                 is_behind,
@@ -80,15 +96,19 @@ impl HistoryChecker {
                 self.recovery.fetched_outside_isr(now, partition, is_behind);
             }
             Evidence::Throttled { partition } => self.recovery.throttled(now, partition),
+
             Evidence::FinalLog { replica, last } => {
                 self.check_candidates();
                 let is_same = self.replicas(replica.partition).log(replica.broker).last() == last;
                 self.check_consistent(is_same, replica.partition);
             }
+
             Evidence::ReassignedBelowMinIsr { partition } => {
                 self.replicas(partition).begin_shortage()
             }
-            Evidence::UncleanIsr(it) => self.replicas(it.partition).elect(now, it),
+            Evidence::UncleanIsr(election) => {
+                self.replicas(election.partition).elect(now, election)
+            }
             Evidence::IntactReplica { partition, exists } => {
                 self.replicas(partition).has_intact = exists;
             }
@@ -96,12 +116,15 @@ impl HistoryChecker {
                 partition,
                 candidates,
             } => {
-                let former =
-                    std::mem::replace(&mut self.replicas(partition).candidates, candidates);
+                let replicas = self.replicas(partition);
+                let former = replicas.candidates;
+                replicas.candidates = candidates;
+                // Only a new candidate needs a check.
                 if !candidates.serving.is_subset_of(former.serving) {
-                    self.doubted.push(partition);
+                    self.partitions_to_check.push(partition);
                 }
             }
+
             Evidence::StatusChanged { partition, status } => {
                 self.set_status(now, partition, status)
             }
@@ -121,6 +144,7 @@ impl HistoryChecker {
                 property,
                 evaluation,
             } => self.record(property, evaluation, partition),
+
             Evidence::StoppedByFault { broker } => self.recovery.broker_stopped(now, broker),
             Evidence::LogsLoaded { broker } => self.recovery.broker_restarted(now, broker),
             Evidence::DisturbanceBegan => self.recovery.fault_started(now),
@@ -132,41 +156,53 @@ impl HistoryChecker {
         }
     }
 
+    /// Removes a broker's records from offset `to` on. The broker may then lack committed records.
     fn truncate(&mut self, partition: PartitionIndex, broker: i32, to: Offset, reason: Removal) {
         self.partitions[partition]
             .replicas
             .truncate(self.now, broker, to, reason);
-        self.doubted.push(partition);
+        self.partitions_to_check.push(partition);
     }
 
+    /// Passes a partition's new status to every part that follows its health.
     fn set_status(&mut self, now: SimTime, partition: PartitionIndex, status: Status) {
         let replicas = &mut self.partitions[partition].replicas;
         replicas.replication_factor = status.replication_factor.into();
         if !status.is_under_min_isr {
             replicas.end_shortages();
         }
+
         // The status of a real cluster lacks `is_under_min_isr`.
         let members = status
             .replication_factor
             .saturating_sub(status.missing_replicas);
         let is_short = status.is_under_min_isr || u32::from(members) < replicas.guaranteed_copies();
-        self.gauges
-            .set(now, partition, status.is_leaderless, is_short, &self.waits);
+        let obstacles = Obstacles {
+            is_leaderless: status.is_leaderless,
+            is_under_min_isr: is_short,
+        };
+        self.gauges.set(now, partition, obstacles, &self.waits);
+
         let old = self.recovery.status(partition);
         self.findings.health.update(now, old, status);
         self.recovery.set_status(now, partition, status);
+
+        // A defect that the partition has overcome must not be blamed for a later stall.
         if !status.only_crosses_min_isr(old) {
             let stalled_by = &mut self.partitions[partition].stalled_by;
             *stalled_by = stalled_by.filter(|&cause| still_stalls(cause, status));
         }
+
         self.findings
             .overview
             .add_counts(self.findings.health.counts);
     }
 
+    /// Handles a broker that begins to serve as the leader. The uncommitted records that it lacks are dropped.
     fn lead(&mut self, partition: PartitionIndex, broker: i32, epoch: i32) {
         let replicas = &mut self.partitions[partition].replicas;
         replicas.lead(self.now, broker, epoch);
+
         let copies_of = |stream: Stream, record| {
             let producer = &self.producers[stream.producer as usize];
             producer.stream_of(partition).irregular_spans(record)

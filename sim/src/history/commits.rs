@@ -1,6 +1,11 @@
 //! Finds out whether a partition commits the valid records that are offered to it.
 //!
 //! Invalid records do not count: they are not appended, do not stay pending, and fail with errors of their own.
+//!
+//! `recovery.rs` uses the result, because a partition with a leader and a full ISR can still fail in two ways:
+//!
+//! - In a *stall*, its leader has records and commits none.
+//! - It keeps *refusing* a producer: it returns errors that the producer's own timeouts do not explain.
 
 use std::collections::BTreeMap;
 
@@ -16,8 +21,8 @@ pub(super) struct Uncommitted {
     pub stall: SimDuration,
     /// For how long all attempts of one producer have failed, even by its own timeouts.
     pub failing: SimDuration,
-    /// Valid records wait, have failed or were lost uncommitted, and no commit has followed for longer than the threshold.
-    /// A producer's own limits can cause that too.
+    /// No commit has followed for longer than the outage threshold, although valid records wait, have failed or were
+    /// lost uncommitted. A producer's own limits can cause that too.
     pub is_waiting: bool,
 }
 
@@ -32,16 +37,21 @@ struct Streak {
 
 /// The streak of each producer that has one.
 #[derive(Clone, Debug, Default)]
-struct Streaks(BTreeMap<u32, Streak>);
+struct Streaks {
+    by_producer: BTreeMap<u32, Streak>,
+}
 
 impl Streaks {
     /// Adds an error. Those before `ready_at` are forgotten.
     fn extend(&mut self, batch: Batch, now: SimTime, ready_at: SimTime) {
-        let streak = self.0.entry(batch.stream.producer).or_insert(Streak {
-            first: now,
-            last: now,
-            newest_batch: batch.first,
-        });
+        let streak = self
+            .by_producer
+            .entry(batch.stream.producer)
+            .or_insert(Streak {
+                first: now,
+                last: now,
+                newest_batch: batch.first,
+            });
         if streak.first < ready_at {
             streak.first = now;
         }
@@ -51,20 +61,25 @@ impl Streaks {
 
     /// Whether this batch or a later one has had an error.
     fn covers(&self, batch: Batch) -> bool {
-        let streak = self.0.get(&batch.stream.producer);
+        let streak = self.by_producer.get(&batch.stream.producer);
         streak.is_some_and(|streak| batch.first <= streak.newest_batch)
     }
 
     #[inline(always)]
     fn end(&mut self, producer: u32) {
-        if !self.0.is_empty() {
-            self.0.remove(&producer);
+        if !self.by_producer.is_empty() {
+            self.by_producer.remove(&producer);
         }
     }
 
+    /// Returns the length of the longest streak, without any time before `ready_at`.
     fn longest_since(&self, ready_at: SimTime) -> SimDuration {
         let length = |streak: &Streak| streak.last - streak.first.max(ready_at);
-        self.0.values().map(length).max().unwrap_or_default()
+        self.by_producer
+            .values()
+            .map(length)
+            .max()
+            .unwrap_or_default()
     }
 }
 
@@ -90,13 +105,19 @@ pub(super) struct Commits {
 }
 
 impl Commits {
-    /// Records a commit. If the log `has_later` records, their wait starts anew.
+    /// Records a commit. If the log has later records, also call [`Self::await_next_commit`].
     #[inline(always)]
-    pub(super) fn on_commit(&mut self, now: SimTime, has_later: bool) {
+    pub(super) fn on_commit(&mut self, now: SimTime) {
         self.committed_earlier = self.last_before(now);
         self.committed_at = now;
-        self.appended_at = has_later.then_some(now);
+        self.appended_at = None;
         self.has_dropped = false;
+    }
+
+    /// Starts the wait anew for the records that the latest commit did not cover.
+    #[inline(always)]
+    pub(super) fn await_next_commit(&mut self, now: SimTime) {
+        self.appended_at = Some(now);
     }
 
     /// Returns when a record was last committed before this instant.
@@ -147,10 +168,11 @@ impl Commits {
         ready_at: SimTime,
     ) {
         if error.means_invalid_record() {
-            // It leaves a gap in the sequence numbers, which explains the errors of the batches around it.
+            // An invalid batch leaves a gap in the sequence numbers. That explains the errors of the batches around it.
             self.refusals.end(batch.stream.producer);
             return;
         }
+
         self.failed_at = now;
         self.errors.extend(batch, now, ready_at);
 
@@ -166,8 +188,12 @@ impl Commits {
         }
     }
 
-    /// The partition has been healthy since `ready_at`, and the run ends at `end`. The oldest pending record was due at
-    /// `pending_since`. `has_uncommitted` says whether the leader's high watermark is below its log end offset.
+    /// Returns what the partition has failed to commit when the run ends at `end`.
+    ///
+    /// - `ready_at`: since when the partition has been healthy.
+    /// - `pending_since`: when the oldest pending record was due to be sent.
+    /// - `has_uncommitted`: whether the leader's high watermark is below its log end offset.
+    /// - `threshold`: the outage threshold.
     pub(super) fn finish(
         &self,
         ready_at: SimTime,

@@ -16,18 +16,24 @@ pub struct CheckerConfig {
     pub quiet_time: SimDuration,
     /// A record is late if it waits for longer than this plus `linger.ms`.
     pub outage_threshold: SimDuration,
-    /// Appends and high watermarks are reported when they happen. If not, a broker's
-    /// acknowledgement counts as the commit, and outages count as measured only if all producers have `acks=all`.
+    /// Whether appends and high watermarks are reported when they happen.
+    ///
+    /// If not, a broker's acknowledgement counts as the commit. Outages then count as measured only if all producers
+    /// have `acks=all`.
     pub observes_commits: bool,
-    /// Events identify a partition by its index here.
+    /// All partitions. Events identify a partition by its index here.
     pub partitions: Vec<PartitionInfo>,
-    /// Events identify a producer by its index here.
+    /// All producers. Events identify a producer by its index here.
     pub producers: Vec<ProducerInfo>,
-    /// Events identify a fault by its index here. Without any, the checker does not ask whether records met them.
+    /// All faults. Events identify a fault by its index here.
+    ///
+    /// Without any, the checker does not ask whether records met them.
     pub faults: Vec<FaultInfo>,
 }
 
 /// What the checker must know to decide whether a record meets a fault.
+///
+/// A record *meets* a fault if it is offered or waits while the fault is active.
 #[derive(Clone, Debug)]
 pub struct FaultInfo {
     /// How long each occurrence is active; `None` for the rest of the run.
@@ -41,16 +47,16 @@ pub struct FaultInfo {
 pub struct PartitionInfo {
     /// The ids of all brokers that have a replica at some time.
     pub brokers: Vec<i32>,
-    /// The value at time 0. Events report later changes.
+    /// `min.insync.replicas` at time 0. Events report later changes.
     pub min_insync_replicas: u32,
 }
 
 /// What the checker must know of a producer before the first event.
 #[derive(Clone, Debug)]
 pub struct ProducerInfo {
-    /// The partitions that it writes to.
+    /// The indices of the partitions that the producer writes to.
     pub partitions: Range<u32>,
-    /// Only `all` promises that acknowledged records are kept.
+    /// The `acks` setting. Only `all` promises that acknowledged records are kept.
     pub acks: Acks,
     /// `enable.idempotence`. With it, duplicates and reordering are violations.
     pub is_idempotent: bool,

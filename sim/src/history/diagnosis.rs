@@ -1,5 +1,16 @@
 //! Names the likely cause of a loss, a divergence or a partition that does not recover.
 //!
+//! Each *rule* looks for one pattern in the history of a [`Loss`], and returns its cause if it finds the pattern.
+//! The rules use these terms:
+//!
+//! - *The records* are the lost ones, and the *new leader* is the broker that was elected without them.
+//! - A *removal* takes records from one broker's log. A *fault* is a removal by a power loss or a lost disk.
+//! - A [`Tenure`] is an election, or the moment at which the elected broker begins to lead.
+//! - A [`Step`] numbers the removals and tenures of a partition in their order.
+//!
+//! For example, broker 2 truncates committed records because of a defect, and is then elected.
+//! [`removed_by_leader`] finds that removal, and [`blame`] returns its defect.
+//!
 //! To recognise another bug of Kafka, add a function to [`RULES`].
 
 use super::loss::{Loss, allowance};
@@ -23,7 +34,7 @@ const RULES: &[fn(&Loss) -> Option<Cause>] = &[
     earlier_leader_lost_them,
 ];
 
-/// Returns [`Cause::Unknown`] if no rule applies.
+/// Returns the cause that the first matching rule names, or [`Cause::Unknown`] if no rule applies.
 pub(super) fn cause_of_loss(loss: &Loss) -> Cause {
     match RULES.iter().find_map(|rule| rule(loss)) {
         Some(cause) if is_fault(cause) && lacked_spare_copy(loss) => {
@@ -34,6 +45,8 @@ pub(super) fn cause_of_loss(loss: &Loss) -> Cause {
 }
 
 /// Chooses between the cause for which one log's records were `lost`, and that for which a follower `kept` them.
+///
+/// A divergence `is_permanent` if no truncation will repair it.
 pub(super) fn cause_of_divergence(lost: Cause, kept: Option<Cause>, is_permanent: bool) -> Cause {
     match kept {
         Some(kept @ Cause::Defect(Defect::Kafka1211 | Defect::Kafka15510)) => kept,
@@ -45,43 +58,58 @@ pub(super) fn cause_of_divergence(lost: Cause, kept: Option<Cause>, is_permanent
     }
 }
 
+/// The user allowed an unclean election, and it passed over a copy of the records.
 fn unclean_election(loss: &Loss) -> Option<Cause> {
-    loss.unclean_election().and(Some(Cause::UncleanElection))
+    loss.unclean_election().map(|_| Cause::UncleanElection)
 }
 
 /// Only a defect made a broker without the records eligible.
 fn wrong_election(loss: &Loss) -> Option<Cause> {
-    let defect = loss.elections.iter().find_map(|it| it.eligible_by);
+    let defect = loss
+        .elections
+        .iter()
+        .find_map(|election| election.eligible_by);
     defect.map(Cause::Defect)
 }
 
 /// The new leader truncated or lost the records. If it followed a leader that had lost them, that fault is the cause.
 fn removed_by_leader(loss: &Loss) -> Option<Cause> {
-    let is_by_leader = |it: &&Removed| loss.leader().is_none_or(|leader| it.broker == leader);
+    let is_by_leader =
+        |removed: &&Removed| loss.leader().is_none_or(|leader| removed.broker == leader);
     let removed = loss.removals().filter(is_by_leader).last()?;
-    let is_truncation = matches!(removed.reason, Removal::Truncation(_));
-    let origin = (removed.leader.and_then(|it| loss.final_removal(it)))
-        .filter(|it| is_truncation && it.is_by_fault() && it.step < removed.step);
-    blame(loss, origin.or(loss.leader().and(Some(removed)))?)
+
+    if matches!(removed.reason, Removal::Truncation(_))
+        && let Some(followed) = removed.leader
+        && let Some(origin) = loss.final_removal(followed)
+        && origin.is_by_fault()
+        && origin.step < removed.step
+    {
+        return blame(loss, origin);
+    }
+
+    // Without a new leader, `removed` is only the last removal by any broker.
+    loss.leader()?;
+    blame(loss, removed)
 }
 
 /// The producer did not wait until the new leader had the records.
 fn acknowledged_early(loss: &Loss) -> Option<Cause> {
-    loss.leader().and(weak_acks(loss))
+    loss.leader()?;
+    weak_acks(loss)
 }
 
 /// The new leader counted as a copy of the records, but had others or none at their offsets.
 fn assumed_replicated(loss: &Loss) -> Option<Cause> {
     let Loss { replicas, span, .. } = *loss;
-    let applies = |it: &&Affected| {
+    let applies = |affected: &&Affected| {
         // A replaced leader can still commit after its successor began to lead.
         let can_be_late = matches!(
-            it.cause,
+            affected.cause,
             Cause::Defect(Defect::StaleMinIsr | Defect::ForgottenProposal | Defect::LateProposal)
         );
-        Some(it.broker) == loss.leader()
-            && (it.step < loss.until || can_be_late)
-            && span.clip(it.span.start, it.span.end).is_some()
+        Some(affected.broker) == loss.leader()
+            && (affected.step < loss.until || can_be_late)
+            && span.clip(affected.span.start, affected.span.end).is_some()
     };
 
     // A member that is about to delete its log also deletes what it fetches in later terms.
@@ -94,53 +122,87 @@ fn assumed_replicated(loss: &Loss) -> Option<Cause> {
     Some(latest.cause)
 }
 
+/// A fault destroyed the last copy of the records.
 fn last_copy_destroyed(loss: &Loss) -> Option<Cause> {
-    let last = loss.faults().last().filter(|it| !loss.survived(it.step))?;
-    blame(loss, last).filter(|_| is_risk_chosen(loss) || !was_unreplicated(loss))
+    let last_fault = loss.faults().last()?;
+    if loss.survived(last_fault.step) {
+        return None;
+    }
+    if !is_risk_chosen(loss) && was_unreplicated(loss) {
+        return None;
+    }
+    blame(loss, last_fault)
 }
 
+/// The last member of the ISR deleted its log (KAFKA-14424).
 fn last_isr_member_removed(loss: &Loss) -> Option<Cause> {
-    let is_last_member = |it: &&Removed| it.reason == Removal::LastIsrMember;
+    let is_last_member = |removed: &&Removed| removed.reason == Removal::LastIsrMember;
     blame(loss, loss.removals().find(is_last_member)?)
 }
 
 /// A leader lost records in a fault, and wrote others at the same offsets in the same epoch. No truncation
 /// rule detects that. The lost records are of one kind, and the new leader had the other.
 fn rewritten_in_same_epoch(loss: &Loss) -> Option<Cause> {
-    let Loss { replicas, span, .. } = *loss;
     let leader = loss.leader()?;
-    let log = replicas.log(leader);
-    let fault = replicas.removed.values().flatten().rfind(|fault| {
-        let older = fault.span.clip(span.start, span.end);
-        let Some(older) = older.filter(|it| fault.is_by_fault() && it.term <= span.term) else {
-            return false;
-        };
-        let mut later = replicas.tenures.iter().filter(|it| it.step > fault.step);
-        let led_again = (later.next()).is_some_and(|it| it.leads && it.broker == fault.broker);
-        if older.term == span.term {
-            let before_election = later.find(|it| !it.leads).and_then(|it| it.newest_term);
-            let is_rewritten = |term| older.term < term && Some(term) <= before_election;
-            led_again && (log.between(older.start, older.end)).any(|it| is_rewritten(it.term))
-        } else {
-            let kept_too_long = replicas.removals(older).any(|it| {
-                (it.broker == leader && it.step > fault.step)
-                    && (it.is_by_fault() || it.step > loss.until)
-            });
-            log.overlaps(older) || (led_again && kept_too_long)
-        }
-    })?;
+    let mut removals = loss.replicas.removed.values().flatten();
+    let fault =
+        removals.rfind(|removed| removed.is_by_fault() && led_to_rewrite(loss, removed, leader))?;
     blame(loss, fault)
+}
+
+/// Whether `fault` left two kinds of records at the lost offsets, of which the new `leader` had the wrong one.
+fn led_to_rewrite(loss: &Loss, fault: &Removed, leader: i32) -> bool {
+    let Loss { replicas, span, .. } = *loss;
+    let Some(destroyed) = fault.span.clip(span.start, span.end) else {
+        return false;
+    };
+    if destroyed.term > span.term {
+        return false;
+    }
+
+    // A broker that leads again without an election keeps its epoch.
+    let mut later = replicas
+        .tenures
+        .iter()
+        .filter(|tenure| tenure.step > fault.step);
+    let led_again = later
+        .next()
+        .is_some_and(|next| next.leads && next.broker == fault.broker);
+    let log = replicas.log(leader);
+
+    if destroyed.term == span.term {
+        // The destroyed records are the lost ones. The new leader must have their replacements.
+        let next_election = later.find(|tenure| !tenure.leads);
+        let term_at_election = next_election.and_then(|election| election.newest_term);
+        let is_rewritten = |term| destroyed.term < term && Some(term) <= term_at_election;
+        led_again
+            && log
+                .between(destroyed.start, destroyed.end)
+                .any(|held| is_rewritten(held.term))
+    } else {
+        // The replacements are the lost ones. The new leader must have kept the destroyed records.
+        let kept_too_long = replicas.removals(destroyed).any(|removed| {
+            let is_later_by_leader = removed.broker == leader && removed.step > fault.step;
+            is_later_by_leader && (removed.is_by_fault() || removed.step > loss.until)
+        });
+        log.overlaps(destroyed) || (led_again && kept_too_long)
+    }
 }
 
 /// An earlier election put a broker without the records into the ISR. It or its followers can be
 /// elected again, even after a leader that had them.
 fn earlier_wrong_election(loss: &Loss) -> Option<Cause> {
-    let mut earlier = (loss.replicas.tenures.iter().rev())
-        .filter(|it| !it.leads && it.step < loss.until && it.eligible_by.is_some());
-    let wrong = earlier.find(|it| {
-        let lacked_them = loss.held_until(it.broker) < Some(it.step);
-        (it.newest_term)
-            .is_some_and(|term| (loss.span.term <= term && lacked_them) || deleted_late(loss, it))
+    let newest_first = loss.replicas.tenures.iter().rev();
+    let mut wrong_elections = newest_first
+        .filter(|tenure| !tenure.leads && tenure.step < loss.until && tenure.eligible_by.is_some());
+
+    let wrong = wrong_elections.find(|election| {
+        let Some(newest_term) = election.newest_term else {
+            return false;
+        };
+        let had_term_begun = loss.span.term <= newest_term;
+        let lacked_them = loss.held_until(election.broker) < Some(election.step);
+        (had_term_begun && lacked_them) || deleted_late(loss, election)
     })?;
     wrong.eligible_by.map(Cause::Defect)
 }
@@ -148,21 +210,31 @@ fn earlier_wrong_election(loss: &Loss) -> Option<Cause> {
 /// A reassignment deleted the last copy, and nobody was elected afterwards.
 fn last_copy_reassigned(loss: &Loss) -> Option<Cause> {
     let last = loss.removals().last()?;
-    let fault = loss.faults().last().filter(|_| !was_unreplicated(loss));
-    let cause = fault.and_then(|it| blame(loss, it)).or(weak_acks(loss));
-    cause.filter(|_| last.reason == Removal::Reassignment && !loss.survived(last.step))
+    if last.reason != Removal::Reassignment || loss.survived(last.step) {
+        return None;
+    }
+
+    // The cause is whatever left no other copy.
+    let by_fault = match loss.faults().last() {
+        Some(fault) if !was_unreplicated(loss) => blame(loss, fault),
+        _ => None,
+    };
+    by_fault.or(weak_acks(loss))
 }
 
 /// An earlier leader lost the records in a fault, and led on. So it admitted followers that never had them.
 fn earlier_leader_lost_them(loss: &Loss) -> Option<Cause> {
-    let never_had_them = loss.held_until(loss.leader()?).is_none();
+    let new_leader_had_them = loss.held_until(loss.leader()?).is_some();
+    if new_leader_had_them {
+        return None;
+    }
+
     let led_next = |fault: &&Removed| {
         let mut tenures = loss.replicas.tenures.iter();
         let next = tenures.find(|tenure| tenure.leads && tenure.step > fault.step);
         next.is_some_and(|tenure| tenure.broker == fault.broker)
     };
-
-    let fault = loss.faults().find(led_next).filter(|_| never_had_them)?;
+    let fault = loss.faults().find(led_next)?;
     blame(loss, fault)
 }
 
@@ -170,7 +242,11 @@ fn earlier_leader_lost_them(loss: &Loss) -> Option<Cause> {
 ///
 /// Kafka must survive a fault if it has an intact replica to elect, however many copies are gone.
 fn blame(loss: &Loss, removed: &Removed) -> Option<Cause> {
-    let had_intact = (loss.elections.last()).map_or(loss.replicas.has_intact, |it| it.had_intact);
+    let had_intact = match loss.elections.last() {
+        Some(election) => election.had_intact,
+        None => loss.replicas.has_intact,
+    };
+
     match removed.reason {
         Removal::Truncation(defect) => defect.map(Cause::Defect),
         Removal::Reassignment => None,
@@ -181,6 +257,7 @@ fn blame(loss: &Loss, removed: &Removed) -> Option<Cause> {
     }
 }
 
+/// Returns the `acks` setting as a cause, unless it is `all`.
 fn weak_acks(loss: &Loss) -> Option<Cause> {
     match loss.acks {
         Acks::None => Some(Cause::AcksZero),
@@ -193,21 +270,29 @@ fn is_fault(cause: Cause) -> bool {
     matches!(cause, Cause::DiskLoss | Cause::PowerLoss)
 }
 
+/// Whether the user accepted losses, by an `acks` setting below `all` or by an unclean election.
 fn is_risk_chosen(loss: &Loss) -> bool {
     loss.acks != Acks::All || loss.unclean_election().is_some()
 }
 
 /// Whether a broker that never had the records was eligible. No fault explains that.
 fn was_unreplicated(loss: &Loss) -> bool {
-    let first = loss.elections.first().filter(|it| !it.leads);
-    first.is_some_and(|it| it.allowed_by.is_none() && loss.held_until(it.broker).is_none())
+    loss.elections.first().is_some_and(|first| {
+        let is_clean_election = !first.leads && first.allowed_by.is_none();
+        is_clean_election && loss.held_until(first.broker).is_none()
+    })
 }
 
 /// Whether Kafka promises to survive the faults, but a reassignment had deleted the spare copy.
 fn lacked_spare_copy(loss: &Loss) -> bool {
-    let elected_at = loss.elections.first().map(|it| it.step);
-    let lost_at = elected_at.or(loss.faults().last().map(|it| it.step));
-    let in_shortage = |step| loss.replicas.shortages.iter().any(|it| it.contains(&step));
+    let elected_at = loss.elections.first().map(|election| election.step);
+    let lost_at = elected_at.or(loss.faults().last().map(|fault| fault.step));
+    let in_shortage = |step| {
+        loss.replicas
+            .shortages
+            .iter()
+            .any(|shortage| shortage.contains(&step))
+    };
     allowance(loss).is_none() && lost_at.is_some_and(in_shortage)
 }
 
@@ -215,13 +300,20 @@ fn lacked_spare_copy(loss: &Loss) -> bool {
 /// records after its `election`, but before it led.
 fn deleted_late(loss: &Loss, election: &Tenure) -> bool {
     let Tenure { step, broker, .. } = *election;
-    let mut later = loss.replicas.tenures.iter().filter(|it| it.step > step);
-    let led = later.find(|it| it.leads && it.broker == broker);
-    let steps = step..led.map_or(Step::MAX, |it| it.step);
+    let mut later = loss
+        .replicas
+        .tenures
+        .iter()
+        .filter(|tenure| tenure.step > step);
+    let led = later.find(|tenure| tenure.leads && tenure.broker == broker);
+    let steps = step..led.map_or(Step::MAX, |tenure| tenure.step);
+
     election.eligible_by == Some(Defect::RemovedReplicaElected)
         && loss.leader() == Some(broker)
-        && loss.replicas.removals(loss.span).any(|it| {
-            it.broker == broker && it.reason == Removal::Reassignment && steps.contains(&it.step)
+        && loss.replicas.removals(loss.span).any(|removed| {
+            removed.broker == broker
+                && removed.reason == Removal::Reassignment
+                && steps.contains(&removed.step)
         })
 }
 

@@ -12,9 +12,10 @@ use crate::spec::Node;
 /// The faults, and the producers that have not met any so far.
 #[derive(Clone, Debug)]
 pub(super) struct Exposure {
-    /// By partition: the periods with an active fault, in order and without overlaps. Empty once every producer has met one.
+    /// The periods with an active fault for each partition, in order and without overlaps.
+    /// The whole list is emptied once every producer has met a fault.
     periods: Vec<Vec<Range<SimTime>>>,
-    /// By producer: the scenario has faults, and none of its records has met any.
+    /// For each producer, whether its records have missed all faults so far. False in a scenario without faults.
     pub misses: Vec<bool>,
 }
 
@@ -52,6 +53,7 @@ impl Exposure {
         let is_of_brokers = matches!(scope, Scope::Brokers(_) | Scope::Links { .. });
 
         for (partition, periods) in PartitionIndex::enumerate(&mut self.periods) {
+            // A fault of brokers or links counts only for the partitions that depend on them.
             let replicas = &config.partitions[partition].brokers;
             let is_bystander = |node: &Node| match node {
                 Node::Broker(id) => !replicas.contains(id) && !fault.controllers.contains(id),

@@ -18,11 +18,11 @@ use crate::protocol::{Acks, Offset};
 pub struct Findings {
     /// The outcomes of all records.
     pub records: RecordCounts,
-    /// In the order of [`super::CheckerConfig::producers`].
+    /// The results of each producer, in the order of [`super::CheckerConfig::producers`].
     pub producers: Vec<ProducerFindings>,
     /// The number of records at time 0, for each partition that had any.
     pub stored: BTreeMap<PartitionIndex, u64>,
-    /// These are the results of some producers, whose share of a loss is not known. Never set for a whole run.
+    /// Whether these findings cover only some producers, and their share of a loss is unknown. False for a whole run.
     pub has_unknown_losses: bool,
     /// The scenario has faults, but no record was offered or waited while one was active.
     pub misses_faults: bool,
@@ -32,15 +32,16 @@ pub struct Findings {
     pub mirrors: MirrorCounts,
     /// The result of each property that was checked.
     pub evaluations: Evaluations,
-    /// In order of time; one for each partition, property, cause and allowance.
+    /// The violations in order of time; one for each partition, property, cause and allowance.
     pub violations: Vec<Violation>,
-    /// In order of time. Their records add up to [`RecordCounts::lost`].
+    /// The losses in order of time. Their records add up to [`RecordCounts::lost`].
     pub losses: Vec<LostRecords>,
-    /// In order of time. Each violation of `candidates-complete` has one with its partition and time.
+    /// The electable brokers that lacked a committed record, in order of time.
+    /// Each violation of `candidates-complete` has one with its partition and time.
     pub incomplete_candidates: Vec<IncompleteCandidate>,
-    /// In order of time. Their records add up to [`RecordCounts::duplicated`].
+    /// The duplicates in order of time. Their records add up to [`RecordCounts::duplicated`].
     pub duplicates: Vec<Duplicate>,
-    /// From `send` to the acknowledgement, for each record. Long waits of failed and pending records count too.
+    /// The time from `send` to the acknowledgement of a record. Long waits of failed and pending records count too.
     pub latency: LatencyQuantiles,
     /// The latencies if failed and pending records wait forever (`u64::MAX`); `None` without such records.
     pub latency_at_worst: Option<LatencyQuantiles>,
@@ -48,8 +49,11 @@ pub struct Findings {
     pub latency_distribution: LatencyDistribution,
     /// The waits of records, and the periods in which they were late.
     pub outages: Outages,
-    /// The partitions whose outage never ended: a late record still waits; or new records prolonged it until the
-    /// load ended; or the last records of a producer failed or were lost, and nothing shows that the next would succeed.
+    /// The partitions whose outage never ended, for one of these reasons:
+    ///
+    /// - A late record still waits.
+    /// - New records prolonged the outage until the load ended.
+    /// - The last records of a producer failed or were lost, and nothing shows that the next would succeed.
     pub open_outages: Vec<PartitionIndex>,
     /// The longest time in which one partition had no running leader.
     pub leaderless_max: SimDuration,
@@ -64,10 +68,11 @@ pub struct Findings {
     /// When the last fault ended. `None` without a fault, or while one is active.
     pub quiet_since: Option<SimTime>,
     /// The longest time from the end of a fault until all partitions stayed healthy, without the time
-    /// in which other faults were active. `None` without
-    /// a fault, while one is active, or if a partition was unhealthy at the end.
+    /// in which other faults were active.
+    ///
+    /// `None` without a fault, while one is active, or if a partition was unhealthy at the end.
     pub recovery_time: Option<SimDuration>,
-    /// The longest such time so far. It is a lower bound if `recovery_time` is `None`.
+    /// The longest recovery so far. It is a lower bound if `recovery_time` is `None`.
     pub recovery_time_min: SimDuration,
     /// The totals of the cluster over time, for plots.
     pub overview: Overview,
@@ -83,14 +88,13 @@ pub struct RecordCounts {
     pub offered: u64,
     /// Records that topics had at time 0. They count as acknowledged.
     pub stored: u64,
-    /// Acknowledged, and in the final log or deleted by retention.
+    /// Acknowledged records that are in the final log, or that retention deleted.
     pub kept: u64,
-    /// Acknowledged (with acks=0: sent), and not in the final log.
+    /// Acknowledged records (with acks=0: sent records) that are not in the final log.
     pub lost: u64,
-    /// The producer reported an error.
+    /// Records for which the producer reported an error.
     pub failed: u64,
-    /// Without an outcome when the run ended. With acks=0 this includes records on their way to a
-    /// broker.
+    /// Records without an outcome when the run ended. With acks=0 this includes those on their way to a broker.
     pub pending: u64,
     /// Failed records that are in the final log anyway.
     pub failed_but_written: u64,
@@ -107,22 +111,21 @@ pub struct RecordCounts {
 pub struct ReadCounts {
     /// All records received, including `again`.
     pub read: u64,
-    /// The same consumer had read them before.
+    /// Records that the same consumer had read before.
     pub again: u64,
-    /// In the final log between a consumer's first and latest record, and never read by it.
+    /// Records of the final log that a consumer skipped between its first and its latest record.
     pub missed: u64,
-    /// Read, and not in the final log.
+    /// Records that were read, and are not in the final log.
     pub lost: u64,
 }
 
 /// Counts of records, summed over all mirrors.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct MirrorCounts {
-    /// Appended to the target again, by a retry or by a restarted task. They are part of
+    /// Records appended to the target again, by a retry or by a restarted task. They are part of
     /// [`RecordCounts::duplicated`].
     pub duplicated: u64,
-    /// Passed by the mirror and never copied, because they were deleted or replaced before it read
-    /// them.
+    /// Records that the mirror passed and never copied, because they were deleted or replaced before it read them.
     pub skipped: u64,
 }
 
@@ -131,13 +134,13 @@ pub struct MirrorCounts {
 pub struct Violation {
     /// The guarantee or self-check that failed.
     pub property: Property,
-    /// [`Cause::Unknown`] if nothing explains it.
+    /// The likely cause; [`Cause::Unknown`] if nothing explains the violation.
     pub cause: Cause,
     /// The setting under which Kafka does not promise the property for these records.
     pub allowed_by: Option<Allowance>,
-    /// When it first happened.
+    /// When the property was first violated.
     pub at: SimTime,
-    /// Where it was violated.
+    /// Where the property was violated.
     pub partition: PartitionIndex,
     /// The number of affected records; 0 if the property is not about records.
     pub records: u64,
@@ -183,7 +186,7 @@ impl std::fmt::Display for Violation {
 /// A serving broker that the controller could elect, although it lacks a committed record. It displays as a clause.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct IncompleteCandidate {
-    /// When that began.
+    /// When the broker was first electable without the record.
     pub at: SimTime,
     /// Where the record was committed.
     pub partition: PartitionIndex,
@@ -191,7 +194,8 @@ pub struct IncompleteCandidate {
     pub broker: i32,
     /// The offset of a record that its election would lose.
     pub offset: Offset,
-    /// A reassignment has removed it, and left it in the ELR. Only one that adds it again lets it be elected.
+    /// A reassignment has removed the broker, and left it among the eligible leader replicas (ELR).
+    /// It can be elected only if another reassignment adds it again.
     pub was_removed: bool,
 }
 
@@ -222,7 +226,7 @@ pub struct LostRecords {
     pub records: u64,
     /// The setting with which they were sent.
     pub acks: Acks,
-    /// [`Cause::Unknown`] if nothing explains it.
+    /// The likely cause; [`Cause::Unknown`] if nothing explains the loss.
     pub cause: Cause,
     /// The setting that allows the loss; `None` if it breaks a guarantee.
     pub allowed_by: Option<Allowance>,
@@ -240,7 +244,7 @@ pub struct Duplicate {
 }
 
 impl Findings {
-    /// The first violation that shows a bug in isrlab.
+    /// Returns the first violation that shows a bug in isrlab.
     pub fn self_check_failure(&self) -> Option<&Violation> {
         self.violations
             .iter()
@@ -249,7 +253,7 @@ impl Findings {
 
     /// Returns `separator` and a clause that names [`Self::fixes`]; nothing without fixes.
     pub fn repetition_note(&self, separator: &str) -> String {
-        let names = Vec::from_iter(self.fixes.iter().map(|it| it.name()));
+        let names = Vec::from_iter(self.fixes.iter().map(|cause| cause.name()));
         match &*names.join(" and ") {
             "" => String::new(),
             names => format!("{separator}in a repetition of the run with {names} fixed"),
@@ -261,6 +265,7 @@ impl Findings {
         if violation.property != Property::CandidatesComplete {
             return None;
         }
+
         let first = self
             .incomplete_candidates
             .partition_point(|candidate| candidate.at < violation.at);
@@ -269,7 +274,7 @@ impl Findings {
             .find(|candidate| candidate.partition == violation.partition)
     }
 
-    /// The violations that no setting allows.
+    /// Returns the violations that no setting allows.
     pub fn forbidden(&self) -> impl Iterator<Item = &Violation> {
         self.violations
             .iter()
@@ -278,16 +283,26 @@ impl Findings {
 
     /// Sets the cause of each violation, in order, and of its losses. Merges violations that become equal.
     pub(crate) fn replace_causes(&mut self, causes: Vec<Cause>) {
-        if self.violations.iter().map(|it| &it.cause).eq(&causes) {
+        if self
+            .violations
+            .iter()
+            .map(|violation| &violation.cause)
+            .eq(&causes)
+        {
             return;
         }
+
         for (old, cause) in std::mem::take(&mut self.violations).into_iter().zip(causes) {
-            let losses = self.losses.iter_mut().filter(|it| {
-                old.property == Property::AcknowledgedIsKept
-                    && (it.partition, it.cause, it.allowed_by)
-                        == (old.partition, old.cause, old.allowed_by)
-            });
-            losses.for_each(|loss| loss.cause = cause);
+            if old.property == Property::AcknowledgedIsKept {
+                for loss in &mut self.losses {
+                    let is_of_violation = loss.partition == old.partition
+                        && loss.cause == old.cause
+                        && loss.allowed_by == old.allowed_by;
+                    if is_of_violation {
+                        loss.cause = cause;
+                    }
+                }
+            }
             self.add(Violation { cause, ..old });
         }
     }
@@ -303,14 +318,16 @@ impl Findings {
     ) {
         match evaluation {
             Evaluation::Violated(cause) => self.add(Violation::new(property, cause, at, partition)),
-            _ => _ = self.evaluations.record(property, evaluation),
+            _ => {
+                self.evaluations.record(property, evaluation);
+            }
         }
     }
 
     /// Replaces the result of `recovers` with one that is not a violation.
     pub fn excuse_recovery(&mut self, recovery: Recovery) {
         self.violations
-            .retain(|it| it.property != Property::Recovers);
+            .retain(|violation| violation.property != Property::Recovers);
         self.evaluations.forget(Property::Recovers);
         self.set_recovery(recovery);
     }
@@ -327,6 +344,7 @@ impl Findings {
     pub(super) fn add(&mut self, violation: Violation) {
         self.evaluations
             .record(violation.property, Evaluation::Violated(violation.cause));
+
         let key = |violation: &Violation| {
             (
                 violation.partition,

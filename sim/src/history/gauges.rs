@@ -1,4 +1,8 @@
 //! Times the periods in which a partition could not have committed a record, whether or not one was offered.
+//!
+//! An outage is measured on records, so a sparse load can miss one. These periods show what it may have missed.
+//! An *obstacle* is a state that prevents commits, such as a missing leader. A partition with producers is *impaired*
+//! during an obstacle that lasts for longer than the outage threshold.
 
 use std::ops::Range;
 
@@ -8,16 +12,25 @@ use super::waits::WaitTracker;
 use crate::engine::{SimDuration, SimTime};
 use crate::event::{PartitionIndex, Unavailable};
 
+/// The obstacles that the status of a partition shows.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Obstacles {
+    pub is_leaderless: bool,
+    pub is_under_min_isr: bool,
+}
+
+/// When each of a partition's [`Obstacles`] began; `None` for one that it does not have.
 #[derive(Clone, Copy, Debug, Default)]
 struct PartitionGauges {
     leaderless_since: Option<SimTime>,
     under_min_isr_since: Option<SimTime>,
 }
 
+/// The current and the past obstacles of all partitions.
 #[derive(Clone, Debug)]
 pub(super) struct Gauges {
     partitions: Vec<PartitionGauges>,
-    /// The periods with an obstacle to writes.
+    /// The periods that were reported to [`Self::on_obstacle`]. They are judged when the run ends.
     blocked: Timelines,
     /// See [`super::Findings::leaderless_max`].
     pub leaderless_max: SimDuration,
@@ -36,23 +49,28 @@ impl Gauges {
         }
     }
 
+    /// Sets the current obstacles of a partition, and counts those that end now.
     pub(super) fn set(
         &mut self,
         now: SimTime,
         partition: PartitionIndex,
-        is_leaderless: bool,
-        is_under_min_isr: bool,
+        obstacles: Obstacles,
         waits: &WaitTracker,
     ) {
         // Returns the start of a period that ends now.
         let update = |since: &mut Option<SimTime>, holds: bool| {
-            *since = since.or(holds.then_some(now));
-            since.take_if(|_| !holds)
+            if holds {
+                since.get_or_insert(now);
+                None
+            } else {
+                since.take()
+            }
         };
+
         let state = &mut self.partitions[partition];
         let ended = PartitionGauges {
-            leaderless_since: update(&mut state.leaderless_since, is_leaderless),
-            under_min_isr_since: update(&mut state.under_min_isr_since, is_under_min_isr),
+            leaderless_since: update(&mut state.leaderless_since, obstacles.is_leaderless),
+            under_min_isr_since: update(&mut state.under_min_isr_since, obstacles.is_under_min_isr),
         };
         self.count(partition, ended, now, now, waits);
     }
@@ -66,19 +84,18 @@ impl Gauges {
         until: SimTime,
         waits: &WaitTracker,
     ) {
-        self.leaderless_max =
-            (self.leaderless_max).max(now - periods.leaderless_since.unwrap_or(now));
-        // A small ISR is no obstacle if every producer has written in spite of it.
-        let under_min_isr_since = (periods.under_min_isr_since).filter(|&from| {
-            waits
-                .last_done_in(partition)
-                .any(|at| at <= from + waits.outages.threshold)
-        });
-        for from in [periods.leaderless_since, under_min_isr_since]
-            .into_iter()
-            .flatten()
-        {
+        if let Some(from) = periods.leaderless_since {
+            self.leaderless_max = self.leaderless_max.max(now - from);
             self.add_impaired(partition, from..until, waits);
+        }
+
+        // A small ISR is no obstacle if every producer has written in spite of it.
+        if let Some(from) = periods.under_min_isr_since {
+            let has_stopped_writing =
+                |last_done: SimTime| last_done <= from + waits.outages.threshold;
+            if waits.last_done_in(partition).any(has_stopped_writing) {
+                self.add_impaired(partition, from..until, waits);
+            }
         }
     }
 
@@ -90,23 +107,16 @@ impl Gauges {
         waits: &WaitTracker,
     ) {
         if committed_at - period.from <= waits.outages.threshold {
-            let Unavailable {
-                partition,
-                from,
-                until,
-                ..
-            } = period;
-            self.blocked.add(
-                partition,
-                Outage {
-                    from,
-                    until,
-                    ..Outage::default()
-                },
-            );
+            let outage = Outage {
+                from: period.from,
+                until: period.until,
+                ..Outage::default()
+            };
+            self.blocked.add(period.partition, outage);
         }
     }
 
+    /// Adds a period as impaired, if it exceeds the outage threshold and the partition has producers.
     fn add_impaired(
         &mut self,
         partition: PartitionIndex,
@@ -135,6 +145,7 @@ impl Gauges {
             let until = if is_reported { end } else { SimTime::MAX };
             self.count(partition, self.partitions[partition], end, until, waits);
         }
+
         // A record that was on time may have waited for the last part of such a period.
         let missed_min = waits.outages.threshold + waits.outages.on_time_max;
         for (partition, period) in std::mem::take(&mut self.blocked).iter() {

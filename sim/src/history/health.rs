@@ -17,11 +17,11 @@ pub struct PartitionCounts {
 /// The time that partitions spent in one state.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct TimeInState {
-    /// Summed over partitions.
+    /// The time in nanoseconds, summed over partitions. Two partitions that spend the same second in the state add 2 s.
     pub sum_ns: u64,
-    /// The time in which any partition was in that state.
+    /// The time in which any partition was in the state, in nanoseconds.
     pub(crate) elapsed_ns: u64,
-    /// A partition is still in that state.
+    /// A partition is still in the state, so a longer run would give higher times.
     pub(crate) is_rising: bool,
 }
 
@@ -29,14 +29,15 @@ pub struct TimeInState {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Health {
     pub(crate) counts: PartitionCounts,
-    /// With fewer in-sync replicas than the replication factor.
+    /// The time with fewer in-sync replicas than the replication factor.
     pub under_replicated: TimeInState,
-    /// With fewer in-sync replicas than `min.insync.replicas`.
+    /// The time with fewer in-sync replicas than `min.insync.replicas`.
     pub under_min_isr: TimeInState,
-    /// With exactly `min.insync.replicas` in-sync replicas.
+    /// The time with exactly `min.insync.replicas` in-sync replicas.
     pub(crate) at_min_isr: TimeInState,
     /// `AtMinIsrPartitionCount`.
     at_min_isr_count: u32,
+    /// The end of the period that each [`TimeInState`] covers.
     counted_until: SimTime,
     /// The number of partitions that are under-replicated, offline or under `min.insync.replicas`.
     pub unhealthy: u32,
@@ -44,7 +45,7 @@ pub struct Health {
     out_of_sync: u32,
     /// When a replica was first missing from an ISR, or being added to one.
     pub(crate) first_out_of_sync: Option<SimTime>,
-    /// The time from then until all replicas were in sync and stayed so. It is 0 if none was ever
+    /// The time from the first missing replica until all were in sync and stayed so. It is 0 if none was ever
     /// out of sync, and `None` if one still is at the end.
     pub time_to_sync: Option<SimDuration>,
     /// When `out_of_sync` last fell.
@@ -54,7 +55,9 @@ pub struct Health {
 impl Health {
     /// Counts the time up to `at`.
     fn advance(&mut self, at: SimTime) {
-        let length = (at - std::mem::replace(&mut self.counted_until, at)).as_nanos();
+        let length = (at - self.counted_until).as_nanos();
+        self.counted_until = at;
+
         for (time, count) in [
             (&mut self.under_replicated, self.counts.under_replicated),
             (&mut self.under_min_isr, self.counts.under_min_isr),
@@ -63,7 +66,9 @@ impl Health {
             time.sum_ns = time
                 .sum_ns
                 .saturating_add(length.saturating_mul(count.into()));
-            time.elapsed_ns += length * u64::from(count > 0);
+            if count > 0 {
+                time.elapsed_ns += length;
+            }
             time.is_rising = count > 0;
         }
     }
@@ -71,8 +76,14 @@ impl Health {
     /// Counts the change of one partition from `old` to `status`.
     pub(super) fn update(&mut self, at: SimTime, old: Status, status: Status) {
         self.advance(at);
-        let update = |count: &mut u32, has: fn(Status) -> bool| {
-            *count = *count + u32::from(has(status)) - u32::from(has(old));
+
+        let update = |count: &mut u32, is_counted: fn(Status) -> bool| {
+            if is_counted(status) {
+                *count += 1;
+            }
+            if is_counted(old) {
+                *count -= 1;
+            }
         };
         update(&mut self.counts.under_replicated, |status| {
             status.missing_replicas > 0 || status.lacks_added_replica
@@ -82,6 +93,7 @@ impl Health {
         });
         update(&mut self.at_min_isr_count, |status| status.is_at_min_isr);
         update(&mut self.counts.offline, |status| status.is_offline);
+
         // The last member of an ISR can stay in it while its broker is down.
         let is_out_of_sync = |status: Status| status.is_out_of_sync() || status.is_offline;
         update(&mut self.out_of_sync, is_out_of_sync);
@@ -90,14 +102,19 @@ impl Health {
         } else if is_out_of_sync(old) {
             self.synced_at = at;
         }
+
         update(&mut self.unhealthy, |status| {
             status.missing_replicas > 0 || status.is_offline || status.is_under_min_isr
         });
     }
 
+    /// Counts the time up to the `end` of the run, and sets [`Self::time_to_sync`].
     pub(super) fn finish(&mut self, end: SimTime) {
         self.advance(end);
-        self.time_to_sync = (self.out_of_sync == 0)
-            .then(|| self.synced_at - self.first_out_of_sync.unwrap_or(self.synced_at));
+        self.time_to_sync = match self.first_out_of_sync {
+            _ if self.out_of_sync > 0 => None,
+            Some(since) => Some(self.synced_at - since),
+            None => Some(SimDuration::ZERO),
+        };
     }
 }

@@ -1,5 +1,9 @@
 //! The distribution and the quantiles of a latency, in constant memory.
 //!
+//! A *bucket* counts the records with nearly the same latency. Below 2,048 ns, each nanosecond has its own bucket.
+//! Up to 4,096 ns a bucket is 2 ns wide, up to 8,192 ns it is 4 ns wide, and so on. So the error stays below 0.1 %.
+//! A *page* is a group of adjacent buckets that are allocated together.
+//!
 //! The crate `hdrhistogram` gives the same values, and a test compares the two. But it allocates and scans
 //! every bucket up to the longest latency, which slows down the short runs of `isrlab fuzz`.
 
@@ -8,7 +12,7 @@ use crate::protocol::Acks;
 
 /// Each power of two is divided into 2^10 buckets, as in an HdrHistogram with three digits.
 const PRECISION_BITS: u32 = 10;
-/// The number of buckets in a page.
+/// The number of buckets in a page. Larger pages have more unused buckets, and smaller ones need a longer table.
 const PAGE_BUCKETS: usize = 32;
 
 /// Quantiles of a latency in nanoseconds, within 0.1 % of the exact value. Count, mean and
@@ -62,7 +66,8 @@ impl LatencyDistribution {
 
     /// Returns the CDF in ascending order. It ends below 1 if records failed or are pending.
     pub fn steps(&self) -> impl Iterator<Item = LatencyStep> {
-        let (total, mut seen) = (self.records(), 0);
+        let total = self.records();
+        let mut seen = 0;
         self.acknowledged.buckets().map(move |(bucket, records)| {
             seen += records;
             LatencyStep {
@@ -74,12 +79,13 @@ impl LatencyDistribution {
     }
 }
 
+/// A histogram of latencies, with their exact sum and extremes.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct LatencyRecorder {
     /// The number of records in each bucket. A short run uses few of the 25,000 buckets up to 30 s,
     /// so a page is added when it gets its first record.
     pages: Vec<[u64; PAGE_BUCKETS]>,
-    /// By page number: the index of that page in `pages`.
+    /// The index in `pages` for each page number; `None` for a page without records.
     page_table: Vec<Option<u16>>,
     sum_ns: u128,
     min_ns: u64,
@@ -98,8 +104,10 @@ impl Default for LatencyRecorder {
     }
 }
 
+/// Returns the number of the bucket that counts a latency.
 fn bucket_of(latency_ns: u64) -> usize {
-    let shift = (latency_ns | 1 << PRECISION_BITS).ilog2() - PRECISION_BITS;
+    // The bucket is 2^shift ns wide. Setting the bit makes the shift 0 for short latencies.
+    let shift = (latency_ns | (1 << PRECISION_BITS)).ilog2() - PRECISION_BITS;
     (shift << PRECISION_BITS) as usize + (latency_ns >> shift) as usize
 }
 
@@ -120,6 +128,7 @@ impl LatencyRecorder {
         self.max_ns = self.max_ns.max(latency_ns);
     }
 
+    /// Returns the page with this number, and adds it if it is missing.
     #[inline(always)]
     fn page(&mut self, number: usize) -> &mut [u64; PAGE_BUCKETS] {
         let known = self.page_table.get(number).copied().flatten();
@@ -127,13 +136,16 @@ impl LatencyRecorder {
         &mut self.pages[usize::from(index)]
     }
 
+    /// Adds an empty page. Returns its index in `pages`.
     #[cold]
     fn add_page(&mut self, number: usize) -> u16 {
         if self.page_table.len() <= number {
             self.page_table.resize(number + 1, None);
         }
+        let index = self.pages.len() as u16;
         self.pages.push([0; PAGE_BUCKETS]);
-        *self.page_table[number].insert(self.pages.len() as u16 - 1)
+        self.page_table[number] = Some(index);
+        index
     }
 
     /// Returns the pages that have records, in ascending order, each with its number.
@@ -157,17 +169,21 @@ impl LatencyRecorder {
         self.max_ns
     }
 
+    /// Returns one histogram with the records of `all`.
     pub(crate) fn sum<'a>(all: impl IntoIterator<Item = &'a Self>) -> Self {
-        let mut all = all.into_iter().filter(|one| !one.pages.is_empty());
+        let mut all = all
+            .into_iter()
+            .filter(|recorder| !recorder.pages.is_empty());
         let mut sum = all.next().cloned().unwrap_or_default();
-        for one in all {
-            for (number, page) in one.used_pages() {
-                let buckets = sum.page(number).iter_mut().zip(page);
-                buckets.for_each(|(sum, records)| *sum += records);
+        for recorder in all {
+            for (number, page) in recorder.used_pages() {
+                for (total, records) in sum.page(number).iter_mut().zip(page) {
+                    *total += records;
+                }
             }
-            sum.sum_ns += one.sum_ns;
-            sum.min_ns = sum.min_ns.min(one.min_ns);
-            sum.max_ns = sum.max_ns.max(one.max_ns);
+            sum.sum_ns += recorder.sum_ns;
+            sum.min_ns = sum.min_ns.min(recorder.min_ns);
+            sum.max_ns = sum.max_ns.max(recorder.max_ns);
         }
         sum
     }
@@ -177,9 +193,11 @@ impl LatencyRecorder {
         if count == 0 {
             return LatencyQuantiles::default();
         }
-        let (min_ns, max_ns) = (self.min_ns, self.max_ns);
+
+        let LatencyRecorder { min_ns, max_ns, .. } = *self;
         let mut buckets = self.buckets();
-        let (mut bucket, mut seen) = (0, 0);
+        let mut bucket = 0;
+        let mut seen = 0;
         // The shares ascend, so each search continues the one before.
         let quantile = |share: f64| {
             let rank = (share * count as f64).ceil() as u64;
@@ -192,6 +210,7 @@ impl LatencyRecorder {
             upper_bound(bucket).clamp(min_ns, max_ns)
         };
         let [p50_ns, p90_ns, p99_ns, p999_ns] = [0.5, 0.9, 0.99, 0.999].map(quantile);
+
         let mean_ns = ((self.sum_ns + u128::from(count / 2)) / u128::from(count)) as u64;
         LatencyQuantiles {
             count,
@@ -230,7 +249,8 @@ impl Latencies {
         records: u32,
     ) {
         let slowest_ns = self.acknowledged[acks as usize].max_ns();
-        if latency > limit || (1..latency.as_nanos()).contains(&slowest_ns) {
+        let is_slowest = slowest_ns > 0 && latency.as_nanos() > slowest_ns;
+        if latency > limit || is_slowest {
             self.unacknowledged
                 .record(latency.as_nanos(), records.into());
         }

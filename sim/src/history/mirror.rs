@@ -2,6 +2,10 @@
 //!
 //! A span is a range of offsets within one term; see [`crate::protocol::log`]. A stream numbers the
 //! records of a producer from 0.
+//!
+//! The *origin* of a record in the mirror's stream is its place in the source. For example, a mirror forwards offsets
+//! 100..110 as records 0..10. After a restart it forwards 105..110 again, as records 10..15. If the target appends
+//! them all, their origins show five duplicates.
 
 use std::collections::BTreeMap;
 
@@ -34,12 +38,14 @@ impl Origins {
     fn of(&self, records: std::ops::Range<u64>) -> impl Iterator<Item = Span> {
         let before = self.spans.range(..=records.start).next_back();
         let from = before.map_or(records.start, |(&first, _)| first);
+
         self.spans
             .range(from..records.end)
             .filter_map(move |(&first, span)| {
+                // A record outside the span maps to the span's nearer end.
                 let offset = |record: u64| {
-                    span.start
-                        .saturating_add(record.saturating_sub(first).min(span.records()) as Offset)
+                    let distance = record.saturating_sub(first).min(span.records());
+                    span.start.saturating_add(distance as Offset)
                 };
                 span.clip(offset(records.start), offset(records.end))
             })
@@ -76,9 +82,10 @@ pub(super) struct MirrorHistory {
     copied: Reader,
     /// The mirror has passed the offsets of the source below this one.
     pub reached: Offset,
-    /// A record number. The producer has given up on all unsent records below it.
+    /// The record number below which the producer has given up on all unsent records.
     pub failed_end: u64,
-    /// When a batch last got its outcome. A mirror with a backlog keeps its buffer full, so its records wait only from then on.
+    /// When a batch last got its outcome. A mirror with a backlog keeps its buffer full, so its records count as
+    /// waiting only from then on.
     pub progress_at: SimTime,
 }
 
@@ -95,19 +102,21 @@ impl MirrorHistory {
     pub(crate) fn forward(&mut self, first: Option<u64>, span: Span) {
         match first {
             Some(first) => self.origins.add(first, span),
-            None => _ = self.copied.read(span),
+            None => {
+                self.copied.read(span);
+            }
         }
     }
 
     /// Records the first append of a batch to the target. Returns the number of duplicates: source
     /// records that an earlier batch had already copied.
     pub(crate) fn append(&mut self, batch: Batch) -> u64 {
-        let mut again = 0;
+        let mut duplicates = 0;
         for span in self.origins.of(batch.numbers()) {
-            again += self.copied.read(span);
+            duplicates += self.copied.read(span);
             self.reached = self.reached.max(span.end);
         }
-        again
+        duplicates
     }
 
     /// Records that a batch with `acks=0` never reached the target's log. The mirror has passed its records.

@@ -1,4 +1,7 @@
 //! The times at which an application passed records to its producer.
+//!
+//! The checker needs these times to compute each record's wait. To save memory, a steady load is stored as a
+//! [`Series`]. For example, single records at 10, 12 and 14 ms become "3 records from 10 ms on, every 2 ms".
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -26,13 +29,14 @@ struct Series {
     first: u64,
     /// The time of the first record.
     at: SimTime,
-    /// Zero for one offer.
+    /// The time between two records; zero if all belong to one offer.
     interval: SimDuration,
     records: u32,
     blocked_by: Option<Shortage>,
 }
 
 impl Series {
+    /// Returns the number after that of the last record.
     fn end(&self) -> u64 {
         self.first + u64::from(self.records)
     }
@@ -47,6 +51,7 @@ impl Series {
         taken
     }
 
+    /// Returns the offers that the series stands for, oldest first.
     fn offers(self) -> impl Iterator<Item = Offer> {
         let (count, records) = match self.interval {
             SimDuration::ZERO => (self.records.min(1), self.records),
@@ -63,9 +68,9 @@ impl Series {
 /// A queue of offers, which numbers their records from 0. Offers at a constant rate share one entry.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Offers {
-    /// Oldest first. None of them is empty.
+    /// The series before `last`, oldest first. None of them is empty.
     earlier: VecDeque<Series>,
-    /// It is inline because most queues have no other. It may be empty.
+    /// The newest series, which may be empty. It is inline because most queues have no other.
     last: Series,
 }
 
@@ -74,7 +79,7 @@ impl Offers {
         self.earlier.is_empty() && self.last.records == 0
     }
 
-    /// The number of the next record.
+    /// Returns the number of the next record.
     pub(crate) fn end(&self) -> u64 {
         self.last.end()
     }
@@ -84,15 +89,20 @@ impl Offers {
         all.copied().flat_map(Series::offers)
     }
 
+    /// Adds an offer. It extends the last series if it is the next single record at that rate.
     #[inline(always)]
     pub(crate) fn push(&mut self, offer: Offer) {
-        let (last, elapsed) = (self.last, offer.at - self.last.at);
+        let last = self.last;
+        let elapsed = offer.at - last.at;
+        // The second record of a series sets its interval.
         let interval = if last.records == 1 {
             elapsed
         } else {
             last.interval
         };
-        if (offer.records, offer.blocked_by) == (1, last.blocked_by)
+
+        let is_like_last = offer.records == 1 && offer.blocked_by == last.blocked_by;
+        if is_like_last
             && !elapsed.is_zero()
             && last.records < u32::MAX
             && elapsed == interval * u64::from(last.records)
@@ -101,6 +111,7 @@ impl Offers {
             self.last.records = last.records + 1;
             return;
         }
+
         if last.records > 0 {
             self.earlier.push_back(last);
         }
@@ -113,18 +124,24 @@ impl Offers {
         };
     }
 
-    /// Removes records from the oldest offer.
+    /// Removes records from the oldest offer. Fails if that offer has too few.
     #[inline(always)]
     pub(crate) fn pop(&mut self, records: u32) -> Result<Offer, Contradiction> {
         let oldest = self.earlier.front_mut().unwrap_or(&mut self.last);
-        let offer = oldest.offers().next().filter(|it| it.records >= records);
+        let offer = oldest
+            .offers()
+            .next()
+            .filter(|offer| offer.records >= records);
         let offer = offer.ok_or(Contradiction)?;
+
         oldest.take(oldest.first + u64::from(records));
         self.earlier.pop_front_if(|oldest| oldest.records == 0);
         Ok(Offer { records, ..offer })
     }
 
     /// Removes the records with these numbers, and calls `each` for their part of each offer.
+    ///
+    /// Fails at the first record that is not in the queue.
     #[inline]
     pub(crate) fn remove(
         &mut self,
@@ -133,24 +150,35 @@ impl Offers {
     ) -> Result<(), Contradiction> {
         // Most batches complete in order, and need no search.
         let is_before = |series: &Series| series.end() <= start;
-        let skipped = self.earlier.front().filter(|oldest| is_before(oldest));
-        let mut index = skipped.map_or(0, |_| self.earlier.partition_point(is_before));
+        let mut index = match self.earlier.front() {
+            Some(oldest) if is_before(oldest) => self.earlier.partition_point(is_before),
+            _ => 0,
+        };
+
         while start < end {
             let series = self.earlier.get_mut(index).unwrap_or(&mut self.last);
             if !(series.first..series.end()).contains(&start) {
                 return Err(Contradiction);
-            } else if series.first < start {
+            }
+
+            // Records before `start` stay in the queue, as a series of their own.
+            if series.first < start {
                 let before = series.take(start);
                 self.earlier.insert(index, before);
                 index += 1;
                 continue;
             }
+
             let taken = series.take(end);
-            match (series.records, index) {
-                (0, 0) => _ = self.earlier.pop_front(),
-                (0, _) => _ = self.earlier.remove(index),
-                _ => {}
+            if series.records == 0 {
+                // If the series is `last`, `index` is past the end, and nothing is removed.
+                if index == 0 {
+                    self.earlier.pop_front();
+                } else {
+                    self.earlier.remove(index);
+                }
             }
+
             start = taken.end();
             for offer in taken.offers() {
                 each(offer);
@@ -177,8 +205,12 @@ mod tests {
         fn it_behaves_like_a_map_of_single_records(
             steps in prop::collection::vec((0..10, 0..3u64, 1..4u32, 0..30u64), 0..80),
         ) {
-            let (mut offers, mut expected) = (Offers::default(), BTreeMap::new());
-            let (mut next, mut at) = (0, SimTime::ZERO);
+            let mut offers = Offers::default();
+            let mut expected = BTreeMap::new();
+            let mut next = 0;
+            let mut at = SimTime::ZERO;
+
+            // Of ten kinds of step, seven push, one pops, and two remove a range.
             for (kind, gap, records, start) in steps {
                 if kind < 7 {
                     at += SimDuration::from_nanos(gap);
@@ -191,10 +223,11 @@ mod tests {
                     let oldest = expected.pop_first().map(|(_, record)| vec![record]);
                     prop_assert_eq!(offers.pop(1).ok().map(singles), oldest);
                 } else {
-                    let (numbers, mut removed) = (start..start + u64::from(records), Vec::new());
-                    let result = offers.remove(numbers.clone(), |it| removed.extend(singles(it)));
+                    let numbers = start..start + u64::from(records);
+                    let mut removed = Vec::new();
+                    let result = offers.remove(numbers.clone(), |offer| removed.extend(singles(offer)));
                     prop_assert_eq!(result.is_ok(), removed.len() == records as usize);
-                    prop_assert!(numbers.map_while(|it| expected.remove(&it)).eq(removed));
+                    prop_assert!(numbers.map_while(|number| expected.remove(&number)).eq(removed));
                 }
                 prop_assert!(offers.iter().flat_map(singles).eq(expected.values().copied()));
             }

@@ -1,4 +1,8 @@
 //! The periods in which producers could not write to a partition.
+//!
+//! A record is *late* if it waits for longer than the outage threshold plus `linger.ms`. The whole wait of a late
+//! record is an *outage*, and outages that overlap are merged. For example, late records that wait from 5 s to 8 s and
+//! from 6 s to 9 s make one outage of 4 s. `waits.rs` finds the outages, and this file stores them.
 
 use crate::engine::{SimDuration, SimTime};
 use crate::event::PartitionIndex;
@@ -7,7 +11,7 @@ use crate::protocol::client::Shortage;
 /// The default of [`CheckerConfig::outage_threshold`](super::CheckerConfig::outage_threshold).
 pub const OUTAGE_THRESHOLD: SimDuration = SimDuration::from_secs(1);
 
-/// The most outages that a [`Timeline`] lists.
+/// The most outages that a [`Timeline`] lists. This bounds the memory of a long run.
 const OUTAGES_MAX: usize = 4096;
 
 /// A period in which at least one late record of a partition was waiting.
@@ -56,20 +60,25 @@ impl Timeline {
 
     /// Returns the first outage that ends after `time`.
     pub(crate) fn next(&self, time: SimTime) -> Option<&Outage> {
-        let index = self.listed.partition_point(|it| it.until <= time);
+        let index = self.listed.partition_point(|outage| outage.until <= time);
         self.listed.get(index)
     }
 
     /// Adds an outage, and merges it with those that it overlaps or touches.
     pub fn add(&mut self, outage: Outage) {
-        let first = self.listed.partition_point(|it| it.until < outage.from);
-        let end = self.listed.partition_point(|it| it.from <= outage.until);
-        let merge = |sum: Outage, it: Outage| Outage {
-            from: sum.from.min(it.from),
-            until: sum.until.max(it.until),
-            wait_max: sum.wait_max.max(it.wait_max),
-            blocked_by: sum.blocked_by.max(it.blocked_by),
+        let first = self
+            .listed
+            .partition_point(|listed| listed.until < outage.from);
+        let end = self
+            .listed
+            .partition_point(|listed| listed.from <= outage.until);
+        let merge = |sum: Outage, other: Outage| Outage {
+            from: sum.from.min(other.from),
+            until: sum.until.max(other.until),
+            wait_max: sum.wait_max.max(other.wait_max),
+            blocked_by: sum.blocked_by.max(other.blocked_by),
         };
+
         if let [only] = &mut self.listed[first..end] {
             *only = merge(outage, *only);
             return;
@@ -82,23 +91,30 @@ impl Timeline {
         let merged = self.listed.drain(first..end).fold(outage, merge);
         self.listed.insert(first, merged);
         if self.listed.len() > OUTAGES_MAX {
-            self.listed[..OUTAGES_MAX / 2].sort_by_key(Outage::length);
-            let shortest = self.listed.drain(..OUTAGES_MAX / 4);
-            self.omitted += shortest.map(|it| it.length()).sum();
-            self.listed.sort_by_key(|it| it.from);
+            self.omit_short_outages();
         }
+    }
+
+    /// Frees a quarter of the list: the shorter outages of its older half. They still count in the total.
+    fn omit_short_outages(&mut self) {
+        self.listed[..OUTAGES_MAX / 2].sort_by_key(Outage::length);
+        let shortest = self.listed.drain(..OUTAGES_MAX / 4);
+        self.omitted += shortest.map(|outage| outage.length()).sum();
+        self.listed.sort_by_key(|outage| outage.from);
     }
 
     pub(super) fn add_all(&mut self, other: &Timeline) {
         self.omitted += other.omitted;
-        other.listed.iter().for_each(|&outage| self.add(outage));
+        for &outage in &other.listed {
+            self.add(outage);
+        }
     }
 }
 
 /// The outages of a cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Timelines {
-    /// By [`PartitionIndex`].
+    /// The outages of each partition, indexed by [`PartitionIndex`].
     pub partitions: Vec<Timeline>,
     /// The periods in which any partition had an outage.
     pub cluster: Timeline,
@@ -125,7 +141,8 @@ impl Timelines {
     /// Returns each listed outage with its partition; by partition, then by time.
     pub fn iter(&self) -> impl Iterator<Item = (PartitionIndex, &Outage)> + Clone {
         let partitions = (0..).map(PartitionIndex).zip(&self.partitions);
-        partitions.flat_map(|(index, it)| it.listed.iter().map(move |outage| (index, outage)))
+        partitions
+            .flat_map(|(index, timeline)| timeline.listed.iter().map(move |outage| (index, outage)))
     }
 
     /// Returns the length of the longest outage of one partition; 0 without outages.
@@ -206,8 +223,9 @@ mod tests {
     fn a_full_list_keeps_the_total_and_the_longest() {
         let mut all = Timelines::new(1);
         all.add(PartitionIndex(0), outage(0, 5));
-        (1..=10_000)
-            .for_each(|index| all.add(PartitionIndex(0), outage(index * 10, index * 10 + 2)));
+        for index in 1..=10_000 {
+            all.add(PartitionIndex(0), outage(index * 10, index * 10 + 2));
+        }
         assert!(all.iter().count() <= OUTAGES_MAX);
         assert_eq!(all.longest(), SimDuration::from_secs(5));
         assert_eq!(all.total(), SimDuration::from_secs(20_005));

@@ -1,9 +1,17 @@
 //! The whole cluster over time, in a fixed number of intervals.
+//!
+//! Plots use these totals. The intervals cover the *load*: the time in which applications offer records. For example,
+//! a load of 100 s has 200 intervals of 500 ms. One extra interval covers the time afterwards, in which the run
+//! *settles*.
 
 use super::{PartitionCounts, Timelines};
 use crate::engine::{SimDuration, SimTime};
 
+/// The most intervals of a load. More would give finer plots, and need more memory in every run.
 const INTERVALS_MAX: u64 = 300;
+
+/// Intervals of 10^17 ns are long enough for any duration that fits in a `u64`.
+const POWER_OF_TEN_MAX: u32 = 17;
 
 /// The whole cluster over time, in at most 300 intervals.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -43,9 +51,9 @@ pub struct Interval {
     /// The longest wait of the records that were offered in this interval, whatever their outcome.
     /// A wait lasts from the offer until the record is acknowledged and committed, as for an outage.
     pub wait_max: SimDuration,
-    /// The sum of those waits, in nanoseconds.
+    /// The sum of the waits of the records that were offered in this interval, in nanoseconds.
     wait_sum: u128,
-    /// Their number. A mirror's records have none: their delay is its backlog.
+    /// The number of waits in `wait_sum`. A mirror's records have none: their delay is its backlog.
     waits: u64,
     /// The maximum of each partition count during the interval.
     pub partitions: PartitionCounts,
@@ -54,7 +62,7 @@ pub struct Interval {
 }
 
 impl Interval {
-    /// The mean wait of the records that were offered in this interval; `None` if there are none.
+    /// Returns the mean wait of the records that were offered in this interval; `None` if there are none.
     pub fn wait_mean(&self) -> Option<SimDuration> {
         let nanos = self.wait_sum.checked_div(self.waits.into())?;
         Some(SimDuration::from_nanos(nanos as u64))
@@ -62,12 +70,14 @@ impl Interval {
 }
 
 impl Overview {
+    /// Returns an empty overview, with the shortest round interval that is long enough for a load of `duration`.
     pub(super) fn new(duration: SimDuration) -> Self {
-        let mut lengths =
-            (0..18).flat_map(|power| [1, 2, 5].map(|digit| digit * 10_u64.pow(power)));
+        let mut lengths = (0..=POWER_OF_TEN_MAX)
+            .flat_map(|power| [1, 2, 5].map(|digit| digit * 10_u64.pow(power)));
         let length = lengths.find(|&length| duration.as_nanos().div_ceil(length) <= INTERVALS_MAX);
         let interval =
             SimDuration::from_nanos(length.expect("the longest run has 300 intervals of 10^17 ns"));
+
         let count = duration.as_nanos().div_ceil(interval.as_nanos()).max(1) as usize;
         let intervals = vec![Interval::default(); count];
         Overview {
@@ -78,17 +88,19 @@ impl Overview {
         }
     }
 
-    /// Each interval with its times in nanoseconds: at most 300, from time 0 to the end of the load.
+    /// Returns each interval with its times in nanoseconds: at most 300, from time 0 to the end of the load.
     pub fn iter(&self) -> impl Iterator<Item = (std::ops::Range<u64>, Interval)> + '_ {
-        let end = self.settling.map_or(self.end, |(since, _)| since);
-        let (length, end) = (self.interval.as_nanos(), end.as_nanos());
+        let end_of_load = self.settling.map_or(self.end, |(since, _)| since);
+        let end = end_of_load.as_nanos();
+        let length = self.interval.as_nanos();
+
         let times = (0..).map(move |index| index * length..end.min((index + 1) * length));
         times
             .take_while(|time| !time.is_empty())
             .zip(self.intervals.iter().copied())
     }
 
-    /// The time in which the run settled, as one interval; `None` if it needed no time.
+    /// Returns the time in which the run settled, in nanoseconds, and its totals; `None` if it needed no time.
     pub fn settling(&self) -> Option<(std::ops::Range<u64>, Interval)> {
         let (since, totals) = self.settling?;
         (since < self.end).then(|| (since.as_nanos()..self.end.as_nanos(), totals))
@@ -97,13 +109,11 @@ impl Overview {
     /// Begins the interval in which the run settles.
     pub(super) fn end_load(&mut self, at: SimTime, partitions: PartitionCounts) {
         self.advance(at, partitions);
-        self.settling = Some((
-            at,
-            Interval {
-                partitions,
-                ..Interval::default()
-            },
-        ));
+        let totals = Interval {
+            partitions,
+            ..Interval::default()
+        };
+        self.settling = Some((at, totals));
     }
 
     /// Moves to the interval of `now`. Each new interval starts with the partition counts `counts`.
@@ -116,6 +126,7 @@ impl Overview {
         }
     }
 
+    /// Returns the interval of the latest event.
     #[inline]
     pub(super) fn current(&mut self) -> &mut Interval {
         match &mut self.settling {
@@ -124,12 +135,13 @@ impl Overview {
         }
     }
 
-    /// The interval of an earlier time.
+    /// Returns the interval of an earlier time.
     #[inline]
     pub(super) fn at(&mut self, at: SimTime) -> &mut Interval {
         if self.settling.as_ref().is_some_and(|(since, _)| at > *since) {
             return self.current();
         }
+
         let is_current = at + self.interval >= self.next_begins;
         let index = if is_current {
             self.current
@@ -159,20 +171,25 @@ impl Overview {
         }
     }
 
+    /// Counts in each interval the partitions that had an outage during it.
     pub(super) fn add_outages(&mut self, outages: &Timelines) {
-        for timeline in outages
-            .partitions
-            .iter()
-            .filter(|it| !it.listed().is_empty())
-        {
+        for timeline in &outages.partitions {
+            if timeline.listed().is_empty() {
+                continue;
+            }
+
             for (index, interval) in (0..).zip(&mut self.intervals) {
                 let start = SimTime::ZERO + self.interval * index;
                 let next = timeline.next(start);
-                interval.unavailable +=
-                    u32::from(next.is_some_and(|it| it.from < start + self.interval));
+                if next.is_some_and(|outage| outage.from < start + self.interval) {
+                    interval.unavailable += 1;
+                }
             }
-            if let Some((since, totals)) = &mut self.settling {
-                totals.unavailable += u32::from(timeline.next(*since).is_some());
+
+            if let Some((since, totals)) = &mut self.settling
+                && timeline.next(*since).is_some()
+            {
+                totals.unavailable += 1;
             }
         }
     }

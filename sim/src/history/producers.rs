@@ -1,4 +1,6 @@
 //! The results of single producers, and of groups of them.
+//!
+//! A record is *late* if it waits for longer than the outage threshold plus `linger.ms`.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -10,15 +12,15 @@ use crate::event::PartitionIndex;
 /// What became of the records of one producer.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ProducerFindings {
-    /// The indices of the partitions that it writes to.
+    /// The indices of the partitions that the producer writes to.
     pub partitions: Range<u32>,
-    /// Its share of [`Findings::records`]. Stored and diverged records belong to no producer.
+    /// The producer's share of [`Findings::records`]. Stored and diverged records belong to no producer.
     pub records: RecordCounts,
-    /// Records that it reported as successful.
+    /// Records that the producer reported as successful.
     pub acknowledged: u64,
     /// Records that leaders appended, including duplicates.
     pub appended: u64,
-    /// Its share of a loss is not known, so `records` may count lost records as kept.
+    /// The producer's share of a loss is not known, so `records` may count lost records as kept.
     pub has_unknown_losses: bool,
     /// The scenario has faults, but none of its records was offered or waited while one was active.
     pub misses_faults: bool,
@@ -33,11 +35,11 @@ pub struct ProducerWaits {
     pub wait_max: Option<SimDuration>,
     /// The longest wait beyond `linger.ms` that was not late.
     pub on_time_max: SimDuration,
-    /// It offered a valid record.
+    /// Whether the producer was offered a valid record.
     pub is_measured: bool,
     /// The periods in which any of its late records waited.
     pub outages: Timeline,
-    /// The same periods for each partition that has any, sorted by partition.
+    /// The outages of each partition that has any, sorted by partition.
     pub by_partition: Vec<(PartitionIndex, Timeline)>,
 }
 
@@ -49,7 +51,9 @@ impl ProducerWaits {
             timelines.insert(index, (partition, Timeline::default()));
             index
         });
-        timelines[index].1.add(outage);
+
+        let (_, timeline) = &mut timelines[index];
+        timeline.add(outage);
         self.outages.add(outage);
     }
 }
@@ -68,15 +72,15 @@ impl Findings {
         };
 
         for producer in producers {
-            let own = &producer.records;
-            records.offered += own.offered;
-            records.kept += own.kept;
-            records.lost += own.lost;
-            records.failed += own.failed;
-            records.pending += own.pending;
-            records.failed_but_written += own.failed_but_written;
-            records.delayed += own.delayed;
-            records.duplicated += own.duplicated;
+            let counts = &producer.records;
+            records.offered += counts.offered;
+            records.kept += counts.kept;
+            records.lost += counts.lost;
+            records.failed += counts.failed;
+            records.pending += counts.pending;
+            records.failed_but_written += counts.failed_but_written;
+            records.delayed += counts.delayed;
+            records.duplicated += counts.duplicated;
 
             let waits = &producer.waits;
             outages.is_measured |= waits.is_measured && self.outages.is_measured;
@@ -87,6 +91,8 @@ impl Findings {
             for (partition, timeline) in &waits.by_partition {
                 observed.entry(*partition).or_default().add_all(timeline);
             }
+
+            // An impaired partition needs an entry even without outages, because the load may have missed one.
             for partition in producer.partitions.clone().map(PartitionIndex) {
                 if !impaired[partition.index()].listed().is_empty() {
                     observed.entry(partition).or_default();
@@ -94,6 +100,7 @@ impl Findings {
             }
         }
 
+        // The two lists must have the same partitions in the same order.
         for (partition, timeline) in observed {
             let periods = &impaired[partition.index()];
             outages.observed.partitions.push(timeline);

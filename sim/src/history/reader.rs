@@ -1,15 +1,19 @@
 //! The records that one consumer has read from one partition. Mirrors and retention use the same set.
+//!
+//! The set stores *spans*: ranges of offsets that one leader appended in one epoch. For example, reads of 0..10 and
+//! 8..15 leave the single span 0..15, and show that two records were read twice.
 
 use crate::event::Span;
 use crate::protocol::Offset;
 
+/// A set of records that were read, and the reader's position.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Reader {
-    /// In ascending order of term and offset. No two are adjacent.
+    /// The records, in ascending order of term and offset. No two spans are adjacent.
     spans: Vec<Span>,
-    /// The offset of the first record that it read.
+    /// The offset of the first record that was read.
     pub start: Offset,
-    /// The offset after the record that it read most recently.
+    /// The offset after the record that was read most recently.
     pub position: Offset,
 }
 
@@ -21,22 +25,27 @@ impl Reader {
             self.start = span.start;
         }
         self.position = span.end;
+
         let first = self
             .spans
             .partition_point(|existing| (existing.term, existing.end) < (span.term, span.start));
         let touches = |existing: &&Span| existing.term == span.term && existing.start <= span.end;
-        let (mut merged, mut again, mut count) = (span, 0, 0);
+        let mut merged = span;
+        let mut read_again = 0;
+        let mut touched = 0;
         for &existing in self.spans[first..].iter().take_while(touches) {
-            again += existing.intersect(span).map_or(0, Span::records);
+            read_again += existing.intersect(span).map_or(0, Span::records);
             merged.start = merged.start.min(existing.start);
             merged.end = merged.end.max(existing.end);
-            count += 1;
+            touched += 1;
         }
-        match &mut self.spans[first..first + count] {
+
+        // A reader that continues where it stopped only extends one span, which needs no splice.
+        match &mut self.spans[first..first + touched] {
             [only] => *only = merged,
-            _ => drop(self.spans.splice(first..first + count, [merged])),
+            _ => drop(self.spans.splice(first..first + touched, [merged])),
         }
-        again
+        read_again
     }
 
     pub(crate) fn spans(&self) -> impl Iterator<Item = Span> + '_ {

@@ -1,4 +1,15 @@
 //! Handles the events of records, from `send` to the consumer.
+//!
+//! A record normally takes these steps:
+//!
+//! 1. An application *offers* it to a producer. It joins a *stream*: the records of that producer for one partition.
+//! 2. A leader appends its batch, and followers replicate it.
+//! 3. The leader's high watermark passes it, which commits it.
+//! 4. The producer's callback *completes* the batch, as acknowledged or failed.
+//! 5. Consumers read it.
+//!
+//! With `acks=1`, step 4 can come before step 3. With `acks=0`, it comes before step 2, and the record is
+//! *in transit* until a broker appends or discards it.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +17,7 @@ use super::acks_log::AcksLog;
 use super::authors::Authors;
 use super::commits::Commits;
 use super::mirror::MirrorHistory;
-use super::offers::Offer;
+use super::offers::{Contradiction, Offer};
 use super::reader::Reader;
 use super::replicas::Replicas;
 use super::stream::{AppendAnomalies, Copies, Outcome, StreamHistory};
@@ -15,43 +26,53 @@ use super::{HistoryChecker, PartitionInfo, ProducerInfo, Violation};
 use crate::engine::{SimDuration, SimTime};
 use crate::event::{Batch, Cause, Evaluation, PartitionIndex, RecordEvent, Replica, Span, Stream};
 use crate::properties::Property;
-use crate::protocol::{Acks, ProduceError};
+use crate::protocol::{Acks, Offset, ProduceError};
 
 /// Discarded batches of one partition are reported as one entry if they come within this time of
 /// the first. So are duplicates.
 const MERGE_WINDOW: SimDuration = SimDuration::from_secs(10);
 
-/// Numbers of records, each with the time of the first one.
-type Bursts = Vec<(SimTime, u64)>;
+/// The records that were discarded or duplicated within one [`MERGE_WINDOW`].
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Burst {
+    /// The time of the first record.
+    pub at: SimTime,
+    pub records: u64,
+}
 
-fn add_burst(bursts: &mut Bursts, now: SimTime, records: u64) {
+/// Adds records to the last burst if that is recent, and otherwise starts a new one.
+fn add_burst(bursts: &mut Vec<Burst>, now: SimTime, records: u64) {
     match bursts.last_mut() {
-        Some((at, sum)) if now - *at < MERGE_WINDOW => *sum += records,
-        _ => bursts.push((now, records)),
+        Some(last) if now - last.at < MERGE_WINDOW => last.records += records,
+        _ => bursts.push(Burst { at: now, records }),
     }
 }
 
+/// The logs of one partition, and what clients wrote to it and read from it.
 #[derive(Clone, Debug, Default)]
 pub(super) struct PartitionHistory {
     pub replicas: Replicas,
     pub commits: Commits,
     /// The defect that is blamed if the partition does not recover.
     pub stalled_by: Option<Cause>,
-    /// The causes for which it has violated `candidates-complete`.
+    /// The causes for which the partition has violated `candidates-complete`.
     pub incomplete_by: Vec<Cause>,
     /// The records that leaders appended for producers, with their `acks` settings.
     pub written: AcksLog,
+    /// The producers of the records in `written`.
     pub authors: Authors,
     /// The records that retention deleted.
     pub expired: Reader,
     /// Each consumer's index and its reads, sorted by that index.
     pub readers: Vec<(u32, Reader)>,
     /// Batches with acks=0 that no broker appended.
-    pub discarded: Bursts,
-    pub duplicates: Bursts,
+    pub discarded: Vec<Burst>,
+    /// Records that a leader appended although its log had them.
+    pub duplicates: Vec<Burst>,
 }
 
 impl PartitionHistory {
+    /// Returns the empty history of one of `partitions` partitions.
     pub(super) fn new(info: &PartitionInfo, partitions: usize) -> Self {
         PartitionHistory {
             authors: Authors::new(partitions),
@@ -60,7 +81,7 @@ impl PartitionHistory {
         }
     }
 
-    /// The parts of `span` that the partition has lost, and that retention had not deleted.
+    /// Returns the parts of `span` that the partition has lost, and that retention had not deleted.
     pub(super) fn lost(&self, span: Span) -> Vec<Span> {
         let lost = self.replicas.lost(span).into_iter();
         lost.flat_map(|lost| lost.without(self.expired.spans()))
@@ -68,28 +89,36 @@ impl PartitionHistory {
     }
 }
 
+/// The settings and the streams of one producer.
 #[derive(Clone, Debug)]
 pub(super) struct ProducerHistory {
     pub info: ProducerInfo,
-    /// One for each partition in `info.partitions`, in order.
+    /// The stream of each partition in `info.partitions`, in order.
     streams: Vec<StreamHistory>,
     /// The memory that idle streams had for their open batches. The last is still in the CPU's cache.
     spare: Vec<Vec<Copies>>,
+    /// What a mirror has copied to each target partition. Empty for the producer of an application.
+    ///
     /// A mirror is not an application that waits for its records: its delays are its backlog, and
-    /// it reads the records that failed again. So only its outages count in the findings. By target partition.
+    /// it reads the records that failed again. So only its outages count in the findings.
     pub mirror: BTreeMap<PartitionIndex, MirrorHistory>,
 }
 
 impl ProducerHistory {
     pub(super) fn new(info: &ProducerInfo) -> Self {
-        let mirror =
-            (info.mirror_sources.iter()).map(|(&to, &from)| (to, MirrorHistory::new(from)));
+        let sources = info.mirror_sources.iter();
+        let mirror = sources.map(|(&target, &source)| (target, MirrorHistory::new(source)));
         ProducerHistory {
             info: info.clone(),
             streams: vec![StreamHistory::default(); info.partitions.len()],
             spare: Vec::new(),
             mirror: mirror.collect(),
         }
+    }
+
+    #[inline(always)]
+    pub(super) fn is_mirror(&self) -> bool {
+        !self.mirror.is_empty()
     }
 
     pub(super) fn streams(&self) -> impl Iterator<Item = (PartitionIndex, &StreamHistory)> {
@@ -100,14 +129,22 @@ impl ProducerHistory {
             .zip(&self.streams)
     }
 
+    /// Returns the index of a partition's stream in `streams`.
+    #[inline(always)]
+    fn stream_index(&self, PartitionIndex(partition): PartitionIndex) -> usize {
+        (partition - self.info.partitions.start) as usize
+    }
+
+    /// Returns a stream for reading. Unlike [`Self::stream`], this lends it no memory.
     pub(super) fn stream_of(&self, partition: PartitionIndex) -> &StreamHistory {
-        &self.streams[(partition.0 - self.info.partitions.start) as usize]
+        &self.streams[self.stream_index(partition)]
     }
 
     /// Returns a stream, and lends it spare memory if it was idle.
     #[inline(always)]
     fn stream(&mut self, partition: PartitionIndex) -> &mut StreamHistory {
-        let stream = &mut self.streams[(partition.0 - self.info.partitions.start) as usize];
+        let index = self.stream_index(partition);
+        let stream = &mut self.streams[index];
         if stream.open.capacity() == 0
             && let Some(spare) = self.spare.pop()
         {
@@ -121,6 +158,7 @@ impl HistoryChecker {
     #[inline(always)]
     pub(super) fn on_record(&mut self, at: SimTime, event: &RecordEvent) {
         let now = self.advance(at);
+
         match *event {
             RecordEvent::Checkpointed { .. } => {}
             RecordEvent::Sent { stream, records } => {
@@ -136,13 +174,9 @@ impl HistoryChecker {
                 offer.blocked_by = Some(shortage);
                 self.stream(stream).blocked.push(offer);
             }
-            RecordEvent::Unblocked { stream, records } => {
-                let history = self.stream(stream);
-                let offer = history.blocked.pop(records);
-                let result = offer.map(|offer| history.buffered.push(offer));
-                self.check_consistent(result.is_ok(), stream.partition);
-            }
+            RecordEvent::Unblocked { stream, records } => self.unblock(stream, records),
             RecordEvent::Refused { stream, records } => self.refuse(stream, records),
+
             RecordEvent::AttemptFailed {
                 batch,
                 is_uncertain,
@@ -168,6 +202,7 @@ impl HistoryChecker {
                 self.record_error(batch, error);
                 self.discard(batch, Fate::of_failure(error));
             }
+
             RecordEvent::Read {
                 consumer,
                 partition,
@@ -177,53 +212,83 @@ impl HistoryChecker {
                 stream,
                 first,
                 span,
-            } => self.mirror(stream, |mirror| mirror.forward(first, span)),
+            } => self.update_mirror(stream, |mirror| mirror.forward(first, span)),
             RecordEvent::MirrorMoved { stream, offset } => {
-                self.mirror(stream, |mirror| mirror.reached = offset)
+                self.update_mirror(stream, |mirror| mirror.reached = offset)
             }
-            RecordEvent::Stored { partition, span } => {
-                let history = &mut self.partitions[partition];
-                history.written.add(span, Acks::All);
-                self.findings.records.stored += span.records();
-                *self.findings.stored.entry(partition).or_default() += span.records();
-                self.acknowledged += span.records();
-            }
+
+            RecordEvent::Stored { partition, span } => self.add_stored(partition, span),
             RecordEvent::Expired { partition, span } => {
                 self.partitions[partition].expired.read(span);
             }
+
             RecordEvent::Appended {
                 replica,
                 ref span,
                 ref batch,
             } => self.append(replica, span, batch),
-            RecordEvent::Replicated { replica, span } => {
-                let replicas = &mut self.partitions[replica.partition].replicas;
-                self.findings.records.diverged += replicas.fetch_past(replica.broker);
-                let is_contiguous = replicas.append(replica.broker, span);
-                self.check_consistent(is_contiguous, replica.partition);
-            }
+            RecordEvent::Replicated { replica, span } => self.replicate(replica, span),
             RecordEvent::HighWatermark {
                 replica,
                 offset,
                 is_serving_leader,
                 ..
             } => {
-                let partition = replica.partition;
-                let PartitionHistory {
-                    replicas, commits, ..
-                } = &mut self.partitions[partition];
-                replicas.set_high_watermark(now, replica.broker, offset);
+                self.replicas(replica.partition)
+                    .set_high_watermark(now, replica.broker, offset);
                 if is_serving_leader && self.config.observes_commits {
-                    if !replicas.candidates_have(replica.broker, offset) {
-                        self.doubted.push(partition);
-                    }
-                    if replicas.commit(replica.broker, offset) {
-                        commits.on_commit(now, offset < replicas.log(replica.broker).end());
-                    }
-                    self.waits.on_high_watermark(partition, replicas, now);
+                    self.commit(replica, offset);
                 }
             }
         }
+    }
+
+    /// Moves records that were blocked in `send` to the producer's buffer.
+    #[inline(always)]
+    fn unblock(&mut self, stream: Stream, records: u32) {
+        let history = self.stream(stream);
+        match history.blocked.pop(records) {
+            Ok(offer) => history.buffered.push(offer),
+            Err(_) => self.check_consistent(false, stream.partition),
+        }
+    }
+
+    /// Adds records that a partition has at time 0. They count as acknowledged with `acks=all`.
+    #[inline(always)]
+    fn add_stored(&mut self, partition: PartitionIndex, span: Span) {
+        self.partitions[partition].written.add(span, Acks::All);
+        self.findings.records.stored += span.records();
+        *self.findings.stored.entry(partition).or_default() += span.records();
+        self.acknowledged += span.records();
+    }
+
+    /// Handles a follower's append.
+    #[inline(always)]
+    fn replicate(&mut self, Replica { partition, broker }: Replica, span: Span) {
+        let replicas = &mut self.partitions[partition].replicas;
+        self.findings.records.diverged += replicas.fetch_past(broker);
+        let is_contiguous = replicas.append(broker, span);
+        self.check_consistent(is_contiguous, partition);
+    }
+
+    /// Commits the records below a serving leader's new high watermark.
+    #[inline(always)]
+    fn commit(&mut self, Replica { partition, broker }: Replica, high_watermark: Offset) {
+        let PartitionHistory {
+            replicas, commits, ..
+        } = &mut self.partitions[partition];
+        if !replicas.candidates_have(broker, high_watermark) {
+            self.partitions_to_check.push(partition);
+        }
+
+        let is_new_commit = replicas.commit(broker, high_watermark);
+        if is_new_commit {
+            commits.on_commit(self.now);
+            if high_watermark < replicas.log(broker).end() {
+                commits.await_next_commit(self.now);
+            }
+        }
+        self.waits.on_high_watermark(partition, replicas, self.now);
     }
 
     #[inline(always)]
@@ -231,8 +296,9 @@ impl HistoryChecker {
         self.producers[stream.producer as usize].stream(stream.partition)
     }
 
+    /// Updates the history of the mirror that writes `stream`. A stream without a mirror violates a self-check.
     #[inline(never)]
-    fn mirror(&mut self, stream: Stream, update: impl FnOnce(&mut MirrorHistory)) {
+    fn update_mirror(&mut self, stream: Stream, update: impl FnOnce(&mut MirrorHistory)) {
         let producer = &mut self.producers[stream.producer as usize];
         match producer.mirror.get_mut(&stream.partition) {
             Some(mirror) => update(mirror),
@@ -254,6 +320,7 @@ impl HistoryChecker {
         self.waits.waiting += u64::from(records);
         self.findings.records.offered += u64::from(records);
         self.findings.overview.current().offered += u64::from(records);
+
         Offer {
             at: self.now,
             records,
@@ -270,6 +337,7 @@ impl HistoryChecker {
         }
     }
 
+    /// Handles a failed attempt to send a batch. If it `is_uncertain`, a broker may still append the batch.
     #[cold]
     fn fail_attempt(&mut self, batch: Batch, is_uncertain: bool, error: Option<ProduceError>) {
         self.record_error(batch, error);
@@ -278,23 +346,28 @@ impl HistoryChecker {
         }
     }
 
+    /// Fails records that were blocked in `send`, and never entered the producer's buffer.
     #[cold]
     fn refuse(&mut self, stream: Stream, records: u32) {
         let producer = &mut self.producers[stream.producer as usize];
         let Ok(offer) = producer.stream(stream.partition).blocked.pop(records) else {
             return self.check_consistent(false, stream.partition);
         };
+
         let next = producer.stream(stream.partition).buffered.end();
         self.waits.refuse(stream, next, offer, self.now);
         let commits = &mut self.partitions[stream.partition].commits;
         commits.on_failure(Fate::Dropped);
-        if !producer.mirror.is_empty() {
+
+        // A mirror reads these records again, so they count as never offered.
+        if producer.is_mirror() {
             self.findings.records.offered -= u64::from(records);
             self.findings.producers[stream.producer as usize]
                 .records
                 .offered -= u64::from(records);
             return;
         }
+
         let limit = self.config.outage_threshold + producer.info.linger;
         self.latencies
             .add_unacknowledged(producer.info.acks, limit, self.now - offer.at, records);
@@ -310,21 +383,23 @@ impl HistoryChecker {
     fn complete(&mut self, &batch: &Batch, mut outcome: Outcome, mut fate: Fate) {
         let partition = batch.stream.partition;
         let producer = &mut self.producers[batch.stream.producer as usize];
-        let ProducerInfo { acks, linger, .. } = producer.info;
-        let is_mirror = !producer.mirror.is_empty();
-        let (now, limit) = (self.now, self.config.outage_threshold + linger);
+        let acks = producer.info.acks;
+
+        // With acks=0, an acknowledgement does not show that the partition accepts writes.
         if outcome == Outcome::Failed {
             self.partitions[partition].commits.on_failure(fate);
         } else if acks != Acks::None {
             let commits = &mut self.partitions[partition].commits;
             commits.on_written(batch.stream.producer);
             if !self.config.observes_commits {
-                commits.on_commit(now, false);
+                commits.on_commit(self.now);
             }
         }
-        let mut progress_at = SimTime::ZERO;
+
+        let mut waits_from = SimTime::ZERO;
         if let Some(mirror) = producer.mirror.get_mut(&partition) {
-            progress_at = std::mem::replace(&mut mirror.progress_at, now);
+            waits_from = mirror.progress_at;
+            mirror.progress_at = self.now;
             if outcome == Outcome::Failed {
                 mirror.failed_end = mirror.failed_end.max(batch.numbers().end);
                 outcome = Outcome::Withdrawn;
@@ -332,12 +407,36 @@ impl HistoryChecker {
                 mirror.origins.remove(batch.numbers());
             }
         }
-        // A mirror reads its failed records again, so they start no series.
-        if is_mirror && fate == Fate::Dropped {
+        // A mirror reads its failed records again, so they do not count as dropped.
+        if producer.is_mirror() && fate == Fate::Dropped {
             fate = Fate::Done;
         }
+
+        let result = self.remove_from_buffer(batch, outcome, fate, waits_from);
+        self.count_outcome(batch, outcome, acks);
+        self.check_consistent(result.is_ok(), partition);
+    }
+
+    /// Removes a completed batch from its stream, and records the waits and latencies of its records.
+    ///
+    /// No wait begins before `waits_from`. Fails if the producer's buffer lacks any of the records.
+    #[inline(always)]
+    fn remove_from_buffer(
+        &mut self,
+        batch: Batch,
+        outcome: Outcome,
+        fate: Fate,
+        waits_from: SimTime,
+    ) -> Result<(), Contradiction> {
+        let now = self.now;
+        let partition = batch.stream.partition;
+        let producer = &mut self.producers[batch.stream.producer as usize];
+        let ProducerInfo { acks, linger, .. } = producer.info;
+        let is_mirror = producer.is_mirror();
+        let limit = self.config.outage_threshold + linger;
         let stream = producer.stream(partition);
-        let records = u64::from(batch.records);
+
+        // Without acks=all, acknowledged records still wait for their commit. With acks=1 they have offsets by now.
         let needs_commit =
             acks != Acks::All && outcome == Outcome::Acknowledged && self.config.observes_commits;
         let copies = (needs_commit && acks == Acks::Leader).then(|| stream.copies(batch).clone());
@@ -345,9 +444,11 @@ impl HistoryChecker {
             Some(copies) if copies.is_irregular(outcome) => Batching::Irregular,
             _ => Batching::Regular,
         };
+
+        // A batch can hold several offers, and each has waited for a different time.
         let mut first = batch.first;
         let result = stream.buffered.remove(batch.numbers(), |offer| {
-            let at = offer.at.max(progress_at);
+            let at = offer.at.max(waits_from);
             let part = Records {
                 stream: batch.stream,
                 first,
@@ -355,6 +456,7 @@ impl HistoryChecker {
                 batching,
             };
             first += u64::from(offer.records);
+
             if fate == Fate::Dropped {
                 self.waits.fail(part, now);
             } else if !needs_commit {
@@ -365,6 +467,7 @@ impl HistoryChecker {
             } else {
                 self.waits.begin_transit(part);
             }
+
             if is_mirror {
                 return;
             }
@@ -376,52 +479,63 @@ impl HistoryChecker {
                     .add_unacknowledged(acks, limit, latency, offer.records);
             }
         });
+
         if acks != Acks::None {
             stream.settle(batch, outcome);
         }
-        if stream.buffered.is_empty() && stream.open.is_empty() && stream.open.capacity() > 0 {
+        let is_idle = stream.buffered.is_empty() && stream.open.is_empty();
+        if is_idle && stream.open.capacity() > 0 {
             let open = std::mem::take(&mut stream.open);
             producer.spare.push(open);
         }
+        result
+    }
 
-        let own = &mut self.findings.producers[batch.stream.producer as usize];
+    /// Adds a completed batch to the counts of the run and of its producer.
+    #[inline(always)]
+    fn count_outcome(&mut self, batch: Batch, outcome: Outcome, acks: Acks) {
+        let records = u64::from(batch.records);
+        let of_producer = &mut self.findings.producers[batch.stream.producer as usize];
+
         if outcome == Outcome::Acknowledged {
             self.acknowledged += records;
-            own.acknowledged += records;
+            of_producer.acknowledged += records;
             if acks == Acks::None {
                 self.in_transit += records;
-                own.records.pending += records;
+                of_producer.records.pending += records;
             }
             self.findings.overview.current().acknowledged += records;
         } else if outcome == Outcome::Withdrawn {
             self.findings.records.offered -= records;
-            own.records.offered -= records;
+            of_producer.records.offered -= records;
         } else {
             self.findings.records.failed += records;
-            own.records.failed += records;
+            of_producer.records.failed += records;
             self.findings.overview.current().failed += records;
         }
-        self.check_consistent(result.is_ok(), partition);
     }
 
-    /// A broker appended or discarded a batch with acks=0.
+    /// Stops counting a batch with `acks=0` as pending, because a broker appended or discarded it.
     fn end_transit(&mut self, batch: Batch) {
         let rest = self.in_transit.checked_sub(batch.records.into());
         self.in_transit = rest.unwrap_or(0);
-        let own = &mut self.findings.producers[batch.stream.producer as usize].records;
-        own.pending = own.pending.saturating_sub(batch.records.into());
+        let counts = &mut self.findings.producers[batch.stream.producer as usize].records;
+        counts.pending = counts.pending.saturating_sub(batch.records.into());
         self.check_consistent(rest.is_some(), batch.stream.partition);
     }
 
+    /// Handles a batch with `acks=0` that no broker will append. Its records are lost.
     fn discard(&mut self, batch: Batch, fate: Fate) {
         while let Some(records) = self.waits.end_transit(batch) {
             self.waits.resolve(records, fate, self.now);
         }
         self.end_transit(batch);
+
         let producer = &mut self.producers[batch.stream.producer as usize];
         if let Some(mirror) = producer.mirror.get_mut(&batch.stream.partition) {
             mirror.discard(batch);
         }
+
         let history = &mut self.partitions[batch.stream.partition];
         history.commits.on_failure(fate);
         add_burst(&mut history.discarded, self.now, batch.records.into());
@@ -430,17 +544,26 @@ impl HistoryChecker {
             .lost += u64::from(batch.records);
     }
 
+    /// Handles a leader that appends `batch` at the offsets of `span`.
     #[inline(never)]
     fn append(&mut self, Replica { partition, broker }: Replica, &span: &Span, &batch: &Batch) {
         let producer = &mut self.producers[batch.stream.producer as usize];
         let history = &mut self.partitions[partition];
-        let (now, records) = (self.now, span.records());
-        let (acks, is_idempotent) = (producer.info.acks, producer.info.is_idempotent);
+        let ProducerInfo {
+            acks,
+            is_idempotent,
+            ..
+        } = producer.info;
+        let now = self.now;
+        let records = span.records();
+
         let mut anomalies = AppendAnomalies::default();
         if acks != Acks::None {
             let log = history.replicas.log(broker);
             anomalies = producer.stream(partition).append(batch, span, log);
         }
+
+        // A mirror can also duplicate records in a new batch, if it reads them from its source again.
         let mut duplicated = if anomalies.is_duplicate { records } else { 0 };
         if let Some(mirror) = producer.mirror.get_mut(&partition) {
             if !anomalies.is_retry {
@@ -455,9 +578,9 @@ impl HistoryChecker {
             add_burst(&mut history.duplicates, now, duplicated);
         }
 
-        let own = &mut self.findings.producers[batch.stream.producer as usize];
-        own.appended += records;
-        own.records.duplicated += duplicated;
+        let of_producer = &mut self.findings.producers[batch.stream.producer as usize];
+        of_producer.appended += records;
+        of_producer.records.duplicated += duplicated;
         let brokers = self.config.partitions[partition].brokers.iter();
         let logs = brokers.map(|&id| history.replicas.log(id));
         history.authors.add(span, batch.stream.producer, logs);
@@ -471,9 +594,11 @@ impl HistoryChecker {
             let has_uncommitted = history.replicas.has_uncommitted();
             history.commits.on_append(now, has_uncommitted);
         }
+
         let is_contiguous = history.replicas.append(broker, span);
         let is_whole = records == u64::from(batch.records);
         self.check_consistent(is_contiguous && is_whole, partition);
+
         if acks == Acks::None {
             let replicas = &self.partitions[partition].replicas;
             while let Some(records) = self.waits.end_transit(batch) {
@@ -501,13 +626,16 @@ impl HistoryChecker {
                 self.record(property, Evaluation::Held, partition);
                 continue;
             }
+
             // The producer's defects begin with a correct sequence error. Their fixes would hide a wrong one.
-            let is_leader_wrong =
-                self.findings.violations.iter().any(|it| {
-                    (it.partition, it.property) == (partition, Property::RetryIsRecognised)
-                });
-            let defect = anomalies.defect.filter(|_| !is_leader_wrong);
-            let cause = defect.map_or(Cause::Unknown, Cause::Defect);
+            let is_leader_wrong = self.findings.violations.iter().any(|violation| {
+                violation.partition == partition
+                    && violation.property == Property::RetryIsRecognised
+            });
+            let cause = match anomalies.defect {
+                Some(defect) if !is_leader_wrong => Cause::Defect(defect),
+                _ => Cause::Unknown,
+            };
             self.findings.add(Violation {
                 records,
                 ..Violation::new(property, cause, self.now, partition)
@@ -515,6 +643,7 @@ impl HistoryChecker {
         }
     }
 
+    /// Records that a consumer received `span`.
     #[inline]
     fn read(&mut self, consumer: u32, partition: PartitionIndex, span: Span) {
         let readers = &mut self.partitions[partition].readers;
@@ -524,7 +653,9 @@ impl HistoryChecker {
                 readers.insert(index, (consumer, Reader::default()));
                 index
             });
-        self.findings.reads.again += readers[index].1.read(span);
+
+        let (_, reader) = &mut readers[index];
+        self.findings.reads.again += reader.read(span);
         self.findings.reads.read += span.records();
         self.findings.overview.current().read += span.records();
     }

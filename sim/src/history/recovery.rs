@@ -3,6 +3,9 @@
 //! A partition is unhealthy if it is under-replicated or has no running leader. The quiet time is
 //! the time without faults after which every partition must be healthy, and every reassignment complete.
 //! A healthy partition must then commit the valid records of every producer.
+//!
+//! A slow recovery is not always a violation. If a follower is still catching up, or a resource such as a disk is
+//! saturated, the result is "not tested". [`Recovery`] lists all results.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -13,6 +16,7 @@ use crate::engine::{SimDuration, SimTime};
 use crate::event::{Cause, Evaluation, PartitionIndex, Status};
 
 /// A follower that has caught up counts as refused if it is outside the ISR this much later.
+/// The delay leaves time for the leader's proposal to reach the controller.
 const JOIN_TIME: SimDuration = SimDuration::from_secs(1);
 
 /// The result of the check that the cluster recovers after the last fault.
@@ -64,13 +68,40 @@ impl Recovery {
     }
 }
 
+/// The times of the first and the latest fetch with which a follower could have joined the ISR, but did not.
+#[derive(Clone, Copy, Debug)]
+struct Refusals {
+    first: SimTime,
+    latest: SimTime,
+}
+
+/// The last `quiet_time` of a run, in which recovery is judged.
+#[derive(Clone, Copy, Debug)]
+struct Window {
+    end: SimTime,
+    quiet_time: SimDuration,
+}
+
+impl Window {
+    /// Whether a state that began at `since` has lasted for the whole window.
+    fn is_covered_since(self, since: Option<SimTime>) -> bool {
+        since.is_some_and(|since| self.end - since >= self.quiet_time)
+    }
+
+    /// Whether something happened, and did so after the start of the window.
+    fn contains(self, at: Option<SimTime>) -> bool {
+        at.is_some_and(|at| self.end - at < self.quiet_time)
+    }
+}
+
+/// The status of one partition, and the times that show whether it makes progress.
 #[derive(Clone, Copy, Debug, Default)]
 struct PartitionHealth {
     status: Status,
     changed_at: SimTime,
-    /// When it last had too few members or no leader.
+    /// When the partition last had too few members or no leader.
     writable_since: SimTime,
-    /// Since when a failure has made it unhealthy. Kafka cannot recover from wrong settings.
+    /// Since when a failure has made the partition unhealthy. Kafka cannot recover from wrong settings.
     failing_since: Option<SimTime>,
     /// Since when the controller has seen it under-replicated or offline. A change of leader is neither.
     degraded_since: Option<SimTime>,
@@ -81,16 +112,37 @@ struct PartitionHealth {
     behind_at: Option<SimTime>,
     /// A recent fetch from outside the ISR that could have joined. Its proposal may be in flight.
     caught_up_at: Option<SimTime>,
-    /// The first and the latest such fetch that did not join, since the status last changed.
-    refused_at: Option<(SimTime, SimTime)>,
+    /// The fetches that could have joined and did not, since the status last changed.
+    refusals: Option<Refusals>,
     /// The latest time at which a resource that its replicas need was full.
     at_capacity: Option<SimTime>,
+}
+
+impl PartitionHealth {
+    /// Whether the ISR keeps refusing a follower that has caught up. The last fault ended at `quiet_since`.
+    ///
+    /// A follower can be refused during a fault or while it is fenced, and then fall behind. So the refusals must be
+    /// recent, and must have gone on for half the quiet time after the last fault.
+    fn refuses_follower(&self, quiet_since: Option<SimTime>, window: Window) -> bool {
+        let Some(Refusals { first, latest }) = self.refusals else {
+            return false;
+        };
+        let since = quiet_since.map_or(first, |fault_end| fault_end.max(first));
+        latest >= since + window.quiet_time / 2 && window.contains(Some(latest))
+    }
+
+    /// Whether the partition has waited for the whole window for a leader, or to end a reassignment that is in sync.
+    fn needs_no_data(&self, window: Window) -> bool {
+        window.is_covered_since(Some(self.changed_at))
+            && (self.status.is_leaderless || self.status.reassignment_backlog == Some(0))
+    }
 }
 
 fn can_commit(status: Status) -> bool {
     !(status.is_offline || status.is_leaderless || status.is_under_min_isr)
 }
 
+/// Follows the faults of a run and the health of its partitions.
 #[derive(Clone, Debug, Default)]
 pub(super) struct RecoveryCheck {
     partitions: Vec<PartitionHealth>,
@@ -117,6 +169,7 @@ impl RecoveryCheck {
         }
     }
 
+    /// Stores a partition's new status, and begins or ends its periods of trouble.
     pub(crate) fn set_status(&mut self, at: SimTime, partition: PartitionIndex, status: Status) {
         let health = &mut self.partitions[partition];
         let old = std::mem::replace(&mut health.status, status);
@@ -126,14 +179,17 @@ impl RecoveryCheck {
         if status.only_crosses_min_isr(old) {
             return;
         }
+
         health.changed_at = at;
         if old.reassignment_backlog == Some(0) {
             health.no_backlog_until = Some(at);
         }
-        health.failing_since = health
-            .failing_since
-            .or(Some(at))
-            .filter(|_| status.is_failing());
+        if status.is_failing() {
+            health.failing_since.get_or_insert(at);
+        } else {
+            health.failing_since = None;
+        }
+
         if status.missing_replicas > 0 || status.is_offline {
             health.degraded_since.get_or_insert(at);
         } else if let Some(from) = health.degraded_since.take() {
@@ -143,15 +199,18 @@ impl RecoveryCheck {
                 ..Outage::default()
             });
         }
+
         if status.reassignment_backlog.is_some() {
             health.reassigning_since.get_or_insert(at);
         } else if let Some(since) = health.reassigning_since.take() {
             self.reassignment_max = self.reassignment_max.max(Some(at - since));
         }
+
         health.caught_up_at = None;
-        health.refused_at = None;
+        health.refusals = None;
     }
 
+    /// Handles a fetch by a replica outside the ISR. If it `is_behind`, its offset is too low to join.
     pub(crate) fn fetched_outside_isr(
         &mut self,
         at: SimTime,
@@ -159,9 +218,19 @@ impl RecoveryCheck {
         is_behind: bool,
     ) {
         let health = &mut self.partitions[partition];
-        if let Some(at) = health.caught_up_at.take_if(|it| at - *it >= JOIN_TIME) {
-            health.refused_at.get_or_insert((at, at)).1 = at;
+        if let Some(caught_up_at) = health.caught_up_at
+            && at - caught_up_at >= JOIN_TIME
+        {
+            let first = health
+                .refusals
+                .map_or(caught_up_at, |earlier| earlier.first);
+            health.refusals = Some(Refusals {
+                first,
+                latest: caught_up_at,
+            });
+            health.caught_up_at = None;
         }
+
         if is_behind {
             health.behind_at = Some(at);
         } else {
@@ -169,10 +238,11 @@ impl RecoveryCheck {
         }
     }
 
-    /// A throttle keeps a follower from fetching. That does not explain a missing leader.
+    /// Counts a follower that a throttle keeps from fetching as behind. That does not explain a missing leader.
     pub(crate) fn throttled(&mut self, at: SimTime, partition: PartitionIndex) {
         if !self.partitions[partition].status.is_offline {
-            self.fetched_outside_isr(at, partition, true);
+            let is_behind = true;
+            self.fetched_outside_isr(at, partition, is_behind);
         }
     }
 
@@ -190,16 +260,18 @@ impl RecoveryCheck {
         health.status.reassignment_backlog == Some(0) || health.no_backlog_until > Some(since)
     }
 
+    /// Returns when the oldest unfinished reassignment began.
     pub(crate) fn reassigning_since(&self) -> Option<SimTime> {
         self.partitions
             .iter()
-            .filter_map(|it| it.reassigning_since)
+            .filter_map(|health| health.reassigning_since)
             .min()
     }
 
     fn end_quiet_period(&mut self, at: SimTime) {
-        self.between_faults
-            .extend(self.quiet_since().map(|since| since..at));
+        if let Some(since) = self.quiet_since() {
+            self.between_faults.push(since..at);
+        }
     }
 
     pub(crate) fn fault_started(&mut self, at: SimTime) {
@@ -229,7 +301,11 @@ impl RecoveryCheck {
 
     /// Returns when the last fault ended; `None` without a fault, or while one is active.
     pub(crate) fn quiet_since(&self) -> Option<SimTime> {
-        self.last_fault_end.filter(|_| !self.is_fault_active())
+        if self.is_fault_active() {
+            None
+        } else {
+            self.last_fault_end
+        }
     }
 
     /// Returns since when a partition has been under-replicated or offline; `None` if none is.
@@ -242,13 +318,16 @@ impl RecoveryCheck {
 
     /// Returns [`super::Findings::recovery_time_min`] at `end`. `outages` are those of the whole cluster,
     /// and every record is late after `late_after`.
+    ///
+    /// For example, faults last from 10 s to 20 s and from 45 s to 46 s, and an outage from 10 s to 50 s.
+    /// The recovery takes 25 s before the second fault and 4 s after it, so the result is 29 s.
     pub(super) fn longest_recovery(
         &self,
         outages: &Timeline,
         late_after: SimDuration,
         end: SimTime,
     ) -> SimDuration {
-        let last = self.quiet_since().map(|since| since..SimTime::MAX);
+        let after_last_fault = self.quiet_since().map(|since| since..SimTime::MAX);
         let mut degraded = self.degraded.clone();
         if let Some(from) = self.degraded_since() {
             degraded.add(Outage {
@@ -261,21 +340,29 @@ impl RecoveryCheck {
         let mut trouble = degraded.clone();
         trouble.add_all(outages);
         let trouble = trouble.listed();
-        let (mut longest, mut so_far) = (SimDuration::ZERO, SimDuration::ZERO);
+
+        let mut longest = SimDuration::ZERO;
+        let mut so_far = SimDuration::ZERO;
         let mut healed_at = SimTime::ZERO;
-        for quiet in self.between_faults.iter().chain(&last) {
+        for quiet in self.between_faults.iter().chain(&after_last_fault) {
             // A fault that interrupts a recovery pauses its clock, and does not restart it.
             if healed_at <= quiet.start {
                 so_far = SimDuration::ZERO;
             }
+
             // The next fault's outage begins before that fault, with the records that are in flight.
-            let latest = quiet.start.max(quiet.end - late_after);
+            // So an outage that begins that late and reaches the next fault counts only if a partition was degraded.
+            let latest_start = quiet.start.max(quiet.end - late_after);
             let degraded = degraded.listed();
-            let earlier = &degraded[..degraded.partition_point(|it| it.from < quiet.end)];
-            let latest = earlier.last().map_or(latest, |it| latest.max(it.from));
-            let has_begun = |it: &Outage| it.from <= latest || it.until < quiet.end;
+            let earlier = &degraded[..degraded.partition_point(|period| period.from < quiet.end)];
+            let latest_start = earlier
+                .last()
+                .map_or(latest_start, |period| latest_start.max(period.from));
+
+            let has_begun =
+                |period: &Outage| period.from <= latest_start || period.until < quiet.end;
             let begun = &trouble[..trouble.partition_point(has_begun)];
-            healed_at = begun.last().map_or(healed_at, |it| it.until);
+            healed_at = begun.last().map_or(healed_at, |period| period.until);
             so_far += healed_at.clamp(quiet.start, quiet.end) - quiet.start;
             longest = longest.max(so_far);
         }
@@ -316,32 +403,31 @@ impl RecoveryCheck {
         uncommitted: &[Uncommitted],
     ) -> (Recovery, Vec<PartitionIndex>) {
         let quiet_since = self.quiet_since();
-        let is_older = |at: Option<SimTime>, age| at.is_some_and(|at| end - at >= age);
-        let is_recent = |at: Option<SimTime>| at.is_some() && !is_older(at, quiet_time);
-        let (mut unrecovered, mut is_catching_up, mut is_at_capacity) = (Vec::new(), false, false);
+        let window = Window { end, quiet_time };
+        let mut unrecovered = Vec::new();
+        let mut is_catching_up = false;
+        let mut is_at_capacity = false;
+
         for (partition, health) in PartitionIndex::enumerate(&self.partitions) {
-            let is_overdue = is_older(health.failing_since, quiet_time)
-                || is_older(health.reassigning_since, quiet_time)
+            let is_overdue = window.is_covered_since(health.failing_since)
+                || window.is_covered_since(health.reassigning_since)
                 || uncommitted[partition.index()].stall >= quiet_time;
-            let is_excused = is_recent(health.at_capacity) && !health.status.is_offline;
-            is_at_capacity |= is_excused
-                && (is_overdue || health.failing_since.is_some() || health.status.is_out_of_sync());
-            if is_older(quiet_since, quiet_time) && is_overdue {
-                // A follower can be refused during a fault or while it is fenced, and then fall behind.
-                let is_refused = health.refused_at.is_some_and(|(first, latest)| {
-                    let since = quiet_since.map_or(first, |it| it.max(first));
-                    latest >= since + quiet_time / 2 && is_recent(Some(latest))
-                });
-                let needs_no_data = is_older(Some(health.changed_at), quiet_time)
-                    && (health.status.is_leaderless
-                        || health.status.reassignment_backlog == Some(0));
-                if is_recent(health.behind_at) && !is_refused {
+            let is_in_trouble =
+                is_overdue || health.failing_since.is_some() || health.status.is_out_of_sync();
+            let is_excused = window.contains(health.at_capacity) && !health.status.is_offline;
+            is_at_capacity |= is_excused && is_in_trouble;
+
+            if window.is_covered_since(quiet_since) && is_overdue {
+                let is_refused = health.refuses_follower(quiet_since, window);
+                if window.contains(health.behind_at) && !is_refused {
                     is_catching_up = true;
-                } else if !is_excused || is_refused || needs_no_data {
+                } else if !is_excused || is_refused || health.needs_no_data(window) {
                     unrecovered.push(partition);
                 }
             }
         }
+
+        let keeps_failing = |writes: &Uncommitted| writes.failing >= quiet_time;
         let recovery = match quiet_since {
             None if self.is_fault_active() => Recovery::FaultActive,
             None => Recovery::NoFault,
@@ -350,14 +436,10 @@ impl RecoveryCheck {
             Some(_) if !unrecovered.is_empty() => Recovery::Violated,
             Some(_) if is_at_capacity => Recovery::AtCapacity,
             Some(_) if is_catching_up => Recovery::CatchingUp,
-            Some(_) if uncommitted.iter().any(|it| it.is_waiting) => Recovery::AwaitingCommit,
-            Some(_)
-                if uncommitted
-                    .iter()
-                    .any(|writes| writes.failing >= quiet_time) =>
-            {
-                Recovery::ProducerFailing
+            Some(_) if uncommitted.iter().any(|writes| writes.is_waiting) => {
+                Recovery::AwaitingCommit
             }
+            Some(_) if uncommitted.iter().any(keeps_failing) => Recovery::ProducerFailing,
             Some(_) => Recovery::Held,
         };
         (recovery, unrecovered)
@@ -370,19 +452,21 @@ mod tests {
 
     /// Returns the recovery time. Each period is a start and an end. All are in milliseconds.
     fn recovery_ms(faults: &[(u64, u64)], outages: &[(u64, u64)]) -> u64 {
-        let (mut check, mut timeline) = (RecoveryCheck::new(1), Timeline::default());
+        let mut check = RecoveryCheck::new(1);
         for &(from, until) in faults {
             check.fault_started(SimTime::from_millis(from));
             check.fault_ended(SimTime::from_millis(until));
         }
+
+        let mut timeline = Timeline::default();
         for &(from, until) in outages {
-            let [from, until] = [from, until].map(SimTime::from_millis);
             timeline.add(Outage {
-                from,
-                until,
+                from: SimTime::from_millis(from),
+                until: SimTime::from_millis(until),
                 ..Outage::default()
             });
         }
+
         let longest = check.longest_recovery(&timeline, SimDuration::from_millis(5), SimTime::MAX);
         longest.as_nanos() / 1_000_000
     }

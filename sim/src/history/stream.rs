@@ -2,6 +2,10 @@
 //!
 //! This sequence is called a stream. Its records are numbered from 0, in the order in which they
 //! enter the producer's buffer.
+//!
+//! Each append of a batch by a leader is a *copy*, so a retry can make a second one. A batch is *open* until the
+//! producer reports its outcome. It is *regular* if it is acknowledged with one copy, or fails with none, and no
+//! further copy can follow. Regular batches are forgotten. *Irregular* ones are kept for the check of the final logs.
 
 use std::collections::BTreeMap;
 
@@ -11,6 +15,7 @@ use super::offers::{Offer, Offers};
 use crate::event::{Batch, Log, Span};
 use crate::protocol::profile::Defect;
 
+/// The result of a batch, as its producer reported it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Outcome {
     Pending,
@@ -27,12 +32,20 @@ pub(super) struct Copies {
     first: u64,
     pub records: u32,
     pub outcome: Outcome,
-    /// A broker may append it after the producer has its outcome.
+    /// A broker may append the batch after the producer has its outcome.
     is_uncertain: bool,
-    /// How often the producer has given it new sequence numbers. Each time explains one more copy in a log.
+    /// How often the producer has given the batch new sequence numbers. Each time explains one more copy in a log.
     renumberings: u16,
     /// The term and offsets of each append of the batch, oldest first.
     pub spans: SmallVec<[Span; 1]>,
+}
+
+/// One append of a batch.
+#[derive(Clone, Copy, Debug, Default)]
+struct Append {
+    /// The number of the batch's first record in its stream.
+    first: u64,
+    span: Span,
 }
 
 /// The ways in which an append differs from "once and in order".
@@ -56,10 +69,12 @@ struct Irregularities {
     irregular: BTreeMap<u64, Copies>,
     /// The number of the next record when the producer last returned to a former leader.
     misrouted_end: u64,
-    /// Appends without a check of the sequence number: the number of the first record, and the offsets.
-    unchecked: Vec<(u64, Span)>,
+    /// The appends for which the leader did not check the sequence number.
+    unchecked: Vec<Append>,
 }
 
+/// The state of one stream.
+///
 /// A large cluster has tens of thousands of streams. A healthy one uses only its first two cache lines.
 #[derive(Clone, Debug, Default)]
 #[repr(C, align(64))]
@@ -69,8 +84,8 @@ pub(super) struct StreamHistory {
     /// Batches without an outcome that were appended, or may be, in any order.
     pub open: Vec<Copies>,
     irregularities: Option<Box<Irregularities>>,
-    /// The latest append that was in order: the number of its first record, and its offsets.
-    newest: (u64, Span),
+    /// The latest append that was in order.
+    newest: Append,
     /// The records that wait for metadata or for `buffer.memory`.
     pub blocked: Offers,
 }
@@ -84,7 +99,8 @@ impl StreamHistory {
         {
             return copies;
         }
-        let found = self.open.iter().position(|it| it.first == batch.first);
+
+        let found = self.open.iter().position(|open| open.first == batch.first);
         let index = found.unwrap_or(self.open.len());
         if found.is_none() {
             self.open.resize_with(index + 1, || Copies::of(batch));
@@ -95,86 +111,105 @@ impl StreamHistory {
     /// Returns the appends of a record whose batch has an outcome and is irregular.
     pub(crate) fn irregular_spans(&self, record: u64) -> &[Span] {
         let state = self.irregularities.as_ref();
-        let found = state.and_then(|it| it.irregular.range(..=record).next_back());
+        let found = state.and_then(|state| state.irregular.range(..=record).next_back());
         found.map_or(&[], |(_, copies)| &copies.spans)
     }
 
+    /// Records that a broker may append the batch even after its outcome.
     pub(crate) fn mark_uncertain(&mut self, batch: Batch) {
         self.copies(batch).is_uncertain = true;
     }
 
+    /// Records that the producer has returned to a former leader.
     pub(crate) fn mark_misrouted(&mut self) {
         self.irregularities.get_or_insert_default().misrouted_end = self.buffered.end();
     }
 
+    /// Records that the producer has given the batch new sequence numbers.
     pub(crate) fn mark_renumbered(&mut self, batch: Batch) {
         let count = &mut self.copies(batch).renumberings;
         *count = count.saturating_add(1);
     }
 
+    /// Records that the leader did not check the sequence number at the batch's latest append.
     pub(crate) fn mark_unchecked(&mut self, batch: Batch) {
-        let append = self
-            .copies(batch)
-            .spans
-            .last()
-            .map(|&span| (batch.first, span));
+        let append = self.copies(batch).spans.last().map(|&span| Append {
+            first: batch.first,
+            span,
+        });
         self.irregularities
             .get_or_insert_default()
             .unchecked
             .extend(append);
     }
 
-    /// Returns the defect that made a leader append a batch twice, or else after a later one.
+    /// Returns the defect that explains why `log` gets a batch twice, if there is one.
     #[cold]
-    fn defect(&mut self, batch: Batch, is_duplicate: bool, log: &Log) -> Option<Defect> {
+    fn defect_of_duplicate(&mut self, batch: Batch, log: &Log) -> Option<Defect> {
         let copies = self.copies(batch);
         let in_log = copies.spans.iter().filter(|&&span| log.overlaps(span));
         let is_renumbered = in_log.count() <= copies.renumberings.into();
+
         let state = self.irregularities.get_or_insert_default();
-        let overtook = |&(first, span): &(u64, Span)| first > batch.first && log.overlaps(span);
-        if !is_duplicate {
-            state
-                .unchecked
-                .iter()
-                .any(overtook)
-                .then_some(Defect::Kafka14359)
+        if !is_renumbered {
+            None
         } else if batch.first < state.misrouted_end {
-            is_renumbered.then_some(Defect::RebootstrapDuplicates)
+            Some(Defect::RebootstrapDuplicates)
         } else {
-            is_renumbered.then_some(Defect::RenumberedDuplicates)
+            Some(Defect::RenumberedDuplicates)
         }
+    }
+
+    /// Returns the defect that explains why `log` gets a batch after a later one, if there is one.
+    #[cold]
+    fn defect_of_reordering(&mut self, batch: Batch, log: &Log) -> Option<Defect> {
+        let state = self.irregularities.get_or_insert_default();
+        let overtook = |append: &Append| append.first > batch.first && log.overlaps(append.span);
+        let was_overtaken = state.unchecked.iter().any(overtook);
+        was_overtaken.then_some(Defect::Kafka14359)
     }
 
     /// Whether `log` has the newest append, or an open batch that starts after the record `first`.
     #[cold]
     fn has_later(&self, first: u64, log: &Log) -> bool {
         let later = self.open.iter().filter(|open| open.first > first);
-        let mut spans = later.flat_map(|open| &open.spans).chain([&self.newest.1]);
+        let mut spans = later
+            .flat_map(|open| &open.spans)
+            .chain([&self.newest.span]);
         spans.any(|&span| log.overlaps(span))
     }
 
-    /// A leader whose log is `log` appends a batch.
+    /// Records that a leader appends a batch at `span`. `log` is the leader's log before the append.
     #[inline]
     pub(crate) fn append(&mut self, batch: Batch, span: Span, log: &Log) -> AppendAnomalies {
         let copies = self.copies(batch);
         let is_duplicate = copies.spans.iter().any(|&earlier| log.overlaps(earlier));
         let is_retry = !copies.spans.is_empty();
+
         // The batch may have been split since an uncertain attempt.
         copies.records = batch.records;
         copies.spans.push(span);
-        let is_out_of_order = self.newest.0 > batch.first && self.has_later(batch.first, log);
+
+        let is_out_of_order = self.newest.first > batch.first && self.has_later(batch.first, log);
         if !is_out_of_order {
-            self.newest = (batch.first, span);
+            self.newest = Append {
+                first: batch.first,
+                span,
+            };
         }
+
+        let defect = if is_duplicate {
+            self.defect_of_duplicate(batch, log)
+        } else if is_out_of_order {
+            self.defect_of_reordering(batch, log)
+        } else {
+            None
+        };
         AppendAnomalies {
             is_retry,
             is_duplicate,
             is_out_of_order: is_out_of_order && !is_duplicate,
-            defect: if is_duplicate || is_out_of_order {
-                self.defect(batch, is_duplicate, log)
-            } else {
-                None
-            },
+            defect,
         }
     }
 
@@ -182,9 +217,11 @@ impl StreamHistory {
     #[inline]
     pub(crate) fn settle(&mut self, batch: Batch, outcome: Outcome) {
         let index = self.open.iter().position(|open| open.first == batch.first);
-        let copies = index
-            .map(|index| self.open.swap_remove(index))
-            .unwrap_or_else(|| Copies::of(batch));
+        let copies = match index {
+            Some(index) => self.open.swap_remove(index),
+            None => Copies::of(batch),
+        };
+
         if copies.is_irregular(outcome) {
             self.irregularities
                 .get_or_insert_default()
@@ -193,7 +230,7 @@ impl StreamHistory {
         }
     }
 
-    /// Returns the batches that were not simply appended once and acknowledged.
+    /// Returns the open and the irregular batches.
     pub(crate) fn irregular_batches(&self) -> impl Iterator<Item = &Copies> {
         self.open.iter().chain(
             self.irregularities
@@ -202,7 +239,7 @@ impl StreamHistory {
         )
     }
 
-    /// The records without an outcome.
+    /// Returns the records without an outcome.
     pub(crate) fn pending(&self) -> impl Iterator<Item = Offer> + '_ {
         self.buffered.iter().chain(self.blocked.iter())
     }
@@ -223,6 +260,10 @@ impl Copies {
     /// Whether the batch can have another number of copies than its `outcome` implies.
     #[inline]
     pub(crate) fn is_irregular(&self, outcome: Outcome) -> bool {
-        self.is_uncertain || self.spans.len() != usize::from(outcome == Outcome::Acknowledged)
+        let expected_copies = match outcome {
+            Outcome::Acknowledged => 1,
+            Outcome::Pending | Outcome::Failed | Outcome::Withdrawn => 0,
+        };
+        self.is_uncertain || self.spans.len() != expected_copies
     }
 }

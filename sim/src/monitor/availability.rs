@@ -1,5 +1,8 @@
 //! The status of each partition, and the obstacles to writes that the brokers' state shows.
 //!
+//! The *status* says whether a partition is offline, under-replicated and so on. An *obstacle* keeps it from
+//! committing records: for example a paused leader, or an ISR member that cannot fetch.
+//!
 //! The history checker finds outages from the records. An obstacle labels an outage in reports, or shows
 //! that the load missed one. It never makes a check pass or fail.
 
@@ -8,17 +11,28 @@ use crate::engine::SimTime;
 use crate::event::{
     BrokerChange, BrokerChangeKind, Change, Evidence, Status, Unavailability, Unavailable,
 };
-use crate::protocol::TimeMs;
 use crate::protocol::controller::{BrokerIndex, PartitionIndex};
 use crate::protocol::node::{Host, ProduceBatch, Replica, clock_ms};
 use crate::protocol::profile::Defect;
+use crate::protocol::{ReplicaSlot, TimeMs};
 use crate::spec::Impairment;
+
+/// [`time_until_false`] tries this many powers of two. The last one, 2²⁹ ms, is about six days.
+const DOUBLINGS_MAX: i32 = 30;
+
+/// A broker that needs longer than the outage threshold for a produce request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct SlowLeader {
+    broker: BrokerIndex,
+    /// When the request is done.
+    until: SimTime,
+}
 
 /// A state that keeps a partition from committing records.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Obstacle {
     pub reason: Unavailability,
-    /// It has been reported up to this time. `reason` applies from here on.
+    /// The obstacle has been reported up to this time. `reason` applies from here on.
     since: SimTime,
     /// When it will end if nothing else happens; `SimTime::MAX` if it does not end by itself.
     ends: SimTime,
@@ -26,7 +40,8 @@ pub(super) struct Obstacle {
 
 /// Returns the time after which a condition that holds now becomes false; `None` if it holds for days.
 fn time_until_false(holds_after: impl Fn(TimeMs) -> bool) -> Option<TimeMs> {
-    let mut late = (0..30)
+    // Double the time until the condition is false, and then bisect the last step.
+    let mut late = (0..DOUBLINGS_MAX)
         .map(|bits| 1 << bits)
         .find(|&ms| !holds_after(TimeMs(ms)))?;
     let mut early = late / 2;
@@ -41,6 +56,24 @@ fn time_until_false(holds_after: impl Fn(TimeMs) -> bool) -> Option<TimeMs> {
     Some(TimeMs(late))
 }
 
+/// Whether the follower in `slot` is paused, down, stalled or cut off from its leader.
+fn is_unable_to_fetch(
+    view: &View<'_>,
+    partition: PartitionIndex,
+    slot: ReplicaSlot,
+    leader: Host,
+) -> bool {
+    let host = view.config.partitions[partition].hosts[slot];
+    let replica = view.replica_on(host);
+    // A restarted broker can fetch before it serves requests.
+    let is_down = !view.brokers[host.broker.index()].is_serving() && !replica.is_following();
+
+    view.machines[host.broker.index()].is_paused()
+        || is_down
+        || replica.is_stalled()
+        || view.network.cannot_fetch(host.broker, leader.broker)
+}
+
 impl Monitor {
     /// Records that a broker's process changed state, so that `flush` rechecks its partitions.
     pub(super) fn on_process(
@@ -49,25 +82,29 @@ impl Monitor {
         kind: BrokerChangeKind,
         out: &mut Reporter<'_>,
     ) {
-        // Kafka 4 fences a stopped broker again when its session ends.
-        if kind == BrokerChangeKind::Fenced && !self.is_fenced[broker] {
-            self.stats.brokers_fenced += 1;
-            self.is_fenced[broker] = true;
+        match kind {
+            // Kafka 4 fences a stopped broker again when its session ends.
+            BrokerChangeKind::Fenced if !self.is_fenced[broker] => {
+                self.stats.brokers_fenced += 1;
+                self.is_fenced[broker] = true;
+            }
+            BrokerChangeKind::Unfenced => self.is_fenced[broker] = false,
+            BrokerChangeKind::RegistrationTimedOut | BrokerChangeKind::ShutdownTimedOut => {
+                self.stats.broker_timeouts += 1
+            }
+            _ => {}
         }
-        self.is_fenced[broker] &= kind != BrokerChangeKind::Unfenced;
-        self.stats.broker_timeouts += u64::from(matches!(
-            kind,
-            BrokerChangeKind::RegistrationTimedOut | BrokerChangeKind::ShutdownTimedOut
-        ));
+
         let change = BrokerChange {
             broker: self.ids[broker],
             kind,
         };
         self.publish(Change::Broker(change), out);
         self.expect_backlog_peak();
+
         if kind == BrokerChangeKind::Stopped {
             for record in &mut self.partitions {
-                record.slow_leader.take_if(|(slow, _)| *slow == broker);
+                record.slow_leader.take_if(|slow| slow.broker == broker);
             }
         }
         if matches!(
@@ -76,12 +113,15 @@ impl Monitor {
         ) {
             self.changed_brokers.push(broker);
         }
+
         self.time_shutdown(broker, kind, out.now);
         if kind == BrokerChangeKind::Registered {
-            self.set_unclean(broker, false, out);
+            self.on_registered(broker, out);
         }
     }
 
+    /// Notes when a broker's controlled shutdown begins and ends.
+    ///
     /// The controller can announce a shutdown repeatedly, and after the broker has stopped.
     fn time_shutdown(&mut self, broker: BrokerIndex, kind: BrokerChangeKind, now: SimTime) {
         self.measure_shutdowns(now);
@@ -95,6 +135,7 @@ impl Monitor {
         }
     }
 
+    /// Updates the length of the longest controlled shutdown with those that are under way.
     pub(super) fn measure_shutdowns(&mut self, now: SimTime) {
         if let Some(since) = self.shutdowns.values().flatten().min() {
             let longest = &mut self.stats.shutdown_max_ns;
@@ -126,15 +167,17 @@ impl Monitor {
     ) {
         let slow = until
             .filter(|&until| until - now > self.outage_threshold)
-            .map(|until| (broker, until));
+            .map(|until| SlowLeader { broker, until });
+
         for batch in batches {
             let slow_leader = &mut self.partitions[batch.partition].slow_leader;
-            let latest = slow_leader
-                .filter(|&(_, until)| until > now)
-                .into_iter()
-                .chain(slow)
-                .max_by_key(|&(_, until)| until);
-            if std::mem::replace(slow_leader, latest) != latest {
+            let ongoing = slow_leader.filter(|earlier| earlier.until > now);
+            let latest = match (ongoing, slow) {
+                (Some(earlier), Some(new)) if earlier.until > new.until => ongoing,
+                _ => slow.or(ongoing),
+            };
+            if *slow_leader != latest {
+                *slow_leader = latest;
                 self.changed_partitions.push(batch.partition);
             }
         }
@@ -143,7 +186,7 @@ impl Monitor {
     /// Whether a partition has producers, and `holds` is true for the index of each.
     fn all_producers(&self, partition: PartitionIndex, holds: impl Fn(usize) -> bool) -> bool {
         let mut producers = (0..self.producers.len())
-            .filter(|&id| self.producers[id].contains(&partition.0))
+            .filter(|&producer| self.producers[producer].contains(&partition.0))
             .peekable();
         producers.peek().is_some() && producers.all(holds)
     }
@@ -158,11 +201,14 @@ impl Monitor {
             .leader
             .ok_or(Unavailability::NoLeader)?;
         let host = view.config.partitions[partition].hosts[slot];
+
         if view.machines[host.broker.index()].is_paused() {
             Err(Unavailability::LeaderPaused)
         } else if !view.brokers[host.broker.index()].is_serving() {
             Err(Unavailability::LeaderStopped)
-        } else if self.all_producers(partition, |id| view.network.is_cut_off(host.broker, id)) {
+        } else if self.all_producers(partition, |producer| {
+            view.network.is_cut_off(host.broker, producer)
+        }) {
             Err(Unavailability::LeaderCutOff)
         } else if !view.replica_on(host).state().is_leading() {
             Err(Unavailability::LeaderNotReady)
@@ -171,7 +217,7 @@ impl Monitor {
         }
     }
 
-    /// Returns why a partition is unavailable, and the value for `Obstacle::ends`.
+    /// Returns why a partition is unavailable, and when that ends by itself (`SimTime::MAX` for never).
     pub(super) fn find_obstacle(
         &self,
         view: &View<'_>,
@@ -187,14 +233,15 @@ impl Monitor {
         let is_slow = |host: Host| {
             record
                 .slow_leader
-                .is_some_and(|(broker, until)| broker == host.broker && now < until)
+                .is_some_and(|slow| slow.broker == host.broker && now < slow.until)
         };
+
         let reason = match self.reachable_leader(view, partition) {
             Err(reason) => reason,
             Ok(host) if is_under_min_isr(view.replica_on(host)) => Unavailability::UnderMinIsr,
             Ok(host) if is_slow(host) => Unavailability::LeaderSlow,
             Ok(host) => {
-                let retransmits = |id| view.network.client_retransmits(host.broker, id);
+                let retransmits = |producer| view.network.client_retransmits(host.broker, producer);
                 if !self.all_producers(partition, retransmits) {
                     return self.awaited_follower(view, partition, host, now);
                 }
@@ -204,7 +251,8 @@ impl Monitor {
         Some((reason, SimTime::MAX))
     }
 
-    /// The follower that cannot fetch or keep up, and that holds back the high watermark for longest.
+    /// Returns the obstacle of the follower that holds back the high watermark for longest, and when it ends.
+    /// Only followers that cannot fetch or keep up count.
     fn awaited_follower(
         &self,
         view: &View<'_>,
@@ -218,22 +266,20 @@ impl Monitor {
         let lag_max = view.config.leader.lag.time_max;
         let settings = view.replica_on(leader).settings(view.config);
         let awaited_slots = state.awaited(&settings, clock);
+
         let awaited = state.follower_slots().filter_map(|slot| {
-            let id = config.hosts[slot].broker;
+            let broker = config.hosts[slot].broker;
             let follower_state = view.follower(leader, slot);
-            // A restarted broker can fetch before it serves requests.
-            let cannot_fetch = view.machines[id.index()].is_paused()
-                || !view.brokers[id.index()].is_serving()
-                    && !view.replica(partition, slot).is_following()
-                || view.replica(partition, slot).is_stalled()
-                || view.network.cannot_fetch(id, leader.broker);
+            let cannot_fetch = is_unable_to_fetch(view, partition, slot, leader);
             // The leader also waits for a follower outside the ISR that was caught up recently.
             let is_copying = awaited_slots.without(state.isr()).contains(slot)
                 && (0..state.high_watermark()).contains(&follower_state.log_end_offset);
             let retransmits = !cannot_fetch
                 && view
                     .network
-                    .fetcher_retransmits(id, leader.broker, config.fetcher);
+                    .fetcher_retransmits(broker, leader.broker, config.fetcher);
+
+            // Any other follower is an obstacle only while its fetcher backs off.
             let resumes = if cannot_fetch || retransmits || is_copying {
                 SimTime::MAX
             } else {
@@ -241,8 +287,10 @@ impl Monitor {
                     .backoff_until()
                     .filter(|&at| now < at)?
             };
+
+            // The leader waits for an ISR member until it removes it, and for another follower only for a while.
             let after = |wait: TimeMs| SimTime::from_millis(now.as_millis()) + wait.to_duration();
-            let ends = if state.isr().contains(slot) {
+            let awaited_until = if state.isr().contains(slot) {
                 SimTime::MAX
             } else if !awaited_slots.contains(slot) {
                 return None;
@@ -252,16 +300,18 @@ impl Monitor {
             } else {
                 after(lag_max - follower_state.caught_up_age(clock) + TimeMs(1))
             };
+
             let reason = if retransmits {
-                Unavailability::FollowerRetransmits(self.ids[id])
+                Unavailability::FollowerRetransmits(self.ids[broker])
             } else {
-                Unavailability::WaitsForFollower(self.ids[id])
+                Unavailability::WaitsForFollower(self.ids[broker])
             };
-            Some((reason, ends.min(resumes)))
+            Some((reason, awaited_until.min(resumes)))
         });
         awaited.max_by_key(|&(reason, ends)| (ends, reason))
     }
 
+    /// Updates the obstacle and the status of each changed partition, and of each one on a changed broker.
     pub(super) fn update_availability(&mut self, view: &View<'_>, out: &mut Reporter<'_>) {
         let now = out.now;
         let hosted = self
@@ -270,6 +320,7 @@ impl Monitor {
             .flat_map(|broker| view.brokers[broker.index()].replicas());
         self.changed_partitions
             .extend(hosted.map(|replica| replica.partition()));
+
         for index in 0..self.changed_partitions.len() {
             let partition = self.changed_partitions[index];
             let current = self.find_obstacle(view, partition, now);
@@ -282,10 +333,12 @@ impl Monitor {
                     ends,
                 });
             }
+
             self.emit_min_isr(view, partition, out);
             self.emit_status(view, partition, out);
             self.emit_candidates(view, partition, out);
         }
+
         if self.interest.states {
             self.changed_states.extend(&self.changed_partitions);
             self.changed_states.dedup();
@@ -307,20 +360,19 @@ impl Monitor {
             .saturating_sub(record.isr.len() as u32) as u8;
         let is_running =
             |slot: usize| view.serves_as_leader(view.config.partitions[partition].hosts[slot]);
-        let (adding, removing) = (record.adding, record.removing);
+        let adding = record.adding;
+        let removing = record.removing;
+        let is_reassigning = !adding.union(removing).is_empty();
+        let profile = &out.config.profile;
         let outside_isr = record.replicas.without(record.isr);
+
         let status = Status {
-            reassignment_backlog: (!adding.union(removing).is_empty())
-                .then_some(outside_isr.len() as u8),
+            reassignment_backlog: is_reassigning.then_some(outside_isr.len() as u8),
             removes_added_replica: !adding.intersection(removing).is_empty()
-                && out
-                    .config
-                    .profile
-                    .defects
-                    .contains(Defect::StuckReassignment),
+                && profile.defects.contains(Defect::StuckReassignment),
             replication_factor: record.replication_factor as u8,
             missing_replicas,
-            lacks_added_replica: out.config.profile.counts_added_replicas
+            lacks_added_replica: profile.counts_added_replicas
                 && !outside_isr.is_empty()
                 && !adding.is_empty(),
             is_under_min_isr: (record.isr.len() as u32) < minimum,
@@ -328,11 +380,10 @@ impl Monitor {
             is_offline: record.leader.is_none(),
             is_leaderless: !record.leader.is_some_and(is_running),
         };
+
         let old = std::mem::replace(&mut record.status, status);
-        if old.reassignment_backlog.is_none()
-            && status.reassignment_backlog.is_some()
-            && !self.backlog.has_pending_moves
-        {
+        let begins_reassignment = is_reassigning && old.reassignment_backlog.is_none();
+        if begins_reassignment && !self.backlog.has_pending_moves {
             self.expect_backlog_peak();
         }
         if old != status {
@@ -351,6 +402,7 @@ impl Monitor {
             since,
             ends,
         } = *obstacle;
+
         let until = out.now.min(ends);
         obstacle.since = until;
         if since < until {

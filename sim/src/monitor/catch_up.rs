@@ -1,4 +1,7 @@
 //! Reads the backlog of the replicas that are outside their ISRs, at a fixed interval.
+//!
+//! The *backlog* is the bytes that those replicas must still copy. It includes the *pending moves*: reassignments
+//! that an operator has not requested yet. After a fault or a reassignment, an extra reading catches the peak.
 
 use std::collections::BTreeMap;
 
@@ -8,9 +11,10 @@ use crate::protocol::controller::{BrokerIndex, PartitionIndex};
 use crate::protocol::records::Records;
 use crate::summary::Growth;
 
-/// The number of readings in a whole run.
+/// The number of regular readings in a whole run. More would be more exact, but each visits every partition.
 const READINGS: u64 = 128;
 
+/// When the backlog is read next, and what the earlier readings have shown.
 #[derive(Clone, Debug, Default)]
 pub(super) struct BacklogReadings {
     interval: SimDuration,
@@ -66,10 +70,12 @@ impl Monitor {
         let mut lag = 0i64;
 
         for partition in view.partitions() {
-            let (record, target) = (&self.partitions[partition], targets.get(&partition));
+            let record = &self.partitions[partition];
+            let target = targets.get(&partition);
             if target.is_none() && record.isr == record.replicas {
                 continue;
             }
+
             for (slot, &host) in view.config.partitions[partition].hosts.iter().enumerate() {
                 let is_wanted = record.replicas.contains(slot)
                     || target.is_some_and(|target| target.contains(&host.broker));
@@ -93,7 +99,8 @@ impl Monitor {
                 let missing = copied.max(leader.local_start_offset())..leader.log().log_end_offset;
                 replicas += 1;
                 if !missing.is_empty() {
-                    bytes = bytes.saturating_add(records.fit(leader.term(), missing, u64::MAX).1);
+                    let (_, missing_bytes) = records.fit(leader.term(), missing, u64::MAX);
+                    bytes = bytes.saturating_add(missing_bytes);
                 }
             }
         }
@@ -103,6 +110,7 @@ impl Monitor {
         self.stats.is_follower_lag_growing = backlog.lag.change_per_s() > 0.0;
         backlog.has_pending_moves = !targets.is_empty();
         backlog.due = now + backlog.interval;
+
         let catch_up = &mut self.stats.catch_up;
         catch_up.replicas = replicas;
         catch_up.bytes = bytes;

@@ -1,9 +1,15 @@
 //! Checks the invariants that users write.
 //!
+//! An invariant has a *condition* over *quantities*, such as the size of the ISR. It applies only while its
+//! *premise* is true. With `within`, the condition may be false for that long.
+//!
 //! An event *touches* the partitions whose quantities it can change, and only these are evaluated
 //! after it. Between events only `time`, `since_caught_up` and `writable` change. So an expression is evaluated
 //! on ranges of values, which shows how long its result stays the same. The partition is *due*
 //! again after that time, or when a `within` period ends.
+//!
+//! For example, a follower was caught up 4 s ago. Over the next 5 s, `since_caught_up` has the range 4 to 9 s. So
+//! `since_caught_up < 10s` stays true for that time. If a range leaves the result open, the time is halved.
 //!
 //! An unknown quantity has the range of all values. `a && b` is thus false if `a` is false, whether
 //! or not `b` is known.
@@ -73,6 +79,7 @@ enum Reason {
 }
 
 impl Reason {
+    /// Returns the [`group`]s of the quantities that can have changed.
     fn groups(self) -> u8 {
         match self {
             Reason::HighWatermark | Reason::Appended => group::LEADER_LOG,
@@ -82,6 +89,7 @@ impl Reason {
         }
     }
 
+    /// Returns a phrase for the report of a violation, such as "after broker 1 started".
     fn describe(self, faults: &[ActiveFault]) -> String {
         let name = |fault: u32| &faults[fault as usize].name;
         let event = match self {
@@ -109,6 +117,7 @@ impl Reason {
     }
 }
 
+/// A fault, with the state that decides whether it counts as active.
 #[derive(Clone, Debug)]
 struct ActiveFault {
     name: String,
@@ -127,10 +136,37 @@ impl ActiveFault {
 /// The truth of an invariant for one partition or follower.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Truth {
+    /// The premise is false, so the invariant does not apply.
     NoPremise,
     Holds,
     Fails,
     Unknown,
+}
+
+/// The truth of an invariant now, and for how long it lasts without an event.
+struct Forecast {
+    truth: Truth,
+    /// The truth stays the same for at least this many milliseconds.
+    span_ms: i64,
+    /// Whether an idle fetch can change the truth in that time.
+    watches_fetches: bool,
+}
+
+/// Whether the ranges of values allow for *idle fetches*. Those skip the partition, because it has no new
+/// records. They do not touch it, but they reset `since_caught_up`.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum IdleFetches {
+    Covered,
+    Ignored,
+}
+
+/// The occasion on which a partition is evaluated.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Occasion {
+    /// An event has touched the partition. More events may follow at the same time.
+    Touched,
+    /// The partition is due, and all events of this time have happened.
+    Due,
 }
 
 /// The quantities of one partition and one of its followers, from `now` on.
@@ -147,9 +183,8 @@ struct Reading<'a> {
     now: SimTime,
     /// The bounds cover this many more milliseconds.
     span_ms: i64,
-    /// The bounds cover the fetches that skip the partition.
-    with_idle_fetches: bool,
-    /// `None` if no producer writes to the partition.
+    idle_fetches: IdleFetches,
+    /// Whether the partition is outside an outage; `None` if no producer writes to it.
     writable: Option<bool>,
 }
 
@@ -159,7 +194,7 @@ impl Reading<'_> {
         let premise = invariant
             .premise
             .as_ref()
-            .map_or(Interval::TRUE, |it| self.bounds(it));
+            .map_or(Interval::TRUE, |premise| self.bounds(premise));
         if premise == Interval::FALSE {
             return Truth::NoPremise;
         }
@@ -174,6 +209,7 @@ impl Reading<'_> {
         Interval::of(expression, &|quantity| self.value(quantity))
     }
 
+    /// Returns the range of a quantity's values from `now` until `span_ms` later.
     #[inline]
     fn value(&self, quantity: Observed) -> Interval {
         use StateQuantity::*;
@@ -188,14 +224,16 @@ impl Reading<'_> {
             Observed::State(quantity) => quantity,
             Observed::Fault(index) => return Interval::exactly(self.faults[index].is_active()),
         };
+
         let leader = self.leader.map(|(_, replica)| replica.state());
-        let offset =
-            || Some(leader?.follower(slot).log_end_offset).filter(|&it| it != UNKNOWN_OFFSET);
+        let offset = || {
+            Some(leader?.follower(slot).log_end_offset).filter(|&offset| offset != UNKNOWN_OFFSET)
+        };
         let value = match quantity {
             Time => return self.growing(self.now.as_millis() as i64),
             SinceCaughtUp => return self.since_caught_up(),
             Writable => return self.writable.map_or(Interval(0, 1), Interval::exactly),
-            Faults => Some(self.faults.iter().filter(|it| it.is_active()).count() as i64),
+            Faults => Some(self.faults.iter().filter(|fault| fault.is_active()).count() as i64),
             HasLeader => Some(record.leader.is_some().into()),
             Leader => Some(record.leader.map_or(-1, |slot| self.id(slot).into())),
             IsrSize => Some(record.isr.len() as i64),
@@ -208,13 +246,14 @@ impl Reading<'_> {
             InIsr => Some(record.isr.contains(slot).into()),
             Offset => offset(),
             FollowerLeo => Some(view.replica(partition, slot).log().log_end_offset),
-            Lag => self
-                .leader
-                .map(|(_, it)| view.follower_lag(it.into(), view.replica(partition, slot))),
+            Lag => self.leader.map(|(_, replica)| {
+                view.follower_lag(replica.into(), view.replica(partition, slot))
+            }),
         };
         value.map_or(Interval::UNKNOWN, Interval::exactly)
     }
 
+    /// Returns the range of a value in milliseconds that grows with the clock.
     fn growing(&self, value: i64) -> Interval {
         Interval(value.into(), (value + self.span_ms).into())
     }
@@ -227,42 +266,63 @@ impl Reading<'_> {
         let bounds = self.growing(follower.caught_up_age(clock_ms(self.now)).as_millis());
         let is_idle = replica.state().isr().contains(self.slot)
             && follower.log_end_offset == replica.log().log_end_offset;
-        if self.with_idle_fetches && is_idle {
-            Interval(0, bounds.1)
+        if self.idle_fetches == IdleFetches::Covered && is_idle {
+            let Interval(_, highest) = bounds;
+            Interval(0, highest)
         } else {
             bounds
         }
     }
 
+    /// Returns the `broker.id` of a slot.
     fn id(&self, slot: ReplicaSlot) -> i32 {
         (self.monitor.id_of(self.view.config, self.partition, slot)).broker
     }
 
-    /// Returns the truth now, the milliseconds up to `span_ms` for which it stays the same, and
-    /// whether a fetch that skips the partition can change it in that time.
-    fn forecast(&self, invariant: &Invariant, mut span_ms: i64) -> (Truth, i64, bool) {
-        let truth_over = |span_ms, with_idle_fetches| {
+    /// Returns the truth now, and a time up to `span_ms` for which it stays the same.
+    fn forecast(&self, invariant: &Invariant, mut span_ms: i64) -> Forecast {
+        let truth_over = |span_ms, idle_fetches| {
             let reading = Reading {
                 span_ms,
-                with_idle_fetches,
+                idle_fetches,
                 ..*self
             };
             reading.truth(invariant)
         };
-        let lasting = truth_over(span_ms, true);
+        let lasting = truth_over(span_ms, IdleFetches::Covered);
         if lasting != Truth::Unknown {
-            return (lasting, span_ms, false);
+            return Forecast {
+                truth: lasting,
+                span_ms,
+                watches_fetches: false,
+            };
         }
+
         let truth = self.truth(invariant);
         if truth == Truth::Unknown {
             // Time can still decide it. A follower with an unknown offset is never idle.
-            return (truth, self.steady_span(invariant, span_ms), false);
+            return Forecast {
+                truth,
+                span_ms: self.steady_span(invariant, span_ms),
+                watches_fetches: false,
+            };
         }
-        let watches_fetches = truth_over(0, true) != truth;
-        while truth_over(span_ms, !watches_fetches) != truth {
+
+        // If a fetch could change the truth right now, no span covers that. The next fetch must touch the partition.
+        let watches_fetches = truth_over(0, IdleFetches::Covered) != truth;
+        let idle_fetches = if watches_fetches {
+            IdleFetches::Ignored
+        } else {
+            IdleFetches::Covered
+        };
+        while truth_over(span_ms, idle_fetches) != truth {
             span_ms /= 2;
         }
-        (truth, span_ms, watches_fetches)
+        Forecast {
+            truth,
+            span_ms,
+            watches_fetches,
+        }
     }
 
     /// Returns a time up to `span_ms` in which no comparison of the invariant changes its result.
@@ -300,6 +360,7 @@ impl Reading<'_> {
                 values.push(text);
             }
         }
+
         let isr = self.record.isr.iter().map(|slot| self.id(slot));
         let faults = self.faults.iter().filter(|fault| fault.is_active());
         format!(
@@ -311,10 +372,11 @@ impl Reading<'_> {
     }
 }
 
-fn joined(items: impl Iterator<Item = impl fmt::Display>) -> String {
-    Vec::from_iter(items.map(|item| item.to_string())).join(", ")
+fn joined(values: impl Iterator<Item = impl fmt::Display>) -> String {
+    Vec::from_iter(values.map(|value| value.to_string())).join(", ")
 }
 
+/// Returns the quantities that an invariant reads, without the named faults.
 fn quantities(invariant: &Invariant) -> impl Iterator<Item = StateQuantity> {
     invariant
         .quantities()
@@ -324,16 +386,24 @@ fn quantities(invariant: &Invariant) -> impl Iterator<Item = StateQuantity> {
         })
 }
 
-/// When and why a condition with `within` became false, by slot.
-type Failing = [Option<(SimTime, Reason)>; REPLICAS_MAX];
+/// When and why a condition with `within` became false.
+#[derive(Clone, Copy, Debug)]
+struct Failure {
+    since: SimTime,
+    reason: Reason,
+}
+
+/// The open `within` period of each slot of a partition.
+type Failing = [Option<Failure>; REPLICAS_MAX];
 
 /// The purpose of a [`Check`]. A `usize` is the index of the user's invariant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Role {
+    /// Checks the invariant as the user wrote it.
     Own,
-    /// It checks [`Invariant::worst_case`]. If that holds, the invariant could not have failed.
+    /// Checks [`Invariant::worst_case`]. If that holds, the invariant could not have failed.
     WorstCase(usize),
-    /// It also counts the periods that the load may have missed as outages.
+    /// Also counts the periods that the load may have missed as outages.
     WithMissed(usize),
 }
 
@@ -343,15 +413,17 @@ struct Check {
     invariant: Invariant,
     /// The [`group`]s of its quantities.
     groups: u8,
+    /// Whether it reads a quantity of a follower, and so is evaluated for each one.
     is_of_follower: bool,
+    /// Whether it reads a quantity that grows with the clock.
     reads_time: bool,
-    /// By partition. A partition that has violated it is not evaluated again.
+    /// Whether each partition has violated it. Such a partition is not evaluated again.
     is_violated: Vec<bool>,
-    /// By partition: whether its latest result depended on an unknown value.
+    /// Whether the latest result of each partition depended on an unknown value.
     is_unknown: Vec<bool>,
-    /// By partition; empty without `within`.
+    /// The open `within` periods of each partition; empty without `within`.
     failing: Vec<Failing>,
-    /// By partition; empty unless [`Monitor::set_outages`] has set them.
+    /// The outages of each partition; empty unless [`Monitor::set_outages`] has set them.
     outages: Vec<Timeline>,
     role: Role,
     result: InvariantResult,
@@ -361,9 +433,10 @@ impl Check {
     fn new(invariant: &Invariant, role: Role, partitions: usize) -> Self {
         use StateQuantity::{SinceCaughtUp, Time};
         Check {
-            groups: quantities(invariant).fold(0, |all, it| all | group::of(it)),
+            groups: quantities(invariant).fold(0, |all, quantity| all | group::of(quantity)),
             is_of_follower: quantities(invariant).any(StateQuantity::is_of_follower),
-            reads_time: quantities(invariant).any(|it| matches!(it, Time | SinceCaughtUp)),
+            reads_time: quantities(invariant)
+                .any(|quantity| matches!(quantity, Time | SinceCaughtUp)),
             is_violated: vec![false; partitions],
             is_unknown: vec![false; partitions],
             failing: vec![Failing::default(); invariant.within.as_ref().map_or(0, |_| partitions)],
@@ -378,32 +451,27 @@ impl Check {
         }
     }
 
-    /// Evaluates it for a partition, and lowers `watch.due` to the time of its next evaluation.
-    /// `is_due` means that all events of this time have happened.
+    /// Evaluates the invariant for a partition, and lowers `watch.due` to the time of its next evaluation.
     #[inline]
-    fn evaluate(&mut self, mut reading: Reading<'_>, watch: &mut Watch, is_due: bool) {
-        let (now, partition, record) = (reading.now, reading.partition, reading.record);
+    fn evaluate(&mut self, mut reading: Reading<'_>, watch: &mut Watch, occasion: Occasion) {
+        let Reading {
+            now,
+            partition,
+            record,
+            ..
+        } = reading;
         let slots = match (self.is_of_follower, record.leader) {
+            // The slot does not matter, so one evaluation is enough.
             (false, _) => ReplicaSet::only(0),
             (true, None) => record.replicas,
             (true, Some(leader)) => record.replicas.without(ReplicaSet::only(leader)),
         };
-        let mut reason = watch.reason;
-        if let Some(outage) = (self.outages.get(partition.index())).and_then(|it| it.next(now)) {
-            let is_writable = now < outage.from;
-            reading.writable = Some(is_writable);
-            watch.due = watch.due.min(if is_writable {
-                outage.from
-            } else {
-                outage.until
-            });
-            if now == outage.from {
-                reason = reason.max(Reason::Outage);
-            }
-        }
+        let reason = self.apply_outages(&mut reading, watch);
         let within = self
             .invariant
             .time_limit(reading.view.config.leader.lag.time_max);
+
+        // Each open `within` period ends here, unless the loop puts it back.
         let previous = self.failing.get_mut(partition.index()).map(std::mem::take);
         self.is_unknown[partition] = false;
         for slot in slots.iter() {
@@ -411,11 +479,12 @@ impl Check {
             let earlier = previous.as_ref().and_then(|failing| failing[slot]);
             match self.truth(&reading, watch) {
                 Truth::NoPremise => {}
+
                 Truth::Unknown => {
                     self.result.was_unknown = true;
                     self.is_unknown[partition] = true;
                     // Only a known value ends a `within` period.
-                    if let (Some((since, _)), Some(within)) = (earlier, within) {
+                    if let (Some(Failure { since, .. }), Some(within)) = (earlier, within) {
                         self.failing[partition][slot] = earlier;
                         if now < since + within {
                             watch.due = watch.due.min(since + within);
@@ -426,34 +495,69 @@ impl Check {
                         }
                     }
                 }
+
                 Truth::Holds => self.result.is_tested = true,
                 Truth::Fails => {
                     self.result.is_tested = true;
                     let Some(within) = within else {
                         return self.violate(&reading, reason.describe(reading.faults));
                     };
-                    let (since, reason) = earlier.unwrap_or((now, reason));
-                    if is_due && now >= since + within {
+
+                    let Failure { since, reason } =
+                        earlier.unwrap_or(Failure { since: now, reason });
+                    if occasion == Occasion::Due && now >= since + within {
                         let reason = reason.describe(reading.faults);
                         let event = format!("the condition became false at {since}, {reason}");
                         return self.violate(&reading, event);
                     }
-                    self.failing[partition][slot] = Some((since, reason));
+                    self.failing[partition][slot] = Some(Failure { since, reason });
                     watch.due = watch.due.min(now.max(since + within));
                 }
             }
         }
     }
 
+    /// Sets `reading.writable`, and makes the partition due when that changes next. Returns the reason for this
+    /// evaluation, which can be an outage that begins now.
+    #[inline]
+    fn apply_outages(&self, reading: &mut Reading<'_>, watch: &mut Watch) -> Reason {
+        let now = reading.now;
+        let timeline = self.outages.get(reading.partition.index());
+        let Some(outage) = timeline.and_then(|timeline| timeline.next(now)) else {
+            return watch.reason;
+        };
+
+        let is_writable = now < outage.from;
+        reading.writable = Some(is_writable);
+        let changes_at = if is_writable {
+            outage.from
+        } else {
+            outage.until
+        };
+        watch.due = watch.due.min(changes_at);
+
+        if now == outage.from {
+            watch.reason.max(Reason::Outage)
+        } else {
+            watch.reason
+        }
+    }
+
+    /// Returns the truth now. Lowers `watch.due` if time alone may change the truth before then.
     #[inline]
     fn truth(&self, reading: &Reading<'_>, watch: &mut Watch) -> Truth {
         if !self.reads_time {
             return reading.truth(&self.invariant);
         }
+
         let now_ms = reading.now.as_millis();
         let last_ms = (watch.due - SimDuration::from_nanos(1)).as_millis();
         let wanted_ms = last_ms.saturating_sub(now_ms) as i64;
-        let (truth, span_ms, watches_fetches) = reading.forecast(&self.invariant, wanted_ms);
+        let Forecast {
+            truth,
+            span_ms,
+            watches_fetches,
+        } = reading.forecast(&self.invariant, wanted_ms);
         watch.watches_fetches |= watches_fetches;
         if span_ms < wanted_ms {
             watch.due = SimTime::from_millis(now_ms + span_ms as u64 + 1);
@@ -461,6 +565,7 @@ impl Check {
         truth
     }
 
+    /// Counts a partition that violates the invariant. Only the first violation is described.
     #[cold]
     fn violate(&mut self, reading: &Reading<'_>, event: String) {
         self.is_violated[reading.partition] = true;
@@ -487,18 +592,20 @@ struct Watch {
     watches_fetches: bool,
 }
 
+/// All invariants, and the partitions that have to be evaluated.
 #[derive(Clone, Debug, Default)]
 pub(super) struct InvariantChecker {
     checks: Vec<Check>,
     /// The [`group`]s of all checks.
     groups: u8,
     faults: Vec<ActiveFault>,
-    /// By partition.
+    /// When and why each partition is evaluated next.
     watches: Vec<Watch>,
+    /// The partitions that the current event has touched.
     touched: Vec<PartitionIndex>,
     /// Each partition that is due at some time.
     queue: BTreeSet<(SimTime, PartitionIndex)>,
-    /// By partition.
+    /// Whether a producer writes to each partition.
     has_producers: Vec<bool>,
     /// The partitions with [`Watch::watches_fetches`].
     watching: Vec<PartitionIndex>,
@@ -510,16 +617,23 @@ impl InvariantChecker {
     /// Returns `None` if the cluster has no invariants.
     pub(crate) fn new(spec: &ClusterSpec, partitions: usize) -> Option<Box<Self>> {
         let invariants = spec.invariants.iter();
-        let worst_cases = invariants.clone().enumerate().filter_map(|(index, it)| {
-            Some(Check::new(
-                &it.worst_case()?,
-                Role::WorstCase(index),
-                partitions,
-            ))
-        });
-        let own = invariants.map(|it| Check::new(it, Role::Own, partitions));
+        let worst_cases = invariants
+            .clone()
+            .enumerate()
+            .filter_map(|(index, invariant)| {
+                Some(Check::new(
+                    &invariant.worst_case()?,
+                    Role::WorstCase(index),
+                    partitions,
+                ))
+            });
+        let own = invariants.map(|invariant| Check::new(invariant, Role::Own, partitions));
         let checks = Vec::from_iter(own.chain(worst_cases));
-        let groups = checks.iter().map(|it| it.groups).reduce(|a, b| a | b)?;
+        if checks.is_empty() {
+            return None;
+        }
+        let groups = checks.iter().fold(0, |all, check| all | check.groups);
+
         let faults = spec.faults.iter().map(|fault| ActiveFault {
             name: fault.name.clone(),
             occurrences: 0,
@@ -535,6 +649,7 @@ impl InvariantChecker {
             due: SimTime::MAX,
             watches_fetches: false,
         };
+
         let mut checker = Box::new(InvariantChecker {
             checks,
             groups,
@@ -547,9 +662,11 @@ impl InvariantChecker {
         Some(checker)
     }
 
+    /// Marks a partition for evaluation, if `reason` can change a quantity that some check reads.
     #[inline]
     fn touch(&mut self, partition: PartitionIndex, reason: Reason) {
-        let (groups, watch) = (reason.groups(), &mut self.watches[partition]);
+        let groups = reason.groups();
+        let watch = &mut self.watches[partition];
         if groups == group::ALL || groups & self.groups != 0 {
             if watch.touched == 0 {
                 self.touched.push(partition);
@@ -559,9 +676,28 @@ impl InvariantChecker {
         }
     }
 
-    /// The lowest partition is touched first, and so is reported if several fail together.
+    /// Touches every partition. The lowest comes first, and so is reported if several fail together.
     fn touch_all(&mut self, reason: Reason) {
         (0..self.watches.len() as u32).for_each(|index| self.touch(PartitionIndex(index), reason));
+    }
+
+    /// Touches the partitions that watch for idle fetches, if the total number of `fetches` has changed.
+    #[inline]
+    fn touch_watching(&mut self, fetches: u64) {
+        if self.fetches == fetches {
+            return;
+        }
+
+        self.fetches = fetches;
+        while let Some(partition) = self.watching.pop() {
+            self.watches[partition].watches_fetches = false;
+            self.touch(partition, Reason::IdleFetch);
+        }
+    }
+
+    #[inline]
+    fn is_due_before(&self, time: SimTime) -> bool {
+        self.queue.first().is_some_and(|&(due, _)| due < time)
     }
 
     /// Evaluates the checks that the changes of a partition affect.
@@ -571,7 +707,7 @@ impl InvariantChecker {
         view: &View<'_>,
         partition: PartitionIndex,
         now: SimTime,
-        is_due: bool,
+        occasion: Occasion,
     ) {
         let record = &monitor.partitions[partition];
         let host = record
@@ -588,18 +724,21 @@ impl InvariantChecker {
             slot: 0,
             now,
             span_ms: 0,
-            with_idle_fetches: false,
+            idle_fetches: IdleFetches::Ignored,
             writable: self.has_producers[partition].then_some(true),
         };
+
         let watch = &mut self.watches[partition];
         let before = *watch;
         for check in &mut self.checks {
-            let is_touched =
-                is_due || watch.touched == group::ALL || watch.touched & check.groups != 0;
+            let is_touched = occasion == Occasion::Due
+                || watch.touched == group::ALL
+                || watch.touched & check.groups != 0;
             if is_touched && !check.is_violated[partition] {
-                check.evaluate(reading, watch, is_due);
+                check.evaluate(reading, watch, occasion);
             }
         }
+
         watch.touched = 0;
         watch.reason = Reason::Time;
         if watch.due != before.due {
@@ -619,9 +758,11 @@ impl InvariantChecker {
             let ends_unknown = check.is_unknown.contains(&true);
             let unknown = ends_unknown
                 .then_some("it needs a value that was unknown at the end; try premise = 'in_isr'");
+
+            // The user's own checks come first. The others can only mark one of those as untestable.
             match (check.role, &check.result.violation) {
                 (Role::Own, _) => results.push(InvariantResult {
-                    open: open.map(|&(since, _)| since).min(),
+                    open: open.map(|failure| failure.since).min(),
                     untestable: check.result.untestable.or(unknown),
                     ..check.result.clone()
                 }),
@@ -652,7 +793,9 @@ impl Monitor {
         let Some(checker) = &mut self.invariants else {
             return;
         };
-        let (id, partitions) = (self.ids[broker], &config.partitions);
+        let id = self.ids[broker];
+        let partitions = &config.partitions;
+
         let (partition, reason) = match event {
             NodeEvent::Appended { replica, .. } => (replica.partition(), Reason::Appended),
             NodeEvent::HighWatermark { replica, from } if from != replica.log().high_watermark => {
@@ -681,7 +824,7 @@ impl Monitor {
             } => {
                 let slot = state
                     .leader
-                    .and_then(|it| partitions[partition].slot_of(it));
+                    .and_then(|leader| partitions[partition].slot_of(leader));
                 let elected = Reason::Elected(state.leader.map(|leader| self.ids[leader]));
                 let is_same = slot == self.partitions[partition].leader;
                 (partition, if is_same { Reason::Isr } else { elected })
@@ -707,6 +850,7 @@ impl Monitor {
             if !check.invariant.reads_outages() {
                 continue;
             }
+
             let with_missed = Check {
                 outages: outages.with_missed().partitions,
                 role: Role::WithMissed(index),
@@ -741,19 +885,19 @@ impl Monitor {
     /// Evaluates the touched partitions. Call it after each event.
     #[inline(never)]
     pub(crate) fn check_touched(&mut self, view: &View<'_>, now: SimTime) {
-        let has_work = |it: &mut Box<InvariantChecker>| {
-            let has_fetched =
-                std::mem::replace(&mut it.fetches, self.stats.fetches) != self.stats.fetches;
-            while has_fetched && let Some(partition) = it.watching.pop() {
-                it.watches[partition].watches_fetches = false;
-                it.touch(partition, Reason::IdleFetch);
-            }
-            !it.touched.is_empty()
+        let Some(checker) = &mut self.invariants else {
+            return;
         };
-        if let Some(mut checker) = self.invariants.take_if(has_work) {
+        checker.touch_watching(self.stats.fetches);
+        if checker.touched.is_empty() {
+            return;
+        }
+
+        // The evaluation reads the whole monitor, so the checker leaves it meanwhile.
+        if let Some(mut checker) = self.invariants.take() {
             for index in 0..checker.touched.len() {
                 let partition = checker.touched[index];
-                checker.evaluate(self, view, partition, now, false);
+                checker.evaluate(self, view, partition, now, Occasion::Touched);
             }
             checker.touched.clear();
             self.invariants = Some(checker);
@@ -763,12 +907,11 @@ impl Monitor {
     /// Evaluates the partitions that are due before `time`. Call it before each event.
     #[inline(never)]
     pub(crate) fn check_due(&mut self, view: &View<'_>, time: SimTime) {
-        let has_work =
-            |it: &mut Box<InvariantChecker>| it.queue.first().is_some_and(|it| it.0 < time);
+        let has_work = |checker: &mut Box<InvariantChecker>| checker.is_due_before(time);
         while let Some(mut checker) = self.invariants.take_if(has_work) {
             if let Some((due, partition)) = checker.queue.pop_first() {
                 checker.watches[partition].due = SimTime::MAX;
-                checker.evaluate(self, view, partition, due, true);
+                checker.evaluate(self, view, partition, due, Occasion::Due);
             }
             self.invariants = Some(checker);
         }
@@ -783,6 +926,6 @@ impl Monitor {
         self.check_due(view, now + SimDuration::from_nanos(1));
         self.invariants
             .as_ref()
-            .map_or_else(Vec::new, |it| it.results())
+            .map_or_else(Vec::new, |checker| checker.results())
     }
 }

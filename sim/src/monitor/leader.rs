@@ -1,4 +1,7 @@
 //! Reports what leaders do: they take over, serve fetches and change the ISR.
+//!
+//! These are the brokers' own views. A replaced leader can still act as one, so several replicas may lead at the
+//! same time. The *latest* leader is the one with the highest epoch. [`super::partition`] has the controller's view.
 
 use super::membership::Membership;
 use super::partition::lag_ms;
@@ -14,6 +17,8 @@ use crate::protocol::node::{NodeEvent, REPLICAS_MAX, Replica, clock_ms};
 use crate::protocol::{LogOffsets, PartitionLeader, ReplicaSlot, TimeMs};
 
 impl Monitor {
+    /// Handles a fetch of the follower in `slot`.
+    /// For one outside the ISR, reports whether it is too far behind to join.
     #[inline(always)]
     pub(super) fn on_fetch(
         &mut self,
@@ -30,16 +35,19 @@ impl Monitor {
         if was_in_isr {
             return;
         }
+
         self.stats.exercised.join_attempts += 1;
         // The leader may begin or cease to wait for this follower.
         let follower = self.id_of(out.config, partition, slot).broker;
         let is_obstacle = (self.partitions[partition].obstacle)
-            .is_some_and(|it| it.reason == Unavailability::WaitsForFollower(follower));
+            .is_some_and(|obstacle| obstacle.reason == Unavailability::WaitsForFollower(follower));
         let is_recent = lag_ms(*state.follower(slot), out.now)
             .is_some_and(|age| age <= out.config.leader.lag.time_max);
-        if is_obstacle != (is_recent && offset < log.high_watermark) {
+        let holds_back_commits = is_recent && offset < log.high_watermark;
+        if is_obstacle != holds_back_commits {
             self.changed_partitions.push(partition);
         }
+
         // With the fix for KAFKA-19996, reaching a frozen high watermark is not enough.
         let rules = &out.config.leader;
         let needs_log_end = rules.joins_caught_up_below_min_isr
@@ -55,6 +63,8 @@ impl Monitor {
         });
     }
 
+    /// Reports an ISR that a leader has written to ZooKeeper. The event has the leader's state, so this need not
+    /// wait for [`Self::flush`].
     pub(super) fn on_isr_written(&mut self, replica: &Replica, out: &mut Reporter<'_>) {
         self.change_isr(
             replica.partition(),
@@ -67,6 +77,7 @@ impl Monitor {
         }
     }
 
+    /// Reports that a leader's ISR change was refused.
     pub(super) fn on_isr_refused(
         &mut self,
         id: event::Replica,
@@ -82,35 +93,40 @@ impl Monitor {
         });
     }
 
-    /// A replica starts or stops leading.
+    /// Handles a replica that starts or stops leading, and checks that no other one has led in its epoch.
     pub(super) fn on_role_changed(
         &mut self,
-        state: &Replica,
+        replica: &Replica,
         broker: BrokerIndex,
         out: &mut Reporter<'_>,
     ) {
         let now = out.now;
-        let partition = state.partition();
-        let slot = state.slot();
-        let leads = state.state().is_leading();
+        let partition = replica.partition();
+        let slot = replica.slot();
+        let leads = replica.state().is_leading();
         let record = &mut self.partitions[partition];
+
         if leads {
-            let epoch = state.leader_epoch();
+            let epoch = replica.leader_epoch();
             let is_shared = (0..)
                 .zip(record.epochs)
                 .any(|(other, other_epoch)| other_epoch == epoch && other != slot);
-            if record.epochs[record.latest] <= epoch || record.latest == slot {
-                record.membership = if record.latest == slot && !record.has_resigned {
-                    record.membership.reelected(state.state(), now)
+
+            let is_latest = record.epochs[record.latest] <= epoch || record.latest == slot;
+            if is_latest {
+                let is_reelected = record.latest == slot && !record.has_resigned;
+                record.membership = if is_reelected {
+                    record.membership.reelected(replica.state(), now)
                 } else {
-                    Membership::new(state.state(), now)
+                    Membership::new(replica.state(), now)
                 };
                 record.latest = slot;
                 record.has_resigned = false;
-                record.progress = Progress::new(state.state(), now);
+                record.progress = Progress::new(replica.state(), now);
             }
+
             record.epochs[slot] = epoch;
-            if state.log().high_watermark < state.log().log_end_offset {
+            if replica.log().high_watermark < replica.log().log_end_offset {
                 record.behind_since[slot] = record.behind_since[slot].min(now);
             }
             self.record(partition, Property::OneLeaderPerEpoch, !is_shared, out);
@@ -118,13 +134,14 @@ impl Monitor {
             record.end_stall(slot, now, &mut self.stats);
             record.has_resigned |= record.latest == slot;
         }
+
         let leader_epoch = self.partitions[partition].epochs[slot];
         let role = LocalRoleChange {
             partition,
             broker: self.ids[broker],
             leads,
             leader_epoch,
-            leo: state.log().log_end_offset,
+            leo: replica.log().log_end_offset,
             is_starting: !self.is_serving[broker],
         };
         self.publish(Change::Role(role), out);
@@ -140,6 +157,7 @@ impl Monitor {
                 replica, records, ..
             } => (replica.state(), StepKind::Appended { records }),
             NodeEvent::IsrChecked(replica) => (replica.state(), StepKind::Checked),
+
             NodeEvent::FetchRead {
                 partition,
                 state,
@@ -150,7 +168,8 @@ impl Monitor {
                 ..
             } => {
                 let after = *state.follower(slot);
-                let (offset, lag_ms) = (after.log_end_offset, lag_ms(after, now));
+                let offset = after.log_end_offset;
+                let lag_ms = lag_ms(after, now);
                 let kind = StepKind::Fetched {
                     slot,
                     partition,
@@ -166,9 +185,13 @@ impl Monitor {
                 };
                 (state, kind)
             }
+
             NodeEvent::IsrChecking { replica, late } => {
-                let (partition, state) = (replica.partition(), replica.state());
+                let partition = replica.partition();
+                let state = replica.state();
                 let settings = replica.settings(config);
+                // A custom rule need not use the lag time.
+                let has_time_limit = settings.rules.custom.is_none();
                 for slot in state.isr_followers() {
                     let known = *state.follower(slot);
                     out.emit(Event::IsrCheck {
@@ -177,11 +200,7 @@ impl Monitor {
                         follower: self.id_of(config, partition, slot).broker,
                         lag_messages: state.log_end_offset() - known.log_end_offset,
                         lag_ms: lag_ms(known, now),
-                        limit_ms: settings
-                            .rules
-                            .custom
-                            .is_none()
-                            .then_some(settings.lag.time_max),
+                        limit_ms: has_time_limit.then_some(settings.lag.time_max),
                         out_of_sync: late.contains(slot),
                     });
                 }
@@ -189,6 +208,7 @@ impl Monitor {
             }
             _ => return,
         };
+
         out.emit(Event::Step(Step {
             clock_ms: clock_ms(now),
             kind,

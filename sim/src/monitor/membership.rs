@@ -1,5 +1,8 @@
 //! The guarantees of KAFKA-4485 in a run: `stays-in-isr` and `g1`, with the premises of `isrlab check isr`.
 //!
+//! - `stays-in-isr`: an established leader does not remove a follower that keeps up.
+//! - `g1`: no ISR member stays below the high watermark for longer than the lag time.
+//!
 //! A follower *keeps up* while the leader processes one of its fetches at least twice per lag time
 //! (`replica.lag.time.max.ms`), and each fetch continues the previous one and reads to the log end. So no follower
 //! keeps up with a leader that is slow or paused.
@@ -22,16 +25,20 @@ use crate::protocol::{FollowerState, Offset, PartitionLeader, ReplicaSet, Replic
 
 type Leader = PartitionLeader<REPLICAS_MAX>;
 
+/// A follower keeps up only with at least this many fetches per lag time, as in `isrlab check isr`.
+const FETCHES_PER_LAG_TIME: i64 = 2;
+
 /// Consecutive fetches with which a follower has kept up. Times are on the leader's clock.
 #[derive(Clone, Copy, Debug)]
 struct Streak {
+    /// From when the leader is established for this follower, if the streak lasts that long.
     established_at: TimeMs,
     last_fetch: TimeMs,
     /// The leader's log end offset at the last fetch.
     log_end: Offset,
     /// The last fetch started at the log end.
     is_idle: bool,
-    /// It began with the election, and the follower has been in the ISR since.
+    /// The streak began with the election, and the follower has been in the ISR since.
     is_since_election: bool,
 }
 
@@ -55,21 +62,22 @@ impl Streak {
         } else {
             self.last_fetch
         };
-        now - last_fetch <= lag_time / 2
+        now - last_fetch <= lag_time / FETCHES_PER_LAG_TIME
     }
 }
 
+/// The monitor's own state of a follower, apart from the leader's.
 #[derive(Clone, Copy, Debug, Default)]
 struct Follower {
-    /// Its highest fetch offset. As in the model, `g1` assumes that disks keep their records.
+    /// The highest fetch offset. As in the model, `g1` assumes that disks keep their records.
     offset: Offset,
     /// When the high watermark last passed `offset`.
     passed_at: TimeMs,
     /// When a fetch last started at the log end; 0 if none has.
     at_log_end: TimeMs,
     streak: Option<Streak>,
-    /// It was outside the ISR when the epoch began, and has not fetched since. So `offset` says nothing. A late
-    /// proposal from before the leader's restart can still add it.
+    /// The follower was outside the ISR when the epoch began, and has not fetched since. So `offset` says nothing.
+    /// A late proposal from before the leader's restart can still add it.
     is_unknown: bool,
 }
 
@@ -123,8 +131,9 @@ impl Follower {
 
     /// The premise of `stays-in-isr`.
     fn must_stay(&self, known: &FollowerState, now: TimeMs, lag_time: TimeMs) -> bool {
-        self.streak
-            .is_some_and(|it| it.established_at <= now && it.lasts(known, now, lag_time))
+        self.streak.is_some_and(|streak| {
+            streak.established_at <= now && streak.lasts(known, now, lag_time)
+        })
     }
 }
 
@@ -133,13 +142,13 @@ impl Follower {
 #[repr(C)]
 pub(super) struct Membership {
     leader: ReplicaSlot,
-    /// By slot.
+    /// The state of the follower in each slot.
     followers: [Follower; REPLICAS_MAX],
     /// When the broker began to lead without a break.
     since: TimeMs,
     /// The members that the current ISR check must keep for `stays-in-isr`.
     must_stay: ReplicaSet,
-    /// The same for `new-leader-keeps-isr`.
+    /// The members that the current ISR check must keep for `new-leader-keeps-isr`.
     must_stay_since_election: ReplicaSet,
     /// Why a member last got below the high watermark.
     cause: Option<Cause>,
@@ -163,6 +172,7 @@ impl Membership {
                 ..Follower::default()
             }
         };
+
         Membership {
             leader: leader.slot(),
             since: clock_ms(now),
@@ -187,9 +197,11 @@ impl Membership {
     /// Starts a run. Its first leader is established for each follower that has just fetched at the log end.
     pub(super) fn initial(leader: &Leader) -> Self {
         let mut membership = Membership::new(leader, SimTime::ZERO);
-        let (now, log_end) = (clock_ms(SimTime::ZERO), leader.log_end_offset());
+        let now = clock_ms(SimTime::ZERO);
+        let log_end = leader.log_end_offset();
+
         for (follower, known) in membership.followers.iter_mut().zip(leader.followers()) {
-            if (known.log_end_offset, known.last_caught_up) == (log_end, now) {
+            if known.log_end_offset == log_end && known.last_caught_up == now {
                 follower.streak = Some(Streak {
                     established_at: now,
                     last_fetch: now,
@@ -212,6 +224,7 @@ impl Membership {
         }
     }
 
+    /// Notes the followers that the high watermark has passed on its way up from `from`.
     #[inline]
     fn on_high_watermark(&mut self, leader: &Leader, from: Offset, now: SimTime) {
         for slot in leader.follower_slots() {
@@ -251,6 +264,7 @@ impl Monitor {
                 {
                     streak.is_since_election = false;
                 }
+
                 let offset = state.follower(slot).log_end_offset;
                 self.partitions[partition].membership.followers[slot].on_fetch(
                     offset..offset + records,
@@ -260,6 +274,7 @@ impl Monitor {
                     out.config.leader.lag.time_max,
                 );
             }
+
             NodeEvent::HighWatermark { replica, from }
                 if self.is_latest(replica.partition(), replica.state()) =>
             {
@@ -267,11 +282,13 @@ impl Monitor {
                     .membership
                     .on_high_watermark(replica.state(), from, out.now);
             }
+
             NodeEvent::LagTimedOut(replica, slot)
                 if self.is_latest(replica.partition(), replica.state()) =>
             {
                 self.partitions[replica.partition()].membership.followers[slot].streak = None;
             }
+
             NodeEvent::IsrChecking { replica, .. }
                 if self.is_latest(replica.partition(), replica.state()) =>
             {
@@ -306,8 +323,9 @@ impl Monitor {
         if is_unknown || high_watermark == 0 {
             return;
         }
-        if offset < high_watermark && clock_ms(out.now) - passed_at > out.config.leader.lag.time_max
-        {
+
+        let lag_time = out.config.leader.lag.time_max;
+        if offset < high_watermark && clock_ms(out.now) - passed_at > lag_time {
             let violated = Evaluation::Violated(membership.cause.unwrap_or(Cause::Unknown));
             self.record(partition, Property::G1, violated, out);
         } else {
@@ -318,7 +336,8 @@ impl Monitor {
     /// Before an ISR check: checks `g1`, and notes the members that must stay.
     #[inline(never)]
     fn check_members(&mut self, replica: &Replica, out: &mut Reporter<'_>) {
-        let (partition, leader) = (replica.partition(), replica.state());
+        let partition = replica.partition();
+        let leader = replica.state();
         for slot in leader.isr_followers() {
             self.check_g1(partition, slot, leader.high_watermark(), out);
         }
@@ -394,7 +413,8 @@ mod tests {
 
     /// Each fetch has its time, its first and its end offset, and the log end offset. The lag time is 10.
     fn must_stay(fetches: &[[i64; 4]], now: i64) -> bool {
-        let (mut follower, mut known) = (Follower::default(), FollowerState::UNKNOWN);
+        let mut follower = Follower::default();
+        let mut known = FollowerState::UNKNOWN;
         for &[at, start, end, log_end] in fetches {
             follower.on_fetch(start..end, log_end, &known, TimeMs(at), TimeMs(10));
             known.log_end_offset = start;

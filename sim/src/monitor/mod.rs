@@ -6,7 +6,12 @@
 //! The monitor can read every broker through a [`View`], but it changes none. No node or client can read the
 //! monitor.
 //!
-//! A slot is the index of a replica in its partition's assignment. The first leader has slot 0.
+//! The terms in these files:
+//!
+//! - A *slot* is the index of a replica in its partition's assignment. The first leader has slot 0.
+//! - The *latest leader* of a partition is the replica that began to lead in the highest epoch.
+//! - A broker is *serving* while it accepts connections.
+//! - An *excuse* says why Kafka does not promise a property in some situation. A failure is then no violation.
 
 mod availability;
 mod catch_up;
@@ -47,6 +52,15 @@ use crate::view::View;
 /// the default of `replica.fetch.backoff.ms`.
 const REJOIN_TIME: SimDuration = SimDuration::from_secs(1);
 
+/// The role of a replica whose high watermark is reported.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum ReplicaRole {
+    /// A leader whose broker accepts connections, so that clients can see its high watermark.
+    ServingLeader,
+    /// A follower, or a leader whose broker is not serving.
+    Other,
+}
+
 /// The arguments that the monitor needs to report a change.
 pub(crate) struct Reporter<'a> {
     pub config: &'a Config,
@@ -55,6 +69,7 @@ pub(crate) struct Reporter<'a> {
 }
 
 impl Reporter<'_> {
+    /// Returns the judge of a partition. `reported` has the results that the history checker already knows.
     #[inline(always)]
     fn judge<'a>(
         &'a mut self,
@@ -74,19 +89,20 @@ impl Reporter<'_> {
         self.observer.emit(self.now, event);
     }
 
+    /// Reports that a replica's high watermark has moved from `from` to the one in `log`.
     #[inline(always)]
     fn high_watermark(
         &mut self,
         replica: event::Replica,
         from: Offset,
         log: LogOffsets,
-        is_serving_leader: bool,
+        role: ReplicaRole,
     ) {
         self.emit(RecordEvent::HighWatermark {
             replica,
             from: Some(from),
             offset: log.high_watermark,
-            is_serving_leader,
+            is_serving_leader: role == ReplicaRole::ServingLeader,
         });
     }
 }
@@ -101,11 +117,11 @@ struct Judge<'a> {
 }
 
 impl Judge<'_> {
+    /// Reports each violation, and any other result only if it is new.
     #[inline]
     fn record(&mut self, property: Property, evaluation: Evaluation) {
-        if self.reported.record(property, evaluation)
-            || matches!(evaluation, Evaluation::Violated(_))
-        {
+        let is_new = self.reported.record(property, evaluation);
+        if is_new || matches!(evaluation, Evaluation::Violated(_)) {
             let evidence = Evidence::Evaluated {
                 partition: self.partition,
                 property,
@@ -125,30 +141,43 @@ impl Judge<'_> {
     }
 }
 
+/// The bytes that a broker has got from leaders in one second of the run.
+#[derive(Clone, Copy, Debug, Default)]
+struct ReplicatedBytes {
+    second: u64,
+    bytes: u64,
+}
+
+/// The statistics of a run, and the state that its checks need.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Monitor {
     pub stats: RunSummary,
+    /// The optional events that the observer wants.
     pub interest: Interest,
     /// The results that the history checker has got.
     reported: Evaluations,
+    /// Whether each sample also checks the properties of the partitions' logs.
     checks_properties: bool,
     /// See [`ClusterSpec::outage_threshold`].
     pub outage_threshold: SimDuration,
     /// `None` unless the cluster has invariants.
     invariants: Option<Box<InvariantChecker>>,
+
     /// Whether a fault needs the events of records. If not, faults get only changes.
     faults_watch_records: bool,
     /// The events that the faults have not received yet.
     pub for_triggers: Vec<Event<'static>>,
+
     /// The `broker.id` of each broker, indexed by `BrokerIndex`.
     pub ids: Vec<i32>,
-    /// By producer: the partitions that it writes to.
+    /// The partitions that each producer writes to.
     producers: Vec<std::ops::Range<u32>>,
     partitions: Vec<PartitionRecord>,
     suspects: Vec<Suspects>,
     retries: Retries,
     lags: Lags,
     backlog: catch_up::BacklogReadings,
+
     /// The changes that [`Self::flush`] has not reported yet.
     isr_updates: Vec<IsrUpdate>,
     changed_partitions: Vec<PartitionIndex>,
@@ -157,12 +186,13 @@ pub(crate) struct Monitor {
     shutdowns: std::collections::BTreeMap<BrokerIndex, Option<SimTime>>,
     /// The partitions whose abstract states [`Self::flush`] has to report.
     changed_states: Vec<PartitionIndex>,
-    /// By broker: whether it accepts connections. A replica can become leader before then.
+
+    /// Whether each broker accepts connections. A replica can become leader before then.
     is_serving: Vec<bool>,
-    /// By broker: whether the controller has fenced it.
+    /// Whether the controller has fenced each broker.
     is_fenced: Vec<bool>,
-    /// By broker: the latest second in which it got records from leaders, and their bytes.
-    replicated: Vec<(u64, u64)>,
+    /// The latest second in which each broker got a fetch response.
+    replicated: Vec<ReplicatedBytes>,
 }
 
 impl From<KnownCause> for Cause {
@@ -182,6 +212,7 @@ impl Monitor {
         let partitions: Vec<_> = leaders
             .map(|leader| PartitionRecord::new(leader, config))
             .collect();
+
         let mut stats = RunSummary::default();
         stats.catch_up.was_out_of_sync = vec![false; partitions.len()];
         Monitor {
@@ -201,11 +232,12 @@ impl Monitor {
             lags: Lags::new(spec, config.partitions.len()),
             is_serving: vec![true; brokers.len()],
             is_fenced: vec![false; brokers.len()],
-            replicated: vec![(0, 0); brokers.len()],
+            replicated: vec![ReplicatedBytes::default(); brokers.len()],
             ..Monitor::default()
         }
     }
 
+    /// Prepares for a run with this observer, which has not seen any result yet.
     pub(crate) fn begin(&mut self, observer: &dyn Observer) {
         self.stats.events = 0;
         self.reported = Evaluations::default();
@@ -222,7 +254,8 @@ impl Monitor {
         }
     }
 
-    /// Reports the result of a check to the history checker. A `bool` is the value of a statement whose premise is true.
+    /// Reports the result of a check to the history checker.
+    /// A `bool` is the value of a statement whose premise is true.
     #[inline]
     pub(crate) fn record(
         &mut self,
@@ -235,6 +268,7 @@ impl Monitor {
             .record(property, evaluation.into());
     }
 
+    /// Returns the `broker.id` of each of these slots.
     fn ids_of(&self, config: &Config, partition: PartitionIndex, slots: ReplicaSet) -> BrokerIds {
         BrokerIds::from_iter(
             slots
@@ -256,6 +290,7 @@ impl Monitor {
         }
     }
 
+    /// Reports the logs, the leader and the status of each partition at time 0.
     pub(crate) fn emit_initial_state(&mut self, view: &View<'_>, observer: &mut dyn Observer) {
         let out = &mut Reporter {
             config: view.config,
@@ -279,6 +314,7 @@ impl Monitor {
                     is_serving_leader: slot == 0,
                 });
             }
+
             let replica = self.id_of(view.config, partition, 0);
             let epoch = view.replica(partition, 0).leader_epoch();
             out.emit(Change::Election(LeaderChange {
@@ -287,6 +323,7 @@ impl Monitor {
                 ..LeaderChange::default()
             }));
             out.emit(Evidence::LeaderServes { replica, epoch });
+
             self.emit_status(view, partition, out);
             self.emit_candidates(view, partition, out);
             if self.find_obstacle(view, partition, out.now).is_some() {
@@ -315,12 +352,14 @@ impl Monitor {
     /// Routes an event to its handler, or straight to the observer. Call [`Self::tally`] first.
     /// `broker` is the node that emits it, if that is a broker.
     #[inline(always)]
+    #[expect(clippy::too_many_lines, reason = "one arm for each kind of event")]
     pub(crate) fn on_event(
         &mut self,
         event: &NodeEvent<'_>,
         broker: BrokerIndex,
         out: &mut Reporter<'_>,
     ) {
+        // These come first, because some compare the event with the state that the arms below update.
         if self.interest.states {
             self.record_state_change(event, out.now);
         }
@@ -332,6 +371,7 @@ impl Monitor {
         }
         self.check_membership(event, out);
         self.lags.on_event(event);
+
         let broker_id = self.ids[broker];
         let id = |replica: &Replica| event::Replica {
             partition: replica.partition(),
@@ -369,7 +409,12 @@ impl Monitor {
             NodeEvent::FollowerLog { replica, before }
                 if replica.log().high_watermark != before.high_watermark =>
             {
-                out.high_watermark(id(replica), before.high_watermark, replica.log(), false)
+                out.high_watermark(
+                    id(replica),
+                    before.high_watermark,
+                    replica.log(),
+                    ReplicaRole::Other,
+                )
             }
             NodeEvent::Truncated {
                 replica,
@@ -424,7 +469,7 @@ impl Monitor {
                 self.on_min_isr_changed(partition, value, out)
             }
             NodeEvent::Process(broker, kind) => self.on_process(broker, kind, out),
-            NodeEvent::StoppedUncleanly(broker) => self.set_unclean(broker, true, out),
+            NodeEvent::StoppedUncleanly(broker) => self.on_unclean_stop(broker, out),
             NodeEvent::LogsLoaded(_) => out.emit(Evidence::LogsLoaded { broker: broker_id }),
             NodeEvent::FollowerChanged(partition) => self.changed_partitions.push(partition),
             NodeEvent::PortsOpened(broker) => self.changed_brokers.push(broker),
@@ -476,14 +521,19 @@ impl Monitor {
                 self.publish(proposal, out);
             }
             NodeEvent::IsrChecking { replica, .. } => {
-                self.stats.exercised.isr_checks += u64::from(replica.state().isr().len() > 1)
+                let has_followers = replica.state().isr().len() > 1;
+                if has_followers {
+                    self.stats.exercised.isr_checks += 1;
+                }
             }
             NodeEvent::TooLarge(setting) => *self.stats.too_large.entry(setting).or_default() += 1,
             NodeEvent::ConsumerGap(partition, since) => {
                 self.on_consumer_gap(partition, since..out.now)
             }
             NodeEvent::ConsumerMoved { is_rewind, .. } => {
-                self.stats.consumers.rewinds += u64::from(is_rewind)
+                if is_rewind {
+                    self.stats.consumers.rewinds += 1;
+                }
             }
             NodeEvent::IsrChecked(_)
             | NodeEvent::FollowerLog { .. }
@@ -495,6 +545,7 @@ impl Monitor {
         }
     }
 
+    /// Reports a violation that a node has found itself.
     fn on_violated(
         &mut self,
         partition: PartitionIndex,
@@ -509,6 +560,7 @@ impl Monitor {
         self.record(partition, property, Evaluation::Violated(cause), out);
     }
 
+    /// Counts a period in which a consumer was behind and got no records, and lists it if it was long.
     fn on_consumer_gap(&mut self, partition: PartitionIndex, time: std::ops::Range<SimTime>) {
         let gap = time.end - time.start;
         let listed = &mut self.stats.consumer_gaps;
@@ -527,19 +579,18 @@ impl Monitor {
         now: SimTime,
         arrives: Option<SimTime>,
     ) {
-        if let (Body::FetchResponse(response), Peer::Fetcher(follower, _)) = (
-            &envelope.message.body,
-            network.link(envelope.connection).peer,
-        ) {
+        if let Body::FetchResponse(response) = &envelope.message.body
+            && let Peer::Fetcher(follower, _) = network.link(envelope.connection).peer
+        {
             let second = arrives.unwrap_or(now).as_secs();
-            let (last_second, bytes) = &mut self.replicated[follower];
-            if second != *last_second {
-                *last_second = second;
-                *bytes = 0;
+            let replicated = &mut self.replicated[follower];
+            if second != replicated.second {
+                *replicated = ReplicatedBytes { second, bytes: 0 };
             }
-            *bytes += response.bytes;
-            self.stats.replicated_bytes_per_s_max =
-                self.stats.replicated_bytes_per_s_max.max(*bytes);
+            replicated.bytes += response.bytes;
+
+            let peak = &mut self.stats.replicated_bytes_per_s_max;
+            *peak = replicated.bytes.max(*peak);
         }
     }
 
@@ -561,51 +612,60 @@ impl Monitor {
             now,
             observer,
         };
+
         if !(self.changed_partitions.is_empty() && self.changed_brokers.is_empty()) {
-            for &id in &self.changed_brokers {
-                let broker = &view.brokers[id.index()];
-                if !std::mem::replace(&mut self.is_serving[id], broker.is_serving())
-                    && broker.is_serving()
-                {
-                    for leader in broker
-                        .replicas()
-                        .iter()
-                        .filter(|leader| leader.state().is_leading())
-                    {
-                        let replica = event::Replica {
-                            partition: leader.partition(),
-                            broker: self.ids[id],
-                        };
-                        out.emit(Evidence::LeaderServes {
-                            replica,
-                            epoch: leader.leader_epoch(),
-                        });
-                        out.high_watermark(
-                            replica,
-                            leader.log().high_watermark,
-                            leader.log(),
-                            true,
-                        );
-                    }
-                }
-            }
+            self.report_serving_leaders(view, out);
             for update in std::mem::take(&mut self.isr_updates) {
                 let (leader, log) = view.latest_leader(update.partition);
                 let follower_state = |slot| view.follower(leader, slot);
                 self.report_isr_change(update, log, follower_state, out);
             }
             if self.interest.divergence {
-                for index in 0..self.changed_partitions.len() {
-                    let partition = self.changed_partitions[index];
-                    if std::mem::take(&mut self.partitions[partition].needs_comparison) {
-                        self.compare_logs(view, partition, out);
-                    }
-                }
+                self.compare_changed_logs(view, out);
             }
             self.update_availability(view, out);
         }
+
         while let Some(partition) = self.changed_states.pop() {
             self.report_states(view, partition, out);
+        }
+    }
+
+    /// Updates which of the changed brokers are serving, and reports the leaders on those that have just begun.
+    fn report_serving_leaders(&mut self, view: &View<'_>, out: &mut Reporter<'_>) {
+        for &changed in &self.changed_brokers {
+            let broker = &view.brokers[changed.index()];
+            let was_serving = self.is_serving[changed];
+            self.is_serving[changed] = broker.is_serving();
+            if was_serving || !broker.is_serving() {
+                continue;
+            }
+
+            let replicas = broker.replicas().iter();
+            for leader in replicas.filter(|replica| replica.state().is_leading()) {
+                let replica = event::Replica {
+                    partition: leader.partition(),
+                    broker: self.ids[changed],
+                };
+                out.emit(Evidence::LeaderServes {
+                    replica,
+                    epoch: leader.leader_epoch(),
+                });
+                // The high watermark has not moved, but clients can see it from now on.
+                let log = leader.log();
+                out.high_watermark(replica, log.high_watermark, log, ReplicaRole::ServingLeader);
+            }
+        }
+    }
+
+    /// Compares the logs of each partition in which a role or the ISR has changed.
+    fn compare_changed_logs(&mut self, view: &View<'_>, out: &mut Reporter<'_>) {
+        for index in 0..self.changed_partitions.len() {
+            let partition = self.changed_partitions[index];
+            if self.partitions[partition].needs_comparison {
+                self.partitions[partition].needs_comparison = false;
+                self.compare_logs(view, partition, out);
+            }
         }
     }
 
@@ -618,15 +678,20 @@ impl Monitor {
         observer: &mut dyn Observer,
     ) -> RunSummary {
         self.measure_shutdowns(now);
+
+        // The time to catch up is known only if every consumer has caught up.
         let caught_up: Option<Vec<_>> = consumers.iter().map(Consumer::caught_up_after).collect();
         self.stats.consumers.caught_up_ns = caught_up
             .and_then(|times| times.into_iter().max())
             .map(|time| time.as_nanos());
+
         for (partition, offset, up_to_date) in consumers.iter().flat_map(Consumer::positions) {
-            if view.latest_leader(partition).1.log_end_offset > offset {
+            let (_, log) = view.latest_leader(partition);
+            if log.log_end_offset > offset {
                 self.on_consumer_gap(partition, up_to_date..now);
             }
         }
+
         let out = &mut Reporter {
             config: view.config,
             now,
@@ -637,6 +702,7 @@ impl Monitor {
                 self.compare_logs(view, partition, out);
             }
             self.report_obstacle(partition, out);
+
             let state = &self.partitions[partition];
             for slot in state.removed.intersection(state.replicas).iter() {
                 if now - state.removed_at[slot] < REJOIN_TIME {
@@ -645,6 +711,7 @@ impl Monitor {
                     self.stats.replicas_stayed_out += 1;
                 }
             }
+
             for slot in 0..view.config.partitions[partition].hosts.len() {
                 self.partitions[partition].end_stall(slot, now, &mut self.stats);
                 let replica = view.replica(partition, slot);
@@ -658,6 +725,7 @@ impl Monitor {
                 });
             }
         }
+
         self.stats.invariants = self.finish_invariants(view, now);
         self.stats.duration_ns = now.as_nanos();
         self.stats.clone()

@@ -1,8 +1,14 @@
 //! The controller's view of each partition: leader changes, ISR changes and samples.
 //!
 //! A slot is the index of a replica in its partition's assignment. The first leader has slot 0.
+//! The ELR holds the eligible leader replicas (KIP-966), which can be elected although they have left the ISR.
+//! The *candidates* are the members of the ISR and the ELR. An election is *unclean* if the new leader may lack
+//! committed records.
+//!
+//! An ISR change is reported with the leader's state of each follower. The controller's events lack that state,
+//! so the change waits as an [`IsrUpdate`] until [`Monitor::flush`].
 
-use super::availability::Obstacle;
+use super::availability::{Obstacle, SlowLeader};
 use super::membership::Membership;
 use super::removal::Progress;
 use super::{Monitor, Reporter, View};
@@ -12,9 +18,10 @@ use crate::event::{
     IsrChangeReplica, LeaderChange, Observer, ReplicaSample, Sample, Status,
 };
 use crate::properties::partition::PartitionView;
+use crate::protocol::controller::PartitionIndex;
 use crate::protocol::controller::kraft::{LeaderRecovery, PartitionState};
-use crate::protocol::controller::{BrokerIndex, PartitionIndex};
-use crate::protocol::node::{Config, REPLICAS_MAX, Replica, clock_ms};
+use crate::protocol::node::{Config, PartitionConfig, REPLICAS_MAX, Replica, clock_ms};
+use crate::protocol::profile::Defect;
 use crate::protocol::{FollowerState, LogOffsets, Offset, ReplicaSet, ReplicaSlot, TimeMs};
 use crate::summary::RunSummary;
 
@@ -32,12 +39,14 @@ pub(super) struct PartitionRecord {
     pub behind_since: [SimTime; REPLICAS_MAX],
     pub progress: Progress,
     pub membership: Membership,
+
     /// By slot: the latest epoch in which that replica led, or -1 if it never did.
     pub epochs: [i32; REPLICAS_MAX],
     /// The replica that began to lead in the highest epoch.
     pub latest: ReplicaSlot,
     /// `latest` no longer leads.
     pub has_resigned: bool,
+
     /// The leader that the controller has chosen. It may not be leading yet.
     pub leader: Option<ReplicaSlot>,
     pub leader_epoch: i32,
@@ -46,6 +55,7 @@ pub(super) struct PartitionRecord {
     pub original_replicas: ReplicaSet,
     /// By slot: the first offset at which its log differed from the leader's when last compared.
     pub differs_at: [Option<Offset>; REPLICAS_MAX],
+    /// The number of replicas, without those that a reassignment adds.
     pub replication_factor: u32,
     /// `min.insync.replicas` at the controller.
     pub min_isr: u32,
@@ -57,28 +67,31 @@ pub(super) struct PartitionRecord {
     /// The replicas that a reassignment adds and removes.
     pub adding: ReplicaSet,
     pub removing: ReplicaSet,
-    /// The time and the metadata offset of its latest change.
-    pub last_change: (SimTime, Offset),
+    /// When the controller last changed the partition.
+    pub changed_at: SimTime,
+    /// The metadata offset of that change.
+    pub changed_offset: Offset,
     pub partition_epoch: i32,
     /// When the leader's open proposal was first reported.
     pub proposed_at: Option<SimTime>,
+
     /// Replicas that have left the ISR and have not come back.
     pub removed: ReplicaSet,
     /// By slot: when that replica last left the ISR.
     pub removed_at: [SimTime; REPLICAS_MAX],
-    /// It has had an unclean election, and no leader has changed its ISR since.
+    /// The partition has had an unclean election, and no leader has changed its ISR since.
     is_recovering: bool,
     /// A cancelled reassignment has replaced the ISR with a replica that was not eligible, and no
     /// leader has been elected since. That needs `unclean.leader.election.enable`.
     has_unclean_isr: bool,
     /// A role or the ISR has changed since its logs were last compared.
     pub needs_comparison: bool,
+
     /// The last status that was reported to the history.
     pub status: Status,
     /// The last candidates that were reported to the history.
     candidates: Candidates,
-    /// A broker that takes more than a second for a produce request, and when it is done.
-    pub slow_leader: Option<(BrokerIndex, SimTime)>,
+    pub slow_leader: Option<SlowLeader>,
     pub obstacle: Option<Obstacle>,
 }
 
@@ -91,9 +104,99 @@ pub(super) struct IsrUpdate {
     by: IsrAuthor,
 }
 
+/// A change of a partition at the controller, in slots. Fields without `old_` have the new values.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Transition {
+    pub isr: ReplicaSet,
+    pub elr: ReplicaSet,
+    pub replicas: ReplicaSet,
+    leader: Option<ReplicaSlot>,
+    old_isr: ReplicaSet,
+    old_elr: ReplicaSet,
+    old_leader: Option<ReplicaSlot>,
+    /// The new leader, if there is one and it differs from the old one.
+    pub elected: Option<ReplicaSlot>,
+    /// Whether a leader was elected that may lack committed records.
+    pub is_unclean: bool,
+    /// The author that the controller has named.
+    author: IsrAuthor,
+    /// The replicas have changed, or the old ISR has a member that is no replica.
+    is_reassigning: bool,
+    /// A reassignment has replaced the whole ISR with replicas that were no candidates.
+    replaces_isr: bool,
+}
+
+impl Transition {
+    /// Compares the controller's new `state` with the `old` one.
+    fn new(
+        old: &PartitionRecord,
+        state: &PartitionState,
+        author: IsrAuthor,
+        assignment: &PartitionConfig,
+    ) -> Self {
+        let isr = assignment.slots(&state.isr);
+        let elr = assignment.slots(&state.elr);
+        let replicas = assignment.slots(&state.replicas);
+        let leader = state.leader.and_then(|leader| assignment.slot_of(leader));
+        let elected = if leader == old.leader { None } else { leader };
+
+        let old_candidates = old.isr.union(old.elr);
+        let replaces_isr = author == IsrAuthor::REASSIGNMENT
+            && !isr.is_empty()
+            && isr.intersection(old_candidates).is_empty();
+        let is_unclean = elected.is_some_and(|slot| {
+            // A partition can still be recovering from an earlier election. Electing a candidate is then clean.
+            let continues_recovery = old.is_recovering && old_candidates.contains(slot);
+            let begins_recovery =
+                state.recovery == LeaderRecovery::Recovering && !continues_recovery;
+            begins_recovery || replaces_isr || old.has_unclean_isr
+        });
+
+        Transition {
+            isr,
+            elr,
+            replicas,
+            leader,
+            old_isr: old.isr,
+            old_elr: old.elr,
+            old_leader: old.leader,
+            elected,
+            is_unclean,
+            author,
+            is_reassigning: replicas != old.replicas || !old.isr.is_subset_of(replicas),
+            replaces_isr,
+        }
+    }
+
+    /// Returns the author that events name. A step of a reassignment counts as such, whoever has caused it.
+    fn reported_author(&self) -> IsrAuthor {
+        if self.is_reassigning {
+            IsrAuthor::REASSIGNMENT
+        } else {
+            self.author
+        }
+    }
+
+    /// Returns the user's choice that allows an unclean election, if there is one.
+    ///
+    /// Without an eligible replica, the controller elects the last known leader even if unclean elections are
+    /// disabled.
+    fn allowance(&self, assignment: &PartitionConfig) -> Option<Allowance> {
+        if self.author == IsrAuthor::UNCLEAN_ELECTION {
+            Some(Allowance::RequestedUncleanElection)
+        } else if assignment.unclean_leader_election {
+            Some(Allowance::UncleanElection)
+        } else {
+            None
+        }
+    }
+}
+
 impl PartitionRecord {
+    /// Returns the state at time 0, when `leader` leads from slot 0.
     pub(crate) fn new(leader: &Replica, config: &Config) -> Self {
-        let (state, min_isr) = (leader.state(), leader.settings(config).min_insync_replicas);
+        let state = leader.state();
+        let min_isr = leader.settings(config).min_insync_replicas;
         let mut record = PartitionRecord {
             behind_since: [SimTime::MAX; REPLICAS_MAX],
             progress: Progress::new(state, SimTime::ZERO),
@@ -110,11 +213,30 @@ impl PartitionRecord {
             committed: state.high_watermark(),
             ..Self::default()
         };
+
         record.epochs[0] = record.leader_epoch;
         if state.high_watermark() < state.log_end_offset() {
             record.behind_since[0] = SimTime::ZERO;
         }
         record
+    }
+
+    /// Stores the controller's new `state`, except for the ISR. [`Monitor::change_isr`] stores that.
+    fn apply(&mut self, change: &Transition, state: &PartitionState, assignment: &PartitionConfig) {
+        self.leader = change.leader;
+        self.leader_epoch = state.leader_epoch;
+        self.elr = change.elr;
+        self.is_recovering = state.recovery == LeaderRecovery::Recovering;
+        if change.elected.is_some() {
+            self.has_unclean_isr = false;
+        } else if change.replaces_isr {
+            self.has_unclean_isr = true;
+        }
+
+        self.replicas = change.replicas;
+        self.adding = assignment.slots(&state.adding);
+        self.removing = assignment.slots(&state.removing);
+        self.replication_factor = (state.replicas.len() - state.adding.len()) as u32;
     }
 
     /// Counts a stall of a leader's high watermark, if it lasted long enough.
@@ -140,6 +262,7 @@ impl Monitor {
         self.partitions[partition].committed > 0
     }
 
+    /// Stores the controller's new `state` of a partition, and reports what has changed.
     pub(super) fn on_partition_changed(
         &mut self,
         partition: PartitionIndex,
@@ -149,84 +272,90 @@ impl Monitor {
     ) {
         let config = out.config;
         let assignment = &config.partitions[partition];
-        let record = &mut self.partitions[partition];
-        let [isr, elr, replicas] =
-            [&state.isr, &state.elr, &state.replicas].map(|list| assignment.slots(list));
-        let is_reassigning = replicas != record.replicas || !record.isr.is_subset_of(replicas);
-        let by = if is_reassigning {
-            IsrAuthor::REASSIGNMENT
-        } else {
-            author
-        };
-        let leader = state.leader.and_then(|leader| assignment.slot_of(leader));
-        let old_leader = record.leader;
-        let old_isr = record.isr;
-        let elected = leader.filter(|_| leader != old_leader);
-        let is_recovering = state.recovery == LeaderRecovery::Recovering;
-        let is_new = |slot| !record.is_recovering || !old_isr.union(record.elr).contains(slot);
-        let mut unclean = is_recovering && elected.is_some_and(is_new);
-        let replaces_isr = author == IsrAuthor::REASSIGNMENT
-            && !isr.is_empty()
-            && isr.intersection(old_isr.union(record.elr)).is_empty();
-        record.has_unclean_isr |= replaces_isr;
-        unclean |= elected.is_some() && std::mem::take(&mut record.has_unclean_isr);
-        let defect = self.suspect_change(partition, state, elected, unclean, out);
-        let record = &mut self.partitions[partition];
-        record.leader = leader;
-        record.leader_epoch = state.leader_epoch;
-        record.replicas = replicas;
-        let old_elr = std::mem::replace(&mut record.elr, elr);
-        record.is_recovering = is_recovering;
-        [record.adding, record.removing] =
-            [&state.adding, &state.removing].map(|list| assignment.slots(list));
-        record.replication_factor = (state.replicas.len() - state.adding.len()) as u32;
-        let original = record.original_replicas;
-        if !state.is_reassigning() && replicas != original {
-            record.original_replicas = replicas;
-            let [added, removed] = [replicas.without(original), original.without(replicas)]
-                .map(|slots| self.ids_of(config, partition, slots));
-            self.publish(
-                Change::Reassigned {
-                    partition,
-                    added,
-                    removed,
-                },
-                out,
-            );
+        let change = Transition::new(&self.partitions[partition], state, author, assignment);
+
+        // The search for a defect needs the old state, so it comes first.
+        let defect = self.suspect_change(partition, state, &change, out);
+        self.partitions[partition].apply(&change, state, assignment);
+        if !state.is_reassigning() {
+            self.report_reassignment(partition, out);
         }
-        // Without an eligible replica, the controller elects the last known leader even if
-        // unclean elections are disabled.
-        let allowance = if author == IsrAuthor::UNCLEAN_ELECTION {
-            Some(Allowance::RequestedUncleanElection)
-        } else {
-            config.partitions[partition]
-                .unclean_leader_election
-                .then_some(Allowance::UncleanElection)
-        };
-        let allowed_by = allowance.filter(|_| unclean);
-        if allowed_by.is_some() {
+
+        // The user has accepted a loss, so the replicas that were intact no longer rule it out.
+        if change.is_unclean && change.allowance(assignment).is_some() {
             self.suspects[partition].intact = ReplicaSet::EMPTY;
         }
-        self.update_intact(partition, isr, out);
-        let [from, to] = [old_leader, leader]
-            .map(|slot| slot.map(|slot| self.id_of(config, partition, slot).broker));
+        self.update_intact(partition, change.isr, out);
+
+        self.report_election(partition, state, &change, defect, out);
+        if change.elr != change.old_elr {
+            out.emit(Change::Elr {
+                partition,
+                old_elr: self.ids_of(config, partition, change.old_elr),
+                new_elr: self.ids_of(config, partition, change.elr),
+            });
+        }
+
+        if change.is_reassigning {
+            // The leader has added the last new replica, and the controller then removes the old ones.
+            self.change_isr(
+                partition,
+                change.old_isr.union(change.isr),
+                IsrAuthor::Leader,
+            );
+        }
+        self.change_isr(partition, change.isr, change.reported_author());
+    }
+
+    /// Reports a completed reassignment if the replicas have changed. Call it while none is under way.
+    fn report_reassignment(&mut self, partition: PartitionIndex, out: &mut Reporter<'_>) {
+        let record = &mut self.partitions[partition];
+        let original = record.original_replicas;
+        let replicas = record.replicas;
+        if replicas == original {
+            return;
+        }
+
+        record.original_replicas = replicas;
+        let reassigned = Change::Reassigned {
+            partition,
+            added: self.ids_of(out.config, partition, replicas.without(original)),
+            removed: self.ids_of(out.config, partition, original.without(replicas)),
+        };
+        self.publish(reassigned, out);
+    }
+
+    /// Reports a change of the leader, if there is one. `defect` is the bug that made the new leader eligible.
+    fn report_election(
+        &mut self,
+        partition: PartitionIndex,
+        state: &PartitionState,
+        change: &Transition,
+        defect: Option<Defect>,
+        out: &mut Reporter<'_>,
+    ) {
+        let config = out.config;
+        let allowance = change.allowance(&config.partitions[partition]);
+        let broker_id = |slot| self.id_of(config, partition, slot).broker;
         let election = LeaderChange {
             partition,
-            from,
-            to,
+            from: change.old_leader.map(broker_id),
+            to: change.leader.map(broker_id),
             leader_epoch: state.leader_epoch,
             partition_epoch: state.partition_epoch,
-            unclean,
-            by: Some(by),
-            allowed_by,
+            unclean: change.is_unclean,
+            by: Some(change.reported_author()),
+            allowed_by: if change.is_unclean { allowance } else { None },
             defect,
         };
-        if leader != old_leader {
+        if change.leader != change.old_leader {
             self.stats.leader_changes += 1;
             self.publish(Change::Election(election), out);
         }
-        if replaces_isr && leader.is_none() {
-            let member = isr.iter().next();
+
+        // Nobody leads yet, but the new ISR already makes the next election unclean.
+        if change.replaces_isr && change.leader.is_none() {
+            let member = change.isr.iter().next();
             out.emit(Evidence::UncleanIsr(LeaderChange {
                 to: member.map(|slot| self.id_of(config, partition, slot).broker),
                 unclean: true,
@@ -234,20 +363,6 @@ impl Monitor {
                 ..election
             }));
         }
-        if elr != old_elr {
-            let [old_elr, new_elr] =
-                [old_elr, elr].map(|slots| self.ids_of(config, partition, slots));
-            out.emit(Change::Elr {
-                partition,
-                old_elr,
-                new_elr,
-            });
-        }
-        if is_reassigning {
-            // The leader has added the last new replica, and the controller then removes the old ones.
-            self.change_isr(partition, old_isr.union(isr), IsrAuthor::Leader);
-        }
-        self.change_isr(partition, isr, by);
     }
 
     /// Handles a new value at the controller, before the partition changes that follow from it.
@@ -262,6 +377,7 @@ impl Monitor {
         self.suspect_min_isr(partition, old, out);
     }
 
+    /// Stores an ISR. If it is new, the next [`Self::flush`] reports it.
     pub(super) fn change_isr(
         &mut self,
         partition: PartitionIndex,
@@ -280,6 +396,8 @@ impl Monitor {
         self.recheck(partition);
     }
 
+    /// Counts and reports an ISR change. One that removes any member is a shrink.
+    ///
     /// `log` is the leader's log, and `follower_state` returns its state of a follower.
     pub(super) fn report_isr_change(
         &mut self,
@@ -295,31 +413,19 @@ impl Monitor {
             new_isr,
             by,
         } = update;
-        let record = &mut self.partitions[partition];
-        let stats = &mut self.stats;
-        let removed = old_isr.without(new_isr);
-        let (kind, slots) = if removed.is_empty() {
-            let added = new_isr.without(old_isr);
-            stats.isr_expands += added.len() as u64;
-            stats.flaps += added.intersection(record.removed).len() as u64;
-            record.removed = record.removed.without(added);
-            (IsrChangeKind::Expand, added)
-        } else {
-            stats.isr_shrinks += removed.len() as u64;
-            stats.isr_shrinks_by_leader += u64::from(by == IsrAuthor::Leader);
-            stats.first_shrink.get_or_insert(now);
-            record.removed = record.removed.union(removed).without(new_isr);
-            removed
-                .iter()
-                .for_each(|slot| record.removed_at[slot] = now);
-            (IsrChangeKind::Shrink, removed)
-        };
-        stats.last_isr_change = Some(now);
-        // A leader keeps no follower state for itself.
-        let leader = (by != IsrAuthor::Leader).then_some(record.latest);
+
+        let (kind, slots) = self.count_isr_change(update, now);
+        let latest = self.partitions[partition].latest;
+
         let describe = |slot| {
             let follower = follower_state(slot);
-            let since_caught_up_ms = lag_ms(follower, now).filter(|_| leader != Some(slot));
+            // A leader keeps no follower state for itself.
+            let is_leader = by != IsrAuthor::Leader && slot == latest;
+            let since_caught_up_ms = if is_leader {
+                None
+            } else {
+                lag_ms(follower, now)
+            };
             let limit = config.leader.lag.time_max;
             let cause = match (by, kind) {
                 (IsrAuthor::Controller(_), _) => IsrCause::Controller,
@@ -336,10 +442,9 @@ impl Monitor {
                 since_caught_up_ms,
             }
         };
+
         let change = IsrChange {
-            leader: self
-                .id_of(config, partition, self.partitions[partition].latest)
-                .broker,
+            leader: self.id_of(config, partition, latest).broker,
             partition,
             kind,
             replicas: slots.iter().map(describe).collect(),
@@ -350,6 +455,33 @@ impl Monitor {
             by,
         };
         self.publish(Change::Isr(change), out);
+    }
+
+    /// Adds an ISR change to the statistics. Returns its kind, and the replicas that have left, or else joined.
+    fn count_isr_change(&mut self, update: IsrUpdate, now: SimTime) -> (IsrChangeKind, ReplicaSet) {
+        let record = &mut self.partitions[update.partition];
+        let stats = &mut self.stats;
+        stats.last_isr_change = Some(now);
+
+        let removed = update.old_isr.without(update.new_isr);
+        if removed.is_empty() {
+            let added = update.new_isr.without(update.old_isr);
+            stats.isr_expands += added.len() as u64;
+            stats.flaps += added.intersection(record.removed).len() as u64;
+            record.removed = record.removed.without(added);
+            return (IsrChangeKind::Expand, added);
+        }
+
+        stats.isr_shrinks += removed.len() as u64;
+        if update.by == IsrAuthor::Leader {
+            stats.isr_shrinks_by_leader += 1;
+        }
+        stats.first_shrink.get_or_insert(now);
+        record.removed = record.removed.union(removed).without(update.new_isr);
+        for slot in removed.iter() {
+            record.removed_at[slot] = now;
+        }
+        (IsrChangeKind::Shrink, removed)
     }
 
     /// Returns the effective `min.insync.replicas`. From Kafka 3.7 on it is at most the number of
@@ -379,7 +511,8 @@ impl Monitor {
             .filter(|replica| replica.state().is_leading())
             .map(|leader| leader.settings(view.config).min_insync_replicas)
             .fold(record.min_isr, u32::min);
-        if std::mem::replace(&mut record.lowest_min_isr, value) != value {
+        if record.lowest_min_isr != value {
+            record.lowest_min_isr = value;
             out.emit(Change::MinIsr { partition, value });
         }
     }
@@ -405,7 +538,8 @@ impl Monitor {
             removed: self.suspects[partition].removed_elr,
         };
 
-        if std::mem::replace(&mut record.candidates, candidates) != candidates {
+        if record.candidates != candidates {
+            record.candidates = candidates;
             out.emit(Evidence::CandidatesChanged {
                 partition,
                 candidates,
@@ -413,6 +547,7 @@ impl Monitor {
         }
     }
 
+    /// Checks the properties that compare all replicas of a partition, and stores the results in the summary.
     fn check_properties(&mut self, view: &View<'_>, partition: PartitionIndex, at: SimTime) {
         let record = &self.partitions[partition];
         let hosts = view.config.partitions[partition].hosts.iter();
@@ -430,49 +565,24 @@ impl Monitor {
         self.stats.properties[partition].record(at, &state);
     }
 
+    /// Emits a sample of each partition and its replicas.
     pub(crate) fn sample(&mut self, view: &View<'_>, at: SimTime, observer: &mut dyn Observer) {
         let mut replicas = smallvec::SmallVec::<[ReplicaSample; REPLICAS_MAX]>::new();
         for partition in view.partitions() {
             if self.checks_properties {
                 self.check_properties(view, partition, at);
             }
+
             let record = &self.partitions[partition];
             let (leader, log) = view.latest_leader(partition);
-            let (leo, high_watermark) = (log.log_end_offset, log.high_watermark);
+            let leo = log.log_end_offset;
+            let high_watermark = log.high_watermark;
             replicas.clear();
-            replicas.extend(
-                (0..view.config.partitions[partition].hosts.len()).map(|slot| {
-                    let replica_log = view.replica(partition, slot).log();
-                    let leads = slot == record.latest;
-                    let is_assigned = record.replicas.contains(slot);
-                    let follower = view.follower(leader, slot);
-                    let diverged = self.diverged(view, partition, slot);
-                    ReplicaSample {
-                        broker: self.id_of(view.config, partition, slot).broker,
-                        leo: replica_log.log_end_offset,
-                        high_watermark: replica_log.high_watermark,
-                        diverged,
-                        known_leo: if leads { leo } else { follower.log_end_offset },
-                        lag_messages: if is_assigned && !leads {
-                            view.follower_lag(
-                                view.latest_log(partition),
-                                view.replica(partition, slot),
-                            )
-                        } else {
-                            0
-                        },
-                        lag_ms: if leads {
-                            Some(TimeMs::ZERO)
-                        } else {
-                            lag_ms(follower, at).filter(|_| is_assigned && !record.has_resigned)
-                        },
-                        in_isr: record.isr.contains(slot),
-                        is_assigned,
-                        is_adding: record.adding.contains(slot),
-                        is_removing: record.removing.contains(slot),
-                    }
-                }),
-            );
+            for slot in 0..view.config.partitions[partition].hosts.len() {
+                let follower = view.follower(leader, slot);
+                replicas.push(self.sample_replica(view, partition, slot, follower, leo, at));
+            }
+
             let leader = record.leader.map_or(-1, |slot| replicas[slot].broker);
             let leads = |slot| view.replica(partition, slot).state().is_leading();
             let is_led = record.leader.is_some_and(leads);
@@ -489,6 +599,54 @@ impl Monitor {
                     replicas: &replicas,
                 }),
             );
+        }
+    }
+
+    /// Describes one replica. `follower` is the latest leader's state of it.
+    #[inline]
+    fn sample_replica(
+        &self,
+        view: &View<'_>,
+        partition: PartitionIndex,
+        slot: ReplicaSlot,
+        follower: FollowerState,
+        leader_leo: Offset,
+        at: SimTime,
+    ) -> ReplicaSample {
+        let record = &self.partitions[partition];
+        let replica = view.replica(partition, slot);
+        let leads = slot == record.latest;
+        let is_assigned = record.replicas.contains(slot);
+
+        let lag_messages = if is_assigned && !leads {
+            view.follower_lag(view.latest_log(partition), replica)
+        } else {
+            0
+        };
+        let lag_time = if leads {
+            Some(TimeMs::ZERO)
+        } else if is_assigned && !record.has_resigned {
+            lag_ms(follower, at)
+        } else {
+            None
+        };
+
+        ReplicaSample {
+            broker: self.id_of(view.config, partition, slot).broker,
+            leo: replica.log().log_end_offset,
+            high_watermark: replica.log().high_watermark,
+            diverged: self.diverged(view, partition, slot),
+            known_leo: if leads {
+                leader_leo
+            } else {
+                follower.log_end_offset
+            },
+            lag_messages,
+            lag_ms: lag_time,
+            in_isr: record.isr.contains(slot),
+            is_assigned,
+            is_adding: record.adding.contains(slot),
+            is_removing: record.removing.contains(slot),
         }
     }
 }

@@ -1,13 +1,26 @@
 //! Reports how logs change, and what leaders do with the batches of producers.
+//!
+//! [`Monitor::on_event`] calls these handlers. In each, `replica` is the state after the event, and `id` names that
+//! replica for the observer.
 
-use super::{Monitor, Reporter};
+use super::{Monitor, ReplicaRole, Reporter};
 use crate::event::{self, Batch, Change, RecordEvent, Removal, Span, Stream, Truncation};
 use crate::properties::Property;
 use crate::protocol::controller::BrokerIndex;
 use crate::protocol::node::{ProduceBatch, Replica};
 use crate::protocol::{Acks, History, LogOffsets, Offset, ProduceError};
 
+/// What a leader has done with a batch.
+#[derive(Clone, Copy)]
+enum Reaction {
+    /// The leader is about to check the sequence number of a retry. An append or a rejection can follow.
+    Received,
+    Appended,
+    Rejected,
+}
+
 impl Monitor {
+    /// Handles a leader's append of a batch.
     #[inline(always)]
     pub(super) fn on_appended(
         &mut self,
@@ -20,13 +33,16 @@ impl Monitor {
     ) {
         self.stats.records_appended += records as u64;
         self.stats.bytes_appended += bytes;
+
         let record = &mut self.partitions[id.partition];
         let since = &mut record.behind_since[replica.slot()];
         *since = out.now.min(*since);
-        let (term, end) = (replica.term(), replica.log().log_end_offset);
+        let term = replica.term();
+        let end = replica.log().log_end_offset;
         record.progress.on_append(replica.slot(), out.now);
         self.retries.on_append(batch, term, end - 1);
-        self.judge_retry(batch, false, out);
+        self.judge_retry(batch, Reaction::Appended, out);
+
         let start = end - records;
         let appended = RecordEvent::Appended {
             replica: id,
@@ -36,6 +52,7 @@ impl Monitor {
         self.publish(appended, out);
     }
 
+    /// Handles a leader's high watermark that was at `from`. A new stall begins if uncommitted records remain.
     #[inline(always)]
     pub(super) fn on_high_watermark(
         &mut self,
@@ -45,20 +62,29 @@ impl Monitor {
         broker: BrokerIndex,
         out: &mut Reporter<'_>,
     ) {
-        let (log, record) = (replica.log(), &mut self.partitions[id.partition]);
+        let log = replica.log();
+        let record = &mut self.partitions[id.partition];
         record.end_stall(replica.slot(), out.now, &mut self.stats);
         record.committed = record.committed.max(log.high_watermark);
         if log.high_watermark < log.log_end_offset {
             record.behind_since[replica.slot()] = out.now;
         }
+
         // An obstacle may have ended without an event. The checker must learn of it before the next commit.
         if record.obstacle.is_some() {
             self.changed_partitions.push(id.partition);
         }
-        out.high_watermark(id, from, log, self.is_serving[broker]);
+
+        let role = if self.is_serving[broker] {
+            ReplicaRole::ServingLeader
+        } else {
+            ReplicaRole::Other
+        };
+        out.high_watermark(id, from, log, role);
         self.report_commit_without_candidates(replica, from, out);
     }
 
+    /// Handles a log that has lost its last records.
     pub(super) fn on_truncated(
         &mut self,
         id: event::Replica,
@@ -72,6 +98,7 @@ impl Monitor {
         let to = log.log_end_offset;
         self.stats.records_truncated += (from - to) as u64;
         self.stats.records_truncated_below_hw += (before.high_watermark - to).max(0) as u64;
+
         let truncation = Truncation {
             partition: id.partition,
             broker: id.broker,
@@ -80,9 +107,10 @@ impl Monitor {
             reason,
         };
         self.publish(Change::Truncation(truncation), out);
-        out.high_watermark(id, before.high_watermark, log, false);
+        out.high_watermark(id, before.high_watermark, log, ReplicaRole::Other);
     }
 
+    /// Handles a deleted log, and reports that if it `is_change`.
     pub(super) fn on_deleted(
         &mut self,
         id: event::Replica,
@@ -91,6 +119,7 @@ impl Monitor {
         is_change: bool,
         out: &mut Reporter<'_>,
     ) {
+        // A replica that a reassignment has removed is not expected back in the ISR.
         if reason == Removal::Reassignment {
             self.partitions[id.partition].removed.remove(replica.slot());
         }
@@ -106,6 +135,7 @@ impl Monitor {
         }
     }
 
+    /// Notes whether the leader's log already has a batch that is sent again.
     pub(super) fn on_retried(
         &mut self,
         replica: &Replica,
@@ -113,28 +143,34 @@ impl Monitor {
         batch: &ProduceBatch,
         out: &mut Reporter<'_>,
     ) {
-        let (start, end) = (replica.log_start_offset(), replica.log().log_end_offset);
+        let start = replica.log_start_offset();
+        let end = replica.log().log_end_offset;
         self.retries.on_retry(batch, |term, offset| {
             offset >= start && history.contains(replica.term(), end, term, offset)
         });
-        self.judge_retry(batch, true, out);
+        self.judge_retry(batch, Reaction::Received, out);
     }
 
     pub(super) fn on_rejected(&mut self, batch: &ProduceBatch, out: &mut Reporter<'_>) {
-        let is_refused = batch.error == Some(ProduceError::OutOfOrderSequenceNumber);
-        self.judge_retry(batch, !is_refused, out);
+        self.judge_retry(batch, Reaction::Rejected, out);
         discard(batch, out);
     }
 
     /// Judges a leader's reaction to a batch, if that is a retry which it must recognise.
     #[inline]
-    fn judge_retry(&mut self, batch: &ProduceBatch, holds: bool, out: &mut Reporter<'_>) {
+    fn judge_retry(&mut self, batch: &ProduceBatch, reaction: Reaction, out: &mut Reporter<'_>) {
         if self.retries.is_duplicate(batch) {
+            let holds = match reaction {
+                Reaction::Received => true,
+                Reaction::Appended => false,
+                Reaction::Rejected => batch.error != Some(ProduceError::OutOfOrderSequenceNumber),
+            };
             self.record(batch.partition, Property::RetryIsRecognised, holds, out);
         }
     }
 }
 
+/// Identifies the records of a batch for the history checker.
 pub(super) fn records_of(batch: &ProduceBatch) -> Batch {
     let stream = Stream {
         producer: batch.producer,

@@ -1,7 +1,10 @@
 //! The property `leaves-in-time`: an ISR check removes each follower that has lacked a record for longer than
 //! `replica.lag.time.max.ms` (KIP-16; the comment of `Partition.getOutOfSyncReplicas`).
 //!
-//! It uses only the times of appends and the offsets of fetches, not the leader's caught-up times.
+//! The monitor uses only the times of appends and the offsets of fetches, not the leader's caught-up times.
+//!
+//! For example, the lag time is 10 s. A check notes that the log reached offset 20 at 19.5 s. At the first check
+//! after 29.5 s, each ISR member whose fetch offset is still below 20 is *overdue*, and must be removed.
 
 use super::{Monitor, Reporter};
 use crate::engine::SimTime;
@@ -12,6 +15,17 @@ use crate::protocol::profile::Defect;
 use crate::protocol::{Offset, PartitionLeader, ReplicaSet, ReplicaSlot, TimeMs};
 
 type Leader = PartitionLeader<REPLICAS_MAX>;
+
+/// The number of log ends that are kept. Three are enough for two checks per lag time. With more checks, a
+/// violation is noticed later.
+const LOG_ENDS_KEPT: usize = 3;
+
+/// A log end offset, and when the log reached it on the leader's clock.
+#[derive(Clone, Copy, Debug)]
+struct LogEnd {
+    offset: Offset,
+    reached_at: TimeMs,
+}
 
 /// The progress of the followers of a partition's latest leader. Appends and fetches use the same cache line.
 ///
@@ -24,9 +38,8 @@ pub(super) struct Progress {
     appended_at: SimTime,
     /// By slot: the highest fetch offset. A follower that loses records gets the usual time to fetch them again.
     fetched: [Offset; REPLICAS_MAX],
-    /// The log end offsets at recent checks, and when the log reached them. Three are enough for two checks per
-    /// lag time. With more checks, a violation is noticed later.
-    ends: [Option<(Offset, TimeMs)>; 3],
+    /// The log ends at recent checks that are not older than the lag time yet.
+    ends: [Option<LogEnd>; LOG_ENDS_KEPT],
     /// The records below this offset are older than the lag time.
     overdue_end: Offset,
     /// The followers that the current check must remove.
@@ -41,7 +54,9 @@ impl Progress {
         Progress {
             leader: leader.slot(),
             appended_at: now,
-            fetched: leader.followers().map(|it| it.log_end_offset.max(0)),
+            fetched: leader
+                .followers()
+                .map(|follower| follower.log_end_offset.max(0)),
             ..Progress::default()
         }
     }
@@ -63,13 +78,21 @@ impl Progress {
     /// Returns the ISR members that have lacked a record for more than `lag_max` ms. Call it at each check.
     fn overdue(&mut self, leader: &Leader, now: SimTime, lag_max: TimeMs) -> ReplicaSet {
         if let Some(free) = self.ends.iter_mut().find(|end| end.is_none()) {
-            *free = Some((leader.log_end_offset(), clock_ms(self.appended_at)));
+            *free = Some(LogEnd {
+                offset: leader.log_end_offset(),
+                reached_at: clock_ms(self.appended_at),
+            });
         }
+
         for end in &mut self.ends {
-            if let Some((offset, _)) = end.take_if(|(_, at)| clock_ms(now) - *at > lag_max) {
+            if let Some(LogEnd { offset, reached_at }) = *end
+                && clock_ms(now) - reached_at > lag_max
+            {
+                *end = None;
                 self.overdue_end = self.overdue_end.max(offset);
             }
         }
+
         leader
             .isr_followers()
             .filter(|&slot| self.fetched[slot] < self.overdue_end)
@@ -94,12 +117,20 @@ impl Monitor {
         if !Property::LeavesInTime.applies(&Subject::of(&config.profile)) {
             return false;
         }
-        let is_removing = |it: &Replica| !it.state().isr().is_subset_of(it.state().replicas());
+
+        let is_removing = |replica: &Replica| {
+            !replica
+                .state()
+                .isr()
+                .is_subset_of(replica.state().replicas())
+        };
         let may_fail =
             config.profile.defects.contains(Defect::Kafka9672) && replicas.iter().any(is_removing);
+
         let mut is_any_due = false;
         for replica in replicas {
-            let (state, partition) = (replica.state(), replica.partition());
+            let state = replica.state();
+            let partition = replica.partition();
             let progress = &mut self.partitions[partition].progress;
             if state.is_leading() && progress.leader == state.slot() {
                 progress.due = progress.overdue(state, now, config.leader.lag.time_max);
@@ -115,18 +146,21 @@ impl Monitor {
         is_any_due
     }
 
-    /// Checks that the broker has removed those followers, or has asked the controller to.
+    /// Checks that the broker has removed the followers that [`Self::before_isr_check`] noted, or has asked the
+    /// controller to.
     pub(crate) fn after_isr_check(&mut self, broker: &Broker, out: &mut Reporter<'_>) {
         let blocked = broker
             .waits_for_zookeeper()
             .then_some("not promised while ZooKeeper blocks the leader");
         for replica in broker.replicas() {
-            let (state, partition) = (replica.state(), replica.partition());
+            let state = replica.state();
+            let partition = replica.partition();
             let progress = &mut self.partitions[partition].progress;
             let due = std::mem::take(&mut progress.due);
             if due.is_empty() {
                 continue;
             }
+
             let kept = due.intersection(state.proposed_isr().unwrap_or(state.isr()));
             let excuse = progress.excuse.or(blocked);
             let mut judge = out.judge(&mut self.reported, partition);

@@ -1,7 +1,7 @@
 //! The property `retry-is-recognised`: a leader neither appends nor refuses as out of order a retry of one of a
 //! producer's last five batches (`ProducerStateEntry.findDuplicateBatch`).
 //!
-//! It keeps its own list of appends, and does not read the leader's sequence numbers.
+//! The monitor keeps its own list of appends, and does not read the leader's sequence numbers.
 
 use crate::properties::{Property, Subject};
 use crate::protocol::controller::PartitionIndex;
@@ -9,7 +9,7 @@ use crate::protocol::node::ProduceBatch;
 use crate::protocol::{Offset, TermId};
 use crate::spec::ClusterSpec;
 
-/// `ProducerStateEntry.NUM_BATCHES_TO_RETAIN`.
+/// The number of a producer's batches that a leader remembers (`ProducerStateEntry.NUM_BATCHES_TO_RETAIN`).
 const BATCHES_KEPT: usize = 5;
 
 /// A batch that a leader has appended.
@@ -31,21 +31,36 @@ struct Latest {
 }
 
 /// Identifies one attempt to send a batch.
-type Attempt = (u32, PartitionIndex, u64, u16);
-
-fn attempt(batch: &ProduceBatch) -> Attempt {
-    (
-        batch.producer,
-        batch.partition,
-        batch.first_record,
-        batch.attempts,
-    )
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Attempt {
+    producer: u32,
+    partition: PartitionIndex,
+    first_record: u64,
+    number: u16,
 }
 
+fn attempt(batch: &ProduceBatch) -> Attempt {
+    Attempt {
+        producer: batch.producer,
+        partition: batch.partition,
+        first_record: batch.first_record,
+        number: batch.attempts,
+    }
+}
+
+/// The latest appends of one producer.
+#[derive(Clone, Debug)]
+struct ProducerAppends {
+    /// The index of the partition that `partitions[0]` describes.
+    first_partition: u32,
+    /// One entry for each partition that it writes to; empty if the property is not promised.
+    partitions: Vec<Latest>,
+}
+
+/// Decides which retries a leader must recognise.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Retries {
-    /// By producer: its first partition, and the appends to each. Empty if the property is not promised.
-    producers: Vec<(u32, Vec<Latest>)>,
+    producers: Vec<ProducerAppends>,
     /// The latest retry, if its leader must recognise it.
     duplicate: Option<Attempt>,
 }
@@ -57,7 +72,10 @@ impl Retries {
             let is_promised = producer.settings.enable_idempotence
                 && Property::RetryIsRecognised.applies(&Subject::of(&spec.profile));
             let count = if is_promised { partitions.len() } else { 0 };
-            (partitions.start, vec![Latest::default(); count])
+            ProducerAppends {
+                first_partition: partitions.start,
+                partitions: vec![Latest::default(); count],
+            }
         });
         Retries {
             producers: producers.collect(),
@@ -65,9 +83,11 @@ impl Retries {
         }
     }
 
+    /// Returns the appends of a batch's producer to its partition; `None` if the property is not promised.
     fn latest(&mut self, batch: &ProduceBatch) -> Option<&mut Latest> {
-        let (first, partitions) = &mut self.producers[batch.producer as usize];
-        partitions.get_mut((batch.partition.0 - *first) as usize)
+        let producer = &mut self.producers[batch.producer as usize];
+        let index = batch.partition.0 - producer.first_partition;
+        producer.partitions.get_mut(index as usize)
     }
 
     /// Records an append whose last record has this term and offset.
@@ -94,10 +114,12 @@ impl Retries {
         batch: &ProduceBatch,
         is_in_log: impl Fn(TermId, Offset) -> bool,
     ) {
-        let latest = self.latest(batch).into_iter();
-        let mut appends = latest.flat_map(|it| it.appends.iter().take(it.count));
-        let is_stored =
-            appends.any(|it| Some(it.sequence) == batch.sequence && is_in_log(it.term, it.offset));
+        let is_stored = self.latest(batch).is_some_and(|latest| {
+            let mut appends = latest.appends.iter().take(latest.count);
+            appends.any(|append| {
+                Some(append.sequence) == batch.sequence && is_in_log(append.term, append.offset)
+            })
+        });
         self.duplicate = is_stored.then(|| attempt(batch));
     }
 
@@ -131,7 +153,10 @@ mod tests {
             error: None,
         };
         let mut retries = Retries {
-            producers: vec![(3, vec![Latest::default()])],
+            producers: vec![ProducerAppends {
+                first_partition: 3,
+                partitions: vec![Latest::default()],
+            }],
             duplicate: None,
         };
         (0..7).for_each(|number| retries.on_append(&batch(number), TermId::EMPTY, number.into()));

@@ -1,8 +1,15 @@
 //! Watches for the known defects of Kafka, and emits the evidence with which the history checker names a cause.
+//!
+//! Most of these defects concern the ELR: the eligible leader replicas (KIP-966), which can be elected although
+//! they have left the ISR. For example, a change of `min.insync.replicas` clears the ELR. [`Suspects`] keeps its
+//! former members. If an unclean election then passes over one of them, [`Defect::ClearedElr`] is the suspect.
+//!
+//! Two more sets of suspects are in the leader itself: [`Replica::forgotten`] and [`Replica::timed_out_joins`].
+//! Its own checks read them, and those also run in models, which have no monitor.
 
 use std::ops::Range;
 
-use super::partition::PartitionRecord;
+use super::partition::{PartitionRecord, Transition};
 use super::{Monitor, Reporter};
 use crate::event::{Cause, Evidence, Span};
 use crate::protocol::controller::kraft::{PartitionState, RestartRule};
@@ -40,6 +47,22 @@ impl Suspects {
             ..Self::default()
         }
     }
+
+    /// Returns the defect without which the replica in `slot` would not have been elected in `change`.
+    fn defect_of_election(&self, slot: ReplicaSlot, change: &Transition) -> Option<Defect> {
+        let passes_over = |former_elr: ReplicaSet| {
+            change.is_unclean && !former_elr.is_subset_of(ReplicaSet::only(slot))
+        };
+        if self.removed_elr.contains(slot) {
+            Some(Defect::RemovedReplicaElected)
+        } else if passes_over(self.cleared_elr) {
+            Some(Defect::ClearedElr)
+        } else if passes_over(self.capped_elr) {
+            Some(Defect::MinIsrOfPartition0)
+        } else {
+            None
+        }
+    }
 }
 
 impl PartitionRecord {
@@ -56,46 +79,50 @@ impl PartitionRecord {
 
 impl Monitor {
     /// Handles the controller's new `state`, before the partition's record has it. Returns the defect
-    /// without which the new leader would not have been `elected`.
+    /// without which the new leader would not have been elected.
     pub(super) fn suspect_change(
         &mut self,
         partition: PartitionIndex,
         state: &PartitionState,
-        elected: Option<ReplicaSlot>,
-        unclean: bool,
+        change: &Transition,
         out: &mut Reporter<'_>,
     ) -> Option<Defect> {
         let config = out.config;
         let min_isr = self.min_insync_replicas(config, partition);
-        let is_capped = (config.partitions[partition].min_isr_capped_by)
-            .is_some_and(|first| self.partitions[first].replicas.len() <= state.isr.len())
-            && matches!(config.profile.controller, ControllerRules::Kraft(it) if it.eligible_leader_replicas);
-        let (record, suspects) = (&self.partitions[partition], &mut self.suspects[partition]);
-        let [isr, elr, replicas] = [&state.isr, &state.elr, &state.replicas]
-            .map(|list| config.partitions[partition].slots(list));
+        let has_elr = match config.profile.controller {
+            ControllerRules::Kraft(rules) => rules.eligible_leader_replicas,
+            _ => false,
+        };
+        // With `MinIsrOfPartition0`, an ISR as large as the replicas of partition 0 counts as large enough.
+        let capped_by = config.partitions[partition].min_isr_capped_by;
+        let is_capped = has_elr
+            && capped_by
+                .is_some_and(|first| self.partitions[first].replicas.len() <= state.isr.len());
+
+        let record = &self.partitions[partition];
+        let suspects = &mut self.suspects[partition];
+        let Transition {
+            isr, elr, replicas, ..
+        } = *change;
         let defects = config.profile.defects;
         if defects.contains(Defect::ReassignedBelowMinIsr)
             && record.completes_below_min_isr(replicas, isr.union(elr))
         {
             out.emit(Evidence::ReassignedBelowMinIsr { partition });
         }
-        let defect = elected.and_then(|slot| {
-            let skips = |set: ReplicaSet| unclean && !set.is_subset_of(ReplicaSet::only(slot));
-            if suspects.removed_elr.contains(slot) {
-                Some(Defect::RemovedReplicaElected)
-            } else if skips(suspects.cleared_elr) {
-                Some(Defect::ClearedElr)
-            } else {
-                skips(suspects.capped_elr).then_some(Defect::MinIsrOfPartition0)
-            }
-        });
-        if unclean || isr.len() as u32 >= min_isr {
+        let defect = change
+            .elected
+            .and_then(|slot| suspects.defect_of_election(slot, change));
+
+        // A correct ELR would be empty now, so no member is missing from it.
+        if change.is_unclean || isr.len() as u32 >= min_isr {
             suspects.cleared_elr = ReplicaSet::EMPTY;
             suspects.capped_elr = ReplicaSet::EMPTY;
         } else if is_capped {
             suspects.capped_elr = suspects.capped_elr.union(record.isr).union(record.elr);
         }
         suspects.capped_elr = suspects.capped_elr.intersection(replicas).without(isr);
+
         for slot in elr.without(record.elr).iter() {
             suspects.elr_epochs[slot] = state.partition_epoch..i32::MAX;
         }
@@ -117,8 +144,10 @@ impl Monitor {
         out: &mut Reporter<'_>,
     ) {
         let min_isr = self.min_insync_replicas(out.config, partition);
-        let (record, suspects) = (&self.partitions[partition], &mut self.suspects[partition]);
+        let record = &self.partitions[partition];
+        let suspects = &mut self.suspects[partition];
         suspects.has_raised_min_isr |= record.min_isr > old;
+
         let rules = &out.config.profile.controller;
         if rules.clears_elr_below_min_isr() && (record.isr.len() as u32) < min_isr {
             suspects.cleared_elr = suspects.cleared_elr.union(record.elr);
@@ -139,7 +168,8 @@ impl Monitor {
         from: Offset,
         out: &mut Reporter<'_>,
     ) {
-        let (config, state) = (out.config, leader.state());
+        let config = out.config;
+        let state = leader.state();
         let span = Span {
             term: leader.term(),
             start: from,
@@ -148,6 +178,7 @@ impl Monitor {
         if state.isr() == state.replicas() || span.start >= span.end {
             return;
         }
+
         let mut report = |slot, defect| {
             out.emit(Evidence::AssumedReplicated {
                 replica: self.id_of(config, leader.partition(), slot),
@@ -157,6 +188,8 @@ impl Monitor {
         };
         let suspects = &self.suspects[leader.partition()];
         let settings = leader.settings(config);
+
+        // The leader did not wait for these replicas, although the controller's ISR has them or can get them.
         for slot in state.isr().without(state.awaited_members(&settings)).iter() {
             report(slot, Defect::UnassignedIsrMember);
         }
@@ -166,6 +199,7 @@ impl Monitor {
         for slot in leader.timed_out_joins().without(state.maximal_isr()).iter() {
             report(slot, Defect::LateProposal);
         }
+
         // The controller saw an ISR below a raised `min.insync.replicas`, and the leader did not.
         if suspects.has_raised_min_isr
             && config.profile.controller.allows_stale_min_isr()
@@ -179,22 +213,21 @@ impl Monitor {
         }
     }
 
-    /// Handles an unclean stop of a broker, or the registration that follows it.
-    pub(super) fn set_unclean(
-        &mut self,
-        broker: BrokerIndex,
-        is_unclean: bool,
-        out: &mut Reporter<'_>,
-    ) {
+    /// Handles an unclean stop of a broker. Its replicas may have lost records, so they are no longer intact.
+    pub(super) fn on_unclean_stop(&mut self, broker: BrokerIndex, out: &mut Reporter<'_>) {
         for (partition, config) in PartitionIndex::enumerate(&out.config.partitions) {
-            let suspects = &mut self.suspects[partition];
-            match config.slot_of(broker) {
-                Some(slot) if is_unclean => {
-                    suspects.unclean.insert(slot);
-                    self.update_intact(partition, self.partitions[partition].isr, out);
-                }
-                Some(slot) => suspects.unclean.remove(slot),
-                None => {}
+            if let Some(slot) = config.slot_of(broker) {
+                self.suspects[partition].unclean.insert(slot);
+                self.update_intact(partition, self.partitions[partition].isr, out);
+            }
+        }
+    }
+
+    /// Handles the registration of a broker, after which its replicas can become intact again.
+    pub(super) fn on_registered(&mut self, broker: BrokerIndex, out: &Reporter<'_>) {
+        for (partition, config) in PartitionIndex::enumerate(&out.config.partitions) {
+            if let Some(slot) = config.slot_of(broker) {
+                self.suspects[partition].unclean.remove(slot);
             }
         }
     }
@@ -214,13 +247,15 @@ impl Monitor {
             return;
         };
         let has_elr = rules.eligible_leader_replicas;
-        // That switch breaks the rule, but the version still promises it.
+        // With `NoUncleanCheck` the controller misses restarts, but its version still promises to notice them.
         let is_broken = has_elr && profile.defects.contains(Defect::NoUncleanCheck);
         if rules.restart != RestartRule::ByPreviousEpoch && !is_broken {
             return;
         }
+
         let min_isr = self.min_insync_replicas(out.config, partition);
-        let (record, suspects) = (&self.partitions[partition], &mut self.suspects[partition]);
+        let record = &self.partitions[partition];
+        let suspects = &mut self.suspects[partition];
         // A single member may have been elected as the last resort.
         if isr.len() > 1 {
             suspects.intact = suspects.intact.union(isr);
@@ -235,8 +270,10 @@ impl Monitor {
             .intact
             .intersection(eligible)
             .without(suspects.unclean);
+
         let exists = !suspects.intact.is_empty();
-        if std::mem::replace(&mut suspects.has_intact, exists) != exists {
+        if suspects.has_intact != exists {
+            suspects.has_intact = exists;
             out.emit(Evidence::IntactReplica { partition, exists });
         }
     }

@@ -2,17 +2,26 @@
 
 use super::{ClusterSpec, LinkSpec};
 
+/// The size of a broker's page cache unless the scenario sets it: 16 GB.
+const DEFAULT_PAGE_CACHE_BYTES: u64 = 16_000_000_000;
+
 /// The limits of a broker's machine. `None` means no limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MachineSpec {
-    /// What its network card receives, including the headers of Ethernet, IP and TCP.
+    /// The rate at which the network card receives, including the headers of Ethernet, IP and TCP.
     pub inbound: Option<u64>,
-    /// What its network card sends, with the same headers.
+    /// The rate at which the network card sends, including the headers of Ethernet, IP and TCP.
     pub outbound: Option<u64>,
     /// The throughput of its disk, for reads and writes together.
     pub disk: Option<u64>,
     /// The bytes of the latest records that it reads without its disk.
     pub page_cache: u64,
+}
+
+impl MachineSpec {
+    fn has_limit(&self) -> bool {
+        self.inbound.is_some() || self.outbound.is_some() || self.disk.is_some()
+    }
 }
 
 impl Default for MachineSpec {
@@ -21,7 +30,7 @@ impl Default for MachineSpec {
             inbound: None,
             outbound: None,
             disk: None,
-            page_cache: 16_000_000_000,
+            page_cache: DEFAULT_PAGE_CACHE_BYTES,
         }
     }
 }
@@ -40,24 +49,26 @@ pub struct ClientHost {
 pub struct RackLink {
     /// The two racks, in any order; `None` for every pair.
     pub racks: Option<[String; 2]>,
-    /// For the fetchers of brokers.
+    /// The settings of the links from followers to leaders.
     pub follower: LinkSpec,
-    /// For producers and consumers.
+    /// The settings of the links from producers and consumers to brokers.
     pub producer: LinkSpec,
-    /// What all connections from one rack to the other share; `None` for no limit.
+    /// The rate that all connections from one rack to the other share; `None` for no limit.
     pub capacity: Option<u64>,
 }
 
 impl ClusterSpec {
     /// Whether a card, a disk or a link between racks has a capacity at some time of the run.
     pub fn has_shared_limits(&self) -> bool {
-        let mut machines = self.brokers.iter().map(|broker| broker.machine);
         let producers = self.producers.iter().map(|producer| &producer.host);
         let mut clients = producers.chain(self.consumers.iter().map(|consumer| &consumer.host));
-        machines.any(|it| it.inbound.or(it.outbound).or(it.disk).is_some())
+        self.brokers.iter().any(|broker| broker.machine.has_limit())
             || clients.any(|host| host.bandwidth.is_some())
             || self.links.racks.iter().any(|link| link.capacity.is_some())
-            || self.faults.iter().any(|it| it.effect.device().is_some())
+            || self
+                .faults
+                .iter()
+                .any(|fault| fault.effect.device().is_some())
     }
 
     /// Whether it has shared limits, or replicas that a throttle applies to.
@@ -68,6 +79,6 @@ impl ClusterSpec {
     pub(crate) fn has_throttle(&self) -> bool {
         self.brokers
             .iter()
-            .any(|it| !it.throttled_replicas.is_empty())
+            .any(|broker| !broker.throttled_replicas.is_empty())
     }
 }

@@ -1,9 +1,15 @@
 //! Skewed clocks, and the units in which producers write timestamps.
+//!
+//! A clock has a constant *offset* from the true time, and a *drift* by which it runs too fast or too slowly.
+//! With a drift of 200 parts per million (ppm), it gains 2 ms in 10 s.
 
 use crate::engine::SimTime;
 use crate::protocol::TimeMs;
 use crate::protocol::node::CLOCK_AT_START_MS;
 use crate::protocol::timestamp::NO_TIMESTAMP;
+
+const NANOS_PER_MILLI: i128 = 1_000_000;
+const PARTS_PER_MILLION: i128 = 1_000_000;
 
 /// The offset and drift of a clock. The clock never runs backwards.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Default)]
@@ -23,16 +29,14 @@ impl ClockSpec {
     /// Reads the clock at `now`, in nanoseconds since the Unix epoch.
     pub(crate) fn read_ns(self, now: SimTime) -> i128 {
         let elapsed = i128::from(now.as_nanos());
-        let gained = (elapsed * i128::from(self.drift_ppm)).div_euclid(1_000_000);
-        i128::from(CLOCK_AT_START_MS.as_millis()) * 1_000_000
-            + i128::from(self.offset_ns)
-            + elapsed
-            + gained
+        let gained = (elapsed * i128::from(self.drift_ppm)).div_euclid(PARTS_PER_MILLION);
+        let true_start = i128::from(CLOCK_AT_START_MS.as_millis()) * NANOS_PER_MILLI;
+        true_start + i128::from(self.offset_ns) + elapsed + gained
     }
 
     /// Reads the clock in whole milliseconds, as brokers do.
     pub fn read_ms(self, now: SimTime) -> TimeMs {
-        clamped(self.read_ns(now).div_euclid(1_000_000))
+        clamped(self.read_ns(now).div_euclid(NANOS_PER_MILLI))
     }
 }
 

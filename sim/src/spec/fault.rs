@@ -1,4 +1,10 @@
 //! Faults and the actions of operators: when they happen, and what they do.
+//!
+//! A [`FaultSpec`] has a [`Schedule`] and an [`Effect`]. Most other types here are parts of an effect.
+//!
+//! - An *occurrence* is one start of a fault. A repeating fault has several.
+//! - An *operation* is a fault with several steps, such as a rolling restart.
+//! - A *role* names a broker by what it does, such as leading a partition. The run resolves it; see [`BrokerRef`].
 
 use std::collections::BTreeMap;
 
@@ -11,7 +17,7 @@ use crate::protocol::{named_enum, scalar};
 /// A `[[fault]]` table with its names resolved and its defaults filled in.
 #[derive(Clone, Debug, PartialEq)]
 pub struct FaultSpec {
-    /// Its name in reports; unique.
+    /// The fault's unique name in reports.
     pub name: String,
     /// When its occurrences start.
     pub schedule: Schedule,
@@ -22,9 +28,9 @@ pub struct FaultSpec {
 impl FaultSpec {
     /// Whether it waits for an append, or must know the unflushed records whenever its trigger fires.
     pub(crate) fn watches_records(&self) -> bool {
-        self.schedule
-            .after
-            .is_some_and(|it| it.event == FaultTrigger::Append || self.effect.unflushed().is_some())
+        self.schedule.after.is_some_and(|trigger| {
+            trigger.event == FaultTrigger::Append || self.effect.unflushed().is_some()
+        })
     }
 
     /// Whether `every` applies. An operation, or a fault that waits for an event or a message,
@@ -128,7 +134,7 @@ impl Effect {
         matches!(self, Self::Restarts(..))
             || self
                 .reassignment()
-                .is_some_and(|it| it.concurrency.is_some())
+                .is_some_and(|moves| moves.concurrency.is_some())
     }
 
     /// Returns the brokers that it names.
@@ -147,18 +153,19 @@ impl Effect {
         }
     }
 
-    /// Passes each partition that it names.
+    /// Calls `visit` with each partition that the effect names.
     pub(crate) fn visit_partitions(&self, mut visit: impl FnMut(PartitionRef)) {
         use Command::*;
         if let Some(Target::One(BrokerRef::LeaderOf { topic, partition })) = self.target() {
             visit((topic, partition));
         }
+
         match self {
-            Self::Partition(it, _)
-            | Self::Brokers(_, BrokerFault::FetcherStall(it, _))
-            | Self::Admin(PreferLeader(it, _) | Elect(it, _) | CancelReassignment(it)) => {
-                visit(*it)
-            }
+            Self::Partition(partition, _)
+            | Self::Brokers(_, BrokerFault::FetcherStall(partition, _))
+            | Self::Admin(
+                PreferLeader(partition, _) | Elect(partition, _) | CancelReassignment(partition),
+            ) => visit(*partition),
             Self::Admin(Reassign(moves)) => moves.targets.keys().copied().for_each(visit),
             Self::Brokers(..)
             | Self::Restarts(..)
@@ -187,6 +194,7 @@ impl Effect {
         }
     }
 
+    /// Returns the age up to which a power loss destroys records; `None` for any other effect.
     pub(crate) fn unflushed(&self) -> Option<SimDuration> {
         match self.stop()? {
             Stop::PowerLoss(unflushed) => Some(unflushed),
@@ -206,11 +214,11 @@ impl Effect {
 /// What happens to one broker. A duration is the length of the fault.
 #[derive(Clone, Debug, PartialEq)]
 pub enum BrokerFault {
-    /// Its process freezes.
+    /// The broker's process freezes.
     Pause(SimDuration),
-    /// Its process ends, and starts again after this time; `None` for never.
+    /// The broker's process ends, and starts again after this time; `None` for never.
     Stop(Stop, Option<SimDuration>),
-    /// Its disk responds slowly.
+    /// The broker's disk responds slowly.
     DiskDelay {
         /// Additional time for each request and write.
         extra: SimDuration,
@@ -219,34 +227,34 @@ pub enum BrokerFault {
     },
     /// The device carries only this many bytes per second.
     Limit(Device, u64, SimDuration),
-    /// It gets no metadata, and then skips to the latest.
+    /// The broker gets no metadata, and then skips to the latest.
     MetadataDelay(SimDuration),
-    /// It stops fetching a partition (KIP-461). A new leader epoch or a restart also ends that.
+    /// The broker stops fetching a partition (KIP-461). A new leader epoch or a restart also ends that.
     FetcherStall(PartitionRef, Option<SimDuration>),
     /// New throttles in bytes per second; `None` for no limit. A side that is not listed keeps its rate.
     Throttle(Vec<(ThrottleSide, Option<u64>)>),
-    /// It checks its ISRs as if the follower with this id had timed out.
+    /// The broker checks its ISRs as if the follower with this id had timed out.
     LagTimeout(i32),
-    /// It loses the file with its high watermarks.
+    /// The broker loses the file with its high watermarks.
     DeleteCheckpoints,
     /// Producers that have not sent anything yet take its metadata.
     MetadataRefresh,
-    /// Its session ends as if it had timed out.
+    /// The broker's session ends as if it had timed out.
     SessionExpiry,
-    /// It sends its next heartbeat now.
+    /// The broker sends its next heartbeat now.
     Heartbeat,
 }
 
 /// How the process of a broker ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Stop {
-    /// It hands over its partitions first.
+    /// The broker hands over its partitions first.
     Shutdown,
-    /// It is killed, and its logs keep all records.
+    /// The process is killed, and its logs keep all records.
     Crash,
-    /// Its logs lose the records that were appended this long before, or later.
+    /// The logs lose the records that were appended within this time before the fault.
     PowerLoss(SimDuration),
-    /// Its logs lose all records.
+    /// The logs lose all records.
     DiskLoss,
 }
 
@@ -262,9 +270,9 @@ pub enum Device {
 /// How an operator restarts each broker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Restart {
-    /// The operator kills it, without a controlled shutdown.
+    /// The operator kills the broker, without a controlled shutdown.
     pub crashes: bool,
-    /// It starts with empty logs.
+    /// The broker starts with empty logs.
     pub replaces_disk: bool,
     /// The time from the end of its process to the start of the next.
     pub after: SimDuration,
@@ -292,10 +300,15 @@ impl LinkSet {
     /// Returns whether it includes each direction of a link, as `[requests, responses]`.
     pub fn directions(&self, [client, server]: [&Node; 2]) -> [bool; 2] {
         match self {
-            LinkSet::Connections(end, servers) => {
-                let names = |id| servers.as_ref().is_none_or(|it| it.ids().contains(id));
-                let is_server = matches!(server, Node::Broker(id) if names(id));
-                [is_server && end.as_ref().is_none_or(|it| it == client); 2]
+            LinkSet::Connections(named_client, named_servers) => {
+                let Node::Broker(id) = server else {
+                    return [false; 2];
+                };
+                let is_included = named_servers
+                    .as_ref()
+                    .is_none_or(|target| target.ids().contains(id))
+                    && named_client.as_ref().is_none_or(|named| named == client);
+                [is_included; 2]
             }
             LinkSet::Between {
                 from,
@@ -303,8 +316,13 @@ impl LinkSet {
                 both_ways,
             } => {
                 let crosses = |sender, receiver| from.contains(sender) && to.contains(receiver);
-                let directions = [crosses(client, server), crosses(server, client)];
-                directions.map(|it| it || (*both_ways && directions.contains(&true)))
+                let requests = crosses(client, server);
+                let responses = crosses(server, client);
+                if *both_ways {
+                    [requests || responses; 2]
+                } else {
+                    [requests, responses]
+                }
             }
         }
     }
@@ -313,13 +331,13 @@ impl LinkSet {
 /// What happens to the messages on a link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Impairment {
-    /// They are held back until the fault ends, and then arrive in order.
+    /// Messages are held back until the fault ends, and then arrive in order.
     Stall,
-    /// Their packets are dropped. They arrive with the first retransmission after the fault.
+    /// Packets are dropped. Their messages arrive with the first retransmission after the fault.
     Drop,
-    /// Each takes this much longer.
+    /// Each message takes this much longer.
     Delay(SimDuration),
-    /// One in N is lost, and sent again by TCP. N is at least 1.
+    /// One message in N is lost, and sent again by TCP. N is at least 1.
     Loss(u32),
 }
 
@@ -335,11 +353,11 @@ impl Impairment {
 pub enum Command {
     /// Makes the broker with this id the leader and preferred replica, if it is in the ISR.
     PreferLeader(PartitionRef, i32),
-    /// As `kafka-leader-election` does.
+    /// Requests an election, as `kafka-leader-election` does.
     Elect(PartitionRef, ManualElection),
-    /// As `kafka-reassign-partitions` does.
+    /// Moves replicas to other brokers, as `kafka-reassign-partitions` does.
     Reassign(Reassignment),
-    /// Needs Kafka 2.4 or later.
+    /// Cancels the reassignment of a partition. Needs Kafka 2.4 or later.
     CancelReassignment(PartitionRef),
     /// Sets `min.insync.replicas` of the topic with this index; at least 1.
     SetMinIsr(usize, u32),
@@ -359,20 +377,20 @@ pub enum PartitionAction {
 /// How the task of a mirror ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MirrorStop {
-    /// It waits for the records in flight, and flushes its offsets.
+    /// The task waits for the records in flight, and flushes its offsets.
     Graceful,
-    /// It is killed, and flushes nothing.
+    /// The task is killed, and flushes nothing.
     Crash,
 }
 
 /// What happens to each write to the share coordinator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WriteFault {
-    /// It is not applied, and gets `COORDINATOR_NOT_AVAILABLE`.
+    /// The write is not applied, and gets `COORDINATOR_NOT_AVAILABLE`.
     Fails,
-    /// It is applied, but gets the same error.
+    /// The write is applied, but gets `COORDINATOR_NOT_AVAILABLE`.
     ResponseLost,
-    /// It takes this much longer.
+    /// The write takes this much longer.
     Late(SimDuration),
 }
 
@@ -403,7 +421,7 @@ pub struct Reassignment {
 pub enum Wait {
     /// This much time has passed since its process started. There is no wait after the last broker.
     Fixed(SimDuration),
-    /// It accepts connections, and no partition is offline or under-replicated.
+    /// The broker accepts connections, and no partition is offline or under-replicated.
     #[default]
     FullIsr,
 }
@@ -429,7 +447,7 @@ scalar! {
 /// The event that starts a fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Trigger {
-    /// Only its first occurrence counts.
+    /// The kind of event to wait for. Only its first occurrence counts.
     pub event: FaultTrigger,
     /// The time from the event to the fault.
     pub delay: SimDuration,
@@ -512,7 +530,7 @@ pub enum BrokerRef {
 /// The brokers that a fault names.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Target {
-    /// The key `broker`.
+    /// The broker that the key `broker` names.
     One(BrokerRef),
     /// The ids that `brokers` or `rack` stands for; at least one.
     List(Vec<i32>),

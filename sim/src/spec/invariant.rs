@@ -1,4 +1,8 @@
 //! Invariants that users write: conditions on the state of each partition.
+//!
+//! An invariant has a *condition*, which must hold while its *premise* does. It may allow a time `within` which
+//! the condition can be false. For example, with the premise `faults == 0`, the condition `isr_size == replicas`
+//! and a limit of 30 s, every ISR must be complete again 30 s after the faults.
 
 use crate::engine::SimDuration;
 use crate::protocol::TimeMs;
@@ -57,18 +61,35 @@ impl Observed {
     }
 }
 
+/// The value that the cluster is assumed to give a condition, wherever it can.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Goal {
+    Holds,
+    Fails,
+}
+
+impl Goal {
+    fn opposite(self) -> Goal {
+        match self {
+            Goal::Holds => Goal::Fails,
+            Goal::Fails => Goal::Holds,
+        }
+    }
+}
+
 /// Replaces each statement about the cluster with the constant that moves `condition` towards `goal`.
-fn assume(condition: &Expression<Observed>, goal: bool) -> Expression<Observed> {
+/// Statements that read only the time and the faults stay as they are.
+fn assume(condition: &Expression<Observed>, goal: Goal) -> Expression<Observed> {
     match condition {
-        Expression::Not(inner) => Expression::Not(Box::new(assume(inner, !goal))),
+        Expression::Not(inner) => Expression::Not(Box::new(assume(inner, goal.opposite()))),
         Expression::Binary(operator @ (Operator::And | Operator::Or), operands) => {
             Expression::Binary(
                 *operator,
-                Box::new(operands.each_ref().map(|it| assume(it, goal))),
+                Box::new(operands.each_ref().map(|operand| assume(operand, goal))),
             )
         }
         _ if condition.quantities().all(Observed::is_scheduled) => condition.clone(),
-        _ => Expression::Constant(goal.into(), Unit::Condition),
+        _ => Expression::Constant((goal == Goal::Holds).into(), Unit::Condition),
     }
 }
 
@@ -84,13 +105,13 @@ impl Quantity for Observed {
 /// A condition that must hold for each partition while its premise holds. Times are in milliseconds.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Invariant {
-    /// Its name in the scenario and in reports.
+    /// The invariant's name in the scenario and in reports.
     pub name: String,
     /// The invariant as the user wrote it, on one line.
     pub text: String,
-    /// `None` always holds.
+    /// The situation in which the condition must hold; `None` for always.
     pub premise: Option<Expression<Observed>>,
-    /// A result that depends on an unknown quantity is no violation.
+    /// The statement to check. A result that depends on an unknown quantity is no violation.
     pub condition: Expression<Observed>,
     /// How long the premise may hold while the condition does not; `None` for not at all. It reads
     /// only `lag_time_max`.
@@ -98,6 +119,7 @@ pub struct Invariant {
 }
 
 impl Invariant {
+    /// Returns the premise, if there is one, and then the condition.
     pub(crate) fn expressions(&self) -> impl Iterator<Item = &Expression<Observed>> {
         self.premise.iter().chain([&self.condition])
     }
@@ -119,33 +141,41 @@ impl Invariant {
     /// Whether it reads `writable`.
     pub fn reads_outages(&self) -> bool {
         self.quantities()
-            .any(|it| it == Observed::State(StateQuantity::Writable))
+            .any(|quantity| quantity == Observed::State(StateQuantity::Writable))
     }
 
-    /// Returns the invariant for a cluster that always behaves as badly as possible, so that only times and faults decide it.
+    /// Returns the invariant for a cluster that always behaves as badly as possible.
+    /// Only times and faults then decide it.
     ///
     /// `None` unless it has `within`, and reads both the scenario's schedule and the cluster.
     pub(crate) fn worst_case(&self) -> Option<Invariant> {
-        let reads = |is_scheduled| {
-            self.quantities()
-                .any(|it| it.is_scheduled() == is_scheduled)
-        };
-        (self.within.is_some() && reads(true) && reads(false)).then(|| Invariant {
-            premise: self.premise.as_ref().map(|it| assume(it, true)),
-            condition: assume(&self.condition, false),
+        let reads_schedule = self.quantities().any(Observed::is_scheduled);
+        let reads_cluster = self.quantities().any(|quantity| !quantity.is_scheduled());
+        if self.within.is_none() || !reads_schedule || !reads_cluster {
+            return None;
+        }
+
+        Some(Invariant {
+            premise: self
+                .premise
+                .as_ref()
+                .map(|premise| assume(premise, Goal::Holds)),
+            condition: assume(&self.condition, Goal::Fails),
             ..self.clone()
         })
     }
 
     /// Whether more time alone can violate it, in a cluster whose leaders and ISRs no longer change.
     pub(crate) fn needs_whole_duration(&self) -> bool {
-        let advances =
-            |it: Observed| it == Observed::State(StateQuantity::Time) || it.unit() == Unit::Offset;
+        let advances = |quantity: Observed| {
+            quantity == Observed::State(StateQuantity::Time) || quantity.unit() == Unit::Offset
+        };
         self.within.is_some() || self.quantities().any(advances)
     }
 
     /// Whether it reads `fault("NAME")`, and so needs the faults of its scenario.
     pub fn names_a_fault(&self) -> bool {
-        self.quantities().any(|it| matches!(it, Observed::Fault(_)))
+        self.quantities()
+            .any(|quantity| matches!(quantity, Observed::Fault(_)))
     }
 }

@@ -2,6 +2,9 @@
 //!
 //! A mirror is a source connector of MirrorMaker 2. In a share group, a "write" sends
 //! the state of records from the leader to the share coordinator.
+//!
+//! Both are *readers*. A reader's *backlog* is the true number of records that it still has to process,
+//! and its *lag* is the estimate of that number that a formula reports.
 
 use std::sync::Arc;
 
@@ -40,23 +43,29 @@ impl LagSpec {
 
     /// Returns the indices of a mirror's tasks, counted across all mirrors.
     pub(crate) fn tasks_of(&self, mirror: usize) -> std::ops::Range<usize> {
+        // Each task has one producer, and the producers of all tasks are consecutive.
         let first = (self.mirrors[mirror].producer - self.mirrors[0].producer) as usize;
         first..first + self.mirrors[mirror].tasks as usize
     }
 
     /// Returns the number of tasks of all mirrors.
     pub fn tasks(&self) -> usize {
-        (self.mirrors.len().checked_sub(1)).map_or(0, |last| self.tasks_of(last).end)
+        match self.mirrors.len() {
+            0 => 0,
+            count => self.tasks_of(count - 1).end,
+        }
     }
 
     /// Returns the index of the task that owns a producer, if any.
     pub(crate) fn task_of_producer(&self, producer: u32) -> Option<usize> {
-        Some(producer.checked_sub(self.mirrors.first()?.producer)? as usize)
+        let first_producer = self.mirrors.first()?.producer;
+        Some(producer.checked_sub(first_producer)? as usize)
     }
 
     /// Returns the index of the task that owns a consumer, if any.
     pub(crate) fn task_of_consumer(&self, consumer: u32) -> Option<usize> {
-        let task = consumer.checked_sub(self.mirrors.first()?.consumer)? as usize;
+        let first_consumer = self.mirrors.first()?.consumer;
+        let task = consumer.checked_sub(first_consumer)? as usize;
         (task < self.tasks()).then_some(task)
     }
 
@@ -64,10 +73,17 @@ impl LagSpec {
     ///
     /// The tasks get the partitions in turn (`MirrorSourceConnector.taskConfigs`).
     pub fn copied_by(&self, producer: u32) -> impl Iterator<Item = &(PartitionRef, PartitionRef)> {
-        let mirror = self.mirrors.iter().rfind(|it| it.producer <= producer);
-        mirror.into_iter().flat_map(move |it| {
-            let from_first = it.partitions.iter().skip((producer - it.producer) as usize);
-            from_first.step_by(it.tasks as usize)
+        let owner = self
+            .mirrors
+            .iter()
+            .rfind(|mirror| mirror.producer <= producer);
+        owner.into_iter().flat_map(move |mirror| {
+            let task = (producer - mirror.producer) as usize;
+            mirror
+                .partitions
+                .iter()
+                .skip(task)
+                .step_by(mirror.tasks as usize)
         })
     }
 }
@@ -79,16 +95,16 @@ pub type PartitionRef = (usize, usize);
 /// One source connector. Each of its tasks has a consumer and a producer.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct MirrorSpec {
-    /// Its name in the scenario and in reports.
+    /// The mirror's name in the scenario and in reports.
     pub name: String,
     /// Each source with its target, in ascending order. No source or target occurs twice.
     pub partitions: Vec<(PartitionRef, PartitionRef)>,
-    /// From 1 to the number of `partitions`.
+    /// The number of tasks, from 1 to the number of `partitions`.
     pub tasks: u32,
     /// The index of its first task's consumer in [`ClusterSpec::consumers`](super::ClusterSpec::consumers).
     /// Those of later tasks and mirrors follow. `partitions` overrides their topics.
     pub consumer: u32,
-    /// The same for the producers, which come last and have no arrivals.
+    /// The index of its first task's producer. The producers of tasks follow all others, and have no arrivals.
     pub producer: u32,
     /// The one-way latency of a request for the source's end offset.
     pub source_latency: SimDuration,
@@ -122,8 +138,12 @@ impl Gaps {
 
     /// Counts the offsets that hold a record. A reversed range has none.
     pub(crate) fn records_in(self, offsets: std::ops::Range<Offset>) -> i64 {
-        let below = |end| end - self.0.map_or(0, |every| end / Offset::from(every));
-        below(offsets.end) - below(offsets.start.min(offsets.end))
+        let Gaps(every) = self;
+        let records_below = |end: Offset| match every {
+            Some(every) => end - end / Offset::from(every),
+            None => end,
+        };
+        records_below(offsets.end) - records_below(offsets.start.min(offsets.end))
     }
 }
 
@@ -135,7 +155,7 @@ pub(crate) fn is_every_nth(every: Option<u32>, offset: Offset) -> bool {
 /// A share group on all partitions of a topic.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ShareGroupSpec {
-    /// Its name in the scenario and in reports.
+    /// The group's name in the scenario and in reports.
     pub name: String,
     /// Index into [`ClusterSpec::topics`](super::ClusterSpec::topics).
     pub topic: usize,
@@ -158,7 +178,8 @@ pub struct ShareGroupSpec {
     pub offset_reset: Option<OffsetReset>,
     /// Every Nth offset is released on its first `release_times` deliveries.
     pub release_every: Option<u32>,
-    /// At least 1. From the delivery limit on, these records are archived and never accepted.
+    /// How often each record of `release_every` is released; at least 1. From the delivery limit on, these
+    /// records are archived and never accepted.
     pub release_times: u32,
     /// Every Nth offset is rejected.
     pub reject_every: Option<u32>,

@@ -1,5 +1,8 @@
 //! The specification of a cluster: plain data with every default filled in.
 //!
+//! Start at [`ClusterSpec`]. The scenario loader builds it, and the simulator runs it.
+//!
+//! A partition has a *number* within its topic, and an *index* among the partitions of all topics.
 //! A slot is the index of a replica in its partition's assignment. The first leader has slot 0.
 //!
 //! A term is a period in which one broker leads a partition. An arrival is a group of records that
@@ -48,6 +51,14 @@ const SYN_WAIT_MAX: SimDuration = SimDuration::from_secs(14);
 /// No run settles for longer than this.
 pub const SETTLING_MAX: SimDuration = SimDuration::from_secs(3_600);
 
+/// A start-up time differs from the typical one by up to this percentage. The value is assumed, not measured.
+const STARTUP_SPREAD_PERCENT: u32 = 25;
+
+/// By default, the median handover time is `metadata.time` divided by this fitted value.
+const HANDOVER_DIVISOR: u64 = 3;
+/// The spread of the default handover time: one in six takes longer than 1.65 medians.
+const HANDOVER_SIGMA: f64 = 0.5;
+
 /// The input of a run, except for the seed.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ClusterSpec {
@@ -89,7 +100,7 @@ pub struct ClusterSpec {
     pub invariants: Vec<Invariant>,
 }
 
-/// Kafka's clients and Connect use the largest `int` for no timeout.
+/// Whether a timeout can expire. Kafka's clients and Connect use the largest `int` for no timeout.
 fn is_finite(timeout: &SimDuration) -> bool {
     timeout.as_millis() < i32::MAX as u64
 }
@@ -97,7 +108,7 @@ fn is_finite(timeout: &SimDuration) -> bool {
 impl ClusterSpec {
     /// Returns the partitions of all topics, in the order of their indices.
     pub fn partitions(&self) -> impl Iterator<Item = &PartitionSpec> + Clone {
-        self.topics.iter().flat_map(|it| &it.partitions)
+        self.topics.iter().flat_map(|topic| &topic.partitions)
     }
 
     /// Returns the topic and the number of each partition, in the order of their indices.
@@ -109,8 +120,11 @@ impl ClusterSpec {
 
     /// Returns the names of the consumers and share groups, as links and faults use them.
     pub fn reader_names(&self) -> impl Iterator<Item = &String> {
-        let groups = self.lag.share_groups.iter().map(|it| &it.name);
-        self.consumers.iter().map(|it| &it.name).chain(groups)
+        let groups = self.lag.share_groups.iter().map(|group| &group.name);
+        self.consumers
+            .iter()
+            .map(|consumer| &consumer.name)
+            .chain(groups)
     }
 
     /// Returns how long a broker can need to replace a connection whose packets were dropped.
@@ -124,7 +138,8 @@ impl ClusterSpec {
         let request_timeouts = self
             .producers
             .iter()
-            .map(|producer| producer.settings.response_timeout().0)
+            .map(|producer| producer.settings.response_timeout())
+            .map(|(timeout, _)| timeout)
             .filter(is_finite);
         // A delay that began during a fault outlasts it.
         let delays = self.faults.iter().filter_map(|fault| match fault.effect {
@@ -140,12 +155,15 @@ impl ClusterSpec {
             self.failover_time(),
         ];
         let longest = request_timeouts.chain(delays).chain(timeouts).max();
+
+        // A custom ISR rule can keep a follower out for longer than any timeout.
         let lag_ms = TimeMs::from(self.replication.replica_lag_time_max);
         let join_delay_ms = self
             .profile
             .custom_rule()
             .map_or(TimeMs::ZERO, |rule| rule.join_delay(lag_ms));
         let join_delay = join_delay_ms.to_duration();
+
         longest.unwrap_or_default().max(join_delay) * 2
     }
 
@@ -158,7 +176,7 @@ impl ClusterSpec {
     /// the time after which every producer has given up a record, and every share group has
     /// used up its deliveries. It is at most an hour.
     pub fn settling_limit(&self) -> SimDuration {
-        let patience = self.producers.iter().map(|producer| {
+        let producer_waits = self.producers.iter().map(|producer| {
             let settings = &producer.settings;
             let waits = [
                 settings.max_block,
@@ -167,11 +185,12 @@ impl ClusterSpec {
             ];
             waits.into_iter().filter(is_finite).sum::<SimDuration>()
         });
-        let locks = self.lag.share_groups.iter().map(|group| {
+        let lock_times = self.lag.share_groups.iter().map(|group| {
             let lock_ms = group.settings.record_lock_duration_ms.as_millis() as u64;
             SimDuration::from_millis(lock_ms) * u64::from(group.settings.delivery_count_limit)
         });
-        let limit = self.quiet_time() + patience.chain(locks).max().unwrap_or_default();
+
+        let limit = self.quiet_time() + producer_waits.chain(lock_times).max().unwrap_or_default();
         limit.min(SETTLING_MAX)
     }
 
@@ -183,14 +202,14 @@ impl ClusterSpec {
             has_reassignment: self
                 .faults
                 .iter()
-                .any(|it| it.effect.reassignment().is_some()),
+                .any(|fault| fault.effect.reassignment().is_some()),
             has_retention: self
                 .topics
                 .iter()
                 .any(|topic| topic.retention_within(longest_run).is_some()),
             has_mirror: !self.lag.mirrors.is_empty(),
             has_share_group: !self.lag.share_groups.is_empty(),
-            has_timestamps: self.topics.iter().any(|it| it.timestamps.is_some()),
+            has_timestamps: self.topics.iter().any(|topic| topic.timestamps.is_some()),
         }
     }
 
@@ -199,22 +218,28 @@ impl ClusterSpec {
     fn failover_time(&self) -> SimDuration {
         let settings = &self.replication;
         let count = self.partitions().count();
-        let mut each = settings.metadata_partition_time;
+        let mut time_per_partition = settings.metadata_partition_time;
         if let ControllerRules::ZooKeeper(rules) = self.profile.controller {
-            each += rules.election_time(settings.controller_partition_time, count);
+            time_per_partition += rules.election_time(settings.controller_partition_time, count);
         }
-        let replicas: usize = self.partitions().map(|it| it.replicas.len()).sum();
+        let replicas: usize = self
+            .partitions()
+            .map(|partition| partition.replicas.len())
+            .sum();
+
+        let replicas_per_broker = replicas.div_ceil(self.brokers.len().max(1)) as u64;
         let handovers = self
             .brokers
             .iter()
-            .map(|it| it.handover(settings).likely_max());
+            .map(|broker| broker.handover(settings).likely_max());
         let election = if self.quorum.voters.is_empty() {
             SimDuration::ZERO
         } else {
             settings.quorum_fetch_timeout + settings.quorum_election_timeout * 2
         };
+
         election
-            + each * replicas.div_ceil(self.brokers.len().max(1)) as u64
+            + time_per_partition * replicas_per_broker
             + settings.metadata_time
             + handovers.max().unwrap_or_default()
     }
@@ -234,11 +259,8 @@ impl ClusterSpec {
     /// # Panics
     /// If the partition does not exist.
     pub fn replicas_ever(&self, target: PartitionRef) -> Vec<i32> {
-        replicas_ever(
-            &self.topics[target.0].partitions[target.1],
-            &self.faults,
-            target,
-        )
+        let (topic, number) = target;
+        replicas_ever(&self.topics[topic].partitions[number], &self.faults, target)
     }
 
     /// The indices of a topic's partitions in the whole cluster.
@@ -257,24 +279,26 @@ impl ClusterSpec {
         only: Option<usize>,
     ) -> std::ops::Range<u32> {
         let all = self.partitions_of(topic);
-        only.map(|number| all.start + number as u32)
-            .map_or(all, |index| index..index + 1)
+        let Some(number) = only else {
+            return all;
+        };
+        let index = all.start + number as u32;
+        index..index + 1
     }
 
-    /// Like [`LagSpec::copied_by`], with indices across all topics.
+    /// Returns each source of the mirror task that owns a producer, with the stream of its copies.
+    /// Other producers have none.
     pub(crate) fn copied_by(
         &self,
         producer: u32,
     ) -> impl Iterator<Item = (PartitionIndex, Stream)> {
         self.lag.copied_by(producer).map(move |&(source, target)| {
             let partition = self.partition_index(target);
-            (
-                self.partition_index(source),
-                Stream {
-                    producer,
-                    partition,
-                },
-            )
+            let copies = Stream {
+                producer,
+                partition,
+            };
+            (self.partition_index(source), copies)
         })
     }
 
@@ -285,8 +309,9 @@ impl ClusterSpec {
 
     /// Returns each producer with each partition that it writes.
     pub(crate) fn streams(&self) -> impl Iterator<Item = Stream> {
+        // The producers of mirror tasks come last.
         let applications = 0..(self.producers.len() - self.lag.tasks()) as u32;
-        let own = |producer| {
+        let streams_of = |producer| {
             self.partitions_written_by(producer)
                 .map(PartitionIndex)
                 .map(move |partition| Stream {
@@ -295,8 +320,8 @@ impl ClusterSpec {
                 })
         };
         applications
-            .flat_map(own)
-            .chain(self.copies().map(|it| it.1))
+            .flat_map(streams_of)
+            .chain(self.copies().map(|(_, stream)| stream))
     }
 
     /// Returns the smallest range with all partitions that a producer writes.
@@ -305,9 +330,13 @@ impl ClusterSpec {
             self.copied_by(producer)
                 .map(|(_, target)| target.partition.0)
         };
-        if let Some((first, last)) = targets().min().zip(targets().max()) {
+        if let Some(first) = targets().min()
+            && let Some(last) = targets().max()
+        {
             return first..last + 1;
         }
+
+        // The producer belongs to no mirror, so it writes to a single topic.
         let producer = &self.producers[producer as usize];
         match producer.partitioner {
             Partitioner::Partition(number) => self.select_partitions(producer.topic, Some(number)),
@@ -323,13 +352,10 @@ impl ClusterSpec {
         PartitionIndex(self.partitions_of(topic).start + number as u32)
     }
 
+    /// Returns the index of the broker with this `broker.id`. Panics if there is none.
     pub(crate) fn broker_index(&self, id: i32) -> BrokerIndex {
-        BrokerIndex(
-            self.brokers
-                .iter()
-                .position(|broker| broker.id == id)
-                .expect("the specification was checked") as u16,
-        )
+        let index = self.brokers.iter().position(|broker| broker.id == id);
+        BrokerIndex(index.expect("the specification was checked") as u16)
     }
 }
 
@@ -386,30 +412,31 @@ pub struct BrokerSpec {
     pub fetch_records: Vec<u32>,
     /// The clock that it uses for LogAppendTime and to validate CreateTime.
     pub clock: ClockSpec,
-    /// From the start of its process until it registers and has loaded its logs.
+    /// The time from the start of the broker's process until it registers and has loaded its logs.
     pub startup_time: Distribution,
     /// The extra time to load the logs after an unclean shutdown.
     pub recovery_time: Distribution,
     /// How much longer it needs to resign or follow than to lead. `None` follows `metadata.time`.
     pub handover_time: Option<Distribution>,
-    /// In a controlled shutdown, from its last request to the end of its process.
+    /// The time from the last request of a controlled shutdown to the end of the process.
     pub shutdown_time: Distribution,
     /// When it sends its first heartbeat. `None` draws a time within the heartbeat interval.
     pub heartbeat_phase: Option<SimDuration>,
-    /// Its replicas that the rates of replication throttles apply to.
+    /// The broker's replicas that the rates of replication throttles apply to.
     pub throttled_replicas: Vec<ThrottledReplica>,
 }
 
 impl BrokerSpec {
     /// Returns the start-up times of a machine: uniform within 25 % of the typical one. That width is assumed.
     pub fn startup_around(typical: SimDuration) -> Distribution {
-        Distribution::around(typical, 25)
+        Distribution::around(typical, STARTUP_SPREAD_PERCENT)
     }
 
+    /// Returns [`Self::handover_time`], or its default under these settings.
     pub(crate) fn handover(&self, settings: &ReplicationSettings) -> Distribution {
         self.handover_time.unwrap_or(Distribution::LogNormal {
-            median: settings.metadata_time / 3,
-            sigma: 0.5,
+            median: settings.metadata_time / HANDOVER_DIVISOR,
+            sigma: HANDOVER_SIGMA,
         })
     }
 
@@ -443,20 +470,20 @@ pub struct ThrottledReplica {
     pub side: ThrottleSide,
     /// Index into [`ClusterSpec::topics`].
     pub topic: usize,
-    /// `None` for all partitions.
+    /// The number of the partition within the topic; `None` for all partitions.
     pub partition: Option<usize>,
 }
 
 /// One topic as it is when the run starts.
 #[derive(Clone, Debug, PartialEq)]
 pub struct TopicSpec {
-    /// Its name, which also decides the fetcher of each partition.
+    /// The topic's name, which also decides the fetcher of each partition.
     pub name: String,
-    /// Its partitions, from 0.
+    /// The partitions, in the order of their numbers.
     pub partitions: Vec<PartitionSpec>,
     /// How its leaders validate timestamps. With `None`, timestamps are not simulated.
     pub timestamps: Option<TimestampPolicy>,
-    /// Its records at time 0, and its retention.
+    /// The topic's records at time 0, and its retention.
     pub storage: StorageSpec,
 }
 
@@ -501,9 +528,9 @@ pub enum PartitionStart {
 pub struct EarlierTerms {
     /// The initial ISR, as slots. The leader has slot 0.
     pub isr: ReplicaSet,
-    /// The end of its log; the records have one byte each.
+    /// The end of the leader's log; the records have one byte each.
     pub log_end_offset: Offset,
-    /// Its high watermark; at most the log end offset of each ISR member.
+    /// The leader's high watermark; at most the log end offset of each ISR member.
     pub high_watermark: Offset,
     /// The followers, by slot. The leader's entry is ignored.
     pub followers: [EarlierFollower; REPLICAS_MAX],
@@ -512,7 +539,7 @@ pub struct EarlierTerms {
 /// The state of one follower when the leader is elected.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct EarlierFollower {
-    /// At most the leader's log end offset.
+    /// The end of the follower's log; at most the leader's log end offset.
     pub log_end_offset: Offset,
     /// How long before time 0 it was last caught up in an earlier term of this leader; whole
     /// milliseconds.
@@ -524,7 +551,7 @@ pub struct EarlierFollower {
 /// One producer, and the application that passes records to it.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ProducerSpec {
-    /// Its name, which also names its random streams.
+    /// The producer's name, which also names its random streams.
     pub name: String,
     /// Index into [`ClusterSpec::topics`].
     pub topic: usize,
@@ -543,9 +570,9 @@ pub struct ProducerSpec {
     pub record_bytes: u32,
     /// The client's settings, such as `acks` and `linger.ms`.
     pub settings: ProducerSettings,
-    /// Its rack and its network card.
+    /// The producer's rack and network card.
     pub host: ClientHost,
-    /// Matters only for topics with a timestamp policy.
+    /// How the producer writes timestamps. This matters only for topics with a timestamp policy.
     pub timestamps: ProducerTimestamps,
 }
 
@@ -589,7 +616,7 @@ impl ProducerSpec {
 /// One consumer, without a group.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ConsumerSpec {
-    /// Its name, by which links and faults refer to it.
+    /// The name by which links and faults refer to the consumer.
     pub name: String,
     /// Index into [`ClusterSpec::topics`].
     pub topic: usize,
@@ -601,14 +628,14 @@ pub struct ConsumerSpec {
     pub record_time: SimDuration,
     /// The client's settings.
     pub client: ClientProfile,
-    /// Its rack and its network card.
+    /// The consumer's rack and network card.
     pub host: ClientHost,
 }
 
 /// Chooses the partition for each arrival.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Partitioner {
-    /// Always this one.
+    /// Always chooses the partition with this number.
     Partition(usize),
     /// Round-robin. It starts at partition 0, or at a random one for a clone with random phases.
     RoundRobin,
@@ -623,7 +650,7 @@ pub enum Arrivals {
     Constant {
         /// The time of the first arrival.
         first: SimTime,
-        /// Time from one to the next; above 0.
+        /// The time between two arrivals; above 0.
         interval: SimDuration,
         /// Arrivals stop before this time.
         until: Option<SimTime>,
@@ -632,7 +659,7 @@ pub enum Arrivals {
     Poisson {
         /// The first arrival is one random gap after this time.
         start: SimTime,
-        /// Mean time from one to the next; above 0.
+        /// The mean time between two arrivals; above 0.
         mean: SimDuration,
         /// Arrivals stop before this time.
         until: Option<SimTime>,
@@ -641,7 +668,7 @@ pub enum Arrivals {
     Paused {
         /// The first arrival is one random gap after this time.
         start: SimTime,
-        /// Mean time from one to the next; above 0.
+        /// The mean time between two arrivals; above 0.
         mean: SimDuration,
         /// Mean time from the end of a pause to the next one; above 0.
         pause_every: SimDuration,
@@ -678,7 +705,7 @@ pub enum Arrivals {
     },
     /// At recorded times, in ascending order.
     Recorded {
-        /// Several may have the same time. Empty for the producer of a mirror.
+        /// The arrivals, of which several may have the same time. The producer of a mirror has none.
         arrivals: Vec<RecordedArrival>,
     },
 }
@@ -692,7 +719,9 @@ impl Arrivals {
             | Arrivals::Paused { start, .. }
             | Arrivals::Ramp { start, .. } => *start,
             Arrivals::OnOff { first, .. } => SimTime::ZERO + *first,
-            Arrivals::Recorded { arrivals } => arrivals.first().map_or(SimTime::ZERO, |it| it.at),
+            Arrivals::Recorded { arrivals } => {
+                arrivals.first().map_or(SimTime::ZERO, |arrival| arrival.at)
+            }
         }
     }
 
@@ -727,26 +756,26 @@ pub struct RecordedArrival {
 /// The links of the network. The first matching override applies, or else the default.
 #[derive(Clone, Debug, PartialEq)]
 pub struct LinksSpec {
-    /// From a follower's broker to a leader's, and back.
+    /// The default from a follower's broker to a leader's, and back.
     pub follower: LinkSpec,
-    /// From a producer or consumer to a broker, and back.
+    /// The default from a producer or consumer to a broker, and back.
     pub producer: LinkSpec,
-    /// They take precedence over `racks`.
+    /// The settings of single clients, which take precedence over `racks`.
     pub overrides: Vec<LinkOverride>,
-    /// The first that matches replaces the default between two racks.
+    /// The settings between racks. The first that matches replaces the default.
     pub racks: Vec<RackLink>,
 }
 
 /// Settings that replace the default for some links.
 #[derive(Clone, Debug, PartialEq)]
 pub struct LinkOverride {
-    /// Its name in the scenario.
+    /// The override's name in the scenario.
     pub name: String,
     /// The end that sends the requests.
     pub client: Node,
     /// The broker that receives the requests; `None` for any.
     pub broker: Option<i32>,
-    /// It replaces all settings of the default.
+    /// The settings that replace all those of the default.
     pub link: LinkSpec,
 }
 

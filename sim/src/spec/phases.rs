@@ -1,4 +1,7 @@
 //! When the periodic timers of a running cluster first fire.
+//!
+//! A timer's *phase* is the part of its period that has already passed at time 0. A timer with a period of
+//! 10 s and a phase of 3 s fires at 7 s, 17 s and so on.
 
 use super::ClusterSpec;
 use crate::engine::{SimDuration, SimTime, Streams};

@@ -1,4 +1,6 @@
 //! Where the voters of a KRaft controller quorum run.
+//!
+//! A *voter* is a node that can become the active controller, if a majority of the voters supports it.
 
 use super::Node;
 
@@ -6,7 +8,7 @@ use super::Node;
 /// fault of a broker or rack affects.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct QuorumSpec {
-    /// Empty with ZooKeeper.
+    /// The voters of the quorum. A cluster with ZooKeeper has none.
     pub voters: Vec<Voter>,
     /// The index of the voter that is active at time 0. With `None` the seed decides.
     pub first_active: Option<usize>,

@@ -5,13 +5,13 @@ use crate::engine::SimDuration;
 use crate::protocol::Offset;
 pub use crate::protocol::node::Retention;
 
-/// The default is an empty topic that keeps every record.
+/// The initial records and the size limits of a topic. The default is an empty topic that keeps every record.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct StorageSpec {
     /// The committed records at time 0, in all partitions together. Every replica has them. A topic
     /// with [`PartitionStart::ElectedAfter`](super::PartitionStart::ElectedAfter) must have none.
     pub records: u64,
-    /// The size of each of those records; at least 1 if there are any.
+    /// The size of each record at time 0, in bytes; at least 1 if there are any.
     pub record_bytes: u32,
     /// When old records are deleted; `None` for never.
     pub retention: Option<Retention>,
@@ -36,16 +36,24 @@ impl TopicSpec {
 
     /// Returns its retention, unless that cannot delete anything in a run of this length, settling included.
     pub fn retention_within(&self, duration: SimDuration) -> Option<Retention> {
-        self.storage.retention.filter(|it| {
-            it.bytes.is_some()
+        self.storage.retention.filter(|retention| {
+            // Simulated timestamps can be wrong, and so make a record look old at any time.
+            retention.bytes.is_some()
                 || self.timestamps.is_some()
-                || it.time - it.stored_age < duration.into()
+                || retention.time - retention.stored_age < duration.into()
         })
     }
 
     /// Returns the number of stored records in the partition with this number.
+    ///
+    /// The records are spread evenly, and the first partitions get the remainder: 8 records become 3, 3 and 2.
     pub fn stored_records(&self, partition: usize) -> Offset {
-        let (records, partitions) = (self.storage.records, self.partitions.len() as u64);
-        (records / partitions + u64::from((partition as u64) < records % partitions)) as Offset
+        let partitions = self.partitions.len() as u64;
+        let mut records = self.storage.records / partitions;
+        let remainder = self.storage.records % partitions;
+        if (partition as u64) < remainder {
+            records += 1;
+        }
+        records as Offset
     }
 }

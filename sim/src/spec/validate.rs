@@ -21,6 +21,15 @@ pub struct SpecError {
     pub accepted: String,
 }
 
+/// A setting under which a leader responds to a fetch immediately, even without records.
+struct InstantResponse {
+    setting: &'static str,
+    /// The effect of the setting's value, as a phrase that follows its name.
+    cause: &'static str,
+    /// The values that avoid this.
+    accepted: &'static str,
+}
+
 impl ClusterSpec {
     /// Checks that each fault is in range and has its targets, and that fetches take time.
     ///
@@ -28,102 +37,95 @@ impl ClusterSpec {
     /// If the simulator cannot run this specification.
     pub fn check(&self) -> Result<(), SpecError> {
         for fault in &self.faults {
-            let mut moved = fault
-                .effect
-                .reassignment()
-                .into_iter()
-                .flat_map(|it| it.targets.keys());
-            let (message, accepted) = if let Some(key) = zero_key(&fault.effect) {
-                (format!("has no `{key}`"), "a value that is not 0 or empty")
-            } else if !self.has_targets_of(fault) {
-                (
-                    "has a target that does not exist".to_owned(),
-                    "the cluster's brokers, partitions, mirrors and share groups",
-                )
-            } else if moved.any(|&it| self.replicas_ever(it).len() > REPLICAS_MAX) {
-                (
-                    format!(
-                        "gives a partition replicas on more than {REPLICAS_MAX} brokers in all"
-                    ),
-                    "reassignments to fewer different brokers",
-                )
-            } else {
-                continue;
-            };
-            return Err(SpecError {
-                key: format!("fault.{}", fault.name),
-                message,
-                accepted: accepted.to_owned(),
-            });
+            self.check_fault(fault)?;
         }
         self.check_fetches()
     }
 
+    fn check_fault(&self, fault: &FaultSpec) -> Result<(), SpecError> {
+        let error = |message: String, accepted: &str| SpecError {
+            key: format!("fault.{}", fault.name),
+            message,
+            accepted: accepted.to_owned(),
+        };
+
+        if let Some(key) = zero_key(&fault.effect) {
+            return Err(error(
+                format!("has no `{key}`"),
+                "a value that is not 0 or empty",
+            ));
+        }
+        if !self.has_targets_of(fault) {
+            return Err(error(
+                "has a target that does not exist".to_owned(),
+                "the cluster's brokers, partitions, mirrors and share groups",
+            ));
+        }
+
+        // This comes last, because `replicas_ever` panics on a partition that does not exist.
+        let has_too_many_replicas = |partition| self.replicas_ever(partition).len() > REPLICAS_MAX;
+        if let Some(moves) = fault.effect.reassignment()
+            && moves.targets.keys().copied().any(has_too_many_replicas)
+        {
+            return Err(error(
+                format!("gives a partition replicas on more than {REPLICAS_MAX} brokers in all"),
+                "reassignments to fewer different brokers",
+            ));
+        }
+        Ok(())
+    }
+
+    /// Whether the cluster has every broker, topic, partition, mirror and share group that a fault names.
     fn has_targets_of(&self, fault: &FaultSpec) -> bool {
-        let has_broker = |id: &i32| self.brokers.iter().any(|it| it.id == *id);
+        let has_broker = |id: &i32| self.brokers.iter().any(|broker| broker.id == *id);
+
         let mut has_partitions = true;
         fault.effect.visit_partitions(|(topic, number)| {
             has_partitions &= self
                 .topics
                 .get(topic)
-                .is_some_and(|it| number < it.partitions.len());
+                .is_some_and(|spec| number < spec.partitions.len());
         });
+
+        // A role, such as the leader of a partition, stands for a broker that only the run can find.
         let takes_roles = !matches!(fault.effect, Effect::Links(..));
-        let has_named = fault.effect.target().is_none_or(|target| match target {
+        let has_brokers = fault.effect.target().is_none_or(|target| match target {
             Target::One(BrokerRef::LeaderOf { .. }) => takes_roles,
             Target::One(BrokerRef::Subject) => takes_roles && fault.schedule.after.is_some(),
             _ => !target.ids().is_empty() && target.ids().iter().all(has_broker),
         });
+
         let has_others = match &fault.effect {
             Effect::Brokers(_, BrokerFault::LagTimeout(follower)) => has_broker(follower),
-            Effect::Admin(Command::Reassign(it)) => it.targets.values().flatten().all(has_broker),
+            Effect::Admin(Command::Reassign(moves)) => {
+                moves.targets.values().flatten().all(has_broker)
+            }
             Effect::Admin(Command::SetMinIsr(topic, _)) => *topic < self.topics.len(),
             Effect::Mirror(mirror, ..) => *mirror < self.lag.mirrors.len(),
             Effect::ShareWrites(group, ..) => *group < self.lag.share_groups.len(),
             _ => true,
         };
-        has_partitions && has_named && has_others
+
+        has_partitions && has_brokers && has_others
     }
 
     /// If neither the link nor the broker takes any time, empty fetches must wait. Otherwise
     /// they would repeat forever without advancing the clock.
     fn check_fetches(&self) -> Result<(), SpecError> {
-        let never_waits = |key| (key, "answers every fetch immediately", "1 or more");
-        let (key, cause, accepted) = if self.replication.replica_fetch_min_bytes == 0 {
-            never_waits("replica.fetch.min.bytes")
-        } else if self.replication.replica_fetch_wait_max.is_zero() {
-            never_waits("replica.fetch.wait.max.ms")
-        } else if (0..self.topics.len()).any(|it| self.blocks_followers(it)) {
-            (
-                "replica.fetch.max.bytes",
-                "is smaller than a record, which no follower then gets",
-                "at least the size of the largest record",
-            )
-        } else {
+        let Some(InstantResponse {
+            setting,
+            cause,
+            accepted,
+        }) = self.instant_response()
+        else {
             return Ok(());
         };
-        let has_no_latency = |link: &LinkSpec| {
-            link.request_latency.likely_max().is_zero()
-                && link.response_latency.likely_max().is_zero()
-        };
-        let follower_overrides = self
-            .links
-            .overrides
-            .iter()
-            .filter(|other| matches!(other.client, Node::Broker(_)));
-        let mut links = follower_overrides
-            .map(|other| &other.link)
-            .chain([&self.links.follower]);
-        if !links.any(has_no_latency)
-            || !self
-                .brokers
-                .iter()
-                .any(|broker| broker.service_time.likely_max().is_zero())
-        {
+        if !self.has_instant_follower_link() || !self.has_instant_broker() {
             return Ok(());
         }
+
         Err(SpecError {
-            key: format!("settings.{key}"),
+            key: format!("settings.{setting}"),
             message: format!(
                 "{cause}, and neither the followers' links nor the brokers take any time: fetches would repeat \
                  forever without time passing"
@@ -134,15 +136,64 @@ impl ClusterSpec {
         })
     }
 
+    /// Returns the first setting that keeps empty fetches from waiting, if any.
+    fn instant_response(&self) -> Option<InstantResponse> {
+        let never_waits = |setting| InstantResponse {
+            setting,
+            cause: "answers every fetch immediately",
+            accepted: "1 or more",
+        };
+
+        if self.replication.replica_fetch_min_bytes == 0 {
+            Some(never_waits("replica.fetch.min.bytes"))
+        } else if self.replication.replica_fetch_wait_max.is_zero() {
+            Some(never_waits("replica.fetch.wait.max.ms"))
+        } else if (0..self.topics.len()).any(|topic| self.blocks_followers(topic)) {
+            Some(InstantResponse {
+                setting: "replica.fetch.max.bytes",
+                cause: "is smaller than a record, which no follower then gets",
+                accepted: "at least the size of the largest record",
+            })
+        } else {
+            None
+        }
+    }
+
+    /// Whether the default link of followers, or an override of it, has no latency.
+    fn has_instant_follower_link(&self) -> bool {
+        let has_no_latency = |link: &LinkSpec| {
+            link.request_latency.likely_max().is_zero()
+                && link.response_latency.likely_max().is_zero()
+        };
+        let mut overrides = self.links.overrides.iter();
+        overrides
+            .any(|entry| matches!(entry.client, Node::Broker(_)) && has_no_latency(&entry.link))
+            || has_no_latency(&self.links.follower)
+    }
+
+    /// Whether any broker handles requests without taking time.
+    fn has_instant_broker(&self) -> bool {
+        self.brokers
+            .iter()
+            .any(|broker| broker.service_time.likely_max().is_zero())
+    }
+
     /// Whether followers can never fetch some records of the topic with this index. Up to Kafka
     /// 0.10.0 that is true of records larger than `replica.fetch.max.bytes`.
     pub fn blocks_followers(&self, topic: usize) -> bool {
-        let producers = self.producers.iter().filter(|it| it.topic == topic);
-        let stored = self.topics.get(topic).map(|it| it.storage);
-        let stored = stored.filter(|it| it.records > 0).map(|it| it.record_bytes);
-        let mut sizes = producers.map(|it| it.record_bytes).chain(stored);
-        self.profile.fetch_size_rule == FetchSizeRule::PartitionLimit
-            && sizes.any(|it| u64::from(it) > self.replication.replica_fetch_max_bytes)
+        if self.profile.fetch_size_rule != FetchSizeRule::PartitionLimit {
+            return false;
+        }
+
+        let is_too_large = |bytes: u32| u64::from(bytes) > self.replication.replica_fetch_max_bytes;
+        let gets_large_records = self
+            .producers
+            .iter()
+            .any(|producer| producer.topic == topic && is_too_large(producer.record_bytes));
+        let has_large_records = self.topics.get(topic).is_some_and(|spec| {
+            spec.storage.records > 0 && is_too_large(spec.storage.record_bytes)
+        });
+        gets_large_records || has_large_records
     }
 }
 
@@ -168,7 +219,9 @@ fn zero_key(effect: &Effect) -> Option<&'static str> {
         Links(LinkSet::Between { from, .. }, ..) if from.is_empty() => Some("from"),
         Brokers(_, Throttle(rates)) if rates.is_empty() => Some("rates"),
         Admin(Command::SetMinIsr(_, 0)) => Some("min.insync.replicas"),
-        Admin(Command::Reassign(it)) if it.concurrency == Some(0) && !it.targets.is_empty() => {
+        Admin(Command::Reassign(moves))
+            if moves.concurrency == Some(0) && !moves.targets.is_empty() =>
+        {
             Some("concurrency")
         }
         _ => None,

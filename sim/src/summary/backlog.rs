@@ -2,6 +2,10 @@
 //!
 //! A record is *overdue* once it has waited for longer than its reader normally needs. A reader is
 //! *behind* while its oldest record is overdue.
+//!
+//! The backlog is only sampled, so a record's wait counts from the first sample that has it. A *position* numbers
+//! the records in the order of their arrival. For example, the sample at 1 s ends at position 100. If the reader is
+//! still at position 80 at 5 s, its oldest record has waited for 4 s.
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -12,6 +16,7 @@ use crate::event::{LagParts, LagSample, TaskState};
 use crate::protocol::Offset;
 
 /// A record is overdue after this time, plus twice `Backlog::cycle`.
+/// A shorter time would detect a slow reader sooner, but could mistake records in flight for a backlog.
 const IN_FLIGHT_MIN: SimDuration = SimDuration::from_secs(2);
 
 /// The state of a reader in the latest sample.
@@ -34,6 +39,14 @@ impl Progress {
     }
 }
 
+/// The records that first appeared in one sample.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Arrival {
+    at: SimTime,
+    /// The position after the newest record.
+    end: Offset,
+}
+
 /// The true backlog of a reader, or of one of its partitions, as of the latest sample.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Backlog {
@@ -47,6 +60,7 @@ pub struct Backlog {
     processed: u64,
     /// The processed records, and those that a share partition archived at the delivery limit.
     finished: u64,
+    /// The state of a mirror's task.
     task: TaskState,
     /// The time that the reader needs for one poll and its records.
     cycle: SimDuration,
@@ -56,8 +70,8 @@ pub struct Backlog {
     moved_at: SimTime,
     /// The position of the oldest unprocessed record.
     oldest: Offset,
-    /// The samples whose records still wait, oldest first: each time, and the position after its newest record.
-    arrivals: VecDeque<(SimTime, Offset)>,
+    /// The samples whose records still wait, oldest first.
+    arrivals: VecDeque<Arrival>,
     growth: Growth,
 }
 
@@ -126,7 +140,8 @@ impl Backlog {
 
     /// Adds a sample. `positions` reaches from the oldest unprocessed record to the end of the newest.
     fn add(&mut self, at: SimTime, records: i64, finished: u64, positions: Range<Offset>) {
-        // The records that an offset reset puts back begin to wait now. That does not excuse a reader that was falling behind.
+        // The records that an offset reset puts back begin to wait now.
+        // That does not excuse a reader that was falling behind.
         if positions.start < self.oldest && !self.is_falling_behind() {
             self.arrivals.clear();
         }
@@ -134,23 +149,28 @@ impl Backlog {
 
         // Without new records the end stays, or falls if some are deleted. The others keep their time.
         let mut arrived_at = at;
-        while let Some((earlier, _)) = self.arrivals.pop_back_if(|(_, end)| *end >= positions.end) {
-            arrived_at = earlier;
+        while let Some(earlier) = self.arrivals.pop_back_if(|last| last.end >= positions.end) {
+            arrived_at = earlier.at;
         }
-        self.arrivals.push_back((arrived_at, positions.end));
+        self.arrivals.push_back(Arrival {
+            at: arrived_at,
+            end: positions.end,
+        });
 
-        let is_done = |&(_, end): &(SimTime, Offset)| records == 0 || end <= positions.start;
+        let is_done = |arrival: &Arrival| records == 0 || arrival.end <= positions.start;
         let done = self.arrivals.partition_point(is_done);
         self.arrivals.drain(..done);
 
         let oldest = self.arrivals.front();
-        let is_behind = oldest.is_some_and(|&(since, _)| self.is_overdue(at - since));
+        let is_behind = oldest.is_some_and(|arrival| self.is_overdue(at - arrival.at));
         self.update(at, records, finished, is_behind);
     }
 
+    /// Makes a sample the latest one, and records whether the reader has moved since the previous one.
     fn update(&mut self, at: SimTime, records: i64, finished: u64, is_behind: bool) {
         if records > 0 || finished > self.finished {
-            self.busy = Some((self.busy.map_or(self.at, |(from, _)| from), at));
+            let busy_since = self.busy.map_or(self.at, |(from, _)| from);
+            self.busy = Some((busy_since, at));
         }
         if self.records == 0 || finished > self.finished {
             self.moved_at = at;
@@ -171,9 +191,11 @@ impl Backlog {
         self.growth.is_longest() && self.growth.change_per_s() >= 0.0
     }
 
-    /// Returns the change of the backlog in records per second, over the second half of the time since the reader last kept up.
+    /// Returns the change of the backlog in records per second, over the second half of the time since the reader
+    /// last kept up.
     ///
-    /// A rise counts only if this is the longest time that the reader has been behind. So a burst like one that it has cleared gives 0.
+    /// A rise counts only if this is the longest time that the reader has been behind. So a burst like one that it
+    /// has cleared gives 0.
     pub fn growth_per_s(&self) -> f64 {
         let change = self.growth.change_per_s();
         if self.growth.is_longest() {

@@ -1,4 +1,7 @@
 //! The resources and throttles that limited a run.
+//!
+//! A *resource* is a network card, a link between racks, a disk or a socket buffer. It is *full* while its whole
+//! throughput is in use.
 
 use std::cmp::Reverse;
 
@@ -60,6 +63,7 @@ impl RunSummary {
                 setting,
             }
         });
+
         let throttles = self.throttled.iter().map(|usage| Bottleneck {
             name: format!("the {} throttle of broker {}", usage.side, usage.broker),
             kind: LimitKind::Throttle,
@@ -67,6 +71,7 @@ impl RunSummary {
             setting: Some(format!("{}.replication.throttled.rate", usage.side)),
         });
         let throttles = throttles.filter(|throttle| throttle.time >= TIME_MIN);
+
         let mut all: Vec<_> = resources.chain(throttles).collect();
         all.sort_by_key(|bottleneck| Reverse(bottleneck.time));
         all
@@ -75,9 +80,10 @@ impl RunSummary {
     pub(crate) fn resources_of(&self, kind: LimitKind) -> impl Iterator<Item = &ResourceUsage> {
         self.resources
             .iter()
-            .filter(move |it| LimitKind::of(&it.resource) == kind)
+            .filter(move |usage| LimitKind::of(&usage.resource) == kind)
     }
 
+    /// Returns the resources that were full for long enough to be bottlenecks.
     pub(crate) fn full_resources(&self) -> impl Iterator<Item = &ResourceUsage> {
         self.resources
             .iter()

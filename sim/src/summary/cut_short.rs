@@ -1,4 +1,8 @@
 //! Why the load of a run ended before its result was known.
+//!
+//! The *load* is the time in which applications send records. Afterwards the run *settles*: it goes on without new
+//! records. If the cluster still changes then, a longer load might have given another result, so the run was
+//! *cut short*.
 
 use crate::engine::SimTime;
 use crate::event::PartitionIndex;
@@ -37,7 +41,7 @@ pub enum CutShort {
 }
 
 impl CutShort {
-    /// Returns its partition, if it is about one.
+    /// Returns the affected partition; `None` if the reason is not about one.
     pub fn partition(&self) -> Option<PartitionIndex> {
         match *self {
             CutShort::LeaderChanged(partition, _)

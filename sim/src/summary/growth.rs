@@ -1,4 +1,7 @@
 //! Measures how a backlog has changed while its reader was behind.
+//!
+//! Only the second half of that time counts. For example, a reader last kept up at 10 s. Its backlog is 500 records
+//! at 20 s, and 300 at 30 s. The change is then −20 records per second, although the backlog rose at first.
 
 use std::collections::VecDeque;
 
@@ -13,7 +16,8 @@ pub(crate) struct Growth {
     longest: SimDuration,
     /// When the latest period ended.
     pub caught_up_at: Option<SimTime>,
-    /// The time and the records of each sample since the middle of the open period. A run has a bounded number of samples.
+    /// The time and the records of each sample since the middle of the open period.
+    /// A run has a bounded number of samples.
     second_half: VecDeque<(SimTime, i64)>,
 }
 
@@ -29,8 +33,12 @@ impl Growth {
         }
 
         self.second_half.push_back((at, records));
+
+        // The last sample at or before the middle stays, as the start of the second half.
         let middle = self.middle();
-        while self.second_half.get(1).is_some_and(|next| next.0 <= middle) {
+        while let Some(&(next_at, _)) = self.second_half.get(1)
+            && next_at <= middle
+        {
             self.second_half.pop_front();
         }
     }

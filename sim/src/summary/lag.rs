@@ -1,4 +1,8 @@
 //! Statistics of the lags of mirrors and share groups.
+//!
+//! A *reader* is a mirror or a share group. Its *backlog* is the true number of records that it has yet to process.
+//! Its *lag* is the number that a [`Formula`] reports, which can be wrong or unknown. A run keeps both, to show how far
+//! each formula is from the truth.
 
 use std::collections::BTreeMap;
 
@@ -27,9 +31,9 @@ pub struct LagCounts {
     pub below_max: i64,
     /// The largest amount by which a report was too high, or 0.
     pub above_max: i64,
-    /// Those of all partitions.
+    /// The rises of the lag without new records, over all partitions.
     pub rises: QuietRises,
-    /// The worst of all partitions.
+    /// The lag that was reported after a backlog was gone, in the worst partition.
     pub drained: Drained,
 }
 
@@ -40,7 +44,7 @@ pub struct LagSummary {
     pub readers: BTreeMap<String, ReaderSummary>,
     /// The counters of all share groups together.
     pub groups: ShareCounts,
-    /// By partition index: the records that no mirror reads, although one reads their topic.
+    /// The number of records in each partition that no mirror reads, although one reads its topic.
     pub unread: BTreeMap<PartitionIndex, i64>,
     /// The first violation of each guarantee by each formula of the user, also while the run settles.
     pub own_violations: Vec<FormulaViolation>,
@@ -49,15 +53,15 @@ pub struct LagSummary {
 /// A report in which a formula of the user broke a guarantee, and did worse than the recommended one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FormulaViolation {
-    /// Always a [`Formula::Own`].
+    /// The user's formula; always a [`Formula::Own`].
     pub formula: Formula,
     /// One of the guarantees about lag.
     pub property: Property,
     /// When the lag was computed.
     pub at: SimTime,
-    /// In records; `None` if it was unknown.
+    /// The reported lag in records; `None` if it was unknown.
     pub lag: Option<i64>,
-    /// The values from which it was computed.
+    /// The values from which the lag was computed.
     pub inputs: LagInputs,
     /// The backlog below its end offset, in records.
     pub backlog: i64,
@@ -66,11 +70,11 @@ pub struct FormulaViolation {
 /// The backlog and the reported lags of one mirror or share group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReaderSummary {
-    /// It decides which formulas apply.
+    /// The kind of reader, which decides the formulas that apply.
     pub kind: ReaderKind,
     /// The true backlog of all its partitions, whatever the formulas report.
     pub backlog: Backlog,
-    /// In ascending order.
+    /// The reader's partitions, in ascending order.
     pub partitions: Vec<PartitionLag>,
     /// The built-in formulas, and then those of the user.
     pub formulas: Vec<(Formula, LagCounts)>,
@@ -79,7 +83,7 @@ pub struct ReaderSummary {
 /// One partition of a mirror or share group.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct PartitionLag {
-    /// For a mirror, the source partition.
+    /// The partition that is read. For a mirror, this is the source partition.
     pub index: PartitionIndex,
     /// The true backlog.
     pub backlog: Backlog,
@@ -112,15 +116,19 @@ impl LagSummary {
                     .or_insert(ReaderSummary::new(kind))
             }
         };
+
         let formulas = &mut reader.formulas;
-        let index = formulas
+        let known = formulas
             .iter()
-            .take_while(|it| it.0 != *total.formula)
-            .count();
-        if index == formulas.len() {
+            .position(|(formula, _)| *formula == *total.formula);
+        let index = known.unwrap_or(formulas.len());
+        if known.is_none() {
             formulas.push((total.formula.clone(), LagCounts::default()));
         }
-        formulas[index].1.record(samples, &total);
+        let (_, counts) = &mut formulas[index];
+        counts.record(samples, &total);
+
+        // Every formula has samples at this time, but the backlog must be added only once.
         if total.formula.is_recommended() {
             reader.record(at, samples, cycle);
         }
@@ -128,7 +136,7 @@ impl LagSummary {
 
     /// Returns the counts of a formula, such as `proposed-14112`, over all readers.
     pub fn formula(&self, name: &str) -> LagCounts {
-        self.sum(|it| it.name() == name)
+        self.sum(|formula| formula.name() == name)
     }
 
     /// Returns the counts of all formulas of the user, over all readers.
@@ -139,17 +147,20 @@ impl LagSummary {
     fn sum(&self, includes: impl Fn(&Formula) -> bool) -> LagCounts {
         let mut sum = LagCounts::default();
         let all = self.readers.values().flat_map(|reader| &reader.formulas);
-        all.filter(|it| includes(&it.0))
-            .for_each(|it| sum.add(&it.1));
+        for (formula, counts) in all {
+            if includes(formula) {
+                sum.add(counts);
+            }
+        }
         sum
     }
 
     pub(crate) fn mirrors(&self) -> impl Iterator<Item = &ReaderSummary> {
-        self.readers.values().filter(|it| it.is_mirror())
+        self.readers.values().filter(|reader| reader.is_mirror())
     }
 
     pub(crate) fn share_groups(&self) -> impl Iterator<Item = &ReaderSummary> {
-        self.readers.values().filter(|it| !it.is_mirror())
+        self.readers.values().filter(|reader| !reader.is_mirror())
     }
 }
 
@@ -165,41 +176,52 @@ impl ReaderSummary {
 
     /// Returns the counts of the [recommended](Formula::recommended) formula.
     pub fn recommended(&self) -> LagCounts {
-        let found = self.formulas.iter().find(|it| it.0.is_recommended());
-        found.map(|it| it.1).unwrap_or_default()
+        let found = self
+            .formulas
+            .iter()
+            .find(|(formula, _)| formula.is_recommended());
+        found.map(|&(_, counts)| counts).unwrap_or_default()
     }
 
+    /// Adds the recommended formula's samples, one for each partition.
     fn record(&mut self, at: SimTime, samples: &[LagSample<'_>], cycle: SimDuration) {
         self.partitions.resize_with(samples.len(), Default::default);
-        for (it, sample) in self.partitions.iter_mut().zip(samples) {
-            it.index = sample.partition.unwrap_or_default();
-            it.reported = sample.reported;
-            it.backlog.record(at, sample, cycle);
+        for (partition, sample) in self.partitions.iter_mut().zip(samples) {
+            partition.index = sample.partition.unwrap_or_default();
+            partition.reported = sample.reported;
+            partition.backlog.record(at, sample, cycle);
+
             match sample.parts {
-                LagParts::Mirror { task } => it.task = task.0,
+                LagParts::Mirror { task: (number, _) } => partition.task = number,
                 LagParts::Share {
                     described,
                     unprocessed,
                     has_deleted,
                     ..
                 } => {
-                    it.described = described;
-                    it.unprocessed = unprocessed;
-                    it.has_deleted = has_deleted;
+                    partition.described = described;
+                    partition.unprocessed = unprocessed;
+                    partition.has_deleted = has_deleted;
                 }
                 LagParts::Sum => {}
             }
         }
-        self.backlog
-            .record_sum(at, self.partitions.iter().map(|it| &it.backlog));
+
+        self.backlog.record_sum(
+            at,
+            self.partitions.iter().map(|partition| &partition.backlog),
+        );
     }
 
     /// Returns the records that a share group has passed and never processed.
     pub fn unprocessed(&self) -> i64 {
-        self.partitions.iter().map(|it| it.unprocessed).sum()
+        self.partitions
+            .iter()
+            .map(|partition| partition.unprocessed)
+            .sum()
     }
 
-    /// False for a share group.
+    /// Whether the reader is a mirror, and not a share group.
     pub fn is_mirror(&self) -> bool {
         self.kind == ReaderKind::Mirror
     }
@@ -208,11 +230,11 @@ impl ReaderSummary {
 /// Counters of share groups.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub struct ShareCounts {
-    /// Records that its members have accepted or rejected.
+    /// Records that members have accepted or rejected.
     pub acknowledged: u64,
     /// Records whose acknowledgement the leader refused, because the member had lost a lock.
     pub refused: u64,
-    /// Writes to the share coordinator that its leaders sent.
+    /// Writes that leaders sent to the share coordinator.
     pub writes: u64,
     /// Writes that were lost, or whose response was lost, because of a fault.
     pub writes_failed: u64,
@@ -231,23 +253,30 @@ impl ShareCounts {
 }
 
 impl LagCounts {
-    /// Returns `None` unless two consecutive reports had the same end offset.
+    /// Returns the rises without new records; `None` unless two consecutive reports had the same end offset.
     pub(crate) fn tested_rises(self) -> Option<QuietRises> {
         (self.rises.compared > 0).then_some(self.rises)
     }
 
     fn record(&mut self, samples: &[LagSample<'_>], total: &LagSample<'_>) {
-        self.unknown += samples.iter().filter(|it| it.reported.is_none()).count() as u64;
+        self.unknown += samples
+            .iter()
+            .filter(|sample| sample.reported.is_none())
+            .count() as u64;
         self.drained = total.drained;
         self.last = total.reported;
         self.rises = total.rises;
         self.is_partial = samples
             .iter()
-            .any(|it| it.reported.is_none() && it.backlog > 0);
+            .any(|sample| sample.reported.is_none() && sample.backlog > 0);
     }
 
+    /// Adds the counts of another reader or formula. Unknown lags are left out.
     fn add(&mut self, other: &LagCounts) {
-        self.last = (self.last.into_iter().chain(other.last)).reduce(i64::saturating_add);
+        self.last = match (self.last, other.last) {
+            (Some(lag), Some(other_lag)) => Some(lag.saturating_add(other_lag)),
+            (lag, other_lag) => lag.or(other_lag),
+        };
         self.rises = self.rises.plus(other.rises);
         self.drained = self.drained.worse(other.drained);
         self.is_partial |= other.is_partial;

@@ -2,6 +2,9 @@
 //!
 //! [`RunSummary`] holds the monitor's statistics and the history checker's findings. [`METRICS`] lists
 //! the named values that expectations and reports read from it.
+//!
+//! A run has two phases. During the *load*, applications send records. Then the run *settles*: it goes on, so that
+//! waiting records can get an outcome. The totals are kept for the end of both; see [`ReadAt`].
 
 mod backlog;
 mod bottleneck;
@@ -51,10 +54,10 @@ pub struct RunSummary {
     pub end_of_load: Option<Box<RunSummary>>,
     /// The outcomes of records, the waits of clients and the violated properties.
     pub history: Findings,
-    /// By partition; empty unless
+    /// The properties that each partition violated over time; empty unless
     /// [`checks_properties`](crate::spec::ClusterSpec::checks_properties) is set.
     pub properties: Vec<PropertyHistory>,
-    /// In the order of [`invariants`](crate::spec::ClusterSpec::invariants).
+    /// The results of the user's [`invariants`](crate::spec::ClusterSpec::invariants), in their order.
     pub invariants: Vec<InvariantResult>,
     /// The operations that began, in the order of their faults.
     pub operations: Vec<OperationSummary>,
@@ -66,6 +69,7 @@ pub struct RunSummary {
     pub duration_ns: u64,
     /// Events handled.
     pub events: u64,
+
     /// Replicas removed from an ISR (one check that removes two counts two).
     pub isr_shrinks: u64,
     /// ISR changes by which leaders removed replicas.
@@ -85,17 +89,21 @@ pub struct RunSummary {
     pub first_shrink: Option<SimTime>,
     /// When a replica last left or joined.
     pub last_isr_change: Option<SimTime>,
+
     /// Times the high watermark stayed below the log end offset for more than a second without
     /// advancing.
     pub hw_stalls: u64,
-    /// Nanoseconds in such stalls, from the high watermark's last movement on.
+    /// Nanoseconds in the stalls of `hw_stalls`, from the high watermark's last movement on.
     pub hw_stalled_ns: u64,
-    /// The longest time without such an advance, even if it is too short for a stall, nanoseconds.
+    /// The longest time in which a high watermark stood still below the log end offset, in nanoseconds.
+    /// It can be too short for a stall.
     pub hw_pause_max_ns: u64,
     /// The most records of a leader's log that a follower lacked.
     pub lag_messages_max: i64,
-    /// Whether the replicas outside their ISRs were falling further behind. Their lag is measured like the growth of a [`Backlog`].
+    /// Whether the replicas outside their ISRs were falling further behind.
+    /// Their lag is measured like the growth of a [`Backlog`].
     pub is_follower_lag_growing: bool,
+
     /// Requests that producers created.
     pub requests: u64,
     /// Successful requests. With acks=0 these are all sent requests.
@@ -114,10 +122,12 @@ pub struct RunSummary {
     pub bytes_appended: u64,
     /// Records in successful requests.
     pub records_acked: u64,
+
     /// Fetches handled by leaders.
     pub fetches: u64,
     /// Fetches that had to wait for data.
     pub fetches_delayed: u64,
+
     /// Times the controller gave a partition another leader, or none.
     pub leader_changes: u64,
     /// The longest controlled shutdown, including an unfinished one, nanoseconds.
@@ -132,6 +142,7 @@ pub struct RunSummary {
     pub records_truncated: u64,
     /// Truncated records that were below the replica's high watermark.
     pub records_truncated_below_hw: u64,
+
     /// The most bytes that one broker copied from leaders within one second of the clock.
     pub replicated_bytes_per_s_max: u64,
     /// The cards, disks and links between racks that can have a limit, and the socket buffers that
@@ -142,12 +153,14 @@ pub struct RunSummary {
     /// The first 100,000 ends of waits in producers, each with its partition and its time in nanoseconds.
     /// Repetitions within a second are omitted.
     pub wait_ends: std::collections::BTreeSet<(PartitionIndex, u64, WaitEnd)>,
-    /// The sum over all topics.
+
+    /// The timestamp statistics of all topics together.
     pub timestamps: TimestampStats,
-    /// By topic, in the order of the specification. Topics at the end can be missing.
+    /// The timestamp statistics of each topic, in the order of the specification. Topics at the end can be missing.
     pub topic_timestamps: Vec<TimestampStats>,
-    /// The same by producer.
+    /// The timestamp statistics of each producer. Producers at the end can be missing.
     pub producer_timestamps: Vec<TimestampStats>,
+
     /// The lags and waits of consumers.
     pub consumers: ConsumerStats,
     /// The first 1,000 periods above [`ConsumerStats::LONG_GAP`] in which a consumer got no records of a partition.
@@ -167,7 +180,7 @@ pub struct CatchUp {
     pub bytes: u64,
     /// The largest backlog of all readings.
     pub bytes_max: u64,
-    /// By partition: whether it ever lacked a replica in its ISR, or was reassigned.
+    /// For each partition, whether it ever lacked a replica in its ISR, or was reassigned.
     pub was_out_of_sync: Vec<bool>,
 }
 
@@ -219,15 +232,15 @@ pub struct TimestampStats {
     pub records_overwritten: u64,
     /// Records in rejected batches, including the valid ones.
     pub records_rejected: u64,
-    /// Those of them whose own timestamp was valid.
+    /// Records in rejected batches whose own timestamp was valid.
     pub records_rejected_valid: u64,
     /// Batches that were stored compressed. Each has a wrapper or header with a timestamp of its own.
     pub wrappers: u64,
-    /// Those of them whose timestamp is −1.
+    /// Compressed batches whose own timestamp is −1.
     pub wrappers_without_time: u64,
     /// Records that retention deleted sooner than with correct clocks and units; 0 for a producer.
     pub deleted_early: u64,
-    /// Records that it kept for longer.
+    /// Records that retention kept for longer than with correct clocks and units.
     pub kept_late: u64,
     /// Retention checks of a leader's log that had records.
     pub retention_checks: u64,
@@ -235,7 +248,7 @@ pub struct TimestampStats {
     pub records_due: u64,
     /// Records with an earlier timestamp than a record before them in the log.
     pub records_back: u64,
-    /// The largest such step back.
+    /// The largest step back of a record in `records_back`.
     pub back_max_ms: TimeMs,
     /// Batches whose LogAppendTime is below that of the batch before, both under one leader.
     pub append_time_back_in_epoch: u64,
@@ -248,7 +261,7 @@ pub struct TimestampStats {
     pub behind_max_ms: TimeMs,
     /// The largest amount by which a sent timestamp, accepted or not, was ahead of the leader's clock.
     pub sent_ahead_max_ms: TimeMs,
-    /// The largest amount by which one was behind that clock.
+    /// The largest amount by which a sent timestamp was behind the leader's clock.
     pub sent_behind_max_ms: TimeMs,
 }
 
@@ -256,10 +269,10 @@ impl TimestampStats {
     /// Returns the statistics of records that reach a leader whose clock reads `clock`.
     pub(crate) fn of_sent(records: &[SentRecord], clock: TimeMs) -> Self {
         let mut stats = TimestampStats::default();
-        for record in records
-            .iter()
-            .filter(|record| record.timestamp != NO_TIMESTAMP)
-        {
+        for record in records {
+            if record.timestamp == NO_TIMESTAMP {
+                continue;
+            }
             let ahead = record.timestamp.saturating_sub(clock);
             stats.sent_ahead_max_ms = stats.sent_ahead_max_ms.max(ahead);
             stats.sent_behind_max_ms = stats.sent_behind_max_ms.max(ahead.saturating_neg());
@@ -289,8 +302,6 @@ impl TimestampStats {
         self.retention_checks += other.retention_checks;
         self.records_due += other.records_due;
         self.records_overwritten += other.records_overwritten;
-        self.sent_ahead_max_ms = self.sent_ahead_max_ms.max(other.sent_ahead_max_ms);
-        self.sent_behind_max_ms = self.sent_behind_max_ms.max(other.sent_behind_max_ms);
         self.batches_accepted += other.batches_accepted;
         self.batches_rejected += other.batches_rejected;
         self.records_rejected += other.records_rejected;
@@ -298,16 +309,19 @@ impl TimestampStats {
         self.wrappers += other.wrappers;
         self.wrappers_without_time += other.wrappers_without_time;
         self.records_back += other.records_back;
-        self.back_max_ms = self.back_max_ms.max(other.back_max_ms);
         self.append_time_back_in_epoch += other.append_time_back_in_epoch;
         self.append_time_back_across_epochs += other.append_time_back_across_epochs;
+
+        self.sent_ahead_max_ms = self.sent_ahead_max_ms.max(other.sent_ahead_max_ms);
+        self.sent_behind_max_ms = self.sent_behind_max_ms.max(other.sent_behind_max_ms);
+        self.back_max_ms = self.back_max_ms.max(other.back_max_ms);
         self.ahead_max_ms = self.ahead_max_ms.max(other.ahead_max_ms);
         self.behind_max_ms = self.behind_max_ms.max(other.behind_max_ms);
     }
 }
 
 impl RunSummary {
-    /// Returns the totals at that time.
+    /// Returns the totals at the end of the load, or those after the run has settled.
     pub fn at(&self, time: ReadAt) -> &RunSummary {
         match (time, &self.end_of_load) {
             (ReadAt::EndOfLoad, Some(totals)) => totals,
@@ -315,22 +329,24 @@ impl RunSummary {
         }
     }
 
+    /// Adds `stats` to the totals of the run, of a topic, and of a producer if one is given.
     pub(crate) fn add_timestamps(
         &mut self,
         topic: usize,
         producer: Option<u32>,
         stats: &TimestampStats,
     ) {
-        let of_producer = producer.map(|it| (&mut self.producer_timestamps, it as usize));
-        for (all, index) in of_producer
-            .into_iter()
-            .chain([(&mut self.topic_timestamps, topic)])
-        {
-            if all.len() <= index {
-                all.resize(index + 1, TimestampStats::default());
+        let add_to = |totals: &mut Vec<TimestampStats>, index: usize| {
+            if totals.len() <= index {
+                totals.resize(index + 1, TimestampStats::default());
             }
-            all[index].add(stats);
+            totals[index].add(stats);
+        };
+
+        if let Some(producer) = producer {
+            add_to(&mut self.producer_timestamps, producer as usize);
         }
+        add_to(&mut self.topic_timestamps, topic);
         self.timestamps.add(stats);
     }
 
@@ -338,10 +354,14 @@ impl RunSummary {
     pub(crate) fn add_wait_end(&mut self, partition: PartitionIndex, end: WaitEnd, now: SimTime) {
         /// Bounds the memory of [`RunSummary::wait_ends`].
         const WAIT_ENDS_MAX: usize = 100_000;
+        /// An equal entry within this time is a repetition. Omitting those keeps a burst from filling the set.
+        const REPETITION_NS: u64 = 1_000_000_000;
+
         let entry = |at_ns| (partition, at_ns, end);
-        let since_ns = now.as_nanos().saturating_sub(1_000_000_000);
+        let since_ns = now.as_nanos().saturating_sub(REPETITION_NS);
         let mut recent = self.wait_ends.range(entry(since_ns)..entry(u64::MAX));
-        if !recent.any(|it| it.2 == end) && self.wait_ends.len() < WAIT_ENDS_MAX {
+        let is_repetition = recent.any(|&(_, _, earlier)| earlier == end);
+        if !is_repetition && self.wait_ends.len() < WAIT_ENDS_MAX {
             self.wait_ends.insert(entry(now.as_nanos()));
         }
     }
@@ -381,5 +401,6 @@ pub struct ConsumerStats {
 impl ConsumerStats {
     /// Reports mention a consumer that gets no records for longer than this.
     pub const LONG_GAP: SimDuration = SimDuration::from_secs(2);
+    /// Bounds the memory of [`RunSummary::consumer_gaps`].
     pub(crate) const LISTED_GAPS_MAX: usize = 1_000;
 }

@@ -1,17 +1,17 @@
-//! The progress of operations.
+//! The progress of operations. An *operation* is a fault with several steps, such as a rolling restart.
 
 use crate::engine::{SimDuration, SimTime};
 
 /// How far an [operation](crate::spec::Effect::is_operation) got.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OperationSummary {
-    /// The name of its fault.
+    /// The name of the operation's fault in the scenario.
     pub name: String,
     /// What one step handles: `broker` or `partition`.
     pub unit: &'static str,
     /// The number of brokers to restart, or of partitions to move.
     pub steps: usize,
-    /// At most `steps`. A cancelled move does not count.
+    /// The number of completed steps; at most `steps`. A cancelled move does not count.
     pub steps_completed: usize,
     /// The partitions that a reassignment left out, because they had a replica on the added broker.
     pub skipped: usize,
@@ -21,7 +21,7 @@ pub struct OperationSummary {
 }
 
 impl OperationSummary {
-    /// Returns how long it took; `None` if it did not finish.
+    /// Returns how long the operation took; `None` if it did not finish.
     pub fn duration(&self) -> Option<SimDuration> {
         Some(self.finished? - self.started)
     }

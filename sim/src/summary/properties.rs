@@ -1,4 +1,7 @@
 //! Evaluates the properties of [`PartitionView`] at each sampling time, for expectations with `at`.
+//!
+//! The history checker judges a whole run. This file instead stores which properties a partition violated at a given
+//! time. A *term* is the records that one leader appended in one epoch.
 
 use crate::engine::SimTime;
 use crate::properties::Property;
@@ -26,34 +29,43 @@ impl PropertyHistory {
     pub fn violated_at(&self, at: SimTime) -> &[&'static str] {
         self.changes
             .iter()
-            .rfind(|change| change.0 <= at)
-            .map_or(&[], |change| &change.1)
+            .rfind(|(changed_at, _)| *changed_at <= at)
+            .map_or(&[], |(_, violated)| violated)
+    }
+
+    /// Remembers the last record of each term that consumers can read now, or could read earlier.
+    fn update_committed(&mut self, view: &PartitionView<'_>) {
+        for (log, end) in view.readable() {
+            for run in view.history.runs(log, end) {
+                let last_offset = run.end - 1;
+                let known = self
+                    .committed
+                    .iter_mut()
+                    .find(|(term, _)| *term == run.term);
+                match known {
+                    Some((_, offset)) => *offset = last_offset.max(*offset),
+                    None => self.committed.push((run.term, last_offset)),
+                }
+            }
+        }
     }
 
     /// Evaluates every property at a sampling time.
     pub(crate) fn record(&mut self, at: SimTime, view: &PartitionView<'_>) {
-        for run in view
-            .readable()
-            .flat_map(|(log, end)| view.history.runs(log, end))
-        {
-            match self
-                .committed
-                .iter_mut()
-                .find(|(term, _)| *term == run.term)
-            {
-                Some((_, last)) => *last = (run.end - 1).max(*last),
-                None => self.committed.push((run.term, run.end - 1)),
-            }
+        self.update_committed(view);
+
+        let mut violated = Vec::new();
+        if self.committed.iter().any(|&record| view.is_lost(record)) {
+            violated.push(Property::ReadIsKept.name());
         }
-        let are_violated = [
-            self.committed.iter().any(|&it| view.is_lost(it)),
-            self.committed
-                .iter()
-                .any(|&it| view.incomplete_candidate(it).is_some()),
-            view.logs_diverge(),
-        ];
-        let names = Self::NAMES.into_iter().zip(are_violated);
-        let violated = Vec::from_iter(names.filter_map(|(name, is)| is.then_some(name)));
+        let candidate_lacks = |&record: &RecordId| view.incomplete_candidate(record).is_some();
+        if self.committed.iter().any(candidate_lacks) {
+            violated.push(Property::CandidatesComplete.name());
+        }
+        if view.logs_diverge() {
+            violated.push(Property::LogsAgree.name());
+        }
+
         if violated != self.violated_at(at) {
             self.changes.push((at, violated));
         }

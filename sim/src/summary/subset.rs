@@ -1,4 +1,7 @@
 //! The results of some producers, or of one topic.
+//!
+//! [`RunSummary::select`] builds a smaller summary of their records, from which metrics are read as usual.
+//! It also fills in what the metrics' *premises* need: the conditions without which a metric tests nothing.
 
 use std::ops::Range;
 
@@ -16,7 +19,7 @@ pub enum Subset {
     ///
     /// Its producers must write to no other topic. Only those of a mirror can.
     Topic {
-        /// Its index in the specification.
+        /// The topic's index in the specification.
         index: usize,
         /// The cluster-wide indices of its partitions.
         partitions: Range<u32>,
@@ -44,10 +47,10 @@ impl Subset {
     /// Whether the metric can be read from the result of [`RunSummary::select`].
     pub fn has(&self, metric: &Metric) -> bool {
         let is_topic = matches!(self, Subset::Topic { .. });
-        Self::METRICS.contains(&metric.id) || is_topic && metric.needs == Component::Timestamps
+        Self::METRICS.contains(&metric.id) || (is_topic && metric.needs == Component::Timestamps)
     }
 
-    /// Whether its records can be in this partition.
+    /// Whether the subset can have records in this partition.
     pub fn covers(&self, partition: PartitionIndex, findings: &Findings) -> bool {
         if let Subset::Topic { partitions, .. } = self {
             return partitions.contains(&partition.0);
@@ -58,6 +61,7 @@ impl Subset {
             .any(|producer| producer.partitions.contains(&partition.0))
     }
 
+    /// Returns the findings of the producers that write the subset's records.
     fn producers<'a>(&self, findings: &'a Findings) -> Vec<&'a ProducerFindings> {
         let all = findings.producers.iter();
         match self {
@@ -103,11 +107,12 @@ impl RunSummary {
                 .stored
                 .range(PartitionIndex(partitions.start)..PartitionIndex(partitions.end));
             let losses = self.history.losses.iter();
-            let own_losses = losses.filter(|loss| partitions.contains(&loss.partition.0));
+            let topic_losses = losses.filter(|loss| partitions.contains(&loss.partition.0));
+
             let records = &mut summary.history.records;
             records.stored = stored.map(|(_, records)| records).sum();
             let written = records.stored + records.kept + records.lost;
-            records.lost = own_losses.map(|loss| loss.records).sum();
+            records.lost = topic_losses.map(|loss| loss.records).sum();
             records.kept = written.saturating_sub(records.lost);
             summary.history.has_unknown_losses = false;
         }

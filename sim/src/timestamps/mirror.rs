@@ -1,5 +1,9 @@
 //! The timestamps that a mirror carries from its source to its target
 //! (`MirrorSourceTask.convertRecord`).
+//!
+//! A simulated log has no timestamps of single records, so this file keeps them while a mirror needs them.
+//! It stores them by offset when the source appends, and copies them by record number when the mirror sends.
+//! The target's leader then looks them up by that number.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -21,19 +25,22 @@ pub(super) struct Timestamp {
 /// The timestamps of consecutive records, keyed by offset or record number. An entry applies to all
 /// records up to the next entry.
 #[derive(Clone, Debug, Default)]
-struct Runs(BTreeMap<u64, Timestamp>);
+struct Runs {
+    by_first_record: BTreeMap<u64, Timestamp>,
+}
 
 impl Runs {
     /// Replaces the timestamps from the record `first` on.
     fn write(&mut self, first: u64, timestamps: impl IntoIterator<Item = Timestamp>) {
-        self.0.extract_if(first.., |_, _| true).for_each(drop);
+        let runs = &mut self.by_first_record;
+        runs.extract_if(first.., |_, _| true).for_each(drop);
+
         for (record, timestamp) in (first..).zip(timestamps) {
-            if self
-                .0
+            let starts_run = runs
                 .last_key_value()
-                .is_none_or(|(_, &last)| last != timestamp)
-            {
-                self.0.insert(record, timestamp);
+                .is_none_or(|(_, &last)| last != timestamp);
+            if starts_run {
+                runs.insert(record, timestamp);
             }
         }
     }
@@ -41,15 +48,15 @@ impl Runs {
     /// Returns the timestamp of a record. A record below the first entry gets that entry's
     /// timestamp.
     fn get(&self, record: u64) -> Option<Timestamp> {
-        let run = self.0.range(..=record).next_back();
-        run.or(self.0.first_key_value())
+        let run = self.by_first_record.range(..=record).next_back();
+        run.or(self.by_first_record.first_key_value())
             .map(|(_, &timestamp)| timestamp)
     }
 
     /// Frees the entries that apply only to records below `record`.
     fn drop_below(&mut self, record: u64) {
-        if let Some((&first, _)) = self.0.range(..=record).next_back() {
-            self.0 = self.0.split_off(&first);
+        if let Some((&first, _)) = self.by_first_record.range(..=record).next_back() {
+            self.by_first_record = self.by_first_record.split_off(&first);
         }
     }
 }
@@ -58,8 +65,9 @@ impl Runs {
 #[derive(Clone, Debug)]
 pub(crate) struct MirrorTimestamps {
     pub source: PartitionIndex,
-    /// The number of its records at time 0, and the settings that date them.
+    /// The end offset of the records that the source has had since time 0.
     initial: Offset,
+    /// The settings from which the timestamps of the initial records are computed.
     retention: Retention,
     /// The timestamps in the source's log, by offset.
     stored: Runs,
@@ -103,12 +111,13 @@ impl MirrorTimestamps {
                 created: value,
             })
         });
-        let dated = timestamps.map(|it| match it.value {
+
+        let dated = timestamps.map(|timestamp| match timestamp.value {
             NO_TIMESTAMP => Timestamp {
                 value: clock_ms(now),
-                ..it
+                ..timestamp
             },
-            _ => it,
+            _ => timestamp,
         });
         self.sent.write(first, dated);
     }

@@ -2,6 +2,10 @@
 //! counts the results.
 //!
 //! A leader checks timestamps by its own clock, which can be skewed. The ISR check uses the true time.
+//!
+//! A simulated batch carries no timestamps. They are computed when it reaches the leader, in two calls.
+//! [`Timestamps::check`] validates them before the append, and [`Timestamps::appended`] counts them after it.
+//! The *current batch* is the one between those calls.
 
 mod mirror;
 
@@ -10,7 +14,7 @@ use std::collections::{BTreeMap, VecDeque};
 pub(crate) use self::mirror::MirrorTimestamps;
 use self::mirror::Timestamp;
 use crate::engine::{SimDuration, SimTime};
-use crate::event::{BatchOutcome, Event, Stream, TimestampCheck};
+use crate::event::{BatchOutcome, Cause, Evaluation, Event, Stream, TimestampCheck};
 use crate::monitor::{Monitor, Reporter};
 use crate::properties::Property;
 use crate::properties::timestamps::{Append, log_append_time_is_monotonic};
@@ -31,8 +35,15 @@ struct Mark {
     end_offset: Offset,
     /// The largest timestamp up to `end_offset`.
     running_max: TimeMs,
-    /// The last LogAppendTime, and the leader epoch that it is from.
-    appended: Option<(TimeMs, i32)>,
+    /// The timestamp that the leader gave the batch; `None` unless the topic uses LogAppendTime.
+    appended: Option<AppendTime>,
+}
+
+/// A LogAppendTime, and the leader epoch that it is from.
+#[derive(Clone, Copy, Debug)]
+struct AppendTime {
+    time: TimeMs,
+    epoch: i32,
 }
 
 /// The timestamps of one partition, in bounded memory.
@@ -48,6 +59,7 @@ struct PartitionTimestamps {
 }
 
 impl PartitionTimestamps {
+    /// Adds the mark of an appended batch. Of the committed batches, only the last keeps its mark.
     fn push(&mut self, mark: Mark, high_watermark: Offset) {
         self.marks.push_back(mark);
         while self
@@ -75,21 +87,28 @@ impl PartitionTimestamps {
     }
 }
 
+/// The settings of a producer that decide the timestamps of its batches.
+#[derive(Clone, Copy, Debug)]
+struct ProducerFormat {
+    timestamps: ProducerTimestamps,
+    compression: Compression,
+}
+
 /// The timestamp state of a cluster. It exists only if a topic has a timestamp policy.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Timestamps {
-    /// By topic.
+    /// The policy of each topic; `None` if its timestamps are not simulated.
     policies: Vec<Option<TimestampPolicy>>,
-    /// Indexed by `BrokerIndex`.
+    /// The clock of each broker.
     pub broker_clocks: Vec<ClockSpec>,
-    producers: Vec<(ProducerTimestamps, Compression)>,
+    producers: Vec<ProducerFormat>,
     partitions: Vec<PartitionTimestamps>,
     mirrors: BTreeMap<Stream, MirrorTimestamps>,
     /// The records of the current batch.
     sent: Vec<SentRecord>,
-    /// The true time at which each of them was created.
+    /// The true time at which each record of the current batch was created.
     created: Vec<TimeMs>,
-    /// Those of them that the log has gained.
+    /// The records of the current batch that the log has gained.
     added: Vec<StoredRecord>,
     /// The current batch, if it passed validation.
     accepted: Option<Accepted>,
@@ -100,37 +119,53 @@ pub(crate) struct Timestamps {
 struct Accepted {
     stored: StoredBatch,
     policy: TimestampPolicy,
+    /// The leader's clock at the validation.
     clock: TimeMs,
+}
+
+impl Accepted {
+    /// Whether the leader has replaced the producer's timestamps with its own clock.
+    fn has_append_time(&self) -> bool {
+        self.policy.timestamp_type == TimestampType::LogAppendTime
+    }
+
+    /// Returns the batch's LogAppendTime, if it has one, together with this leader epoch.
+    fn append_time(&self, epoch: i32) -> Option<AppendTime> {
+        let time = self.stored.max_timestamp;
+        self.has_append_time().then_some(AppendTime { time, epoch })
+    }
 }
 
 impl Timestamps {
     /// Returns `None` if no topic has a policy.
     pub(crate) fn new(spec: &ClusterSpec) -> Option<Box<Self>> {
         let policies: Vec<_> = spec.topics.iter().map(|topic| topic.timestamps).collect();
-        policies.iter().any(Option::is_some).then(|| {
-            Box::new(Timestamps {
-                policies,
-                broker_clocks: spec.brokers.iter().map(|broker| broker.clock).collect(),
-                producers: spec
-                    .producers
-                    .iter()
-                    .map(|producer| (producer.timestamps, producer.settings.compression))
-                    .collect(),
-                partitions: (0..spec.topics.len())
-                    .flat_map(|topic| {
-                        spec.partitions_of(topic).map(move |_| PartitionTimestamps {
-                            topic,
-                            ..Default::default()
-                        })
-                    })
-                    .collect(),
-                mirrors: spec
-                    .copies()
-                    .map(|(from, to)| (to, MirrorTimestamps::new(from, spec)))
-                    .collect(),
-                ..Self::default()
+        if policies.iter().all(Option::is_none) {
+            return None;
+        }
+
+        let producers = spec.producers.iter().map(|producer| ProducerFormat {
+            timestamps: producer.timestamps,
+            compression: producer.settings.compression,
+        });
+        let partitions = (0..spec.topics.len()).flat_map(|topic| {
+            spec.partitions_of(topic).map(move |_| PartitionTimestamps {
+                topic,
+                ..Default::default()
             })
-        })
+        });
+        let mirrors = spec
+            .copies()
+            .map(|(source, stream)| (stream, MirrorTimestamps::new(source, spec)));
+
+        Some(Box::new(Timestamps {
+            policies,
+            broker_clocks: spec.brokers.iter().map(|broker| broker.clock).collect(),
+            producers: producers.collect(),
+            partitions: partitions.collect(),
+            mirrors: mirrors.collect(),
+            ..Self::default()
+        }))
     }
 
     pub(crate) fn topic_of(&self, partition: PartitionIndex) -> usize {
@@ -166,10 +201,12 @@ impl Timestamps {
             unit,
             spacing,
             ..
-        } = self.producers[producer as usize].0;
+        } = self.producers[producer as usize].timestamps;
+
         self.sent.clear();
         self.created.clear();
         for index in 0..records as usize {
+            // A mirror keeps the timestamp of the source. Any other producer reads its own clock.
             let copied = mirror.and_then(|mirror| mirror.of(first_record + index as u64));
             let timestamp = copied.unwrap_or_else(|| {
                 let created = record_created_at(created, spacing, records, index);
@@ -210,17 +247,19 @@ impl Timestamps {
         monitor: &mut Monitor,
         out: &mut Reporter<'_>,
     ) -> Result<Option<LargestTimestamp>, ProduceError> {
-        let (index, producer) = (request.partition, request.producer);
-        let topic = self.partitions[index].topic;
+        let topic = self.topic_of(request.partition);
         let Some(policy) = self.policies[topic] else {
             return Ok(None);
         };
+
         let clock = self.broker_clocks[broker].read_ms(out.now);
         self.write_records(request);
-        let (_, compression) = self.producers[producer as usize];
+        let compression = self.producers[request.producer as usize].compression;
         let batch = SentBatch::new(compression, &self.sent);
         self.added.clear();
         let result = append(&policy, &batch, base, clock, &mut self.added);
+
+        // The properties judge the leader's decision, whether it accepted the batch or not.
         let append = Append {
             policy: &policy,
             batch: &batch,
@@ -235,6 +274,7 @@ impl Timestamps {
                 monitor.record(request.partition, property, holds, out);
             }
         }
+
         match result {
             Ok(stored) => {
                 self.accepted = Some(Accepted {
@@ -242,19 +282,14 @@ impl Timestamps {
                     policy,
                     clock,
                 });
-                let largest = self.added.iter().map(|it| it.timestamp).max();
-                let correct = match policy.timestamp_type {
-                    _ if largest == Some(NO_TIMESTAMP) => largest,
-                    TimestampType::LogAppendTime => Some(clock_ms(out.now)),
-                    TimestampType::CreateTime => self.created.iter().max().copied(),
-                };
-                Ok(largest
-                    .zip(correct)
-                    .map(|(stored, correct)| LargestTimestamp { stored, correct }))
+                Ok(self.largest_timestamp(&policy, out.now))
             }
             Err(ref error) => {
                 let records_rejected = request.records.into();
-                let valid = self.sent.iter().filter(|it| append.is_valid(it.timestamp));
+                let valid = self
+                    .sent
+                    .iter()
+                    .filter(|record| append.is_valid(record.timestamp));
                 let stats = TimestampStats {
                     batches_rejected: 1,
                     records_rejected,
@@ -270,6 +305,22 @@ impl Timestamps {
         }
     }
 
+    /// Returns the largest timestamp of the current batch; `None` if the log has gained no record.
+    #[inline]
+    fn largest_timestamp(
+        &self,
+        policy: &TimestampPolicy,
+        now: SimTime,
+    ) -> Option<LargestTimestamp> {
+        let stored = self.added.iter().map(|record| record.timestamp).max()?;
+        let correct = match policy.timestamp_type {
+            _ if stored == NO_TIMESTAMP => NO_TIMESTAMP,
+            TimestampType::LogAppendTime => clock_ms(now),
+            TimestampType::CreateTime => *self.created.iter().max()?,
+        };
+        Some(LargestTimestamp { stored, correct })
+    }
+
     /// Counts an appended batch, checks the timestamp properties and calls the observer. Does
     /// nothing if the topic has no policy.
     pub(crate) fn appended(
@@ -279,89 +330,102 @@ impl Timestamps {
         monitor: &mut Monitor,
         out: &mut Reporter<'_>,
     ) {
-        let index = request.partition;
-        let mut record = |it, holds: bool| monitor.record(request.partition, it, holds, out);
-        let Some(Accepted {
-            stored,
-            policy,
-            clock,
-        }) = &self.accepted.take()
-        else {
-            if self.policies[self.partitions[index].topic].is_some() {
-                record(Property::RejectedLeavesLog, false);
+        let partition = request.partition;
+        let topic = self.topic_of(partition);
+        let Some(accepted) = self.accepted.take() else {
+            // The broker has appended a batch that did not pass validation.
+            if self.policies[topic].is_some() {
+                let violated = Evaluation::Violated(Cause::Unknown);
+                monitor.record(partition, Property::RejectedLeavesLog, violated, out);
             }
             return;
         };
+        let stored = &accepted.stored;
+
         // The broker's own log has only offsets, which must agree with the added records.
-        record(
-            Property::WholeBatch,
-            leader.log().log_end_offset == stored.end_offset,
-        );
-        let timestamps = self.added.iter().map(|it| Timestamp {
-            value: it.timestamp,
-            created: self.created[it.index],
+        let is_whole = leader.log().log_end_offset == stored.end_offset;
+        monitor.record(partition, Property::WholeBatch, is_whole, out);
+
+        let timestamps = self.added.iter().map(|added| Timestamp {
+            value: added.timestamp,
+            created: self.created[added.index],
         });
+
         // A leader that was replaced writes to a log that nobody else has.
-        let is_current = leader.leader_epoch() >= self.partitions[index].epoch;
-        for mirror in self
-            .mirrors
-            .values_mut()
-            .filter(|mirror| mirror.source == index && is_current)
-        {
-            mirror.store(stored.base_offset, timestamps.clone());
+        let epoch = self.partitions[partition].epoch;
+        let is_current = leader.leader_epoch() >= epoch;
+        let mut previous_mark = None;
+        if is_current {
+            previous_mark = self.partitions[partition].marks.back().copied();
+            for mirror in self.mirrors.values_mut() {
+                if mirror.source == partition {
+                    mirror.store(stored.base_offset, timestamps.clone());
+                }
+            }
         }
-        let times = &mut self.partitions[index];
-        let before = times.marks.back().copied().filter(|_| is_current);
-        let mut running_max = before.map_or(TimeMs::MIN, |mark| mark.running_max);
-        let is_log_append_time = policy.timestamp_type == TimestampType::LogAppendTime;
-        let records = u64::from(request.records);
-        let wrapper = stored
-            .header
-            .filter(|_| stored.compression != Compression::None);
-        let mut stats = TimestampStats {
-            batches_accepted: 1,
-            records_accepted: records,
-            records_overwritten: if is_log_append_time { records } else { 0 },
-            wrappers: wrapper.is_some().into(),
-            wrappers_without_time: wrapper
-                .is_some_and(|it| it.max_timestamp == NO_TIMESTAMP)
-                .into(),
-            ..TimestampStats::of_sent(&self.sent, *clock)
-        };
+
+        let mut stats = self.batch_stats(&accepted, request.records.into());
+        let mut running_max = previous_mark.map_or(TimeMs::MIN, |mark| mark.running_max);
         for Timestamp { value, created } in timestamps {
             stats.add_record(value, created, running_max);
             if value != NO_TIMESTAMP {
                 running_max = running_max.max(value);
             }
         }
-        if let (true, Some((last, epoch))) =
-            (is_log_append_time, before.and_then(|mark| mark.appended))
+
+        // LogAppendTime must not go back within one epoch. A new leader has another clock, so that is only counted.
+        let appended = accepted.append_time(epoch);
+        if let Some(current) = appended
+            && let Some(previous) = previous_mark.and_then(|mark| mark.appended)
         {
-            let holds = log_append_time_is_monotonic(last, stored.max_timestamp);
-            if epoch == times.epoch {
-                record(Property::LogAppendTimeMonotonic, holds);
+            let holds = log_append_time_is_monotonic(previous.time, current.time);
+            if previous.epoch == current.epoch {
+                monitor.record(partition, Property::LogAppendTimeMonotonic, holds, out);
                 stats.append_time_back_in_epoch = (!holds).into();
             } else {
                 stats.append_time_back_across_epochs = (!holds).into();
             }
         }
-        let appended = is_log_append_time.then_some((stored.max_timestamp, times.epoch));
+
         if is_current {
-            times.push(
-                Mark {
-                    end_offset: stored.end_offset,
-                    running_max,
-                    appended,
-                },
-                leader.log().high_watermark,
-            );
+            let mark = Mark {
+                end_offset: stored.end_offset,
+                running_max,
+                appended,
+            };
+            self.partitions[partition].push(mark, leader.log().high_watermark);
         }
         monitor
             .stats
-            .add_timestamps(times.topic, Some(request.producer), &stats);
-        self.report(request, policy, *clock, Ok(stored), out);
+            .add_timestamps(topic, Some(request.producer), &stats);
+        self.report(request, &accepted.policy, accepted.clock, Ok(stored), out);
     }
 
+    /// Returns the counts of the current batch that do not depend on earlier batches.
+    #[inline]
+    fn batch_stats(&self, accepted: &Accepted, records: u64) -> TimestampStats {
+        let mut stats = TimestampStats {
+            batches_accepted: 1,
+            records_accepted: records,
+            ..TimestampStats::of_sent(&self.sent, accepted.clock)
+        };
+        if accepted.has_append_time() {
+            stats.records_overwritten = records;
+        }
+
+        // The header of a compressed batch counts as its wrapper.
+        if accepted.stored.compression != Compression::None
+            && let Some(wrapper) = accepted.stored.header
+        {
+            stats.wrappers = 1;
+            if wrapper.max_timestamp == NO_TIMESTAMP {
+                stats.wrappers_without_time = 1;
+            }
+        }
+        stats
+    }
+
+    /// Emits the current batch with its outcome.
     fn report(
         &self,
         request: &ProduceBatch,
@@ -370,7 +434,7 @@ impl Timestamps {
         outcome: BatchOutcome<'_>,
         out: &mut Reporter<'_>,
     ) {
-        let (_, compression) = self.producers[request.producer as usize];
+        let compression = self.producers[request.producer as usize].compression;
         out.emit(Event::Timestamps(TimestampCheck {
             partition: request.partition,
             policy,

@@ -1,4 +1,10 @@
 //! Builds a cluster in a steady state from its specification.
+//!
+//! A run does not simulate the start-up of the cluster. At time 0 the brokers are registered, and the first
+//! replica of each partition leads. Each periodic timer is somewhere in its period; that point is its *phase*.
+//!
+//! [`Cluster::new`] creates the partitions, the controller, the brokers and most clients. [`Cluster::start`] then
+//! adds the consumers, connects the nodes and schedules their first events.
 
 use super::fault::Fault;
 use super::quorum::Quorum;
@@ -31,130 +37,58 @@ use crate::protocol::{
     UNKNOWN_OFFSET,
 };
 use crate::spec::{
-    ClusterSpec, EarlierTerms, FaultSpec, Node, PartitionSpec, PartitionStart, REPLICAS_MAX,
-    SpecError, Target, TimerPhases,
+    ClusterSpec, ConsumerSpec, EarlierTerms, FaultSpec, Node, PartitionSpec, PartitionStart,
+    REPLICAS_MAX, SpecError, Target, TimerPhases,
 };
 use crate::timestamps::Timestamps;
+
+/// A KRaft controller checks the sessions this many times per session timeout.
+const KRAFT_CHECKS_PER_SESSION: u64 = 8;
+/// With ZooKeeper, the phase of the session check is drawn as if there were this many per session timeout.
+const ZOOKEEPER_CHECKS_PER_SESSION: u64 = 2;
 
 /// A replica's log and role, and the term of its last record. A term is the run of records that
 /// one leader appended in one epoch.
 type ReplicaState = (PartitionLeader<REPLICAS_MAX>, TermId);
 
+/// All partitions at time 0.
+struct InitialPartitions {
+    /// The replicas that each broker hosts.
+    replicas: Vec<Vec<Replica>>,
+    /// The leader of each partition, as clients know it.
+    leaders: Vec<Leader>,
+}
+
 impl Cluster {
+    /// Builds the cluster at time 0, with its first events scheduled. Fails if `spec` is invalid.
     pub(crate) fn new(spec: &ClusterSpec, seed: u64) -> Result<Cluster, SpecError> {
         spec.check()?;
-        let (streams, config, mut arena) = (Streams::new(seed), config(spec), Arena::default());
-        let longest_run = spec.duration + spec.settling_limit();
-        let assigned = spec.partitions().map(|partition| partition.replicas.len());
-        let (mut controller, epochs) = setup::controller(&config, assigned);
-        let (mut replicas, mut leaders) = (vec![Vec::new(); config.brokers], Vec::new());
-        for (partition, (topic, number)) in PartitionIndex::enumerate(spec.all_partitions()) {
-            let partition_spec = &topic.partitions[number];
-            let stored = topic.stored_records(number);
-            let mut stored_term = TermId::EMPTY;
-            if stored > 0 {
-                let (bytes, rule) = (topic.storage.record_bytes, spec.profile.fetch_size_rule);
-                stored_term = arena.records.begin_stored(bytes, rule);
-            }
-            if let Some(limits) = topic.retention_within(longest_run) {
-                let segments = PartitionSegments::new(limits, stored, topic.timestamps.is_some());
-                arena.segments.insert(partition, segments);
-            }
-            let hosts = &config.partitions[partition].hosts;
-            let states = initial_states(
-                partition_spec,
-                &config.partitions[partition],
-                &config,
-                (stored_term, stored),
-                &mut arena.records,
-            );
-            let partition_epochs =
-                set_isr(&mut controller, partition, &states[0].0, &epochs, &config);
-            leaders.push(Leader {
-                broker: hosts[0].broker.0.into(),
-                epoch: partition_epochs.leader,
-            });
-            for (slot, host) in hosts.iter().enumerate() {
-                let replica = Replica::new(partition, slot, &config, CLOCK_AT_START_MS);
-                replicas[host.broker].push(match states.get(slot) {
-                    Some((state, term)) => replica
-                        .with_state(state.clone(), *term, partition_epochs, &mut arena.records)
-                        .with_checkpoint(stored),
-                    None => replica,
-                });
-            }
-        }
-        // The controller has been running, so its periodic checks are not aligned with the start.
-        // Running them once at a random time before 0 sets their phase. KRaft checks sessions every
-        // eighth of the session timeout; with ZooKeeper the phase is drawn from half of it.
-        let period = config.session_timeout()
-            / if spec.profile.controller.has_zookeeper() {
-                2
-            } else {
-                8
-            };
-        controller.run_tasks(-TimeMs::from(
-            streams
-                .stream("controller", "check phase")
-                .duration_up_to(period),
-        ));
-        let phases = spec.timer_phases;
-        if phases == TimerPhases::Random {
-            controller.set_phases(|task, period| {
-                phases
-                    .first(&streams, "controller", task, period.to_duration())
-                    .into()
-            });
-        }
+        let streams = Streams::new(seed);
+        let config = config(spec);
+        let mut arena = Arena::default();
+
+        let replica_counts = spec.partitions().map(|partition| partition.replicas.len());
+        let (mut controller, epochs) = setup::controller(&config, replica_counts);
+        let partitions = create_partitions(spec, &config, &mut controller, &epochs, &mut arena);
+        set_controller_phases(&mut controller, spec, &config, &streams);
+
+        // Every node starts with the metadata so far, so none of these records has to be sent.
         controller.take_records();
         let offset = controller.next_offset() - 1;
         // The metadata version is this offset, but at least 1: clients use 0 for "no metadata".
-        arena.metadata = VersionedLeaders::new(offset.max(1) as u32, leaders);
+        arena.metadata = VersionedLeaders::new(offset.max(1) as u32, partitions.leaders);
 
-        let check_period = spec
-            .replication
-            .isr_check_period
-            .map(SimDuration::from)
-            .unwrap_or_else(|| {
-                let lag_ms = TimeMs::from(spec.replication.replica_lag_time_max);
-                spec.profile.rules().check_period(lag_ms).to_duration()
-            });
         let network = Network::new(spec, streams);
-        let producers = (0..spec.producers.len())
-            .map(|id| {
-                Producer::new(
-                    spec,
-                    id as u32,
-                    network.first_link(id),
-                    arena.metadata.newest(),
-                    &streams,
-                )
-            })
-            .collect();
+        let producers = create_producers(spec, &network, &arena.metadata, &streams);
         let mirrors = (0..spec.lag.mirrors.len())
-            .flat_map(|it| MirrorTask::all(it, spec, &network, &streams))
+            .flat_map(|mirror| MirrorTask::all(mirror, spec, &network, &streams))
             .collect();
         let brokers: Vec<_> = (0..)
-            .zip(replicas)
-            .map(|(id, replicas)| Broker::running(BrokerIndex(id), replicas, &epochs, offset))
+            .zip(partitions.replicas)
+            .map(|(index, replicas)| Broker::running(BrokerIndex(index), replicas, &epochs, offset))
             .collect();
-        let environment = Environment {
-            scheduler: Scheduler::default(),
-            network,
-            machines: spec
-                .brokers
-                .iter()
-                .map(|broker| {
-                    Machine::new(broker, &spec.replication, check_period, phases, &streams)
-                })
-                .collect(),
-            leaders: vec![Default::default(); config.partitions.len()],
-            monitor: Monitor::new(spec, &config, &brokers),
-            races: [(NodeId::Controller, streams.stream("controller", "races"))].into(),
-            timestamps: Timestamps::new(spec),
-            notifications: Default::default(),
-            share_groups: Default::default(),
-        };
+        let environment = create_environment(spec, &config, network, &brokers, &streams);
+
         let mut cluster = Cluster {
             spec: spec.clone(),
             controller: ControllerNode::new(controller, config.brokers),
@@ -178,17 +112,114 @@ impl Cluster {
                 .collect(),
             environment,
         };
-        cluster.place_voters();
-        cluster.start_lag_timers();
-        for index in 0..spec.lag.share_groups.len() as u16 {
-            cluster.share(&mut NoObserver, |groups, cx| {
-                groups.push(ShareGroup::new(index, spec, &streams, cx))
-            });
-        }
-        cluster.keep_batch_sizes();
-        cluster.set_throttles();
         cluster.start(spec, &streams);
         Ok(cluster)
+    }
+
+    /// Connects the nodes, and schedules their first events.
+    ///
+    /// The order of the steps matters: events of the same time run in the order in which they were scheduled.
+    fn start(&mut self, spec: &ClusterSpec, streams: &Streams) {
+        self.place_voters();
+        self.start_lag_timers();
+        self.start_share_groups(spec, streams);
+        self.keep_batch_sizes();
+        self.set_throttles();
+
+        self.start_brokers(spec, streams);
+        self.start_producers(spec, streams);
+        for (index, consumer_spec) in (0..).zip(&spec.consumers) {
+            self.start_consumer(index, consumer_spec, spec, streams);
+        }
+        self.accept_clients();
+        self.start_fetchers(spec);
+
+        self.schedule_isr_checks_and_faults();
+        self.start_mirrors(spec);
+    }
+
+    fn start_share_groups(&mut self, spec: &ClusterSpec, streams: &Streams) {
+        for index in 0..spec.lag.share_groups.len() as u16 {
+            self.share(&mut NoObserver, |groups, cx| {
+                groups.push(ShareGroup::new(index, spec, streams, cx))
+            });
+        }
+    }
+
+    /// Sets each broker's timers for heartbeats, checkpoints and retention.
+    fn start_brokers(&mut self, spec: &ClusterSpec, streams: &Streams) {
+        for (index, broker_spec) in (0..).map(BrokerIndex).zip(&spec.brokers) {
+            let actor = format!("broker {}", broker_spec.id);
+            let random_phase = || {
+                streams
+                    .stream(&actor, "heartbeat phase")
+                    .duration_up_to(self.config.heartbeat_interval())
+            };
+            let first_heartbeat =
+                SimTime::ZERO + broker_spec.heartbeat_phase.unwrap_or_else(random_phase);
+
+            let interval = spec.replication.high_watermark_checkpoint_interval;
+            let first_checkpoint = spec
+                .timer_phases
+                .first(streams, &actor, "checkpoint", interval);
+            let first_cleanup = spec.first_retention_check(streams, broker_spec.id);
+            self.broker(index, &mut NoObserver, |broker, cx| {
+                broker.begin(first_heartbeat, first_checkpoint, first_cleanup, cx)
+            });
+        }
+    }
+
+    fn start_producers(&mut self, spec: &ClusterSpec, streams: &Streams) {
+        let observer = &mut NoObserver;
+        for (producer, producer_spec) in self.producers.iter_mut().zip(&spec.producers) {
+            let max_age = producer_spec.settings.metadata_max_age;
+            let refresh = spec.first_refresh(streams, &producer_spec.name, max_age);
+            producer.start(refresh, &mut context!(self, observer));
+        }
+    }
+
+    /// Adds the next consumer. If it belongs to a mirror's task, that task decides its partitions and its pace.
+    fn start_consumer(
+        &mut self,
+        index: u32,
+        consumer_spec: &ConsumerSpec,
+        spec: &ClusterSpec,
+        streams: &Streams,
+    ) {
+        let mirror_task = spec.lag.task_of_consumer(index);
+        let partitions: Vec<_> = match mirror_task {
+            Some(task) => self.mirrors[task]
+                .first_needed()
+                .map(|(partition, _)| partition as u32)
+                .collect(),
+            None => spec
+                .select_partitions(consumer_spec.topic, consumer_spec.partition)
+                .collect(),
+        };
+        let logs = Vec::from_iter(partitions.into_iter().map(PartitionIndex).map(|partition| {
+            let leader = view!(self).replica(partition, 0);
+            (partition, leader.term(), leader.log().high_watermark)
+        }));
+
+        // The network numbers the producers first, and then the consumers.
+        let client = spec.producers.len() + index as usize;
+        let link = self.environment.network.first_link(client);
+        let pace = match mirror_task {
+            Some(_) => Pace::Polled,
+            None => Pace::PerRecord(consumer_spec.record_time),
+        };
+        let max_age = consumer_spec.client.consumer.metadata_max_age;
+        let refresh = spec.first_refresh(streams, &consumer_spec.name, max_age);
+
+        let node = NodeId::Consumer(index);
+        let races = streams.stream(&consumer_spec.name, "connections");
+        self.environment.races.insert(node, races);
+        let observer = &mut NoObserver;
+        let consumer = context!(self, observer).call(node, |cx| {
+            Consumer::new(index, link, consumer_spec.client, pace, &logs, refresh, cx)
+        });
+        self.consumers
+            .push(consumer.starting_at(consumer_spec.start));
     }
 
     /// Gives the brokers their ends of the connections that clients have at the start.
@@ -212,101 +243,47 @@ impl Cluster {
         }
     }
 
-    /// Connects the nodes, and schedules their first events.
-    fn start(&mut self, spec: &ClusterSpec, streams: &Streams) {
+    /// Assigns each follower to a fetcher. Followers can share one, which starts with the first of them.
+    fn start_fetchers(&mut self, spec: &ClusterSpec) {
         let observer = &mut NoObserver;
-        let first =
-            |actor: &str, timer, period| spec.timer_phases.first(streams, actor, timer, period);
-        for (id, broker_spec) in (0..).map(BrokerIndex).zip(&spec.brokers) {
-            let (actor, settings) = (format!("broker {}", broker_spec.id), &spec.replication);
-            let random_phase = || {
-                streams
-                    .stream(&actor, "heartbeat phase")
-                    .duration_up_to(self.config.heartbeat_interval())
-            };
-            let first_heartbeat =
-                SimTime::ZERO + broker_spec.heartbeat_phase.unwrap_or_else(random_phase);
-            let checkpoint = first(
-                &actor,
-                "checkpoint",
-                settings.high_watermark_checkpoint_interval,
-            );
-            let cleanup = spec.first_retention_check(streams, broker_spec.id);
-            self.broker(id, observer, |broker, cx| {
-                broker.begin(first_heartbeat, checkpoint, cleanup, cx)
-            });
-        }
-        for (producer, own) in self.producers.iter_mut().zip(&spec.producers) {
-            let refresh = spec.first_refresh(streams, &own.name, own.settings.metadata_max_age);
-            producer.start(refresh, &mut context!(self, observer));
-        }
-        for (id, consumer_spec) in (0..).zip(&spec.consumers) {
-            let partitions: Vec<_> = match spec.lag.task_of_consumer(id) {
-                Some(task) => self.mirrors[task]
-                    .first_needed()
-                    .map(|it| it.0 as u32)
-                    .collect(),
-                None => spec
-                    .select_partitions(consumer_spec.topic, consumer_spec.partition)
-                    .collect(),
-            };
-            let logs =
-                Vec::from_iter(partitions.into_iter().map(PartitionIndex).map(|partition| {
-                    let leader = view!(self).replica(partition, 0);
-                    (partition, leader.term(), leader.log().high_watermark)
-                }));
-            let link = self
-                .environment
-                .network
-                .first_link(spec.producers.len() + id as usize);
-            let pace = match spec.lag.task_of_consumer(id) {
-                Some(_) => Pace::Polled,
-                None => Pace::PerRecord(consumer_spec.record_time),
-            };
-            let max_age = consumer_spec.client.consumer.metadata_max_age;
-            let refresh = spec.first_refresh(streams, &consumer_spec.name, max_age);
-            let races = streams.stream(&consumer_spec.name, "connections");
-            self.environment.races.insert(NodeId::Consumer(id), races);
-            let consumer = context!(self, observer).call(NodeId::Consumer(id), |cx| {
-                Consumer::new(id, link, consumer_spec.client, pace, &logs, refresh, cx)
-            });
-            self.consumers
-                .push(consumer.starting_at(consumer_spec.start));
-        }
-        self.accept_clients();
         let mut fetchers_started = vec![0; spec.brokers.len()];
         for (partition, partition_spec) in spec.partitions().enumerate() {
             for slot in 1..partition_spec.replicas.len() {
                 let hosts = &self.config.partitions[partition].hosts;
                 let Host {
-                    broker: id,
+                    broker: follower,
                     replica,
                 } = hosts[slot];
                 let leader = hosts[0].broker;
-                self.broker(id, observer, |broker, cx| {
+
+                self.broker(follower, observer, |broker, cx| {
                     let fetcher = broker.assign_fetcher(replica, leader, cx);
-                    if fetcher.index() == fetchers_started[id] {
-                        fetchers_started[id] += 1;
-                        broker.start_fetcher(fetcher, spec.brokers[id].first_fetch, cx);
+                    if fetcher.index() == fetchers_started[follower] {
+                        fetchers_started[follower] += 1;
+                        broker.start_fetcher(fetcher, spec.brokers[follower].first_fetch, cx);
                     }
                 });
             }
         }
-        let Environment {
-            scheduler,
-            machines,
-            ..
-        } = &mut self.environment;
-        (0..).zip(machines).for_each(|(id, machine)| {
-            scheduler.schedule(machine.next_check, Scheduled::IsrCheck(BrokerIndex(id)))
-        });
-        (0..)
-            .zip(&self.faults)
-            .for_each(|(index, fault)| fault.schedule(index, scheduler));
-        for (index, mirror) in self.mirrors.iter_mut().enumerate() {
-            mirror.schedule(index, scheduler);
+    }
+
+    fn schedule_isr_checks_and_faults(&mut self) {
+        let scheduler = &mut self.environment.scheduler;
+        for (broker, machine) in (0..).map(BrokerIndex).zip(&self.environment.machines) {
+            scheduler.schedule(machine.next_check, Scheduled::IsrCheck(broker));
         }
-        (0..spec.lag.tasks()).for_each(|task| self.mirror(task, observer, MirrorTask::seek));
+        for (index, fault) in (0..).zip(&self.faults) {
+            fault.schedule(index, scheduler);
+        }
+    }
+
+    fn start_mirrors(&mut self, spec: &ClusterSpec) {
+        for (index, task) in self.mirrors.iter_mut().enumerate() {
+            task.schedule(index, &mut self.environment.scheduler);
+        }
+        for task in 0..spec.lag.tasks() {
+            self.mirror(task, &mut NoObserver, MirrorTask::seek);
+        }
     }
 
     /// Returns the settings that decide which guarantees the history checker expects.
@@ -324,6 +301,7 @@ impl Cluster {
                     .collect(),
                 min_insync_replicas: partition.min_insync_replicas,
             });
+
         let producers = (0..)
             .zip(&spec.producers)
             .map(|(id, producer)| ProducerInfo {
@@ -336,6 +314,7 @@ impl Cluster {
                     .map(|(from, to)| (to.partition, from))
                     .collect(),
             });
+
         CheckerConfig {
             duration: spec.duration,
             quiet_time: spec.quiet_time(),
@@ -351,6 +330,7 @@ impl Cluster {
         }
     }
 
+    /// Describes a fault for the history checker.
     fn fault_info(&self, fault: &FaultSpec) -> FaultInfo {
         let mut controllers = Vec::new();
         for voter in &self.spec.quorum.voters {
@@ -374,39 +354,174 @@ impl Cluster {
         self.environment.monitor.set_outages(outages);
     }
 
+    /// Reports the logs and leaders at time 0. Call it before the run.
     pub(crate) fn emit_initial_state(&mut self, observer: &mut dyn Observer) {
         self.environment
             .monitor
             .emit_initial_state(view!(self), observer);
+
         for (partition, (topic, number)) in PartitionIndex::enumerate(self.spec.all_partitions()) {
             let term = view!(self).replica(partition, 0).term();
-            for span in self
-                .arena
-                .records
-                .history
-                .spans(term, 0..topic.stored_records(number))
-            {
+            let stored = 0..topic.stored_records(number);
+            for span in self.arena.records.history.spans(term, stored) {
                 observer.emit(SimTime::ZERO, RecordEvent::Stored { partition, span });
             }
         }
+
         // A broker with scripted fetches stops fetching permanently, which counts as a fault
         // without an end.
-        if self
-            .spec
-            .brokers
-            .iter()
-            .any(|broker| broker.fetch_arrivals.is_some())
-            && !self.faults.is_empty()
-        {
+        let mut brokers = self.spec.brokers.iter();
+        let has_scripted_fetches = brokers.any(|broker| broker.fetch_arrivals.is_some());
+        if has_scripted_fetches && !self.faults.is_empty() {
             observer.emit(SimTime::ZERO, Evidence::DisturbanceBegan);
         }
     }
 }
 
+/// Creates the replicas of all partitions. Puts their stored records into `arena`, and gives the controller
+/// their ISRs. `epochs` holds the epoch of each broker.
+fn create_partitions(
+    spec: &ClusterSpec,
+    config: &Config,
+    controller: &mut Controller,
+    epochs: &[BrokerEpoch],
+    arena: &mut Arena,
+) -> InitialPartitions {
+    let longest_run = spec.duration + spec.settling_limit();
+    let mut replicas: Vec<Vec<Replica>> = vec![Vec::new(); config.brokers];
+    let mut leaders = Vec::new();
+
+    for (partition, (topic, number)) in PartitionIndex::enumerate(spec.all_partitions()) {
+        let stored = topic.stored_records(number);
+        let stored_term = if stored > 0 {
+            let rule = spec.profile.fetch_size_rule;
+            arena.records.begin_stored(topic.storage.record_bytes, rule)
+        } else {
+            TermId::EMPTY
+        };
+        if let Some(limits) = topic.retention_within(longest_run) {
+            let segments = PartitionSegments::new(limits, stored, topic.timestamps.is_some());
+            arena.segments.insert(partition, segments);
+        }
+
+        let hosts = &config.partitions[partition].hosts;
+        let states = initial_states(
+            &topic.partitions[number],
+            &config.partitions[partition],
+            config,
+            stored_term,
+            stored,
+            &mut arena.records,
+        );
+        let (leader, _) = &states[0];
+        let partition_epochs = set_isr(controller, partition, leader, epochs, config);
+        leaders.push(Leader {
+            broker: hosts[0].broker.0.into(),
+            epoch: partition_epochs.leader,
+        });
+
+        for (slot, host) in hosts.iter().enumerate() {
+            let replica = Replica::new(partition, slot, config, CLOCK_AT_START_MS);
+            replicas[host.broker].push(match states.get(slot) {
+                Some((state, term)) => replica
+                    .with_state(state.clone(), *term, partition_epochs, &mut arena.records)
+                    .with_checkpoint(stored),
+                // Only a later reassignment uses this replica.
+                None => replica,
+            });
+        }
+    }
+    InitialPartitions { replicas, leaders }
+}
+
+/// Shifts the controller's periodic tasks. The controller has been running, so they are not aligned with time 0.
+fn set_controller_phases(
+    controller: &mut Controller,
+    spec: &ClusterSpec,
+    config: &Config,
+    streams: &Streams,
+) {
+    let checks_per_session = if spec.profile.controller.has_zookeeper() {
+        ZOOKEEPER_CHECKS_PER_SESSION
+    } else {
+        KRAFT_CHECKS_PER_SESSION
+    };
+    let check_period = config.session_timeout() / checks_per_session;
+
+    // Running the tasks once at a random time before 0 sets their phase.
+    let since_check = streams
+        .stream("controller", "check phase")
+        .duration_up_to(check_period);
+    controller.run_tasks(-TimeMs::from(since_check));
+
+    let phases = spec.timer_phases;
+    if phases == TimerPhases::Random {
+        controller.set_phases(|task, period| {
+            phases
+                .first(streams, "controller", task, period.to_duration())
+                .into()
+        });
+    }
+}
+
+fn create_producers(
+    spec: &ClusterSpec,
+    network: &Network,
+    metadata: &VersionedLeaders,
+    streams: &Streams,
+) -> Vec<Producer> {
+    (0..spec.producers.len())
+        .map(|index| {
+            let link = network.first_link(index);
+            Producer::new(spec, index as u32, link, metadata.newest(), streams)
+        })
+        .collect()
+}
+
+/// Creates everything outside the nodes. The scheduler is still empty.
+fn create_environment(
+    spec: &ClusterSpec,
+    config: &Config,
+    network: Network,
+    brokers: &[Broker],
+    streams: &Streams,
+) -> Environment {
+    let check_period = isr_check_period(spec);
+    let phases = spec.timer_phases;
+    let machines = spec
+        .brokers
+        .iter()
+        .map(|broker| Machine::new(broker, &spec.replication, check_period, phases, streams));
+
+    Environment {
+        scheduler: Scheduler::default(),
+        network,
+        machines: machines.collect(),
+        leaders: vec![Default::default(); config.partitions.len()],
+        monitor: Monitor::new(spec, config, brokers),
+        races: [(NodeId::Controller, streams.stream("controller", "races"))].into(),
+        timestamps: Timestamps::new(spec),
+        notifications: Default::default(),
+        share_groups: Default::default(),
+    }
+}
+
+/// Returns the time between two ISR checks of a broker: the scenario's value, or else the profile's.
+fn isr_check_period(spec: &ClusterSpec) -> SimDuration {
+    if let Some(period) = spec.replication.isr_check_period {
+        return SimDuration::from(period);
+    }
+    let lag_ms = TimeMs::from(spec.replication.replica_lag_time_max);
+    spec.profile.rules().check_period(lag_ms).to_duration()
+}
+
+/// Resolves the settings, and places every replica that exists at some time of the run.
 fn config(spec: &ClusterSpec) -> Config {
     let settings = spec.replication;
-    let (mut partitions, mut replica_counts) = (Vec::new(), vec![0; spec.brokers.len()]);
+    let mut partitions = Vec::new();
+    let mut replica_counts = vec![0; spec.brokers.len()];
     let is_capped = spec.profile.defects.contains(Defect::MinIsrOfPartition0);
+
     for (index, topic) in spec.topics.iter().enumerate() {
         let first = PartitionIndex(partitions.len() as u32);
         for (number, partition) in topic.partitions.iter().enumerate() {
@@ -418,6 +533,7 @@ fn config(spec: &ClusterSpec) -> Config {
                     replica: ReplicaIndex(replica_counts[broker] - 1),
                 }
             });
+
             let fetcher = fetcher_number(&topic.name, number as u32, settings.num_replica_fetchers);
             let [max_message_bytes, segment_bytes] = topic.batch_limits(&settings);
             partitions.push(PartitionConfig {
@@ -435,6 +551,7 @@ fn config(spec: &ClusterSpec) -> Config {
         }
     }
     divide_page_caches(spec, &mut partitions);
+
     Config {
         profile: spec.profile.clone(),
         settings,
@@ -451,6 +568,7 @@ fn config(spec: &ClusterSpec) -> Config {
     }
 }
 
+/// Returns the record limits of the followers' scripted fetches.
 fn read_limits(spec: &ClusterSpec) -> Vec<ReadLimit> {
     let mut limits = Vec::new();
     for broker in &spec.brokers {
@@ -471,14 +589,21 @@ fn read_limits(spec: &ClusterSpec) -> Vec<ReadLimit> {
 /// Divides each broker's page cache equally among its partitions that have a producer.
 fn divide_page_caches(spec: &ClusterSpec, partitions: &mut [PartitionConfig]) {
     let mut is_written = vec![false; partitions.len()];
-    spec.streams()
-        .for_each(|it| is_written[it.partition] = true);
-    let written = partitions.iter_mut().zip(is_written);
-    let written = Vec::from_iter(written.filter_map(|(partition, is)| is.then_some(partition)));
+    for stream in spec.streams() {
+        is_written[stream.partition] = true;
+    }
+    let mut written = Vec::new();
+    for (index, partition) in partitions.iter_mut().enumerate() {
+        if is_written[index] {
+            written.push(partition);
+        }
+    }
+
     let mut counts = vec![0; spec.brokers.len()];
     for host in written.iter().flat_map(|partition| &partition.hosts) {
         counts[host.broker] += 1;
     }
+
     for partition in written {
         let share =
             |host: &Host| spec.brokers[host.broker].machine.page_cache / counts[host.broker];
@@ -501,7 +626,10 @@ fn set_isr(
             partition: 0,
         };
     }
-    let (broker, isr) = (config.partitions[partition].hosts[0].broker, leader.isr());
+
+    // The controller starts with a full ISR, so the leader asks it for the smaller one.
+    let broker = config.partitions[partition].hosts[0].broker;
+    let isr = leader.isr();
     let proposal = Proposal {
         partition,
         leader_epoch: 0,
@@ -529,15 +657,19 @@ fn initial_states(
     spec: &PartitionSpec,
     config: &PartitionConfig,
     cluster: &Config,
-    (stored_term, stored): (TermId, Offset),
+    stored_term: TermId,
+    stored: Offset,
     records: &mut Records,
 ) -> Vec<ReplicaState> {
-    let (clock, all) = (CLOCK_AT_START_MS, ReplicaSet::first(spec.replicas.len()));
+    let clock = CLOCK_AT_START_MS;
+    let all = ReplicaSet::first(spec.replicas.len());
     let states = setup::replicas(config, all.len(), stored);
     let mut states = Vec::from_iter(states.map(|state| (state, stored_term)));
     let ([(leader, term)], followers) = states
         .split_first_chunk_mut()
         .expect("a partition has a replica");
+
+    // A scenario can start just after an election, with the logs and follower states from before it.
     let mut isr = all;
     if let PartitionStart::ElectedAfter(earlier) = &spec.start {
         let EarlierTerms {
@@ -551,8 +683,10 @@ fn initial_states(
             log_end_offset,
             high_watermark,
         });
+
         for (state, follower_term) in followers {
-            let (slot, follower) = (state.slot(), earlier.followers[state.slot()]);
+            let slot = state.slot();
+            let follower = earlier.followers[slot];
             let last_caught_up = clock - TimeMs::from(follower.caught_up_before);
             let last_fetch_leader_leo = follower.fetched_at_log_end.unwrap_or(UNKNOWN_OFFSET);
             leader.set_follower(
@@ -563,6 +697,7 @@ fn initial_states(
                     ..*leader.follower(slot)
                 },
             );
+
             state.set_log(LogOffsets {
                 log_end_offset: follower.log_end_offset,
                 high_watermark: high_watermark.min(follower.log_end_offset),
@@ -570,8 +705,11 @@ fn initial_states(
             *follower_term = records.history.at(*term, follower.log_end_offset);
         }
     }
+
     let settings = cluster.leader_settings(config.min_insync_replicas);
     leader.become_leader(&settings, isr, clock);
+
+    // The followers of an established leader have just fetched at its log end.
     if spec.start == PartitionStart::Established {
         let caught_up = FollowerState {
             log_end_offset: stored,

@@ -1,4 +1,11 @@
 //! Faults: when they start and end, and which node or link they affect.
+//!
+//! A fault can repeat, and each time is an *occurrence*. An occurrence starts at a planned time, or after a
+//! *trigger*: an event such as an ISR shrink. The *subject* is the broker that this event is about. A *hold* is
+//! a fault that waits for a message, and then delays it.
+//!
+//! [`Cluster::start_fault`] applies an occurrence, and [`Cluster::end_fault`] reverts it. A parameter called
+//! `index` is the position of the fault in the specification.
 
 use std::collections::VecDeque;
 
@@ -19,6 +26,38 @@ use crate::spec::{
     LinkSet, Node, PartitionAction, Stop, Target,
 };
 
+// The lengths of a race after a pause, in steps of `wake.time`. They are fitted; see `kafka/validation/races`.
+/// The random steps until a waking broker reads from a client's link.
+const CLIENT_WAKE_STEPS: u32 = 1;
+/// The random steps until a waking broker reads from a follower's link.
+const FOLLOWER_WAKE_STEPS: u32 = 2;
+/// The full steps that a waking broker needs to check all its ISRs.
+const LATE_CHECK_STEPS: u64 = 2;
+
+/// An occurrence of a fault that has started and not ended.
+#[derive(Clone, Debug)]
+struct Occurrence {
+    /// The brokers that the fault named when it started.
+    brokers: Vec<BrokerIndex>,
+    end: SimTime,
+}
+
+/// The end offset that a replica's log reached at some time.
+#[derive(Clone, Copy, Debug)]
+struct LogEnd {
+    at: SimTime,
+    host: Host,
+    end: Offset,
+}
+
+/// A replica that does not fetch, because of a `fetcher-stall` without an end.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Stall {
+    /// The index of the fault.
+    fault: u32,
+    host: Host,
+}
+
 /// A fault and its occurrences.
 #[derive(Clone, Debug)]
 pub(super) struct Fault {
@@ -32,13 +71,13 @@ pub(super) struct Fault {
     pub applied: u64,
     /// The scheduled end of the first occurrence, once that has begun.
     pub first_end: Option<SimTime>,
-    /// The named brokers and the end of each active occurrence, oldest first.
-    active: VecDeque<(Vec<BrokerIndex>, SimTime)>,
+    /// The active occurrences, oldest first.
+    active: VecDeque<Occurrence>,
     /// For a power loss: the flushed end offset of each log, by broker.
     flushed: Vec<Vec<Offset>>,
     /// For a power loss with a trigger: the later end offsets of the logs, oldest first. Its time
     /// is not known in advance, so `flushed` must follow the clock.
-    unflushed: VecDeque<(SimTime, Host, Offset)>,
+    unflushed: VecDeque<LogEnd>,
     /// The subject of its trigger, once that has fired. For a hold, the broker that it watches.
     subject: Option<BrokerIndex>,
 }
@@ -74,6 +113,8 @@ impl Fault {
         let Some(at) = self.next.map(|at| (at + self.delay).max(scheduler.now())) else {
             return;
         };
+
+        // A power loss needs the log ends from before it. With a trigger, it tracks them from the start.
         if let Some(unflushed) = self.spec.effect.unflushed() {
             let flush = if self.spec.schedule.after.is_some() {
                 SimTime::ZERO
@@ -82,6 +123,7 @@ impl Fault {
             };
             scheduler.schedule(flush.max(scheduler.now()), Scheduled::Flush(index));
         }
+
         if self.spec.schedule.after.is_none() {
             scheduler.schedule(at, self.first_event(index));
         }
@@ -90,10 +132,14 @@ impl Fault {
     /// Whether an occurrence is planned, or may still be triggered.
     pub(super) fn can_start_after(&self, now: SimTime) -> bool {
         let schedule = &self.spec.schedule;
-        let delay = self.delay + schedule.after.map_or(SimDuration::ZERO, |it| it.delay);
+        let delay = self.delay
+            + schedule
+                .after
+                .map_or(SimDuration::ZERO, |trigger| trigger.delay);
         self.next.is_some() && schedule.until.is_none_or(|until| now <= until + delay)
     }
 
+    /// Returns the event with which an occurrence begins.
     fn first_event(&self, index: u32) -> Scheduled {
         match self.spec.effect {
             Effect::Hold(..) => Scheduled::AwaitMessage(index),
@@ -109,11 +155,14 @@ impl Fault {
         subject: BrokerIndex,
         scheduler: &mut Scheduler<Scheduled>,
     ) {
-        let (Some(trigger), Some(from), now) =
-            (self.spec.schedule.after, self.next, scheduler.now())
-        else {
+        let now = scheduler.now();
+        let Some(trigger) = self.spec.schedule.after else {
             return;
         };
+        let Some(from) = self.next else {
+            return;
+        };
+
         let is_waiting = self.subject.is_none()
             && from <= now
             && self.spec.schedule.until.is_none_or(|until| now < until);
@@ -123,23 +172,26 @@ impl Fault {
         }
     }
 
+    /// Notes the new end offset of a log, so that a power loss knows which records are on the disk.
     fn on_log_end(&mut self, now: SimTime, host: Host, end: Offset) {
         // The records that replace truncated ones are not on the disk yet.
         if let Some(flushed) = self.flushed.get_mut(host.broker.index()) {
             flushed[host.replica] = flushed[host.replica].min(end);
         }
+
         if let Some(unflushed) = self.spec.effect.unflushed()
             && self.spec.schedule.after.is_some()
             && self.next.is_some()
         {
-            self.unflushed.push_back((now, host, end));
+            self.unflushed.push_back(LogEnd { at: now, host, end });
             self.flush_before(now - unflushed);
         }
     }
 
     /// Moves the end offsets from before `time` to `flushed`.
     fn flush_before(&mut self, time: SimTime) {
-        while let Some((_, host, end)) = self.unflushed.pop_front_if(|(at, ..)| *at < time) {
+        while let Some(LogEnd { host, end, .. }) = self.unflushed.pop_front_if(|log| log.at < time)
+        {
             self.flushed[host.broker][host.replica] = end;
         }
     }
@@ -167,44 +219,51 @@ fn find_triggers(event: &Event<'_>, mut fire: impl FnMut(FaultTrigger, Option<i3
         Event::Change(change) => change,
         _ => return,
     };
+
     let only_in = |one: &[i32], other: &[i32]| one.iter().copied().find(|id| !other.contains(id));
     match change {
         Change::IsrProposed { followers, .. } => fire(IsrProposal, followers.first().copied()),
-        Change::Isr(it) => {
-            fire(IsrShrink, only_in(&it.old_isr, &it.new_isr));
-            fire(IsrExpand, only_in(&it.new_isr, &it.old_isr));
+        Change::Isr(isr) => {
+            fire(IsrShrink, only_in(&isr.old_isr, &isr.new_isr));
+            fire(IsrExpand, only_in(&isr.new_isr, &isr.old_isr));
         }
-        Change::Election(it) => fire(Election, it.to),
-        Change::Role(it) if it.leads => fire(BecomeLeader, Some(it.broker)),
+        Change::Election(election) => fire(Election, election.to),
+        Change::Role(role) if role.leads => fire(BecomeLeader, Some(role.broker)),
         Change::Reassigned { added, removed, .. } => fire(
             ReassignmentCompleted,
             added.first().or(removed.first()).copied(),
         ),
-        Change::Truncation(it)
-            if matches!(it.reason, Removal::Truncation(_)) && it.to < it.from =>
+        Change::Truncation(truncation)
+            if matches!(truncation.reason, Removal::Truncation(_))
+                && truncation.to < truncation.from =>
         {
-            fire(Truncation, Some(it.broker))
+            fire(Truncation, Some(truncation.broker))
         }
-        Change::Broker(it) => match it.kind {
-            BrokerChangeKind::Fenced => fire(BrokerFenced, Some(it.broker)),
-            BrokerChangeKind::Unfenced => fire(BrokerUnfenced, Some(it.broker)),
-            BrokerChangeKind::Registered => fire(BrokerRegistered, Some(it.broker)),
+        Change::Broker(change) => match change.kind {
+            BrokerChangeKind::Fenced => fire(BrokerFenced, Some(change.broker)),
+            BrokerChangeKind::Unfenced => fire(BrokerUnfenced, Some(change.broker)),
+            BrokerChangeKind::Registered => fire(BrokerRegistered, Some(change.broker)),
             _ => {}
         },
         _ => {}
     }
 }
 
-/// Returns the partition, the broker and the new end offset if an event changes a log.
-fn new_log_end(event: &Event<'_>) -> Option<(PartitionIndex, i32, Offset)> {
+/// Returns the replica and its new end offset if an event changes a log.
+fn new_log_end(event: &Event<'_>) -> Option<(event::Replica, Offset)> {
     match *event {
         Event::Record(
             RecordEvent::Appended { replica, span, .. } | RecordEvent::Replicated { replica, span },
-        ) => Some((replica.partition, replica.broker, span.end)),
-        Event::Change(Change::Truncation(it)) => Some((it.partition, it.broker, it.to)),
+        ) => Some((replica, span.end)),
+        Event::Change(Change::Truncation(event::Truncation {
+            partition,
+            broker,
+            to,
+            ..
+        })) => Some((event::Replica { partition, broker }, to)),
         Event::Change(Change::LogDeleted {
             partition, broker, ..
-        }) => Some((partition, broker, 0)),
+        }) => Some((event::Replica { partition, broker }, 0)),
         _ => None,
     }
 }
@@ -215,13 +274,15 @@ impl Cluster {
     /// faults that start at the same time. The sort is stable, so each fault gets its first event.
     #[cold]
     pub(super) fn fire_triggers(&mut self) {
-        let (now, monitor) = (self.now(), &mut self.environment.monitor);
+        let now = self.now();
+        let monitor = &mut self.environment.monitor;
         let mut fired = smallvec::SmallVec::<[_; 4]>::new();
         for event in monitor.for_triggers.drain(..) {
             find_triggers(&event, |trigger, subject| {
                 fired.extend(subject.map(|id| (trigger, id)))
             });
-            if let Some((partition, broker, end)) = new_log_end(&event)
+
+            if let Some((event::Replica { partition, broker }, end)) = new_log_end(&event)
                 && let Some(&host) = self.config.partitions[partition]
                     .hosts
                     .iter()
@@ -232,6 +293,7 @@ impl Cluster {
                 }
             }
         }
+
         fired.sort_by_key(|&(trigger, _)| trigger);
         for (trigger, subject) in fired {
             let subject = self.spec.broker_index(subject);
@@ -247,7 +309,8 @@ impl Cluster {
             BrokerRef::Id(id) => Some(self.spec.broker_index(id)),
             BrokerRef::LeaderOf { topic, partition } => {
                 let partition = self.spec.partition_index((topic, partition));
-                Some(view!(self).latest_leader(partition).0.broker)
+                let (leader, _) = view!(self).latest_leader(partition);
+                Some(leader.broker)
             }
             BrokerRef::Subject => fault.subject,
         }
@@ -257,7 +320,7 @@ impl Cluster {
     pub(super) fn await_message(&mut self, index: u32) {
         let fault = &self.faults[index as usize];
         if let Effect::Hold(broker, message, _) = fault.spec.effect {
-            let broker = broker.and_then(|it| self.resolve(fault, it));
+            let broker = broker.and_then(|named| self.resolve(fault, named));
             let network = &mut self.environment.network;
             network.await_message(index, message, broker, fault.spec.schedule.until);
             self.faults[index as usize].subject = broker.or(fault.subject);
@@ -276,10 +339,11 @@ impl Cluster {
         }
     }
 
-    /// Returns what an effect touches. `ids` are the brokers that it names.
+    /// Returns the part of the cluster that an effect touches. `ids` has the `broker.id`s that it names.
     fn scope(&self, effect: &Effect, ids: Vec<i32>) -> Scope {
         use Command::*;
-        let index = |&target| self.spec.partition_index(target);
+        let index_of = |&target| self.spec.partition_index(target);
+
         match effect {
             Effect::Controller(..) | Effect::Hold(None, ..) => Scope::Cluster,
             Effect::Brokers(..)
@@ -302,43 +366,51 @@ impl Cluster {
                         Some(Node::Broker(id)) => Some(id),
                         _ => None,
                     },
-                    from: client.map(|it| vec![it]),
+                    from: client.map(|node| vec![node]),
                     to: servers.map(|_| ids.into_iter().map(Node::Broker).collect()),
                     both_ways: true,
                 },
             },
-            Effect::Partition(it, _) | Effect::Admin(Elect(it, _) | CancelReassignment(it)) => {
-                Scope::Partitions(vec![index(it)])
+            Effect::Partition(partition, _)
+            | Effect::Admin(Elect(partition, _) | CancelReassignment(partition)) => {
+                Scope::Partitions(vec![index_of(partition)])
             }
-            Effect::Admin(Reassign(it)) => {
-                Scope::Partitions(it.targets.keys().map(index).collect())
+            Effect::Admin(Reassign(moves)) => {
+                Scope::Partitions(moves.targets.keys().map(index_of).collect())
             }
             &Effect::Admin(SetMinIsr(topic, _)) => {
                 Scope::Partitions(self.spec.partitions_of(topic).map(PartitionIndex).collect())
             }
             &Effect::Mirror(mirror, ..) => {
                 let copies = self.spec.lag.mirrors[mirror].partitions.iter();
-                Scope::Reader(copies.map(|(_, target)| index(target)).collect())
+                Scope::Reader(copies.map(|(_, target)| index_of(target)).collect())
             }
             Effect::ShareWrites(..) => Scope::Reader(Vec::new()),
         }
     }
 
+    /// Starts an occurrence of a fault, and schedules its end and the next occurrence.
     pub(super) fn start_fault(&mut self, index: u32, observer: &mut dyn Observer) {
-        let (now, fault) = (self.now(), &mut self.faults[index as usize]);
-        let every = fault
-            .spec
-            .schedule
-            .every
-            .filter(|_| fault.spec.can_repeat());
-        fault.plan(fault.next.zip(every).map(|(at, every)| at + every));
+        let now = self.now();
+        let fault = &mut self.faults[index as usize];
+        let next = match (fault.next, fault.spec.schedule.every) {
+            (Some(at), Some(every)) if fault.spec.can_repeat() => Some(at + every),
+            _ => None,
+        };
+        fault.plan(next);
         fault.schedule(index, &mut self.environment.scheduler);
+
         let spec = fault.spec.clone();
         fault.first_end.get_or_insert(now + spec.effect.length());
-        let (fault, end) = (index as usize, now + spec.effect.active_time());
+        let fault = index as usize;
+        let end = now + spec.effect.active_time();
         let brokers = self.named_brokers(&self.faults[fault]);
-        self.faults[fault].active.push_back((brokers.clone(), end));
-        let ids = Vec::from_iter(brokers.iter().map(|&it| self.spec.brokers[it].id));
+        self.faults[fault].active.push_back(Occurrence {
+            brokers: brokers.clone(),
+            end,
+        });
+
+        let ids = Vec::from_iter(brokers.iter().map(|&broker| self.spec.brokers[broker].id));
         let broker = matches!(spec.effect.target(), Some(Target::One(_))).then(|| ids[0]);
         let scope = self.scope(&spec.effect, ids);
         observer.emit(
@@ -349,24 +421,32 @@ impl Cluster {
                 scope,
             },
         );
+
         let mut stopped = Vec::new();
         let mut has_effect = self.apply(index, &spec, &brokers, &mut stopped, observer);
         has_effect |= self.apply_to_voters(&spec);
         self.check_quorum(observer);
-        let has_end = !spec.effect.is_operation() || self.operate(index, observer);
+        // An operation takes its first step now, and ends only with its last command.
+        let may_end = if spec.effect.is_operation() {
+            self.operate(index, observer)
+        } else {
+            true
+        };
         self.propagate(observer);
+
         if has_effect {
             self.last_fault = Some(now);
+            self.faults[fault].applied += 1;
         }
-        self.faults[index as usize].applied += u64::from(has_effect);
         observer.emit(now, Evidence::FaultApplied { fault, has_effect });
         self.environment.monitor.on_fault_started(index, &stopped);
         self.check_invariants();
+
         if end > now {
             self.environment
                 .scheduler
                 .schedule(end, Scheduled::FaultEnds(index));
-        } else if has_end {
+        } else if may_end {
             self.end_fault(index, observer);
         }
     }
@@ -385,41 +465,46 @@ impl Cluster {
         match spec.effect {
             Effect::Brokers(_, ref fault) => {
                 let mut has_effect = false;
-                for &id in brokers {
-                    let was_running = self.brokers[id].is_running();
-                    let applied = self.apply_to_broker(index, fault, id, observer);
+                for &affected in brokers {
+                    let was_running = self.brokers[affected].is_running();
+                    let applied = self.apply_to_broker(index, fault, affected, observer);
                     self.propagate(observer);
                     has_effect |= applied;
                     if applied && was_running && spec.effect.stop().is_some() {
-                        let broker = self.spec.brokers[id].id;
+                        let broker = self.spec.brokers[affected].id;
                         observer.emit(now, Evidence::StoppedByFault { broker });
-                        stopped.push(id);
+                        stopped.push(affected);
                     }
                 }
                 has_effect
             }
+
             Effect::Restarts(_, restart) => {
                 self.begin_restarts(index, restart, brokers);
                 true
             }
+
             Effect::Links(ref links, how, length) => {
                 self.environment.monitor.on_network_fault(how);
-                let (network, voters) = (&mut self.environment.network, &self.spec.quorum.voters);
+                let network = &mut self.environment.network;
+                let voters = &self.spec.quorum.voters;
                 network.start_fault(&spec.name, links, how, now, now + length, voters)
             }
+
             // The network has already taken the message.
             Effect::Hold(..) => true,
-            Effect::Controller(how, _) => {
-                self.stop_controller(how == FailoverCause::Pause, observer)
-            }
+            Effect::Controller(cause, _) => self.stop_controller(cause, observer),
             Effect::Admin(ref command) => self.send_command(index, command, observer),
             Effect::Partition(target, action) => {
                 self.apply_to_partition(action, self.spec.partition_index(target), observer)
             }
+
             Effect::Mirror(mirror, how, _) => {
-                let tasks = self.spec.lag.tasks_of(mirror);
-                let stop = |it| self.mirror(it, observer, |task, cx| task.start_fault(how, cx));
-                tasks.map(stop).max() == Some(true)
+                let mut has_effect = false;
+                for task in self.spec.lag.tasks_of(mirror) {
+                    has_effect |= self.mirror(task, observer, |task, cx| task.start_fault(how, cx));
+                }
+                has_effect
             }
             Effect::ShareWrites(group, fault, _) => {
                 self.share_groups[group].set_write_fault(fault, true);
@@ -428,68 +513,78 @@ impl Cluster {
         }
     }
 
+    /// Starts a fault on one broker. Returns whether it had an effect.
     fn apply_to_broker(
         &mut self,
         index: u32,
         fault: &BrokerFault,
-        id: BrokerIndex,
+        affected: BrokerIndex,
         observer: &mut dyn Observer,
     ) -> bool {
         use BrokerFault::*;
         match *fault {
-            Pause(_) if !self.brokers[id].is_running() => false,
+            Pause(_) if !self.brokers[affected].is_running() => false,
             Pause(_) => {
                 self.has_paused = true;
-                if self.environment.machines[id].pause(index) {
-                    self.emit_process_event(id, BrokerChangeKind::Paused, observer);
+                if self.environment.machines[affected].pause(index) {
+                    self.emit_process_event(affected, BrokerChangeKind::Paused, observer);
                 }
                 true
             }
-            Stop(how, restart_after) => self.stop(index, how, restart_after, id, observer),
+            Stop(how, restart_after) => self.stop(index, how, restart_after, affected, observer),
+
             DiskDelay { extra, .. } => {
-                self.environment.machines[id].disk_delay += extra;
+                self.environment.machines[affected].disk_delay += extra;
                 true
             }
             Limit(device, limit, _) => {
-                self.environment.network.degrade(id, device, limit, true);
+                self.environment
+                    .network
+                    .degrade(affected, device, limit, true);
                 self.environment.advance_transfers();
                 true
             }
             MetadataDelay(_) => {
-                self.controller.hold_metadata(id, index);
+                self.controller.hold_metadata(affected, index);
                 true
             }
             Throttle(ref rates) => {
                 for &(side, rate) in rates {
-                    self.brokers[id].set_throttle_rate(side, rate);
+                    self.brokers[affected].set_throttle_rate(side, rate);
                 }
                 true
             }
+
             FetcherStall(target, length) => {
-                let Some(host) = self.host_on(id, self.spec.partition_index(target)) else {
+                let Some(host) = self.host_on(affected, self.spec.partition_index(target)) else {
                     return false;
                 };
-                let is_stalled = self.broker(id, observer, |broker, cx| {
+                let is_stalled = self.broker(affected, observer, |broker, cx| {
                     broker.stall_replica(host.replica, index, cx)
                 });
                 // This fault lasts until something starts the partition again.
                 if is_stalled && length.is_none() {
                     observer.emit(self.now(), Evidence::DisturbanceBegan);
-                    self.stalls.push((index, host));
+                    self.stalls.push(Stall { fault: index, host });
                 }
                 is_stalled
             }
-            DeleteCheckpoints => self.brokers[id].delete_checkpoints(),
-            SessionExpiry => self.controller(observer, |node, cx| node.expire_session(id, cx)),
-            Heartbeat if self.environment.machines[id].is_paused() => false,
-            Heartbeat => self.broker(id, observer, Broker::heartbeat_now),
-            LagTimeout(_) | MetadataRefresh if !self.is_responsive(id) => false,
+
+            DeleteCheckpoints => self.brokers[affected].delete_checkpoints(),
+            SessionExpiry => {
+                self.controller(observer, |node, cx| node.expire_session(affected, cx))
+            }
+            Heartbeat if self.environment.machines[affected].is_paused() => false,
+            Heartbeat => self.broker(affected, observer, Broker::heartbeat_now),
+            LagTimeout(_) | MetadataRefresh if !self.is_responsive(affected) => false,
             LagTimeout(follower) => {
                 let follower = self.spec.broker_index(follower);
-                self.broker(id, observer, |broker, cx| broker.time_out(follower, cx))
+                self.broker(affected, observer, |broker, cx| {
+                    broker.time_out(follower, cx)
+                })
             }
             MetadataRefresh => {
-                let version = self.brokers[id].metadata_version();
+                let version = self.brokers[affected].metadata_version();
                 for producer in &mut self.producers {
                     producer.client.set_metadata(version);
                 }
@@ -498,6 +593,7 @@ impl Cluster {
         }
     }
 
+    /// Applies an action to a partition. Returns whether it had an effect.
     fn apply_to_partition(
         &mut self,
         action: PartitionAction,
@@ -506,24 +602,32 @@ impl Cluster {
     ) -> bool {
         use PartitionAction::*;
         match action {
-            DeleteRecords => self.serving_leader(partition).is_some_and(|leader| {
+            DeleteRecords => {
+                let Some(leader) = self.serving_leader(partition) else {
+                    return false;
+                };
                 self.broker(leader.broker, observer, |broker, cx| {
                     broker.delete_records(leader.replica, cx)
                 });
                 true
-            }),
-            OffloadRecords => {
-                let hosts = self.config.partitions[partition].hosts.iter();
-                hosts
-                    .filter(|host| self.brokers[host.broker].offload_records(host.replica))
-                    .count()
-                    > 0
             }
-            EmptyIsrChange => self.serving_leader(partition).is_some_and(|host| {
-                self.broker(host.broker, observer, |broker, cx| {
-                    broker.propose_same_isr(host.replica, cx)
+
+            OffloadRecords => {
+                let mut has_effect = false;
+                for host in &self.config.partitions[partition].hosts {
+                    has_effect |= self.brokers[host.broker].offload_records(host.replica);
+                }
+                has_effect
+            }
+
+            EmptyIsrChange => {
+                let Some(leader) = self.serving_leader(partition) else {
+                    return false;
+                };
+                self.broker(leader.broker, observer, |broker, cx| {
+                    broker.propose_same_isr(leader.replica, cx)
                 })
-            }),
+            }
         }
     }
 
@@ -533,51 +637,65 @@ impl Cluster {
         index: u32,
         how: Stop,
         restart_after: Option<SimDuration>,
-        id: BrokerIndex,
+        affected: BrokerIndex,
         observer: &mut dyn Observer,
     ) -> bool {
         let mut ends;
         let disk = match how {
             Stop::Shutdown => {
-                return self.broker(id, observer, |it, cx| it.shut_down(restart_after, cx));
+                return self.broker(affected, observer, |broker, cx| {
+                    broker.shut_down(restart_after, cx)
+                });
             }
             Stop::PowerLoss(unflushed) => {
-                let (now, fault) = (self.now(), &mut self.faults[index as usize]);
+                let now = self.now();
+                let fault = &mut self.faults[index as usize];
                 fault.flush_before(now - unflushed);
-                ends = fault.flushed[id].clone();
-                for &(_, host, end) in fault.unflushed.iter().filter(|it| it.1.broker == id) {
-                    ends[host.replica] = ends[host.replica].min(end);
+                ends = fault.flushed[affected].clone();
+                // A truncation since the flush also removes flushed records.
+                for &LogEnd { host, end, .. } in &fault.unflushed {
+                    if host.broker == affected {
+                        ends[host.replica] = ends[host.replica].min(end);
+                    }
                 }
                 Disk::Flushed(&ends)
             }
             Stop::DiskLoss => Disk::Empty,
             Stop::Crash => Disk::Kept,
         };
-        let loses_power = matches!(how, Stop::PowerLoss(_)) && self.brokers[id].may_be_unflushed();
+
+        // A machine without power cannot close its connections. It keeps the resets until it starts again.
+        let loses_power =
+            matches!(how, Stop::PowerLoss(_)) && self.brokers[affected].may_be_unflushed();
         if loses_power {
-            self.environment.machines[id].resets.get_or_insert_default();
+            self.environment.machines[affected]
+                .resets
+                .get_or_insert_default();
         }
-        let has_effect = self.broker(id, observer, |broker, cx| {
+        let has_effect = self.broker(affected, observer, |broker, cx| {
             broker.crash(disk, restart_after, cx)
         });
-        // These only free the state of its connections, and are no messages.
+
+        // These notifications only free the state of its connections, so no observer gets them as messages.
         if loses_power {
             self.deliver_notifications(&mut event::NoObserver);
         }
         has_effect || loses_power
     }
 
+    /// Ends the oldest active occurrence of a fault.
     pub(super) fn end_fault(&mut self, index: u32, observer: &mut dyn Observer) {
         self.environment.monitor.on_fault_ended(index);
         self.check_invariants();
         let fault = index as usize;
         observer.emit(self.now(), Change::FaultEnded { fault });
+
         let Fault { spec, active, .. } = &mut self.faults[fault];
-        let (brokers, _) = active.pop_front().expect("the fault has started");
+        let Occurrence { brokers, .. } = active.pop_front().expect("the fault has started");
         match spec.effect.clone() {
             Effect::Brokers(_, fault) => {
-                for id in brokers {
-                    self.revert_on_broker(index, &fault, id, observer);
+                for affected in brokers {
+                    self.revert_on_broker(index, &fault, affected, observer);
                 }
             }
             Effect::Links(links, how, _) => {
@@ -603,28 +721,32 @@ impl Cluster {
             }
             Effect::Restarts(..) | Effect::Admin(_) | Effect::Partition(..) => {}
         }
+
         self.check_quorum(observer);
     }
 
+    /// Undoes [`Self::apply_to_broker`].
     fn revert_on_broker(
         &mut self,
         index: u32,
         fault: &BrokerFault,
-        id: BrokerIndex,
+        affected: BrokerIndex,
         observer: &mut dyn Observer,
     ) {
         use BrokerFault::*;
         match *fault {
-            Pause(_) => self.resume(index, id, observer),
-            DiskDelay { extra, .. } => self.environment.machines[id].disk_delay -= extra,
+            Pause(_) => self.resume(index, affected, observer),
+            DiskDelay { extra, .. } => self.environment.machines[affected].disk_delay -= extra,
             Limit(device, limit, _) => {
-                self.environment.network.degrade(id, device, limit, false);
+                self.environment
+                    .network
+                    .degrade(affected, device, limit, false);
                 self.environment.advance_transfers();
             }
-            MetadataDelay(_) => self.release_metadata(index, id, observer),
+            MetadataDelay(_) => self.release_metadata(index, affected, observer),
             FetcherStall(target, Some(_)) => {
-                if let Some(host) = self.host_on(id, self.spec.partition_index(target)) {
-                    self.broker(id, observer, |broker, cx| {
+                if let Some(host) = self.host_on(affected, self.spec.partition_index(target)) {
+                    self.broker(affected, observer, |broker, cx| {
                         broker.resume_replica(host.replica, index, cx)
                     });
                 }
@@ -640,101 +762,115 @@ impl Cluster {
     #[cold]
     pub(super) fn end_cleared_stalls(&mut self, observer: &mut dyn Observer) {
         let now = self.now();
-        let cleared = self.stalls.extract_if(.., |(fault, host)| {
+        let cleared = self.stalls.extract_if(.., |Stall { fault, host }| {
             !self.brokers[host.broker].is_stalled(host.replica, *fault)
         });
         cleared.for_each(|_| observer.emit(now, Evidence::DisturbanceEnded));
     }
 
+    /// Reports a change of a broker's process, as if the broker had emitted it.
     fn emit_process_event(
         &mut self,
-        id: BrokerIndex,
+        broker: BrokerIndex,
         kind: BrokerChangeKind,
         observer: &mut dyn Observer,
     ) {
-        self.broker(id, observer, |_, cx| {
-            cx.effects.emit(NodeEvent::Process(id, kind))
+        self.broker(broker, observer, |_, cx| {
+            cx.effects.emit(NodeEvent::Process(broker, kind))
         });
         self.propagate(observer);
     }
 
-    pub(super) fn host_on(&self, id: BrokerIndex, partition: PartitionIndex) -> Option<Host> {
+    /// Returns a broker's replica of a partition; `None` if it never has one.
+    pub(super) fn host_on(&self, broker: BrokerIndex, partition: PartitionIndex) -> Option<Host> {
         let mut hosts = self.config.partitions[partition].hosts.iter().copied();
-        hosts.find(|host| host.broker == id)
+        hosts.find(|host| host.broker == broker)
     }
 
     /// Returns the leader in the controller's metadata, if it would handle an operator's request.
     fn serving_leader(&self, partition: PartitionIndex) -> Option<Host> {
         self.acting_leader(partition)
-            .filter(|it| self.is_responsive(it.broker))
+            .filter(|leader| self.is_responsive(leader.broker))
     }
 
-    fn is_responsive(&self, id: BrokerIndex) -> bool {
-        self.brokers[id].is_serving() && !self.environment.machines[id].is_paused()
+    fn is_responsive(&self, broker: BrokerIndex) -> bool {
+        self.brokers[broker].is_serving() && !self.environment.machines[broker].is_paused()
     }
 
-    fn resume(&mut self, fault: u32, id: BrokerIndex, observer: &mut dyn Observer) {
-        if !self.environment.machines[id].resume(fault) {
+    /// Ends one pause of a broker. If that was the last, the broker handles the events that have waited.
+    fn resume(&mut self, fault: u32, broker: BrokerIndex, observer: &mut dyn Observer) {
+        if !self.environment.machines[broker].resume(fault) {
             return;
         }
-        self.emit_process_event(id, BrokerChangeKind::Resumed, observer);
-        let check = Scheduled::IsrCheck(id);
-        let deferred = &mut self.environment.machines[id].deferred;
+        self.emit_process_event(broker, BrokerChangeKind::Resumed, observer);
+
+        // The missed ISR checks become one. It runs first, or races with the waiting messages.
+        let check = Scheduled::IsrCheck(broker);
+        let deferred = &mut self.environment.machines[broker].deferred;
         if deferred.contains(&check) {
             deferred.retain(|&event| event != check);
             if self.config.settings.wake_time.is_zero() {
                 deferred.push_front(check);
             } else {
-                self.race_with_check(id);
+                self.race_with_check(broker);
             }
         }
-        while let Some(event) = self.environment.machines[id].deferred.pop_front() {
+
+        while let Some(event) = self.environment.machines[broker].deferred.pop_front() {
             self.dispatch(&event, observer);
         }
     }
 
-    /// Lets the links of a waking broker race with its overdue ISR check. A client's link needs one
-    /// step, and a follower's two. The check begins after one step, at any partition, and then
-    /// takes twice `wake.time`. These numbers are fitted; see `kafka/validation/races`.
-    fn race_with_check(&mut self, id: BrokerIndex) {
-        let (now, time) = (self.now(), self.config.settings.wake_time);
+    /// Lets the links of a waking broker race with its overdue ISR check.
+    ///
+    /// A random *step* takes up to `wake.time`. The check begins after one step, at a random partition.
+    fn race_with_check(&mut self, broker: BrokerIndex) {
+        let now = self.now();
+        let wake_time = self.config.settings.wake_time;
         let environment = &mut self.environment;
-        let (machine, scheduler) = (&mut environment.machines[id], &mut environment.scheduler);
-        let count = self.brokers[id].replicas().len() as u64;
-        let start = now + machine.races.duration_up_to(time);
+        let machine = &mut environment.machines[broker];
+        let scheduler = &mut environment.scheduler;
+
+        let count = self.brokers[broker].replicas().len() as u64;
+        let start = now + machine.races.duration_up_to(wake_time);
         let first = machine.races.below(count.max(1));
         for rank in 0..count {
-            let check = Scheduled::LateCheck(id, ((first + rank) % count) as u32);
-            scheduler.schedule(start + time * 2 * rank / count, check);
+            let check = Scheduled::LateCheck(broker, ((first + rank) % count) as u32);
+            scheduler.schedule(start + wake_time * LATE_CHECK_STEPS * rank / count, check);
         }
+
         // Each client has its own stream, so another one does not change its time.
         let streams = Streams::new(machine.races.next_u64());
-        for (connection, link) in environment.network.links().filter(|it| it.1.broker == id) {
+        let links = environment.network.links();
+        for (connection, link) in links.filter(|(_, link)| link.broker == broker) {
             let steps = match link.peer {
                 Peer::Controller => continue,
-                Peer::Fetcher(..) => 2,
-                _ => 1,
+                Peer::Fetcher(..) => FOLLOWER_WAKE_STEPS,
+                _ => CLIENT_WAKE_STEPS,
             };
             let mut stream = streams.stream(&link.ends[0].to_string(), "wake time");
-            let delay: SimDuration = (0..steps).map(|_| stream.duration_up_to(time)).sum();
+            let delay: SimDuration = (0..steps).map(|_| stream.duration_up_to(wake_time)).sum();
             machine.asleep.entry(connection).or_default();
-            scheduler.schedule(now + delay, Scheduled::Wake(id, connection));
+            scheduler.schedule(now + delay, Scheduled::Wake(broker, connection));
         }
     }
 
     /// Starts the controller, unless a fault or the quorum still keeps it down.
     pub(super) fn start_controller(&mut self, observer: &mut dyn Observer) {
-        let mut active = self.faults.iter().filter(|it| !it.active.is_empty());
+        let mut active = self.faults.iter().filter(|fault| !fault.active.is_empty());
         if self.quorum.has_active()
-            && !active.any(|it| matches!(it.spec.effect, Effect::Controller(..)))
+            && !active.any(|fault| matches!(fault.spec.effect, Effect::Controller(..)))
         {
             self.controller(observer, |node, cx| node.start(cx));
         }
     }
 
-    /// Pauses the controller if `pauses`, and kills it otherwise. Returns whether it was active.
-    fn stop_controller(&mut self, pauses: bool, observer: &mut dyn Observer) -> bool {
+    /// Pauses or kills the controller. Returns whether it was active.
+    fn stop_controller(&mut self, cause: FailoverCause, observer: &mut dyn Observer) -> bool {
+        let pauses = cause == FailoverCause::Pause;
         let was_active = self.controller(observer, |node, cx| node.stop(pauses, cx));
+
+        // With ZooKeeper, a killed controller loses its messages in flight.
         if was_active && !pauses && self.spec.profile.controller.has_zookeeper() {
             for (link, envelope) in self
                 .environment
@@ -748,22 +884,24 @@ impl Cluster {
         was_active
     }
 
-    fn release_metadata(&mut self, fault: u32, id: BrokerIndex, observer: &mut dyn Observer) {
-        let (now, other_delays) = (self.now(), self.controller.release_metadata(id, fault));
+    /// Ends a delay of a broker's metadata, and delivers the metadata that it has missed.
+    fn release_metadata(&mut self, fault: u32, broker: BrokerIndex, observer: &mut dyn Observer) {
+        let now = self.now();
+        let other_delays = self.controller.release_metadata(broker, fault);
+
         // If another delay of this broker also ends now, the last one delivers the metadata.
-        if other_delays
+        let another_ends_now = other_delays
             .iter()
             .flat_map(|&other| &self.faults[other as usize].active)
-            .any(|(brokers, end)| *end == now && brokers.contains(&id))
-        {
+            .any(|delay| delay.end == now && delay.brokers.contains(&broker));
+        if another_ends_now {
             return;
         }
-        if let Some(message) = self
-            .is_responsive(id)
-            .then(|| self.controller.push_metadata(id, &self.config))
-            .flatten()
+
+        if self.is_responsive(broker)
+            && let Some(message) = self.controller.push_metadata(broker, &self.config)
         {
-            let envelope = Envelope::response(ConnectionId::to_controller(id), message);
+            let envelope = Envelope::response(ConnectionId::to_controller(broker), message);
             self.deliver_directly(envelope, observer);
         }
         self.controller(observer, |node, cx| node.administer(cx, |_| true));

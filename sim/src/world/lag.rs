@@ -1,4 +1,8 @@
 //! Shows the consumers, mirrors and share groups to the monitor, which measures their lags.
+//!
+//! A *reader* is any of those three. A *formula* is one way to compute the lag that a mirror or share group
+//! reports. Two timers read these lags: a *check* updates the run's summary, and a *sample* goes to the observer.
+//! If both have the same interval, the check also takes the sample.
 
 use super::{Cluster, view};
 use crate::clients::{MirrorTask, ShareGroup};
@@ -7,6 +11,10 @@ use crate::event::{LagSample, Observer};
 use crate::hardware::scheduled::Scheduled;
 use crate::monitor::{Monitor, Readers};
 use crate::protocol::formula::ReaderKind;
+
+/// A reader's poll cycle is capped, so that the load lasts at least this many cycles. Otherwise a reader that
+/// polls once an hour would count as keeping up throughout a short run.
+const CYCLES_PER_RUN_MIN: u64 = 4;
 
 /// Borrows the fields of [`Readers`], so that the monitor stays mutable.
 macro_rules! readers {
@@ -26,28 +34,34 @@ impl Cluster {
         monitor.reader_behind(&self.spec, view!(self), readers!(self), self.now())
     }
 
+    /// Measures the lags that the last handler may have changed.
     #[inline(never)]
     pub(super) fn measure_lags(&mut self) {
-        let (now, monitor) = (self.now(), &mut self.environment.monitor);
+        let now = self.now();
+        let monitor = &mut self.environment.monitor;
         monitor.measure_lags(view!(self), readers!(self), now);
     }
 
     /// Schedules the first check and the first sample of the reported lags.
     pub(super) fn start_lag_timers(&mut self) {
         let lag = &self.spec.lag;
-        let (check, sample) = (lag.check_interval, lag.sample_interval);
-        if !(lag.mirrors.is_empty() && lag.share_groups.is_empty()) {
-            self.repeat(Scheduled::CheckLags, check);
-            if sample != check {
-                self.repeat(Scheduled::SampleLags, sample);
-            }
+        if lag.mirrors.is_empty() && lag.share_groups.is_empty() {
+            return;
+        }
+
+        let check_interval = lag.check_interval;
+        let sample_interval = lag.sample_interval;
+        self.repeat(Scheduled::CheckLags, check_interval);
+        if sample_interval != check_interval {
+            self.repeat(Scheduled::SampleLags, sample_interval);
         }
     }
 
     /// Schedules an event after `interval`, or earlier so that one falls on the end of the load.
     /// None follows that one.
     fn repeat(&mut self, event: Scheduled, interval: SimDuration) {
-        let (now, end) = (self.now(), self.spec.lag.last_sample);
+        let now = self.now();
+        let end = self.spec.lag.last_sample;
         if now < end {
             self.environment
                 .scheduler
@@ -58,23 +72,25 @@ impl Cluster {
     /// Updates the summary of mirrors and share groups.
     pub(super) fn check_lags(&mut self, observer: &mut dyn Observer) {
         self.repeat(Scheduled::CheckLags, self.spec.lag.check_interval);
+
         for task in 0..self.mirrors.len() {
             self.mirror(task, observer, MirrorTask::refresh);
         }
         self.share(observer, |groups, cx| {
-            groups.iter_mut().for_each(|it| it.refresh(cx))
+            groups.iter_mut().for_each(|group| group.refresh(cx))
         });
-        let (now, lag) = (self.now(), &self.spec.lag);
-        let is_sample = lag.sample_interval == lag.check_interval && now <= self.spec.end_of_load();
 
-        // A reader that polls once an hour must not count as keeping up throughout a short run.
-        let cycle_max = self.spec.duration / 4;
+        let now = self.now();
+        let lag = &self.spec.lag;
+        let is_sample = lag.sample_interval == lag.check_interval && now <= self.spec.end_of_load();
+        let cycle_max = self.spec.duration / CYCLES_PER_RUN_MIN;
         self.read_lags(observer, |monitor, samples, cycle, observer| {
             monitor.stats.lag.record(now, samples, cycle.min(cycle_max));
             if is_sample {
                 monitor.emit_lags(now, samples, observer);
             }
         });
+
         let monitor = &mut self.environment.monitor;
         monitor.summarise_lags(&self.spec, view!(self));
         self.keep_batch_sizes();
@@ -87,6 +103,7 @@ impl Cluster {
         self.arena.records.keep_from(mirrors.chain(groups));
     }
 
+    /// Passes the reported lags to the observer, unless the load has ended.
     pub(super) fn sample_lags(&mut self, observer: &mut dyn Observer) {
         let now = self.now();
         if now <= self.spec.end_of_load() {
@@ -107,10 +124,14 @@ impl Cluster {
         for task in 0..self.mirrors.len() {
             self.mirror(task, observer, MirrorTask::take_empty_polls);
         }
+
         let share_formulas = self.spec.lag.formulas(ReaderKind::ShareGroup);
         let mirror_formulas = self.spec.lag.formulas(ReaderKind::Mirror);
-        let (now, view, mut samples) = (self.now(), view!(self), Vec::new());
+        let now = self.now();
+        let view = view!(self);
+        let mut samples = Vec::new();
         let monitor = &mut self.environment.monitor;
+
         for (reader, spec) in self.spec.lag.share_groups.iter().enumerate() {
             let group = &self.share_groups[reader];
             for formula in share_formulas.iter().enumerate() {
@@ -121,6 +142,7 @@ impl Cluster {
                 samples.clear();
             }
         }
+
         for (reader, spec) in self.spec.lag.mirrors.iter().enumerate() {
             let tasks = &self.mirrors[self.spec.lag.tasks_of(reader)];
             for formula in mirror_formulas.iter().enumerate() {

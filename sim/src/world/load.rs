@@ -1,4 +1,7 @@
 //! The phase of a run in which producers offer records. It can end once the cluster has recovered.
+//!
+//! If the scenario allows that, the run stops once per [`POLL_INTERVAL`] to check. The cluster has *recovered* if
+//! no fault is still to come, the last [`CALM_TIME`] was calm, and brokers, followers and consumers keep up.
 
 use std::ops::Range;
 
@@ -13,7 +16,7 @@ use crate::summary::metric::Component;
 
 /// A cluster has recovered only if nothing has changed or failed for this long.
 const CALM_TIME: SimDuration = SimDuration::from_secs(5);
-/// The time between two checks whether it has recovered.
+/// The time between two checks whether the cluster has recovered.
 const POLL_INTERVAL: SimDuration = SimDuration::from_secs(1);
 
 impl Cluster {
@@ -27,10 +30,12 @@ impl Cluster {
         observer: &mut dyn Observer,
         keep_going: &mut dyn FnMut(SimTime) -> bool,
     ) -> (RunEnd, SimTime) {
-        let both = &mut Tee::new(checker, observer);
-        self.environment.monitor.begin(both);
+        let observers = &mut Tee::new(checker, observer);
+        self.environment.monitor.begin(observers);
         self.check_invariants();
-        let samples = &mut SampleTimes::new(options, both.interest().samples_from);
+        let samples = &mut SampleTimes::new(options, observers.interest().samples_from);
+
+        // A run that cannot end early reaches `end` in the first round of the loop.
         let end = self.spec.end_of_load();
         let mut until = if self.may_end_early() {
             self.now()
@@ -40,29 +45,34 @@ impl Cluster {
         let mut committed = Vec::new();
         loop {
             until = end.min(until + POLL_INTERVAL);
-            let both = &mut Tee::new(checker, observer);
-            let (reason, now) = self.run_until(until, samples, both, keep_going);
+            let observers = &mut Tee::new(checker, observer);
+            let (reason, now) = self.run_until(until, samples, observers, keep_going);
             if reason != RunEnd::Finished || now == end {
                 return (reason, now);
             }
             if let Some(reason) = self.early_end(now, keep_going) {
                 return (reason, now);
             }
-            if self.are_faults_over(now)
+
+            let has_recovered = self.are_faults_over(now)
                 && checker.is_calm(now - CALM_TIME..now)
                 && self.keeps_up(now)
-                && self.has_consumed(&committed, now)
-            {
+                && self.has_consumed(&committed, now);
+            if has_recovered {
                 self.spec.duration = now - SimTime::ZERO;
                 checker.set_recovered(now);
                 return (RunEnd::Finished, now);
             }
+
+            // The load continues, so the next round compares the consumers with the offsets of this round.
             let view = view!(self);
             committed.clear();
-            committed.extend(view.partitions().map(|it| view.committed(it)));
+            committed.extend(view.partitions().map(|partition| view.committed(partition)));
         }
     }
 
+    /// Whether the load may end as soon as the cluster has recovered.
+    ///
     /// The guarantees on lags and timestamps depend on more than faults: on resets, on steps of
     /// clocks, and on a load that stops.
     fn may_end_early(&self) -> bool {
@@ -70,31 +80,36 @@ impl Cluster {
         spec.ends_after_recovery
             && !Component::Readers.is_in(spec)
             && !Component::Timestamps.is_in(spec)
-            && !spec.invariants.iter().any(|it| it.needs_whole_duration())
+            && !spec
+                .invariants
+                .iter()
+                .any(|invariant| invariant.needs_whole_duration())
     }
 
     /// Whether no fault or step of an operation is still to come.
     fn are_faults_over(&self, now: SimTime) -> bool {
-        !self.faults.iter().any(|it| it.can_start_after(now))
-            && !self.operators.values().any(|it| it.is_unfinished())
+        !self.faults.iter().any(|fault| fault.can_start_after(now))
+            && !self
+                .operators
+                .values()
+                .any(|operator| operator.is_unfinished())
     }
 
     /// Whether no broker is on its way to being fenced, and no follower on its way out of an ISR.
     fn keeps_up(&self, now: SimTime) -> bool {
         let fetch_period = POLL_INTERVAL + self.spec.replication.replica_fetch_wait_max;
-        let needed = clock_ms(now - fetch_period);
+        let caught_up_min = clock_ms(now - fetch_period);
         let is_in_sync = |partition| {
             self.acting_leader(partition).is_some_and(|leader| {
                 let broker = &self.brokers[leader.broker];
                 let mut followers = broker.replica(leader.replica).state().isr_followers();
                 followers.all(|slot| {
-                    broker
-                        .follower(leader.replica, slot, &self.config)
-                        .last_caught_up
-                        >= needed
+                    let follower = broker.follower(leader.replica, slot, &self.config);
+                    follower.last_caught_up >= caught_up_min
                 })
             })
         };
+
         self.silent_broker(now).is_none() && view!(self).partitions().all(is_in_sync)
     }
 
@@ -106,7 +121,7 @@ impl Cluster {
                 && positions.all(|(partition, offset, _)| {
                     committed
                         .get(partition.index())
-                        .is_some_and(|it| offset >= it.end)
+                        .is_some_and(|offsets| offset >= offsets.end)
                 })
         })
     }

@@ -9,6 +9,13 @@
 //!
 //! A run has four stages: [`build`] creates the nodes, [`load`] runs this loop under load, [`settle`]
 //! continues without load, and [`totals`] collects the results.
+//!
+//! The terms in this file:
+//!
+//! - A *node* is a broker, the controller or a client. A *handler* is its function for one message or timer.
+//! - The *monitor* turns what the nodes do into statistics, and into the [`Event`]s that an [`Observer`] gets.
+//! - A *sample* reports the state of the partitions or the hardware, at a fixed interval.
+//! - An *invariant* is a condition that the user has written, and that the monitor checks.
 
 mod build;
 mod fault;
@@ -25,7 +32,7 @@ mod totals;
 
 use std::collections::BTreeMap;
 
-use self::fault::Fault;
+use self::fault::{Fault, Stall};
 use self::operator::Operator;
 use self::quorum::Quorum;
 pub use self::sample::RunOptions;
@@ -38,10 +45,11 @@ use crate::environment::Environment;
 use crate::event::{Event, Observer};
 use crate::hardware::network::HoldOutcome;
 use crate::hardware::scheduled::Scheduled;
-use crate::protocol::node::{Arena, Broker, Config, Consumer, ControllerNode, Host};
+use crate::protocol::node::{Arena, Broker, Config, Consumer, ControllerNode};
 use crate::spec::ClusterSpec;
 
 /// The number of events and partition samples between two checks for cancellation and overload.
+/// A lower number stops a run sooner, but each check visits all brokers and producers.
 const WORK_PER_CHECK: u64 = 1 << 15;
 
 /// All nodes and their environment. A clone produces the same future events as the original.
@@ -54,6 +62,7 @@ pub(crate) struct Cluster {
     arena: Arena,
     brokers: Vec<Broker>,
     controller: ControllerNode,
+    /// Decides which KRaft voter is the active controller.
     quorum: Quorum,
     producers: Vec<Producer>,
     consumers: Vec<Consumer>,
@@ -63,13 +72,13 @@ pub(crate) struct Cluster {
     faults: Vec<Fault>,
     /// Operations of several steps, such as rolling restarts, by the index of their faults.
     operators: BTreeMap<u32, Operator>,
-    /// The replicas that a `fetcher-stall` without an end still stops, each with that fault.
-    stalls: Vec<(u32, Host)>,
+    /// The replicas that a `fetcher-stall` without an end still stops.
+    stalls: Vec<Stall>,
     /// True while a pause may defer events. `repeat_isr_check` resets it.
     has_paused: bool,
     /// When the latest fault or step of an operation began.
     last_fault: Option<SimTime>,
-    /// The load has ended.
+    /// Whether the load has ended, so that the run only waits for its result.
     is_settling: bool,
     /// The scheduler, the network, the machines and the monitor.
     environment: Environment,
@@ -78,8 +87,8 @@ pub(crate) struct Cluster {
 impl Cluster {
     /// Handles the events up to and including `end`. Returns how and when it stopped.
     ///
-    /// It handles the events before the time of the next sample, and then takes that sample. It calls
-    /// `keep_going` regularly with the virtual time, and stops if that returns `false`.
+    /// A sample comes before the events of the same instant. The loop calls `keep_going` regularly with the
+    /// virtual time, and stops if that returns `false`.
     fn run_until(
         &mut self,
         end: SimTime,
@@ -89,17 +98,20 @@ impl Cluster {
     ) -> (RunEnd, SimTime) {
         let mut work = 0;
         loop {
-            let (now, cost) = if let Some(limit) = samples.before_next()
+            let now = if let Some(limit) = samples.before_next()
                 && let Some(&event) = self.environment.scheduler.pop_before(limit.min(end))
             {
                 self.step(&event, observer);
-                (self.now(), 1)
+                work += 1;
+                self.now()
             } else if samples.is_due_by(end) {
-                self.sample(samples, observer)
+                let (sampled_at, partition_count) = self.sample(samples, observer);
+                work += partition_count;
+                sampled_at
             } else {
                 return (RunEnd::Finished, end);
             };
-            work += cost;
+
             if work >= WORK_PER_CHECK {
                 work = 0;
                 if let Some(reason) = self.early_end(now, keep_going) {
@@ -112,18 +124,24 @@ impl Cluster {
     /// Counts and handles the event that the scheduler has just returned.
     #[inline(always)]
     fn step(&mut self, event: &Scheduled, observer: &mut dyn Observer) {
-        let (now, monitor) = (self.now(), &mut self.environment.monitor);
+        let now = self.now();
+        let monitor = &mut self.environment.monitor;
         monitor.stats.events += 1;
         if monitor.interest.scheduler {
             let number = monitor.stats.events;
             observer.emit(now, Event::Scheduled { number });
         }
+
+        // An invariant can become false just because time has passed since the previous event.
         if monitor.has_invariants() {
             monitor.check_due(view!(self), now);
         }
-        if !(self.environment.network.may_drop() && self.drops(event)) {
+
+        let is_dropped = self.environment.network.may_drop() && self.drops(event);
+        if !is_dropped {
             self.arrive(event, observer);
         }
+
         if self.environment.monitor.is_backlog_due(now) && !self.is_settling {
             self.read_backlog(now);
         }
@@ -132,51 +150,59 @@ impl Cluster {
     /// Handles an event that is due, unless it is a message that a fault holds back.
     #[inline(always)]
     fn arrive(&mut self, event: &Scheduled, observer: &mut dyn Observer) {
-        let (now, network) = (self.now(), &mut self.environment.network);
+        let now = self.now();
+        let network = &mut self.environment.network;
         if network.has_holds()
-            && let Scheduled::Deliver(id) = *event
+            && let Scheduled::Deliver(message) = *event
         {
-            match network.hold(id, now) {
+            match network.hold(message, now) {
                 HoldOutcome::Passes => {}
+                // A fault has waited for this message, and starts by holding it back.
                 HoldOutcome::Taken(fault) => {
                     return self.dispatch(&Scheduled::FaultStarts(fault), observer);
                 }
                 HoldOutcome::Queued => return,
             }
         }
+
         self.dispatch(event, observer);
     }
 
     /// Passes an event to its node or fault. A paused broker gets its events, in order, when the pause ends.
     fn dispatch(&mut self, event: &Scheduled, observer: &mut dyn Observer) {
+        // The period of the ISR check continues during a pause, so this comes before `defer`.
         if let Scheduled::IsrCheck(broker) = *event {
             self.repeat_isr_check(broker);
         }
-        // `defer` also reports the arrival of a message.
-        if (self.has_paused || self.environment.monitor.interest.messages)
-            && self.defer(*event, observer)
-        {
+
+        // `defer` also reports the arrival of a message, so an observer can need it without a pause.
+        let needs_defer = self.has_paused || self.environment.monitor.interest.messages;
+        if needs_defer && self.defer(*event, observer) {
             return;
         }
+
         match *event {
             Scheduled::Deliver(message) => self.receive(message, observer),
             Scheduled::Timer(node, timer) => self.fire_timer(node, timer, observer),
             Scheduled::Transfer => self.environment.advance_transfers(),
             Scheduled::Retransmit(link, channel) => self.retransmit(link, channel, observer),
-            Scheduled::Arrival(id) => self.producer(id, observer, Producer::on_arrival),
-            Scheduled::ProducerTimer(id, broker, timer) => {
-                self.producer(id, observer, |producer, cx| {
+            Scheduled::Arrival(index) => self.producer(index, observer, Producer::on_arrival),
+            Scheduled::ProducerTimer(index, broker, timer) => {
+                self.producer(index, observer, |producer, cx| {
                     producer.on_timer(broker, timer, cx)
                 });
             }
-            Scheduled::IsrCheck(id) => {
-                self.check_isrs(id, 0..self.brokers[id].replicas().len(), observer)
+            Scheduled::IsrCheck(broker) => {
+                let all_replicas = 0..self.brokers[broker].replicas().len();
+                self.check_isrs(broker, all_replicas, observer);
             }
-            Scheduled::LateCheck(id, index) => {
-                self.check_isrs(id, index as usize..index as usize + 1, observer)
+            // After a pause, a broker's overdue ISR check races with its links. See `race_with_check`.
+            Scheduled::LateCheck(broker, replica) => {
+                let replica = replica as usize;
+                self.check_isrs(broker, replica..replica + 1, observer);
             }
-            Scheduled::Wake(id, link) => {
-                let waiting = self.environment.machines[id].asleep.remove(&link);
+            Scheduled::Wake(broker, link) => {
+                let waiting = self.environment.machines[broker].asleep.remove(&link);
                 for event in waiting.unwrap_or_default() {
                     self.dispatch(&event, observer);
                 }
@@ -190,7 +216,8 @@ impl Cluster {
                 self.end_fault(fault, observer);
             }
             Scheduled::OperatorStep(fault) => {
-                if self.operate(fault, observer) {
+                let has_sent_last_command = self.operate(fault, observer);
+                if has_sent_last_command {
                     self.end_fault(fault, observer);
                 }
             }
@@ -205,6 +232,7 @@ impl Cluster {
             Scheduled::CheckLags => self.check_lags(observer),
             Scheduled::SampleLags => self.sample_lags(observer),
         }
+
         self.propagate(observer);
         self.check_invariants();
     }
@@ -216,12 +244,14 @@ impl Cluster {
         if !self.environment.notifications.is_empty() {
             self.deliver_notifications(observer);
         }
+
         self.environment
             .monitor
             .flush(view!(self), self.now(), observer);
         if self.environment.monitor.has_stale_lags() {
             self.measure_lags();
         }
+
         if !self.environment.monitor.for_triggers.is_empty() {
             self.fire_triggers();
         }

@@ -2,6 +2,8 @@
 //!
 //! Like a script around Kafka's tools, it polls the controller's metadata and the brokers'
 //! processes, and runs commands. It knows none of Kafka's rules.
+//!
+//! An operation is either a rolling restart or a series of *moves*. A move is the reassignment of one partition.
 
 use std::collections::VecDeque;
 
@@ -15,6 +17,7 @@ use crate::protocol::node::{Broker, Delay, IsrAuthor};
 use crate::spec::{Command, ManualElection, Reassignment, Restart, Wait};
 use crate::summary::OperationSummary;
 
+/// The time between two polls of the cluster. A shorter one starts the next step sooner, but costs more events.
 const POLL_INTERVAL: SimDuration = SimDuration::from_millis(100);
 
 /// An operation that has begun.
@@ -22,9 +25,9 @@ const POLL_INTERVAL: SimDuration = SimDuration::from_millis(100);
 pub(super) struct Operator {
     pub summary: OperationSummary,
     work: Work,
-    /// Its next command waits for the cluster. The history does not count that time as a fault.
+    /// The next command waits for the cluster. The history does not count that time as a fault.
     is_polling: bool,
-    /// A step is under way, so it will check the cluster again.
+    /// A step is under way, so the operator will check the cluster again.
     pub has_next_poll: bool,
 }
 
@@ -43,12 +46,14 @@ impl Operator {
     }
 }
 
+/// The steps that remain of an operation.
 #[derive(Clone, Debug)]
 enum Work {
     Restarts(Restarts),
     Moves(Moves),
 }
 
+/// A rolling restart, which handles one broker at a time.
 #[derive(Clone, Debug)]
 struct Restarts {
     spec: Restart,
@@ -69,19 +74,23 @@ enum Phase {
     Started,
 }
 
+/// A reassignment of several partitions.
 #[derive(Clone, Debug)]
 struct Moves {
+    /// The most partitions that may move at the same time.
     concurrency: usize,
     /// The partitions that the controller has not accepted yet, with their new replicas.
     pending: Vec<(PartitionIndex, Vec<BrokerIndex>)>,
+    /// The partitions whose moves are under way, with their new replicas.
     moving: Vec<(PartitionIndex, Vec<BrokerIndex>)>,
 }
 
 impl Work {
-    /// Returns the number of brokers that it will still start, or of moves that it will request.
+    /// Returns the number of brokers still to start, or of moves still to request.
     fn commands_left(&self) -> usize {
         match self {
-            Work::Restarts(work) => work.brokers.len() - usize::from(work.phase == Phase::Started),
+            Work::Restarts(work) if work.phase == Phase::Started => work.brokers.len() - 1,
+            Work::Restarts(work) => work.brokers.len(),
             Work::Moves(work) => work.pending.len(),
         }
     }
@@ -108,12 +117,10 @@ impl Cluster {
     ) -> bool {
         match *command {
             Command::PreferLeader(target, id) => {
-                let (partition, id) = (
-                    self.spec.partition_index(target),
-                    self.spec.broker_index(id),
-                );
-                self.administer(IsrAuthor::PREFERRED_ELECTION, observer, |it| {
-                    it.prefer_leader(partition, id)
+                let partition = self.spec.partition_index(target);
+                let broker = self.spec.broker_index(id);
+                self.administer(IsrAuthor::PREFERRED_ELECTION, observer, |controller| {
+                    controller.prefer_leader(partition, broker)
                 })
             }
             Command::Elect(target, how) => {
@@ -122,25 +129,29 @@ impl Cluster {
                     ManualElection::Preferred => IsrAuthor::PREFERRED_ELECTION,
                     ManualElection::Unclean => IsrAuthor::UNCLEAN_ELECTION,
                 };
-                self.administer(author, observer, |it| {
-                    it.elect_leader(partition, how).is_ok()
+                self.administer(author, observer, |controller| {
+                    controller.elect_leader(partition, how).is_ok()
                 })
             }
             Command::Reassign(ref moves) => self.reassign(index, moves, observer),
             Command::CancelReassignment(target) => {
                 let partition = self.spec.partition_index(target);
-                self.administer(IsrAuthor::REASSIGNMENT, observer, |it| {
-                    it.cancel_reassignment(partition).is_ok()
+                self.administer(IsrAuthor::REASSIGNMENT, observer, |controller| {
+                    controller.cancel_reassignment(partition).is_ok()
                 })
             }
             Command::SetMinIsr(topic, value) => {
                 let partitions = self.spec.partitions_of(topic);
-                self.administer(IsrAuthor::Controller("min-isr-change"), observer, |it| {
-                    for partition in partitions.map(PartitionIndex) {
-                        it.set_min_insync_replicas(partition, value);
-                    }
-                    true
-                })
+                self.administer(
+                    IsrAuthor::Controller("min-isr-change"),
+                    observer,
+                    |controller| {
+                        for partition in partitions.map(PartitionIndex) {
+                            controller.set_min_insync_replicas(partition, value);
+                        }
+                        true
+                    },
+                )
             }
         }
     }
@@ -164,7 +175,7 @@ impl Cluster {
             closing: SimDuration::ZERO,
             unhealthy: 0,
         };
-        self.begin_operation(index, Work::Restarts(work), "broker", 0);
+        self.begin_operation(index, Work::Restarts(work), 0);
     }
 
     /// Requests the moves, or leaves them to an operator. Returns false if the controller refuses one.
@@ -174,23 +185,30 @@ impl Cluster {
                 let replicas = ids.iter().map(|&id| self.spec.broker_index(id));
                 (self.spec.partition_index(target), replicas.collect())
             }));
+
         let Some(concurrency) = moves.concurrency else {
             return pending.iter().all(|(partition, brokers)| {
-                self.administer(IsrAuthor::REASSIGNMENT, observer, |it| {
-                    it.reassign(*partition, brokers).is_ok()
+                self.administer(IsrAuthor::REASSIGNMENT, observer, |controller| {
+                    controller.reassign(*partition, brokers).is_ok()
                 })
             });
         };
+
         let work = Moves {
             concurrency,
             pending,
             moving: Vec::new(),
         };
-        self.begin_operation(index, Work::Moves(work), "partition", moves.skipped);
+        self.begin_operation(index, Work::Moves(work), moves.skipped);
         true
     }
 
-    fn begin_operation(&mut self, index: u32, work: Work, unit: &'static str, skipped: usize) {
+    /// Creates the operator of the fault with this index. `skipped` counts the partitions that it leaves out.
+    fn begin_operation(&mut self, index: u32, work: Work, skipped: usize) {
+        let unit = match work {
+            Work::Restarts(_) => "broker",
+            Work::Moves(_) => "partition",
+        };
         let summary = OperationSummary {
             name: self.spec.faults[index as usize].name.clone(),
             unit,
@@ -200,6 +218,7 @@ impl Cluster {
             started: self.now(),
             finished: None,
         };
+
         self.operators.insert(
             index,
             Operator {
@@ -214,6 +233,7 @@ impl Cluster {
     /// Takes the steps that are due, and schedules the next poll. Returns true once: when the
     /// operator has run its last command, which ends the fault.
     pub(super) fn operate(&mut self, index: u32, observer: &mut dyn Observer) -> bool {
+        // The steps borrow the whole cluster, so the operator leaves it meanwhile.
         let mut operator = self
             .operators
             .remove(&index)
@@ -224,12 +244,15 @@ impl Cluster {
             is_polling,
             has_next_poll,
         } = &mut operator;
-        let (commands, completed) = (work.commands_left(), &mut summary.steps_completed);
+
+        let commands_before = work.commands_left();
+        let completed = &mut summary.steps_completed;
         let delay = match work {
             Work::Restarts(work) => self.restart_brokers(work, completed, observer),
             Work::Moves(work) => self.move_partitions(work, completed, observer),
         };
         self.propagate(observer);
+
         let now = self.now();
         *has_next_poll = delay.is_some();
         if let Some(delay) = delay {
@@ -237,20 +260,26 @@ impl Cluster {
             scheduler.schedule(now + delay, Scheduled::OperatorStep(index));
         }
         summary.finished = (summary.steps_completed == summary.steps).then_some(now);
-        let left = work.commands_left();
-        let polls = left > 0 && work.waits_for_cluster();
-        if *is_polling && (!polls || left < commands) {
+
+        // Waiting for the cluster is no disturbance. A command between two waits is one, for an instant.
+        let commands_left = work.commands_left();
+        let has_sent_command = commands_left < commands_before;
+        let will_poll = commands_left > 0 && work.waits_for_cluster();
+        if *is_polling && (!will_poll || has_sent_command) {
             *is_polling = false;
             observer.emit(now, Evidence::DisturbanceBegan);
         }
-        if polls && !*is_polling {
+        if will_poll && !*is_polling {
             *is_polling = true;
             observer.emit(now, Evidence::DisturbanceEnded);
         }
+
         self.operators.insert(index, operator);
-        commands > 0 && left == 0
+        commands_before > 0 && commands_left == 0
     }
 
+    /// Continues a rolling restart until it has to wait, and counts the restarted brokers in `completed`.
+    ///
     /// Returns the time until the next step; `None` if no other broker follows.
     fn restart_brokers(
         &mut self,
@@ -259,28 +288,33 @@ impl Cluster {
         observer: &mut dyn Observer,
     ) -> Option<SimDuration> {
         loop {
-            let id = *work.brokers.front()?;
+            let index = *work.brokers.front()?;
             match (work.phase, work.spec.wait) {
                 (Phase::Stopping, _) => {
-                    if !self.stop_broker(id, work, observer) {
+                    let is_down = self.stop_broker(index, work, observer);
+                    if !is_down {
                         return Some(POLL_INTERVAL);
                     }
                     work.phase = Phase::Down;
                     return Some(std::mem::take(&mut work.closing) + work.spec.after);
                 }
+
                 (Phase::Down, wait) => {
-                    self.broker(id, observer, Broker::start);
+                    self.broker(index, observer, Broker::start);
                     work.phase = Phase::Started;
-                    if let (Wait::Fixed(wait), 2..) = (wait, work.brokers.len()) {
+                    let has_next_broker = work.brokers.len() > 1;
+                    if has_next_broker && let Wait::Fixed(wait) = wait {
                         return Some(wait);
                     }
                 }
+
                 (Phase::Started, Wait::FullIsr)
-                    if !self.brokers[id].is_serving()
+                    if !self.brokers[index].is_serving()
                         || self.find_unhealthy(&mut work.unhealthy) =>
                 {
                     return Some(POLL_INTERVAL);
                 }
+
                 (Phase::Started, _) => {
                     work.brokers.pop_front();
                     work.phase = Phase::Stopping;
@@ -296,29 +330,31 @@ impl Cluster {
     /// Tells a broker to stop, unless it is stopping already. Returns whether it has no process.
     fn stop_broker(
         &mut self,
-        id: BrokerIndex,
+        index: BrokerIndex,
         work: &mut Restarts,
         observer: &mut dyn Observer,
     ) -> bool {
         let spec = &work.spec;
-        let begins = self.broker(id, observer, |broker, cx| {
+        let begins = self.broker(index, observer, |broker, cx| {
             if spec.crashes {
                 broker.crash(Disk::Kept, None, cx)
             } else {
                 broker.shut_down(None, cx)
             }
         });
+
         if begins {
             self.last_fault = Some(self.now());
-            let broker = self.spec.brokers[id].id;
+            let broker = self.spec.brokers[index].id;
             observer.emit(self.now(), Evidence::StoppedByFault { broker });
         }
         if begins && !spec.crashes {
-            work.closing = self.environment.machines[id].draw(Delay::Shutdown);
+            work.closing = self.environment.machines[index].draw(Delay::Shutdown);
         }
-        let is_down = !self.brokers[id].is_running();
+
+        let is_down = !self.brokers[index].is_running();
         if is_down && spec.replaces_disk {
-            self.broker(id, observer, Broker::replace_disk);
+            self.broker(index, observer, Broker::replace_disk);
         }
         is_down
     }
@@ -329,16 +365,20 @@ impl Cluster {
         let is_unhealthy = |&partition: &u32| {
             let state = self.controller.state().partition(PartitionIndex(partition));
             state.is_some_and(|state| {
-                let is_missing = |id| !state.isr.contains(id) && !state.adding.contains(id);
+                let is_missing =
+                    |broker| !state.isr.contains(broker) && !state.adding.contains(broker);
                 state.leader.is_none() || state.replicas.iter().any(is_missing)
             })
         };
+
         let count = self.config.partitions.len() as u32;
         let found = (*cursor..count).chain(0..*cursor).find(is_unhealthy);
         *cursor = found.unwrap_or(0);
         found.is_some()
     }
 
+    /// Counts the finished moves in `completed`, and requests as many new ones as the concurrency allows.
+    ///
     /// Returns the time until the next poll; `None` if nothing is left to wait for. A move that the
     /// controller refuses is tried again. One that another fault cancels does not complete.
     fn move_partitions(
@@ -353,13 +393,18 @@ impl Cluster {
                 return true;
             };
             let has_target = state.replicas.len() == target.len()
-                && target.iter().all(|id| state.replicas.contains(id));
-            *completed += usize::from(has_target);
+                && target.iter().all(|broker| state.replicas.contains(broker));
+            if has_target {
+                *completed += 1;
+            }
             false
         });
+
+        // No move begins after the end of the load.
         if self.is_settling {
             return (!work.moving.is_empty()).then_some(POLL_INTERVAL);
         }
+
         let count = (work.concurrency - work.moving.len()).min(work.pending.len());
         if count > 0 {
             self.administer(IsrAuthor::REASSIGNMENT, observer, |controller| {

@@ -2,6 +2,11 @@
 //!
 //! A voter is a *candidate* while it runs, and reaches enough running voters to form a majority with
 //! them. The timeouts follow `KafkaRaftClient` in Kafka 4.3.
+//!
+//! A voter is either a broker, or *dedicated*: a process that is only a controller.
+//!
+//! For example, the active voter is cut off. The quorum is [`Phase::Silent`] until the other voters time out,
+//! then [`Phase::Electing`], and then [`Phase::Active`] with a random candidate.
 
 use super::Cluster;
 use crate::engine::{SimDuration, SimTime, Stream, Streams};
@@ -16,6 +21,7 @@ const FETCH_WAIT: SimDuration = SimDuration::from_millis(500);
 /// From the start of a successful election until its winner is active. Fitted to Kafka 4.4.0.
 const ELECTION_TIME: SimDuration = SimDuration::from_millis(200);
 
+/// How far the quorum is from having an active controller.
 #[derive(Clone, Copy, PartialEq)]
 enum Phase {
     Active,
@@ -23,6 +29,7 @@ enum Phase {
     Silent(SimTime),
     /// A candidate becomes active at this time.
     Electing(SimTime),
+    /// No election can succeed until a voter or the network recovers.
     NoCandidate,
 }
 
@@ -36,12 +43,13 @@ struct Process {
     was_shut_down: bool,
 }
 
+/// The state of the KRaft voters.
 #[derive(Clone)]
 pub(super) struct Quorum {
     phase: Phase,
     /// The index of the voter that is active, or was so last.
     active: usize,
-    /// By voter. Those that are brokers do not use their entry.
+    /// The process of each voter. Voters that are brokers do not use their entry.
     dedicated: Vec<Process>,
     /// The state in the latest event.
     reported: Option<QuorumState>,
@@ -76,9 +84,12 @@ impl Cluster {
     pub(super) fn place_voters(&mut self) {
         let voters = &self.spec.quorum.voters;
         for (broker, machine) in self.spec.brokers.iter().zip(&mut self.environment.machines) {
-            let is_voter = voters.iter().any(|it| it.node == Node::Broker(broker.id));
+            let is_voter = voters
+                .iter()
+                .any(|voter| voter.node == Node::Broker(broker.id));
             machine.votes_from = is_voter.then_some(SimTime::ZERO);
         }
+
         if let Some(active) = voters.get(self.quorum.active) {
             self.environment.network.move_controller(&active.node);
             let scheduler = &mut self.environment.scheduler;
@@ -98,23 +109,22 @@ impl Cluster {
     /// Stops or pauses the dedicated voters in the rack of a fault. They start as fast as its first broker.
     /// Returns whether it stopped or paused any.
     pub(super) fn apply_to_voters(&mut self, fault: &FaultSpec) -> bool {
-        let (Effect::Brokers(target, effect), now) = (&fault.effect, self.now()) else {
+        let now = self.now();
+        let Effect::Brokers(target, effect) = &fault.effect else {
             return false;
         };
+
         let mut has_effect = false;
-        for (voter, process) in self
-            .spec
-            .quorum
-            .voters
-            .iter()
-            .zip(&mut self.quorum.dedicated)
-        {
+        let voters = &self.spec.quorum.voters;
+        for (voter, process) in voters.iter().zip(&mut self.quorum.dedicated) {
             if !voter.faults.contains(&fault.name) {
                 continue;
             }
+
             let broker = &self.spec.brokers[self.spec.broker_index(target.ids()[0])];
             let startup = broker.startup_time.mean();
             match *effect {
+                // The voter is still down, so there is no process to stop or pause.
                 _ if now + startup < process.ready_at => continue,
                 BrokerFault::Pause(length) => {
                     process.paused_until = process.paused_until.max(now + length);
@@ -139,13 +149,20 @@ impl Cluster {
         has_effect
     }
 
+    /// Returns the process of a voter, whether that is dedicated or a broker.
     fn voter_process(&self, voter: usize) -> Process {
         let Node::Broker(id) = self.spec.quorum.voters[voter].node else {
             return self.quorum.dedicated[voter];
         };
-        let id = self.spec.broker_index(id);
-        let (broker, machine) = (&self.brokers[id], &self.environment.machines[id]);
-        let ready_at = machine.votes_from.filter(|_| broker.is_running());
+
+        let index = self.spec.broker_index(id);
+        let broker = &self.brokers[index];
+        let machine = &self.environment.machines[index];
+        let ready_at = if broker.is_running() {
+            machine.votes_from
+        } else {
+            None
+        };
         Process {
             ready_at: ready_at.unwrap_or(SimTime::MAX),
             paused_until: if machine.is_paused() {
@@ -158,7 +175,8 @@ impl Cluster {
     }
 
     fn is_candidate(&self, voter: usize) -> bool {
-        let (quorum, network) = (&self.spec.quorum, &self.environment.network);
+        let quorum = &self.spec.quorum;
+        let network = &self.environment.network;
         let runs = |voter| {
             let process = self.voter_process(voter);
             process.ready_at.max(process.paused_until) <= self.now()
@@ -175,13 +193,19 @@ impl Cluster {
         if voters.is_empty() {
             return;
         }
-        let candidates = Vec::from_iter(voters.filter(|&it| self.is_candidate(it)));
+
+        let candidates = Vec::from_iter(voters.filter(|&voter| self.is_candidate(voter)));
         while let Some(next) = self.next_phase(&candidates) {
-            match (std::mem::replace(&mut self.quorum.phase, next), next) {
-                (Phase::Active, _) => _ = self.controller(observer, |node, cx| node.stop(true, cx)),
+            let previous = std::mem::replace(&mut self.quorum.phase, next);
+            match (previous, next) {
+                (Phase::Active, _) => {
+                    let pauses = true;
+                    self.controller(observer, |node, cx| node.stop(pauses, cx));
+                }
                 (Phase::Electing(_), Phase::Active) => self.elect_voter(&candidates, observer),
                 _ => {}
             }
+
             match next {
                 Phase::Active => {
                     self.report_quorum(&candidates, observer);
@@ -194,17 +218,20 @@ impl Cluster {
                 Phase::NoCandidate => {}
             }
         }
+
         self.report_quorum(&candidates, observer);
     }
 
-    /// Returns `None` if the current phase continues.
+    /// Returns the phase that begins now, and draws its length. Returns `None` if the current phase continues.
     fn next_phase(&mut self, candidates: &[usize]) -> Option<Phase> {
         use Phase::*;
-        let (now, settings) = (self.now(), &self.spec.replication);
+        let now = self.now();
+        let settings = &self.spec.replication;
         let process = self.voter_process(self.quorum.active);
         let has_ended = now < process.ready_at;
         let can_continue = candidates.contains(&self.quorum.active);
         let random = &mut self.quorum.random;
+
         match self.quorum.phase {
             Active if can_continue => None,
             // It resigns after its broker has shut down (`KafkaRaftServer.shutdown`).
@@ -217,7 +244,13 @@ impl Cluster {
             Silent(until) if has_ended || until <= now => {
                 // The voters time out together. On Kafka 4.4.0, half of the first votes were split.
                 let timeout = settings.quorum_election_timeout;
-                let second_vote = (timeout + random.duration_up_to(timeout)) * random.below(2);
+                let retry_time = timeout + random.duration_up_to(timeout);
+                let is_split = random.below(2) == 1;
+                let second_vote = if is_split {
+                    retry_time
+                } else {
+                    SimDuration::ZERO
+                };
                 Some(Electing(until + second_vote + ELECTION_TIME))
             }
             Silent(_) => can_continue.then_some(Active),
@@ -231,14 +264,18 @@ impl Cluster {
         }
     }
 
+    /// Moves the controller to a random candidate.
     fn elect_voter(&mut self, candidates: &[usize], observer: &mut dyn Observer) {
-        self.quorum.active = candidates[self.quorum.random.below(candidates.len() as u64) as usize];
+        let drawn = self.quorum.random.below(candidates.len() as u64) as usize;
+        self.quorum.active = candidates[drawn];
         let winner = &self.spec.quorum.voters[self.quorum.active].node;
-        let (now, network) = (self.now(), &mut self.environment.network);
+        let now = self.now();
+        let network = &mut self.environment.network;
         network.move_controller(winner);
-        let cut_off = self
-            .controller
-            .replace(|id| network.separates(&Node::Broker(self.spec.brokers[id].id), winner));
+
+        let cut_off = self.controller.replace(|broker| {
+            network.separates(&Node::Broker(self.spec.brokers[broker].id), winner)
+        });
         for (broker, message) in cut_off {
             let envelope = Envelope::request(ConnectionId::to_controller(broker), message);
             self.environment.send(envelope, now, observer);
@@ -248,12 +285,14 @@ impl Cluster {
 
     /// Delivers the waiting messages between the active voter and the brokers that now reach it.
     pub(super) fn retry_controller(&mut self) {
-        let (now, scheduler) = (self.now(), &mut self.environment.scheduler);
+        let now = self.now();
+        let scheduler = &mut self.environment.scheduler;
         let schedule =
             |link, channel| scheduler.schedule(now, Scheduled::Retransmit(link, channel));
         self.environment.network.retry_controller(now, schedule);
     }
 
+    /// Reports the state of the quorum if it has changed. "No majority" lasts until a controller is active.
     fn report_quorum(&mut self, candidates: &[usize], observer: &mut dyn Observer) {
         let state = match self.quorum.phase {
             Phase::Active => QuorumState::Active,
@@ -261,8 +300,10 @@ impl Cluster {
             _ if self.quorum.lacks_majority() => return,
             _ => QuorumState::Lost,
         };
+
         // Kafka does not promise to recover without a majority.
-        match (self.quorum.reported.replace(state), state) {
+        let previous = self.quorum.reported.replace(state);
+        match (previous, state) {
             (Some(old), _) if old == state => return,
             (_, QuorumState::NoMajority) => observer.emit(self.now(), Evidence::DisturbanceBegan),
             (Some(QuorumState::NoMajority), _) => {
@@ -270,6 +311,7 @@ impl Cluster {
             }
             _ => {}
         }
+
         let voter = self.spec.quorum.voters[self.quorum.active].node.to_string();
         observer.emit(self.now(), Change::Controller { state, voter });
     }

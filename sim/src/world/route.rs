@@ -1,4 +1,9 @@
 //! Passes a message or timer to its node, together with the context that the node's handler needs.
+//!
+//! Each link joins a broker and a [`Peer`]. Requests go to the broker and responses to the peer, except on the
+//! link to the controller, where the broker sends the requests.
+//!
+//! The functions at the end, such as [`Cluster::broker`], lend one node and its context to a closure.
 
 use std::ops::Range;
 
@@ -30,7 +35,8 @@ impl Cluster {
     /// Returns whether an event is a message that must wait for a retransmission.
     #[inline(never)]
     pub(super) fn drops(&mut self, event: &Scheduled) -> bool {
-        let (now, scheduler) = (self.now(), &mut self.environment.scheduler);
+        let now = self.now();
+        let scheduler = &mut self.environment.scheduler;
         let schedule =
             |at, link, channel| scheduler.schedule(at, Scheduled::Retransmit(link, channel));
         match *event {
@@ -39,6 +45,7 @@ impl Cluster {
         }
     }
 
+    /// Sends the dropped messages of a link again, and delivers them if they get through.
     #[cold]
     pub(super) fn retransmit(
         &mut self,
@@ -46,8 +53,11 @@ impl Cluster {
         channel: Channel,
         observer: &mut dyn Observer,
     ) {
-        let (now, environment) = (self.now(), &mut self.environment);
-        let (network, scheduler) = (&mut environment.network, &mut environment.scheduler);
+        let now = self.now();
+        let environment = &mut self.environment;
+        let network = &mut environment.network;
+        let scheduler = &mut environment.scheduler;
+
         let schedule = |at| scheduler.schedule(at, Scheduled::Retransmit(link, channel));
         if let Some(messages) = network.retransmit(link, channel, now, schedule) {
             let broker = network.link(link).broker;
@@ -69,6 +79,7 @@ impl Cluster {
         }
     }
 
+    /// Takes a message from the network, and calls the handler of its receiver.
     #[inline(always)]
     fn deliver(&mut self, id: MessageId, observer: &mut dyn Observer) {
         let network = &mut self.environment.network;
@@ -78,6 +89,7 @@ impl Cluster {
             ..
         } = *network.peek(id);
         let Link { peer, broker, .. } = *network.link(connection);
+
         // Each arm takes the message itself, so that it is copied only once.
         let mut take = || network.take(id);
         match (peer, is_request, broker) {
@@ -85,51 +97,60 @@ impl Cluster {
                 let message = take();
                 self.controller(observer, |node, cx| node.on_message(from, message, cx))
             }
-            (Peer::Producer(id), false, from) => {
+            (Peer::Producer(index), false, from) => {
                 let message = take();
-                self.producer(id, observer, |producer, cx| {
+                self.producer(index, observer, |producer, cx| {
                     producer.on_message(from, message, cx)
                 });
             }
-            (Peer::Consumer(id), false, from) => {
+            (Peer::Consumer(index), false, from) => {
                 let message = take();
-                let polled = self.consumer(id, observer, |consumer, cx| {
+                let polled = self.consumer(index, observer, |consumer, cx| {
                     consumer.on_message(from, message, cx)
                 });
                 if let Some(polled) = polled
-                    && let Some(mirror) = self.spec.lag.task_of_consumer(id)
+                    && let Some(mirror) = self.spec.lag.task_of_consumer(index)
                 {
                     self.mirror(mirror, observer, |mirror, clients| {
                         mirror.on_polled(from, polled, clients)
                     });
                 }
             }
-            (Peer::Member(group, id), false, from) => {
+            (Peer::Member(group, member), false, from) => {
                 let message = take();
                 self.share(observer, |groups, cx| {
                     groups[usize::from(group)]
-                        .member(id)
+                        .member(member)
                         .on_message(from, message, cx)
                 });
             }
-            (Peer::Member(group, id), true, to) => {
+            // The share group holds the broker's side of its requests, so both get the message.
+            (Peer::Member(group, member), true, to) => {
                 let message = take();
                 self.broker(to, observer, |broker, cx| {
                     broker.on_message(connection, message.clone(), cx)
                 });
                 self.share(observer, |groups, cx| {
-                    groups[usize::from(group)].on_request(to, id.into(), connection, message, cx)
+                    groups[usize::from(group)].on_request(
+                        to,
+                        member.into(),
+                        connection,
+                        message,
+                        cx,
+                    )
                 });
             }
-            (Peer::Fetcher(id, _), false, _) | (_, _, id) => {
+            // The rest goes to a broker: a fetcher's response to the follower, all else to the link's broker.
+            (Peer::Fetcher(to, _), false, _) | (_, _, to) => {
                 let message = take();
-                self.broker(id, observer, |broker, cx| {
+                self.broker(to, observer, |broker, cx| {
                     broker.on_message(connection, message, cx)
                 });
             }
         }
     }
 
+    /// Delivers the messages that must arrive as soon as the handler that sent them has returned.
     #[cold]
     pub(super) fn deliver_notifications(&mut self, observer: &mut dyn Observer) {
         while let Some(envelope) = self.environment.notifications.pop_front() {
@@ -154,20 +175,20 @@ impl Cluster {
     #[inline(always)]
     pub(super) fn fire_timer(&mut self, node: NodeId, timer: Timer, observer: &mut dyn Observer) {
         match (node, timer) {
-            (NodeId::Broker(id), Timer::Broker(generation, timer)) => {
-                self.broker(id, observer, |broker, cx| {
+            (NodeId::Broker(index), Timer::Broker(generation, timer)) => {
+                self.broker(index, observer, |broker, cx| {
                     broker.on_timer(generation, timer, cx)
                 });
             }
-            (NodeId::Consumer(id), Timer::Consumer(broker, timer)) => {
-                self.consumer(id, observer, |consumer, cx| {
+            (NodeId::Consumer(index), Timer::Consumer(broker, timer)) => {
+                self.consumer(index, observer, |consumer, cx| {
                     consumer.on_timer(broker, timer, cx)
                 });
             }
-            (NodeId::Member(group, id), Timer::Consumer(broker, timer)) => {
+            (NodeId::Member(group, member), Timer::Consumer(broker, timer)) => {
                 self.share(observer, |groups, cx| {
                     groups[usize::from(group)]
-                        .member(id)
+                        .member(member)
                         .on_timer(broker, timer, cx)
                 });
             }
@@ -178,12 +199,17 @@ impl Cluster {
     /// Queues an event while its broker is paused, and returns whether it did. Reports each message.
     #[inline(never)]
     pub(super) fn defer(&mut self, event: Scheduled, observer: &mut dyn Observer) -> bool {
-        let (now, environment) = (self.now(), &mut self.environment);
+        let now = self.now();
+        let environment = &mut self.environment;
         let network = &environment.network;
         let queue = event
             .process(network)
             .and_then(|broker| environment.machines[broker].queue_for(event, network));
-        let is_deferred = queue.map(|queue| queue.push_back(event)).is_some();
+        let is_deferred = queue.is_some();
+        if let Some(queue) = queue {
+            queue.push_back(event);
+        }
+
         if environment.monitor.interest.messages
             && let Scheduled::Deliver(id) = event
         {
@@ -200,31 +226,38 @@ impl Cluster {
     }
 
     /// Schedules a broker's next ISR check. The period continues while the broker is paused.
-    pub(super) fn repeat_isr_check(&mut self, id: BrokerIndex) {
-        let (now, environment) = (self.now(), &mut self.environment);
-        if let Some(at) = environment.machines[id].advance_check(now) {
-            environment.scheduler.schedule(at, Scheduled::IsrCheck(id));
+    pub(super) fn repeat_isr_check(&mut self, index: BrokerIndex) {
+        let now = self.now();
+        let environment = &mut self.environment;
+        if let Some(at) = environment.machines[index].advance_check(now) {
+            environment
+                .scheduler
+                .schedule(at, Scheduled::IsrCheck(index));
+
+            // Once every broker is awake again, `dispatch` can skip `defer`.
             let mut machines = environment.machines.iter();
-            self.has_paused =
-                self.has_paused && machines.any(|it| it.is_paused() || !it.asleep.is_empty());
+            self.has_paused = self.has_paused
+                && machines.any(|machine| machine.is_paused() || !machine.asleep.is_empty());
         }
     }
 
-    /// Runs a broker's periodic ISR check, and lets the monitor judge it.
+    /// Runs a broker's periodic ISR check on the replicas with these `indices`, and lets the monitor judge it.
     #[inline(never)]
     pub(super) fn check_isrs(
         &mut self,
-        id: BrokerIndex,
+        index: BrokerIndex,
         indices: Range<usize>,
         observer: &mut dyn Observer,
     ) {
-        let (now, monitor) = (self.now(), &mut self.environment.monitor);
-        let replicas = &self.brokers[id].replicas()[indices.clone()];
+        let now = self.now();
+        let monitor = &mut self.environment.monitor;
+        let replicas = &self.brokers[index].replicas()[indices.clone()];
         let must_remove = monitor.before_isr_check(replicas, &self.config, now);
-        self.broker(id, observer, |broker, cx| broker.check_isrs(indices, cx));
+
+        self.broker(index, observer, |broker, cx| broker.check_isrs(indices, cx));
         if must_remove {
             context!(self, observer)
-                .report(|monitor, out| monitor.after_isr_check(&self.brokers[id], out));
+                .report(|monitor, out| monitor.after_isr_check(&self.brokers[index], out));
         }
     }
 
@@ -232,17 +265,18 @@ impl Cluster {
     #[inline(always)]
     pub(super) fn broker<T>(
         &mut self,
-        id: BrokerIndex,
+        index: BrokerIndex,
         observer: &mut dyn Observer,
         handler: impl FnOnce(&mut Broker, &mut Context<'_>) -> T,
     ) -> T {
         let mut effects = self
             .environment
-            .effects(NodeId::Broker(id), &self.config, observer);
+            .effects(NodeId::Broker(index), &self.config, observer);
         effects.zookeeper = Some(&mut self.controller);
-        effects.call(&mut self.arena, |cx| handler(&mut self.brokers[id], cx))
+        effects.call(&mut self.arena, |cx| handler(&mut self.brokers[index], cx))
     }
 
+    /// Calls a handler of the controller.
     pub(super) fn controller<T>(
         &mut self,
         observer: &mut dyn Observer,
@@ -251,28 +285,30 @@ impl Cluster {
         context!(self, observer).call(NodeId::Controller, |cx| handler(&mut self.controller, cx))
     }
 
+    /// Calls a handler of a consumer.
     pub(super) fn consumer<T>(
         &mut self,
-        id: u32,
+        index: u32,
         observer: &mut dyn Observer,
         handler: impl FnOnce(&mut Consumer, &mut Context<'_>) -> T,
     ) -> T {
-        context!(self, observer).call(NodeId::Consumer(id), |cx| {
-            handler(&mut self.consumers[id as usize], cx)
+        context!(self, observer).call(NodeId::Consumer(index), |cx| {
+            handler(&mut self.consumers[index as usize], cx)
         })
     }
 
+    /// Calls a handler of a producer. If the producer belongs to a mirror, that mirror's callbacks run next.
     #[inline(always)]
     pub(super) fn producer(
         &mut self,
-        id: u32,
+        index: u32,
         observer: &mut dyn Observer,
         handler: impl FnOnce(&mut Producer, &mut ClientContext<'_>),
     ) {
-        let producer = &mut self.producers[id as usize];
+        let producer = &mut self.producers[index as usize];
         handler(producer, &mut context!(self, observer));
         if producer.has_application()
-            && let Some(mirror) = self.spec.lag.task_of_producer(id)
+            && let Some(mirror) = self.spec.lag.task_of_producer(index)
         {
             self.mirror(mirror, observer, MirrorTask::run_callbacks);
         }

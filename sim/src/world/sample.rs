@@ -1,4 +1,7 @@
 //! Periodic samples of partitions, resources and broker sessions.
+//!
+//! A *resource* is hardware that messages share, such as a disk or a network card. Samples bypass the scheduler,
+//! so they do not change the order of events.
 
 use super::{Cluster, view};
 use crate::engine::{SimDuration, SimTime};
@@ -26,7 +29,11 @@ pub(super) struct SampleTimes {
 
 impl SampleTimes {
     pub(super) fn new(options: &RunOptions, first: SimTime) -> Self {
-        let first = options.sample_every.map_or(SimTime::MAX, |_| first);
+        let first = if options.sample_every.is_some() {
+            first
+        } else {
+            SimTime::MAX
+        };
         let interval = options.sample_every.unwrap_or_default();
         SampleTimes {
             partitions: first,
@@ -60,12 +67,14 @@ impl Cluster {
         times: &mut SampleTimes,
         observer: &mut dyn Observer,
     ) -> (SimTime, u64) {
-        let (at, mut partitions) = (times.next(), 0);
+        let at = times.next();
+        let mut partitions = 0;
         if times.partitions == at {
             self.environment.monitor.sample(view!(self), at, observer);
             times.partitions = at + times.interval;
             partitions = self.config.partitions.len() as u64;
         }
+
         if times.resources == at {
             self.environment.network.sample(at, observer);
             self.sample_sessions(at, observer);
@@ -73,13 +82,16 @@ impl Cluster {
             let seconds = (self.spec.duration.as_secs() / UTILISATION_SAMPLES).max(1);
             times.resources = at + times.interval.min(SimDuration::from_secs(seconds));
         }
+
         (at, partitions)
     }
 
+    /// Reports for how long the controller has not heard from each registered broker.
     fn sample_sessions(&self, at: SimTime, observer: &mut dyn Observer) {
         for (index, broker) in (0..).zip(&self.spec.brokers) {
             if let Some(last_ms) = self.controller.state().last_contact_ms(BrokerIndex(index)) {
-                let (broker, silent_ms) = (broker.id, TimeMs::from(at) - last_ms);
+                let broker = broker.id;
+                let silent_ms = TimeMs::from(at) - last_ms;
                 observer.emit(at, Event::Session { broker, silent_ms });
             }
         }

@@ -1,5 +1,11 @@
 //! The last phase of a run. The load has stopped, and the cluster runs on until its result is known.
 //!
+//! The cluster has *settled* once no record, election, operation or reader is left to wait for. Anything that is
+//! still open at the time limit becomes a [`CutShort`]: a reason why a longer run may have another result.
+//!
+//! A broker or follower is *silent* if the controller or its leader no longer hears from it, but has not timed it
+//! out yet. The run waits for that too.
+//!
 //! See "Runs settle" in docs/reference/verdicts.md.
 
 use std::collections::BTreeMap;
@@ -18,22 +24,32 @@ use crate::summary::CutShort;
 const POLL_MIN: SimDuration = SimDuration::from_millis(1);
 const POLL_MAX: SimDuration = SimDuration::from_millis(100);
 
-/// The first election or shrink of each partition.
+/// A node is silent if it made no contact in this many of its periods before the end of the load, nor since.
+/// With a single period, a message that is only a little late would count as silence.
+const SILENT_PERIODS: u64 = 2;
+/// The run waits this many times `replica.lag.time.max.ms` for a silent follower to leave the ISR. It needs a
+/// limit, because a follower that has all records can stay for ever (KAFKA-7152).
+const REMOVAL_LAG_TIMES: u64 = 2;
+
+/// Collects the first election or ISR shrink of each partition after the end of the load.
 #[derive(Default)]
-struct LateChanges(BTreeMap<PartitionIndex, CutShort>);
+struct LateChanges {
+    first: BTreeMap<PartitionIndex, CutShort>,
+}
 
 impl Observer for LateChanges {
     fn event(&mut self, at: SimTime, event: &Event<'_>) {
         let (partition, reason) = match event {
-            Event::Change(Change::Election(it)) => {
-                (it.partition, CutShort::LeaderChanged(it.partition, at))
-            }
-            Event::Change(Change::Isr(it)) if it.kind == IsrChangeKind::Shrink => {
-                (it.partition, CutShort::IsrShrank(it.partition, at))
+            Event::Change(Change::Election(election)) => (
+                election.partition,
+                CutShort::LeaderChanged(election.partition, at),
+            ),
+            Event::Change(Change::Isr(change)) if change.kind == IsrChangeKind::Shrink => {
+                (change.partition, CutShort::IsrShrank(change.partition, at))
             }
             _ => return,
         };
-        self.0.entry(partition).or_insert(reason);
+        self.first.entry(partition).or_insert(reason);
     }
 }
 
@@ -41,7 +57,7 @@ impl Observer for LateChanges {
 pub(crate) struct Settled {
     pub end: RunEnd,
     pub at: SimTime,
-    /// Without the open outages, which the history checker finds.
+    /// The reasons why the run was too short, apart from open outages. The history checker finds those.
     pub cut_short: Vec<CutShort>,
 }
 
@@ -58,25 +74,30 @@ impl Cluster {
         self.is_settling = true;
         self.controller.stop_balancing();
         self.environment.network.cancel_waiting_holds();
+
         let mut changes = LateChanges::default();
         let observer = &mut Tee::new(&mut changes, observer);
         let mut now = self.spec.end_of_load();
         let limit = now + self.spec.settling_limit();
-        let (mut poll, mut work) = (POLL_MIN, 0);
+        let mut poll = POLL_MIN;
+        let mut work = 0;
         let end = 'run: loop {
             if now == limit || (!checker.has_waiting_records() && self.is_settled(now)) {
                 break RunEnd::Finished;
             }
+
             now = limit.min(now + poll);
             poll = POLL_MAX.min(poll * 2);
             let observer = &mut Tee::new(checker, observer);
             while let Some(&event) = self.environment.scheduler.pop_before(now) {
-                if !matches!(
+                let starts_load_or_fault = matches!(
                     event,
                     Scheduled::Arrival(_) | Scheduled::FaultStarts(_) | Scheduled::AwaitMessage(_)
-                ) {
+                );
+                if !starts_load_or_fault {
                     self.step(&event, observer);
                 }
+
                 work += 1;
                 if work % WORK_PER_CHECK == 0
                     && let Some(end) = self.early_end(self.now(), keep_going)
@@ -86,13 +107,18 @@ impl Cluster {
                 }
             }
         };
+
         if self.now() > self.spec.end_of_load() {
             self.check_lags(&mut Tee::new(checker, observer));
         }
-        let operations = self.operators.values().filter(|it| it.is_unfinished());
+
+        let operations = self
+            .operators
+            .values()
+            .filter(|operator| operator.is_unfinished());
         let cut_short = operations
-            .map(|it| CutShort::Operation(it.summary.name.clone()))
-            .chain(changes.0.into_values())
+            .map(|operator| CutShort::Operation(operator.summary.name.clone()))
+            .chain(changes.first.into_values())
             .chain(self.unsettled())
             .chain(growing.map(CutShort::GrowingBacklog))
             .collect();
@@ -113,7 +139,10 @@ impl Cluster {
 
     /// Whether nothing is left to wait for, apart from the records of producers.
     fn is_settled(&self, now: SimTime) -> bool {
-        !self.operators.values().any(|it| it.has_next_poll)
+        !self
+            .operators
+            .values()
+            .any(|operator| operator.has_next_poll)
             && self.unsettled().next().is_none()
             && !self.has_silent_member(now)
     }
@@ -161,46 +190,49 @@ impl Cluster {
     fn contact_needed_from(&self, period: SimDuration, end_of_load: SimTime) -> SimTime {
         // A message that was in flight when the last fault began proves nothing.
         let after_fault = self.last_fault.map_or(SimTime::ZERO, |at| at + period);
-        after_fault.max(end_of_load - period * 2)
+        after_fault.max(end_of_load - period * SILENT_PERIODS)
     }
 
     /// Returns the `broker.id` of a broker that still has its session, although the controller does not hear from it.
     pub(super) fn silent_broker(&self, end_of_load: SimTime) -> Option<i32> {
         let controller = self.controller.state();
-        let needed =
+        let contact_min =
             TimeMs::from(self.contact_needed_from(self.config.heartbeat_interval(), end_of_load));
-        let silent = (0..self.brokers.len() as u16).map(BrokerIndex).find(|&id| {
-            controller.session_owner(id).is_some() && controller.last_contact_ms(id) < Some(needed)
-        });
-        silent.map(|id| self.spec.brokers[id].id)
+        let silent = (0..self.brokers.len() as u16)
+            .map(BrokerIndex)
+            .find(|&broker| {
+                controller.session_owner(broker).is_some()
+                    && controller.last_contact_ms(broker) < Some(contact_min)
+            });
+        silent.map(|broker| self.spec.brokers[broker].id)
     }
 
     /// Returns the `broker.id` of a broker that is shutting down. It can still lead partitions.
     fn stopping_broker(&self) -> Option<i32> {
         let mut brokers = self.brokers.iter();
-        let index = brokers.position(|it| it.is_running() && it.is_stopping())?;
+        let index = brokers.position(|broker| broker.is_running() && broker.is_stopping())?;
         Some(self.spec.brokers[index].id)
     }
 
     /// Whether a follower is still in an ISR, although its leader does not hear from it.
     fn has_silent_member(&self, now: SimTime) -> bool {
         let settings = &self.spec.replication;
-        // A follower that has all records can stay for ever (KAFKA-7152).
-        if now > self.spec.end_of_load() + settings.replica_lag_time_max * 2 {
+        if now > self.spec.end_of_load() + settings.replica_lag_time_max * REMOVAL_LAG_TIMES {
             return false;
         }
-        let needed = clock_ms(
+
+        let contact_min = clock_ms(
             self.contact_needed_from(settings.replica_fetch_wait_max, self.spec.end_of_load()),
         );
         let mut leaders = view!(self)
             .partitions()
-            .filter_map(|it| self.acting_leader(it));
+            .filter_map(|partition| self.acting_leader(partition));
         leaders.any(|leader| {
             let broker = &self.brokers[leader.broker];
             let state = broker.replica(leader.replica).state();
             state.isr_followers().any(|slot| {
                 let follower = broker.follower(leader.replica, slot, &self.config);
-                follower.last_fetch_time.max(follower.last_caught_up) < needed
+                follower.last_fetch_time.max(follower.last_caught_up) < contact_min
             })
         })
     }

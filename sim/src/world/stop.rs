@@ -1,4 +1,6 @@
 //! Stops a run early, if the caller asks for it or the backlog would exhaust memory.
+//!
+//! Here the *backlog* is all requests and events that wait in brokers, producers, the network and the scheduler.
 
 use super::Cluster;
 use crate::engine::SimTime;
@@ -9,11 +11,11 @@ const BACKLOG_MAX: usize = 2_500_000;
 /// How a run ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RunEnd {
-    /// It reached the end of its duration, and then settled or reached the limit for that.
+    /// The run reached the end of its duration, and then settled or reached the limit for that.
     Finished,
-    /// The caller stopped it early.
+    /// The caller stopped the run early.
     Interrupted,
-    /// It stopped because the backlog would exhaust memory.
+    /// The run stopped because the backlog would exhaust memory.
     Overloaded(Overload),
 }
 
@@ -46,21 +48,27 @@ impl Cluster {
     /// Returns the node with the largest backlog if the total exceeds `BACKLOG_MAX`.
     fn overload(&self, now: SimTime) -> Option<Overload> {
         let machines = &self.environment.machines;
-        let brokers = self
+        let broker_backlogs = self
             .brokers
             .iter()
             .zip(machines)
             .map(|(broker, machine)| broker.queued_requests() + machine.deferred.len());
-        let counts = brokers.chain(self.producers.iter().map(|it| it.client.backlog()));
+        let backlogs = broker_backlogs.chain(
+            self.producers
+                .iter()
+                .map(|producer| producer.client.backlog()),
+        );
         let pending = self
             .environment
             .scheduler
             .pending()
             .max(self.environment.network.backlog());
-        if counts.clone().sum::<usize>() + pending <= BACKLOG_MAX {
+        if backlogs.clone().sum::<usize>() + pending <= BACKLOG_MAX {
             return None;
         }
-        let (index, _) = counts.enumerate().max_by_key(|&(_, count)| count)?;
+
+        // The brokers come first, so an index without a machine belongs to a producer.
+        let (index, _) = backlogs.enumerate().max_by_key(|&(_, count)| count)?;
         let node = match machines.get(index) {
             Some(machine) if machine.is_paused() => {
                 format!("for paused broker {}", self.spec.brokers[index].id)

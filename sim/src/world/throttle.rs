@@ -1,4 +1,7 @@
 //! Replication throttles: their settings at the start of a run, and their totals at the end.
+//!
+//! A throttle limits the bytes per second of selected replicas. A broker has one for each *side*: for the
+//! records that it sends as a leader, and for those that it fetches as a follower.
 
 use super::Cluster;
 use crate::engine::SimTime;
@@ -8,19 +11,23 @@ use crate::spec::ThrottleSide;
 use crate::summary::ThrottleUsage;
 
 impl Cluster {
+    /// Gives each broker its initial rates and its throttled replicas.
     pub(super) fn set_throttles(&mut self) {
-        let (spec, partitions) = (&self.spec, &self.config.partitions);
-        for (id, broker) in (0..).map(BrokerIndex).zip(&mut self.brokers) {
+        let spec = &self.spec;
+        let partitions = &self.config.partitions;
+        for (index, broker) in (0..).map(BrokerIndex).zip(&mut self.brokers) {
             for side in ThrottleSide::ALL {
                 broker.set_throttle_rate(side, spec.replication.throttled_rate(side));
             }
-            for entry in &spec.brokers[id].throttled_replicas {
+
+            for entry in &spec.brokers[index].throttled_replicas {
                 let selected = spec.select_partitions(entry.topic, entry.partition);
                 let hosts = selected.flat_map(|partition| &partitions[partition as usize].hosts);
-                for host in hosts.filter(|host| host.broker == id) {
+                for host in hosts.filter(|host| host.broker == index) {
                     broker.throttle_replica(entry.side, host.replica);
                 }
             }
+
             broker.warm_up_quota(&self.config);
         }
     }
@@ -40,7 +47,11 @@ impl Cluster {
 
     /// Reports the replicas that a throttle keeps from fetching. They are behind, not stuck.
     pub(crate) fn report_throttled(&self, now: SimTime, observer: &mut dyn Observer) {
-        for partition in self.brokers.iter().flat_map(|it| it.throttled_partitions()) {
+        for partition in self
+            .brokers
+            .iter()
+            .flat_map(|broker| broker.throttled_partitions())
+        {
             observer.emit(now, Evidence::Throttled { partition });
         }
     }

@@ -1,4 +1,7 @@
-//! Collects the totals of a run.
+//! Collects the totals of a run into a [`RunSummary`].
+//!
+//! The monitor has counted most of them. This file adds those of clients, faults and hardware. The *history*,
+//! which says what became of each record, comes from the history checker instead.
 
 use super::operator::Operator;
 use super::{Cluster, view};
@@ -9,6 +12,7 @@ use crate::summary::RunSummary;
 impl Cluster {
     /// Returns the totals so far, without the history. The run can continue.
     pub(crate) fn snapshot(&mut self, now: SimTime) -> RunSummary {
+        // `finish` closes the monitor's open periods, so the run continues with a copy from before.
         let monitor = self.environment.monitor.clone();
         let summary = self.finish(now, &mut NoObserver);
         self.environment.monitor = monitor;
@@ -20,6 +24,7 @@ impl Cluster {
         let monitor = &mut self.environment.monitor;
         monitor.summarise_lags(&self.spec, view!(self));
         self.read_backlog(now);
+
         // The consumers of mirrors come last. Their delays are reported as backlogs.
         let applications = &self.consumers[..self.consumers.len() - self.mirrors.len()];
         let mut summary = self
@@ -28,19 +33,24 @@ impl Cluster {
             .finish(view!(self), applications, now, observer);
 
         for (consumer, spec) in applications.iter().zip(&self.spec.consumers) {
-            let so_far = consumer.caught_up_after().unwrap_or(now - spec.start);
+            let catch_up_time = consumer.caught_up_after().unwrap_or(now - spec.start);
             let longest = &mut summary.consumers.caught_up_min_ns;
-            *longest = so_far.as_nanos().max(*longest);
+            *longest = catch_up_time.as_nanos().max(*longest);
         }
         for group in &self.share_groups {
             group.add_counts(&mut summary.lag.groups);
         }
         summary.lag.own_violations = self.environment.monitor.own_formula_violations();
+
         summary.last_fault = self.last_fault;
         summary.throttled = self.throttle_usages();
         summary.exercised.has_throttle = self.spec.has_throttle();
         summary.resources = self.environment.network.usage(now);
-        summary.operations = Vec::from_iter(self.operators.values().map(|it| it.summary.clone()));
+        summary.operations = Vec::from_iter(
+            self.operators
+                .values()
+                .map(|operator| operator.summary.clone()),
+        );
         summary.exercised.faults = self
             .faults
             .iter()
@@ -61,24 +71,34 @@ impl Cluster {
         let full = Vec::from_iter(summary.full_resources());
         view!(self).partitions().map(move |partition| {
             let state = self.controller.state().partition(partition)?;
+
             let mut hosts = state
                 .replicas
                 .iter()
-                .filter_map(|&id| self.host_on(id, partition));
-            if hosts.any(|host| {
+                .filter_map(|&broker| self.host_on(broker, partition));
+            let has_broken_replica = hosts.any(|host| {
                 let broker = &self.brokers[host.broker];
                 !broker.is_running() || broker.replica(host.replica).has_failed()
-            }) {
+            });
+            if has_broken_replica {
                 return None;
             }
-            let brokers = Vec::from_iter(state.replicas.iter().map(|&id| &self.spec.brokers[id]));
-            let needed = full.iter().filter(|it| it.resource.serves(&brokers));
+
+            // A bottleneck is a shared resource, or the request handlers of a machine.
+            let brokers = Vec::from_iter(
+                state
+                    .replicas
+                    .iter()
+                    .map(|&broker| &self.spec.brokers[broker]),
+            );
+            let needed = full.iter().filter(|usage| usage.resource.serves(&brokers));
             let machines = state
                 .replicas
                 .iter()
-                .map(|&id| &self.environment.machines[id]);
-            let handlers = machines.filter_map(|it| it.saturated_until);
-            needed.filter_map(|it| it.last_full).chain(handlers).max()
+                .map(|&broker| &self.environment.machines[broker]);
+            let handlers_full_at = machines.filter_map(|machine| machine.saturated_until);
+            let resources_full_at = needed.filter_map(|usage| usage.last_full);
+            resources_full_at.chain(handlers_full_at).max()
         })
     }
 

@@ -1,4 +1,7 @@
 //! Derives the compared values from the events of a real or a simulated run.
+//!
+//! Both kinds of run give a list of [`RecordedEvent`]s. Replaying it yields named values such as `isr_shrinks` and
+//! `election_first_ms`. So both sides of a comparison are computed by the same code.
 
 use std::collections::BTreeSet;
 
@@ -9,7 +12,9 @@ use serde_json::json;
 use super::{list, to_values};
 use crate::recording::{Observed, RecordedEvent, Values};
 
+/// The state of one partition during a [`Replay`].
 struct Partition {
+    /// Each leader so far, in order; -1 stands for none.
     leaders: Vec<i32>,
     replicas: BTreeSet<i32>,
     isr: BTreeSet<i32>,
@@ -34,28 +39,68 @@ pub fn values(spec: &ClusterSpec, warm_up_ms: i64, observed: &Observed) -> Value
     let Some(events) = &observed.events else {
         return values;
     };
-    let mut partitions = Vec::from_iter(spec.partitions().map(|it| Partition {
-        leaders: vec![it.replicas[0]],
-        replicas: it.replicas.iter().copied().collect(),
-        isr: it.replicas.iter().copied().collect(),
-        removed: BTreeSet::new(),
-    }));
-    let (mut times, mut ignored) = (Times::default(), Times::default());
-    let (mut epoch_max, mut under_replicated_ms) = (0, 0);
-    let mut fenced = BTreeSet::new();
-    for &(at_ms, ref event) in events {
-        let times = if at_ms < warm_up_ms {
-            &mut ignored
+
+    let mut replay = Replay::new(spec, warm_up_ms);
+    for (at_ms, event) in events {
+        replay.apply(*at_ms, event);
+    }
+
+    values.extend(replay.values(spec));
+    values.retain(|name, _| !observed.unrecorded.contains(name));
+    values
+}
+
+/// The state of the cluster after some events, and the totals so far.
+#[derive(Default)]
+struct Replay {
+    warm_up_ms: i64,
+    end_ms: i64,
+    partitions: Vec<Partition>,
+    /// The brokers that are fenced now.
+    fenced: BTreeSet<i32>,
+    times: Times,
+    /// The highest leader epoch of any election.
+    epoch_max: i32,
+    /// The time in which an ISR differed from the replicas, summed over the partitions.
+    under_replicated_ms: i64,
+}
+
+impl Replay {
+    /// Starts with all replicas in the ISR, and the first one as the leader.
+    fn new(spec: &ClusterSpec, warm_up_ms: i64) -> Self {
+        let partitions = spec.partitions().map(|partition| Partition {
+            leaders: vec![partition.replicas[0]],
+            replicas: partition.replicas.iter().copied().collect(),
+            isr: partition.replicas.iter().copied().collect(),
+            removed: BTreeSet::new(),
+        });
+        Replay {
+            warm_up_ms,
+            end_ms: spec.duration.as_millis() as i64,
+            partitions: partitions.collect(),
+            ..Replay::default()
+        }
+    }
+
+    fn apply(&mut self, at_ms: i64, event: &RecordedEvent) {
+        let is_counted = at_ms >= self.warm_up_ms;
+        let mut ignored = Times::default();
+        let times = if is_counted {
+            &mut self.times
         } else {
-            &mut times
+            &mut ignored
         };
+
         match *event {
             // Kafka 4 fences a stopped broker again when its session ends, which changes nothing.
             RecordedEvent::Fenced(broker) => {
-                times.fenced.extend(fenced.insert(broker).then_some(at_ms))
+                let is_new = self.fenced.insert(broker);
+                if is_new {
+                    times.fenced.push(at_ms);
+                }
             }
             RecordedEvent::Unfenced(broker) => {
-                fenced.remove(&broker);
+                self.fenced.remove(&broker);
                 times.unfenced.push(at_ms);
             }
             RecordedEvent::Isr {
@@ -63,77 +108,93 @@ pub fn values(spec: &ClusterSpec, warm_up_ms: i64, observed: &Observed) -> Value
                 ref to,
                 by_leader,
             } => {
-                let Partition {
-                    isr,
-                    replicas,
-                    removed,
-                    ..
-                } = &mut partitions[partition];
-                for &broker in isr.difference(to) {
-                    if at_ms >= warm_up_ms {
-                        removed.insert(broker);
+                let partition = &mut self.partitions[partition];
+                for &broker in partition.isr.difference(to) {
+                    if is_counted {
+                        partition.removed.insert(broker);
                     }
                     times.shrinks.push(at_ms);
                     if by_leader {
                         times.shrinks_by_leader.push(at_ms);
                     }
                 }
-                times.expands.extend(to.difference(isr).map(|_| at_ms));
-                // A period counts until the end of the run, and its last change takes back the rest.
-                let rest_ms = spec.duration.as_millis() as i64 - at_ms.max(warm_up_ms);
-                under_replicated_ms +=
-                    rest_ms * (i64::from(to != replicas) - i64::from(isr != replicas));
-                isr.clone_from(to);
+                times
+                    .expands
+                    .extend(to.difference(&partition.isr).map(|_| at_ms));
+
+                // An under-replicated period first counts until the end of the run. Its end takes back the rest.
+                let rest_ms = self.end_ms - at_ms.max(self.warm_up_ms);
+                let was_complete = partition.isr == partition.replicas;
+                let is_complete = *to == partition.replicas;
+                if was_complete && !is_complete {
+                    self.under_replicated_ms += rest_ms;
+                } else if is_complete && !was_complete {
+                    self.under_replicated_ms -= rest_ms;
+                }
+                partition.isr.clone_from(to);
             }
             RecordedEvent::Leader {
                 partition,
                 to,
                 epoch,
             } => {
-                partitions[partition].leaders.push(to);
+                self.partitions[partition].leaders.push(to);
                 times.elections.push(at_ms);
-                epoch_max = epoch.max(epoch_max);
+                self.epoch_max = self.epoch_max.max(epoch);
             }
             RecordedEvent::Replicas { partition, ref to } => {
-                partitions[partition].replicas.clone_from(to)
+                self.partitions[partition].replicas.clone_from(to)
             }
         }
     }
 
-    let moved = partitions.iter().filter(|it| it.leaders.len() > 1);
-    let isrs = partitions
-        .iter()
-        .map(|it| format!("{} of {}", list(&it.isr, ","), list(&it.replicas, ",")));
-    let shrunk = partitions.iter().filter(|it| !it.removed.is_empty());
-    let mut derived = json!({
-        "leaders": tally(moved.map(|it| list(&it.leaders, "→").replace("-1", "none"))),
-        "isrs_at_end": tally(isrs),
-        "isr_removed_brokers": tally(shrunk.map(|it| list(&it.removed, ","))),
-        "isr_shrinks": times.shrinks.len(),
-        "isr_shrinks_by_leader": times.shrinks_by_leader.len(),
-        "isr_expands": times.expands.len(),
-        "isr_shrink_first_ms": times.shrinks.first(),
-        "isr_expand_last_ms": times.expands.last(),
-        "election_first_ms": times.elections.first(),
-        "election_epoch_max": epoch_max,
-    });
-    // The events do not show which replicas are being added, and those do not count.
-    if !spec.subject().has_reassignment {
-        derived["under_replicated_ms"] = json!(under_replicated_ms);
+    /// Returns the values that are meaningful for this kind of cluster.
+    fn values(&self, spec: &ClusterSpec) -> Values {
+        let mut leaders = Vec::new();
+        let mut isrs = Vec::new();
+        let mut removed = Vec::new();
+        for partition in &self.partitions {
+            let isr = list(&partition.isr, ",");
+            isrs.push(format!("{isr} of {}", list(&partition.replicas, ",")));
+            if partition.leaders.len() > 1 {
+                leaders.push(list(&partition.leaders, "→").replace("-1", "none"));
+            }
+            if !partition.removed.is_empty() {
+                removed.push(list(&partition.removed, ","));
+            }
+        }
+
+        let times = &self.times;
+        let mut derived = json!({
+            "leaders": tally(leaders),
+            "isrs_at_end": tally(isrs),
+            "isr_removed_brokers": tally(removed),
+            "isr_shrinks": times.shrinks.len(),
+            "isr_shrinks_by_leader": times.shrinks_by_leader.len(),
+            "isr_expands": times.expands.len(),
+            "isr_shrink_first_ms": times.shrinks.first(),
+            "isr_expand_last_ms": times.expands.last(),
+            "election_first_ms": times.elections.first(),
+            "election_epoch_max": self.epoch_max,
+        });
+
+        // The events do not show which replicas are being added, and those do not count.
+        if !spec.subject().has_reassignment {
+            derived["under_replicated_ms"] = json!(self.under_replicated_ms);
+        }
+        if !spec.profile.controller.has_zookeeper() {
+            derived["brokers_fenced"] = json!(times.fenced.len());
+            derived["fenced_first_ms"] = json!(times.fenced.first());
+            derived["unfenced_last_ms"] = json!(times.unfenced.last());
+        }
+        to_values(derived)
     }
-    if !spec.profile.controller.has_zookeeper() {
-        derived["brokers_fenced"] = json!(times.fenced.len());
-        derived["fenced_first_ms"] = json!(times.fenced.first());
-        derived["unfenced_last_ms"] = json!(times.unfenced.last());
-    }
-    values.extend(to_values(derived));
-    values.retain(|name, _| !observed.unrecorded.contains(name));
-    values
 }
 
 /// Returns each distinct text with its number of partitions, such as `3→1 ×2; 3→2`.
-fn tally(texts: impl Iterator<Item = String>) -> String {
-    let groups = texts.sorted().dedup_with_count().map(|group| match group {
+fn tally(texts: Vec<String>) -> String {
+    let counted = texts.into_iter().sorted().dedup_with_count();
+    let groups = counted.map(|group| match group {
         (1, text) => text,
         (count, text) => format!("{text} ×{count}"),
     });

@@ -1,4 +1,7 @@
 //! Derives the compared values from what the clients and the history checker saw in a real or a simulated run.
+//!
+//! `recorder.rs` fills [`Measurements`] for a real run, and `simulate.rs` for a simulated one. A *delivery* is an
+//! acknowledgement or a read. A *gap* is the time between two deliveries in one partition.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,12 +25,13 @@ const OBSERVABLE: [Property; 5] = [
     Property::NoReordering,
     Property::Recovers,
 ];
-/// The throughput during an incident counts until this time. A backlog that is acknowledged later hides it in the total.
+/// The throughput during an incident counts until this time. In the total, a backlog that is acknowledged later
+/// would hide it.
 const EARLY_MS: i64 = 30_000;
 
 /// Records that a producer or a consumer got at one time.
 pub(crate) struct Delivery {
-    /// Since the end of the warm-up.
+    /// The time since the end of the warm-up.
     pub at_ms: i64,
     pub partition: usize,
     pub records: u64,
@@ -50,8 +54,9 @@ pub(crate) struct Rejection {
 #[derive(Default)]
 pub(crate) struct Measurements {
     pub warm_up_ms: i64,
-    /// Without those of a mirror, like `reads`.
+    /// The acknowledgements that producers got, without those of a mirror.
     pub acks: Vec<Delivery>,
+    /// The records that consumers read, without those of a mirror.
     pub reads: Vec<Delivery>,
     /// Kafka's names of the errors after which a producer retried.
     pub errors: BTreeSet<String>,
@@ -63,10 +68,11 @@ pub(crate) struct Measurements {
     pub start_offsets: Vec<i64>,
     /// The number of records in each poll of a share group that returned any.
     pub polls: Vec<i64>,
-    /// By partition, if a mirror or share group reads several.
+    /// The progress in each partition, if a mirror or share group reads several.
     pub progress: BTreeMap<usize, Progress>,
     /// The records in a mirror's target.
     pub copies: u64,
+    /// The copies of a record beyond its first one.
     pub copies_duplicated: u64,
     /// The copies that have the timestamp of their original.
     pub copies_with_timestamp: u64,
@@ -74,34 +80,32 @@ pub(crate) struct Measurements {
 }
 
 impl Measurements {
+    /// Returns the named values of the run. Some exist only for scenarios in which they mean something.
     pub(crate) fn values(mut self, spec: &ClusterSpec, findings: &Findings) -> Values {
         let Findings { records, reads, .. } = findings;
         let forbidden = findings.forbidden().map(|violation| violation.property);
         // A risk has no effect that a real run could agree or disagree with.
         let forbidden = forbidden.filter(|&property| property != Property::CandidatesComplete);
-        let (observable, others): (Vec<_>, _) = forbidden.partition(|it| OBSERVABLE.contains(it));
+        let (observable, others): (Vec<_>, _) =
+            forbidden.partition(|property| OBSERVABLE.contains(property));
         let has_loss = findings.losses.iter().any(|loss| loss.acks == Acks::All);
+
         // If no callback was late, the outages only waited for commits, and left no gap.
         if findings.latency.max_ns > findings.outages.threshold.as_nanos() {
             self.close_open_gaps(&findings.outages.observed, spec.end_of_load());
         }
         let gaps = longest_gaps(&self.acks, None);
-        let (stored, mut read) = (stored_records_to_read(spec), 0);
-        let last = self.reads.iter().find(|it| {
-            read += it.records;
-            (1..=read).contains(&stored)
+        let too_old = self.nearest_rejection(|rejection| {
+            rejection.earliest_ms.saturating_sub(rejection.timestamp_ms)
         });
-        let nearest = |distance: fn(&Rejection) -> i64| {
-            self.rejections
-                .iter()
-                .map(distance)
-                .filter(|ms| *ms > 0)
-                .min()
-        };
+        let too_new = self.nearest_rejection(|rejection| {
+            rejection.timestamp_ms.saturating_sub(rejection.latest_ms)
+        });
+
         let mut values = json!({
-            "violated": list(observable.iter().map(|it| it.name()).sorted().dedup(), ", "),
+            "violated": list(observable.iter().map(|property| property.name()).sorted().dedup(), ", "),
             "loss_with_acks_all": if has_loss { "some" } else { "none" },
-            "records_acked": self.acks.iter().map(|it| it.records).sum::<u64>(),
+            "records_acked": self.acks.iter().map(|ack| ack.records).sum::<u64>(),
             "records_lost": records.lost,
             "records_failed": records.failed,
             "records_duplicated": records.duplicated.saturating_sub(findings.mirrors.duplicated),
@@ -112,11 +116,12 @@ impl Measurements {
             "exited_nodes": list(&self.exited, ","),
             "ack_gap_ms_worst": gaps.last(),
             "read_gap_ms_worst": longest_gaps(&self.reads, Some(0)).last(),
-            "backfill_ms": last.map(|it| it.at_ms - self.reads[0].at_ms),
+            "backfill_ms": self.backfill_ms(stored_records_to_read(spec)),
             // These are distances between timestamps. They get no margin of 1 s, so their names lack the unit.
-            "timestamp_too_old_min": nearest(|it| it.earliest_ms.saturating_sub(it.timestamp_ms)),
-            "timestamp_too_new_min": nearest(|it| it.timestamp_ms.saturating_sub(it.latest_ms)),
+            "timestamp_too_old_min": too_old,
+            "timestamp_too_new_min": too_new,
         });
+
         for property in others {
             values[property.name()] = json!("violated");
         }
@@ -127,14 +132,36 @@ impl Measurements {
             values["ack_gap_ms_best"] = json!(gaps[0]);
         }
         if spec.has_shared_limits() {
-            let early = self.acks.iter().filter(|it| it.at_ms < EARLY_MS);
-            values["records_acked_in_30s"] = json!(early.map(|it| it.records).sum::<u64>());
+            let early = self.acks.iter().filter(|ack| ack.at_ms < EARLY_MS);
+            values["records_acked_in_30s"] = json!(early.map(|ack| ack.records).sum::<u64>());
         }
         self.add_reader(spec, |name, value| values[name] = value);
         to_values(values)
     }
 
-    /// Adds empty deliveries, so that the waits before a partition's first acknowledgement and after its last count as gaps.
+    /// Returns the time from the first read until the consumers had read as many records as were `stored` at the start.
+    fn backfill_ms(&self, stored: u64) -> Option<i64> {
+        if stored == 0 {
+            return None;
+        }
+
+        let mut records = 0;
+        for read in &self.reads {
+            records += read.records;
+            if records >= stored {
+                return Some(read.at_ms - self.reads[0].at_ms);
+            }
+        }
+        None
+    }
+
+    /// Returns the smallest positive `distance` of a rejected timestamp from a limit, in milliseconds.
+    fn nearest_rejection(&self, distance: fn(&Rejection) -> i64) -> Option<i64> {
+        let distances = self.rejections.iter().map(distance);
+        distances.filter(|ms| *ms > 0).min()
+    }
+
+    /// Adds empty deliveries, so that the waits before a partition's first acknowledgement and after its last are gaps.
     fn close_open_gaps(&mut self, all: &Timelines, end: SimTime) {
         for (partition, timeline) in all.partitions.iter().enumerate() {
             let outages = timeline.listed();
@@ -143,11 +170,13 @@ impl Measurements {
                 partition,
                 records: 0,
             };
-            let Some(first) = outages.iter().find(|it| empty(it.until).at_ms > 0) else {
+            // Outages that ended during the warm-up do not count.
+            let Some(first) = outages.iter().find(|outage| empty(outage.until).at_ms > 0) else {
                 continue;
             };
+
             let start = empty(first.from);
-            let first_ack = self.acks.iter().find(|it| it.partition == partition);
+            let first_ack = self.acks.iter().find(|ack| ack.partition == partition);
             if first_ack.is_none_or(|ack| start.at_ms < ack.at_ms) {
                 self.acks.insert(0, start);
             }
@@ -158,8 +187,8 @@ impl Measurements {
     /// Adds the values of a mirror or a share group.
     fn add_reader(&mut self, spec: &ClusterSpec, mut set: impl FnMut(&str, Value)) {
         if has_wide_reader(spec) {
-            let processed = || self.progress.values().map(|it| it.processed);
-            let lags = self.progress.values().map(|it| it.lag);
+            let processed = || self.progress.values().map(|progress| progress.processed);
+            let lags = self.progress.values().map(|progress| progress.lag);
             set("processed", processed().sum::<i64>().into());
             set("processed_partition_min", processed().min().into());
             set("processed_partition_max", processed().max().into());
@@ -168,12 +197,17 @@ impl Measurements {
             set("mirror_records", self.copies.into());
             set("mirror_records_duplicated", self.copies_duplicated.into());
             set("mirror_timestamps_kept", self.copies_with_timestamp.into());
-            // A single sample may fall within a burst of records.
-            let settled = self.lags.chunk_by(i64::eq).filter_map(|it| it.get(1));
+
+            // A single sample may fall within a burst of records. So a lag only counts if the next sample repeats it.
+            let settled = self
+                .lags
+                .chunk_by(i64::eq)
+                .filter_map(|equal_lags| equal_lags.get(1));
             set("mirror_lags_flushed", list(settled, ", ").into());
         } else if !spec.lag.share_groups.is_empty() {
             self.lags.dedup();
             self.start_offsets.dedup();
+
             // While records arrive, the lag depends on the millisecond at which it is read.
             let highest = self.lags.iter().max();
             let falling = self.lags.iter().skip_while(|lag| Some(*lag) != highest);
@@ -194,7 +228,8 @@ fn longest_gaps(deliveries: &[Delivery], start_ms: Option<i64>) -> Vec<i64> {
         let (last, longest) = partitions
             .entry(delivery.partition)
             .or_insert((start_ms.unwrap_or(delivery.at_ms), 0));
-        (*last, *longest) = (delivery.at_ms, (delivery.at_ms - *last).max(*longest));
+        *longest = (delivery.at_ms - *last).max(*longest);
+        *last = delivery.at_ms;
     }
     let gaps = partitions.values().map(|(_, longest)| *longest);
     gaps.sorted().collect()

@@ -1,6 +1,13 @@
 //! Predicts a real run with the simulator, and compares the two.
 //!
 //! A [`Prediction`] is complete before it sees any result: it is made from the scenario and the [`Setup`] alone.
+//!
+//! Each named value of the real run gives one [`Row`]. A number *agrees* if it lies in the range of the simulated
+//! seeds, widened by a margin of 15 %. For example, if the seeds give 100 to 200, then 85 to 230 agree. For a time,
+//! the margin is at least 1 s. A text agrees if some seed gives the same.
+//!
+//! The time of an event counts from its *origin*, the last start or end of a fault before it. Otherwise a late event
+//! would get a wider margin than an early one.
 
 mod events;
 pub(crate) mod measurements;
@@ -16,7 +23,6 @@ use isrlab_scenarios::Scenario;
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::protocol::Profile;
 use isrlab_sim::spec::{BrokerSpec, ClusterSpec, Effect, FailoverCause};
-use itertools::Itertools;
 use serde_json::Value;
 
 use crate::Result;
@@ -28,7 +34,7 @@ use crate::recording::{Observed, Setup, Startup, Values};
 pub const SEEDS: usize = 50;
 /// Each end of a range moves outwards by this share of its value.
 const MARGIN: f64 = 0.15;
-/// For a time, it moves by at least this much.
+/// Each end of a range of times moves outwards by at least this much.
 const MARGIN_MIN_MS: f64 = 1_000.0;
 /// A row lists up to this many simulated texts.
 const TEXTS_MAX: usize = 3;
@@ -52,17 +58,22 @@ impl Prediction {
         threads: usize,
         stop: &AtomicBool,
     ) -> Result<Option<Prediction>> {
-        let (mut spec, warm_up_ms) = (scenario.cluster_spec(profile)?, setup.warm_up_ms);
+        let warm_up_ms = setup.warm_up_ms;
+        let mut spec = scenario.cluster_spec(profile)?;
         adapt_to_harness(&mut spec);
         if let Some(starts) = &setup.faults {
             spec.faults = at_fixed_times(&spec.faults, starts)?;
         }
         set_startup(&mut spec, setup.startup);
+
         let runs = parallel(threads, SEEDS, |index| {
             Ok(simulate::run(&spec, warm_up_ms, index as u64 + 1, stop).transpose())
         })?;
         let runs = runs.into_iter().collect::<Result<Vec<_>>>()?;
-        Ok((runs.len() == SEEDS).then_some(Prediction {
+        if runs.len() != SEEDS {
+            return Ok(None);
+        }
+        Ok(Some(Prediction {
             spec,
             warm_up_ms,
             runs,
@@ -83,7 +94,7 @@ impl Prediction {
                     .iter()
                     .map(|run| run.get(name).unwrap_or(&Value::Null)),
             );
-            let has_occurred = !real.is_null() || seeds.iter().any(|it| !it.is_null());
+            let has_occurred = !real.is_null() || seeds.iter().any(|value| !value.is_null());
             let is_event = name.ends_with("_first_ms") || name.ends_with("_last_ms");
             let origin_of = |ms| if is_event { self.fault_before(ms) } else { 0.0 };
             has_occurred.then(|| row(name, real, &seeds, origin_of))
@@ -108,10 +119,14 @@ impl Prediction {
 fn set_startup(spec: &mut ClusterSpec, measured: Option<Startup>) {
     for broker in &mut spec.brokers {
         broker.startup_time = match measured {
-            Some(it) => BrokerSpec::startup_around(SimDuration::from_millis(it.broker_ms)),
+            Some(startup) => {
+                BrokerSpec::startup_around(SimDuration::from_millis(startup.broker_ms))
+            }
             None => BrokerSpec::new(broker.id).startup_time,
         };
     }
+
+    // A crashed controller cannot be back before its new process has started.
     let controller = SimDuration::from_millis(measured.unwrap_or_default().controller_ms);
     for fault in &mut spec.faults {
         if let Effect::Controller(FailoverCause::Crash, outage) = &mut fault.effect {
@@ -120,19 +135,23 @@ fn set_startup(spec: &mut ClusterSpec, measured: Option<Startup>) {
     }
 }
 
+/// Compares one real value with those of the `seeds`.
+///
 /// `origin_of` returns the time in ms of the fault before a number. All numbers count from the origin of `real`.
 fn row(name: &str, real: &Value, seeds: &[&Value], origin_of: impl Fn(f64) -> f64) -> Row {
-    let mut numbers = Vec::from_iter(seeds.iter().filter_map(|it| it.as_f64()));
+    let mut numbers = Vec::from_iter(seeds.iter().filter_map(|value| value.as_f64()));
     let example = real.as_f64().or(numbers.first().copied());
     numbers.sort_by(f64::total_cmp);
     let origin_ms = example.map_or(0.0, &origin_of);
+
     let margin_min = if name.contains("_ms") {
         MARGIN_MIN_MS
     } else {
         0.0
     };
     let margin = |end: f64| ((end - origin_ms).abs() * MARGIN).max(margin_min);
-    // A time between the reactions to two faults must not agree.
+
+    // Seeds can react to different faults. They then form several ranges, so that a time between them does not agree.
     let groups = numbers.chunk_by(|&one, &next| {
         origin_of(one) == origin_of(next) || next - one <= margin(one) + margin(next)
     });
@@ -148,38 +167,57 @@ fn row(name: &str, real: &Value, seeds: &[&Value], origin_of: impl Fn(f64) -> f6
         Some(number) => (number - origin_ms).to_string(),
         None => value.as_str().unwrap_or("never").to_owned(),
     };
-    let texts = BTreeSet::from_iter(seeds.iter().filter(|it| !it.is_number()).map(|it| text(it)));
-    let width = match numbers[..] {
-        [] if texts.len() == 1 => "1 value".to_owned(),
-        [] => format!("{} values", texts.len()),
+    let others = seeds.iter().filter(|value| !value.is_number());
+    let texts = BTreeSet::from_iter(others.map(|value| text(value)));
+    let real = text(real);
+    let simulated = describe_seeds(&ranges, &texts, origin_ms);
+
+    let mut name = name.to_owned();
+    if origin_ms > 0.0 {
+        name += &format!(" after {} s", origin_ms / 1e3);
+    }
+    Row {
+        name,
+        is_trivial: real == simulated && ["0", "none"].contains(&real.as_str()),
+        real,
+        simulated,
+        width: describe_width(&numbers, texts.len(), origin_ms),
+        agrees,
+    }
+}
+
+/// Lists the simulated ranges and texts, as in `7000 to 9000 or never`.
+fn describe_seeds(ranges: &[(f64, f64)], texts: &BTreeSet<String>, origin_ms: f64) -> String {
+    let mut parts = Vec::new();
+    for &(low, high) in ranges {
+        if low < high {
+            parts.push(format!("{} to {}", low - origin_ms, high - origin_ms));
+        } else {
+            parts.push((low - origin_ms).to_string());
+        }
+    }
+
+    parts.extend(texts.iter().take(TEXTS_MAX).cloned());
+    if texts.len() > TEXTS_MAX {
+        parts.push("…".to_owned());
+    }
+    parts.join(" or ")
+}
+
+/// Says how much the seeds differ: the spread of the sorted `numbers` in percent, or else the number of texts.
+fn describe_width(numbers: &[f64], text_count: usize, origin_ms: f64) -> String {
+    match *numbers {
+        [] if text_count == 1 => "1 value".to_owned(),
+        [] => format!("{text_count} values"),
         [low, .., high] if low < high => {
             let percent = 100.0 * (high - low) / (high - origin_ms).max(origin_ms - low);
             format!("{percent:.0} %")
         }
         _ => "0 %".to_owned(),
-    };
-    let ranges = ranges.iter().map(|&(low, high)| {
-        if low < high {
-            format!("{} to {}", low - origin_ms, high - origin_ms)
-        } else {
-            (low - origin_ms).to_string()
-        }
-    });
-    let more = (texts.len() > TEXTS_MAX).then(|| "…".to_owned());
-    let mut parts = ranges.chain(texts.into_iter().take(TEXTS_MAX)).chain(more);
-    let (real, simulated) = (text(real), parts.join(" or "));
-    let origin = (origin_ms > 0.0).then(|| format!(" after {} s", origin_ms / 1e3));
-    Row {
-        name: name.to_owned() + &origin.unwrap_or_default(),
-        is_trivial: real == simulated && ["0", "none"].contains(&&*real),
-        real,
-        simulated,
-        width,
-        agrees,
     }
 }
 
-/// Converts a JSON object.
+/// Converts a JSON object into named values. Panics for any other JSON value.
 fn to_values(object: Value) -> Values {
     serde_json::from_value(object).expect("it is an object")
 }

@@ -1,12 +1,16 @@
 //! Simulates one seed, and collects what the recorder collects from a real run.
+//!
+//! A [`Collector`] observes the simulation, and keeps only what real logs and clients would show. The *phase* of a
+//! periodic timer is the time at which it first fires. Real phases are unknown, so each seed draws its own.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use isrlab_kafka::logs::NO_LEADER;
 use isrlab_sim::engine::{SimDuration, SimTime, Streams};
 use isrlab_sim::event::{
-    BrokerChangeKind, Change, Event, Interest, IsrAuthor, LagParts, Observer, PartitionIndex,
-    RecordEvent,
+    BrokerChangeKind, Change, Event, Interest, IsrAuthor, LagParts, LagSample, Observer,
+    PartitionIndex, RecordEvent, TimestampCheck,
 };
 use isrlab_sim::protocol::TimeMs;
 use isrlab_sim::protocol::mirror::MirrorFormula;
@@ -27,7 +31,7 @@ const FINAL_ERRORS: [&str; 3] = [
     "MESSAGE_TOO_LARGE",
 ];
 
-/// Returns `None` if `stop` was set.
+/// Simulates one seed, and returns its named values. Returns `None` if `stop` was set.
 pub(super) fn run(
     spec: &ClusterSpec,
     warm_up_ms: i64,
@@ -35,38 +39,48 @@ pub(super) fn run(
     stop: &AtomicBool,
 ) -> Result<Option<Values>> {
     let spec = &with_random_phases(spec, warm_up_ms, seed);
-    let mut run = Collector {
+    let mut collector = Collector {
         end: spec.end_of_load(),
         has_wide_reader: has_wide_reader(spec),
-        mirror: spec
-            .lag
-            .mirrors
-            .first()
-            .map(|it| (it.producer, it.consumer)),
+        mirror: spec.lag.mirrors.first().map(|mirror| MirrorClients {
+            first_producer: mirror.producer,
+            first_consumer: mirror.consumer,
+        }),
         ..Collector::default()
     };
-    run.measured.warm_up_ms = warm_up_ms;
+    collector.measured.warm_up_ms = warm_up_ms;
+
     // Lags are only reported with samples, and the last sample has the final replicas.
-    let interval = has_share_group_or_mirror(spec).then_some(spec.lag.sample_interval);
+    let interval = if has_share_group_or_mirror(spec) {
+        spec.lag.sample_interval
+    } else {
+        spec.duration
+    };
     let options = RunOptions {
-        sample_every: interval.or(Some(spec.duration)),
+        sample_every: Some(interval),
     };
     let is_running = || !stop.load(Ordering::Relaxed);
-    let result = Simulation::new(spec, seed)?.run(&options, &mut run, &mut |_| is_running());
+    let result = Simulation::new(spec, seed)?.run(&options, &mut collector, &mut |_| is_running());
     let (_, summary) = result.map_err(Error::SelfCheck)?;
     let summary = summary.at(ReadAt::EndOfLoad);
-    if spec.producers.iter().all(|it| it.settings.retries == 0) {
-        run.measured.errors.clear();
+
+    if spec
+        .producers
+        .iter()
+        .all(|producer| producer.settings.retries == 0)
+    {
+        collector.measured.errors.clear();
     }
-    run.measured.copies_duplicated = summary.history.mirrors.duplicated;
-    let mut values = run.measured.values(spec, &summary.history);
+    collector.measured.copies_duplicated = summary.history.mirrors.duplicated;
+    let mut values = collector.measured.values(spec, &summary.history);
     // Only older recorders measured these.
     values.insert("records_truncated".into(), summary.records_truncated.into());
-    for (broker, records) in run.written {
+    for (broker, records) in collector.written {
         values.insert(format!("records_written_by_{broker}"), records.into());
     }
+
     let observed = Observed {
-        events: Some(run.events),
+        events: Some(collector.events),
         values,
         unrecorded: Vec::new(),
     };
@@ -78,7 +92,8 @@ pub(super) fn run(
 /// The simulator itself draws the phases of heartbeats, session checks and ZooKeeper's ticks. The
 /// other timers keep fixed phases, because a recorded cluster and its clients have only just started.
 fn with_random_phases(spec: &ClusterSpec, warm_up_ms: i64, seed: u64) -> ClusterSpec {
-    let (settings, link) = (&spec.replication, &spec.links.follower);
+    let settings = &spec.replication;
+    let link = &spec.links.follower;
     let check_period = spec
         .profile
         .rules()
@@ -88,6 +103,7 @@ fn with_random_phases(spec: &ClusterSpec, warm_up_ms: i64, seed: u64) -> Cluster
         .replica_fetch_wait_max
         .min(TimeMs(warm_up_ms).to_duration());
     let fetch_period = link.request_latency.mean() + link.response_latency.mean() + wait;
+
     let mut random = Streams::new(seed).stream("prediction", "phases");
     let mut phase =
         |period: SimDuration| SimTime::from_nanos(random.below(period.as_nanos().max(1)));
@@ -100,6 +116,7 @@ fn with_random_phases(spec: &ClusterSpec, warm_up_ms: i64, seed: u64) -> Cluster
         first_fetch: phase(fetch_period),
         ..BrokerSpec::new(broker.id)
     });
+
     ClusterSpec {
         brokers: brokers.collect(),
         timer_phases: TimerPhases::Fixed,
@@ -107,13 +124,22 @@ fn with_random_phases(spec: &ClusterSpec, warm_up_ms: i64, seed: u64) -> Cluster
     }
 }
 
+/// The indexes of a mirror's first clients. The scenario's own clients come before them.
+#[derive(Clone, Copy)]
+struct MirrorClients {
+    first_producer: u32,
+    first_consumer: u32,
+}
+
+/// Converts the events of a simulation into those of a recording, and into [`Measurements`].
 #[derive(Default)]
 struct Collector {
     /// A recording ends with the load, so later events do not count.
     end: SimTime,
+    /// Whether a mirror or share group reads several partitions.
     has_wide_reader: bool,
-    /// The indexes of a mirror's first producer and first consumer. The scenario's own clients come before them.
-    mirror: Option<(u32, u32)>,
+    mirror: Option<MirrorClients>,
+    /// The timestamps of the records in a mirror's source.
     source_timestamps: BTreeSet<TimeMs>,
     events: Vec<(i64, recording::RecordedEvent)>,
     measured: Measurements,
@@ -130,90 +156,127 @@ impl Observer for Collector {
     }
 
     fn event(&mut self, at: SimTime, event: &Event<'_>) {
-        let (at_ms, measured) = (at.as_millis() as i64, &mut self.measured);
+        if at > self.end {
+            return;
+        }
+
+        let at_ms = at.as_millis() as i64;
         match event {
-            _ if at > self.end => {}
-            Event::Change(Change::Broker(it))
-                if matches!(
-                    it.kind,
-                    BrokerChangeKind::Halted | BrokerChangeKind::RegistrationTimedOut
-                ) =>
-            {
-                measured.exited.insert(it.broker);
-            }
-            Event::Change(change) => self.events.extend(recorded(change).map(|it| (at_ms, it))),
-            Event::Record(event) if at_ms >= measured.warm_up_ms => {
-                self.record(at_ms - self.measured.warm_up_ms, event)
+            Event::Change(change) => self.on_change(at_ms, change),
+            Event::Record(event) if at_ms >= self.measured.warm_up_ms => {
+                self.on_record(at_ms - self.measured.warm_up_ms, event)
             }
             Event::Sample(sample) => {
-                let assigned = sample.replicas.iter().filter(|it| it.is_assigned);
-                let (partition, to) = (
-                    sample.partition.index(),
-                    assigned.map(|it| it.broker).collect(),
-                );
-                self.events
-                    .push((at_ms, recording::RecordedEvent::Replicas { partition, to }));
+                let assigned = sample.replicas.iter().filter(|replica| replica.is_assigned);
+                let replicas = recording::RecordedEvent::Replicas {
+                    partition: sample.partition.index(),
+                    to: assigned.map(|replica| replica.broker).collect(),
+                };
+                self.events.push((at_ms, replicas));
             }
-            // Kafka reports the lag of a share group by only one formula.
-            Event::Lag(sample) if self.mirror.is_none() && !sample.formula.is_recommended() => {}
-            Event::Lag(sample) if self.has_wide_reader => {
-                let lag = self.mirror.map(|_| sample.backlog).or(sample.reported);
-                if let Some((partition, lag)) = sample.partition.zip(lag) {
-                    let processed = sample.processed as i64;
-                    measured
-                        .progress
-                        .insert(partition.index(), Progress { processed, lag });
-                }
-            }
-            Event::Lag(sample) if sample.reported.is_some() && sample.end_age_ms.is_some() => {
-                if let LagParts::Share {
-                    described: Some(described),
-                    ..
-                } = sample.parts
-                {
-                    measured.start_offsets.push(described.start_offset);
-                } else if sample.formula.name() != MirrorFormula::Flushed.name() {
-                    return;
-                }
-                measured.lags.extend(sample.reported);
-            }
-            &Event::SharePolled { records, .. } => measured.polls.push(records),
-            Event::Timestamps(check) => match (check.outcome, check.batch.records) {
-                (Ok(stored), records) if self.mirror.is_some() => {
-                    for timestamp in records.iter().map(|record| stored.timestamp(record)) {
-                        if check.partition == PartitionIndex(0) {
-                            self.source_timestamps.insert(timestamp);
-                        } else {
-                            measured.copies += 1;
-                            measured.copies_with_timestamp +=
-                                u64::from(self.source_timestamps.contains(&timestamp));
-                        }
-                    }
-                }
-                // A batch of several records can be rejected because of another one.
-                (Err(_), [record]) => {
-                    let allowed = check.policy.allowed(check.broker_clock);
-                    measured.rejections.push(Rejection {
-                        timestamp_ms: record.timestamp.as_millis(),
-                        earliest_ms: allowed.from.as_millis(),
-                        latest_ms: allowed.to.as_millis(),
-                    });
-                }
-                _ => {}
-            },
+            Event::Lag(sample) => self.on_lag(sample),
+            &Event::SharePolled { records, .. } => self.measured.polls.push(records),
+            Event::Timestamps(check) => self.on_timestamps(check),
             _ => {}
         }
     }
 }
 
 impl Collector {
-    fn record(&mut self, at_ms: i64, event: &RecordEvent) {
-        let (producers, consumers) = self.mirror.unwrap_or((u32::MAX, u32::MAX));
+    fn on_change(&mut self, at_ms: i64, change: &Change) {
+        use BrokerChangeKind::{Halted, RegistrationTimedOut};
+
+        if let Change::Broker(change) = change
+            && matches!(change.kind, Halted | RegistrationTimedOut)
+        {
+            self.measured.exited.insert(change.broker);
+        } else if let Some(event) = recorded(change) {
+            self.events.push((at_ms, event));
+        }
+    }
+
+    /// Keeps the lag of a mirror or share group, in the form in which the real clients print it.
+    fn on_lag(&mut self, sample: &LagSample<'_>) {
+        // Kafka reports the lag of a share group by only one formula.
+        if self.mirror.is_none() && !sample.formula.is_recommended() {
+            return;
+        }
+
+        let measured = &mut self.measured;
+        if self.has_wide_reader {
+            let lag = if self.mirror.is_some() {
+                Some(sample.backlog)
+            } else {
+                sample.reported
+            };
+            if let Some(partition) = sample.partition
+                && let Some(lag) = lag
+            {
+                let processed = sample.processed as i64;
+                measured
+                    .progress
+                    .insert(partition.index(), Progress { processed, lag });
+            }
+            return;
+        }
+
+        if sample.reported.is_none() || sample.end_age_ms.is_none() {
+            return;
+        }
+        if let LagParts::Share {
+            described: Some(described),
+            ..
+        } = sample.parts
+        {
+            measured.start_offsets.push(described.start_offset);
+            measured.lags.extend(sample.reported);
+        } else if sample.formula.name() == MirrorFormula::Flushed.name() {
+            measured.lags.extend(sample.reported);
+        }
+    }
+
+    /// Counts the copies of a mirror, and keeps the timestamps that a leader rejected.
+    fn on_timestamps(&mut self, check: &TimestampCheck<'_>) {
+        let measured = &mut self.measured;
+        match (check.outcome, check.batch.records) {
+            (Ok(stored), records) if self.mirror.is_some() => {
+                let is_source = check.partition == PartitionIndex(0);
+                for timestamp in records.iter().map(|record| stored.timestamp(record)) {
+                    if is_source {
+                        self.source_timestamps.insert(timestamp);
+                        continue;
+                    }
+
+                    measured.copies += 1;
+                    if self.source_timestamps.contains(&timestamp) {
+                        measured.copies_with_timestamp += 1;
+                    }
+                }
+            }
+            // Only single records count. A batch of several can be rejected because of any of them.
+            (Err(_), [record]) => {
+                let allowed = check.policy.allowed(check.broker_clock);
+                measured.rejections.push(Rejection {
+                    timestamp_ms: record.timestamp.as_millis(),
+                    earliest_ms: allowed.from.as_millis(),
+                    latest_ms: allowed.to.as_millis(),
+                });
+            }
+            _ => {}
+        }
+    }
+
+    /// Keeps deliveries, errors and writes. `at_ms` counts from the end of the warm-up.
+    fn on_record(&mut self, at_ms: i64, event: &RecordEvent) {
+        // Only the scenario's own clients count, and their indexes are below these.
+        let producers = self.mirror.map_or(u32::MAX, |mirror| mirror.first_producer);
+        let consumers = self.mirror.map_or(u32::MAX, |mirror| mirror.first_consumer);
         let delivery = |partition: PartitionIndex, records| Delivery {
             at_ms,
             partition: partition.index(),
             records,
         };
+
         match *event {
             RecordEvent::Acknowledged { batch, .. } if batch.stream.producer < producers => {
                 self.measured
@@ -244,22 +307,24 @@ impl Collector {
     }
 }
 
-/// Returns `None` for a change that recordings do not have.
+/// Converts a simulated change. Returns `None` for a change that recordings do not have.
 fn recorded(change: &Change) -> Option<recording::RecordedEvent> {
     use recording::RecordedEvent::*;
     Some(match change {
-        Change::Isr(it) => Isr {
-            partition: it.partition.index(),
-            to: it.new_isr.iter().copied().collect(),
-            by_leader: it.by == IsrAuthor::Leader,
+        Change::Isr(isr) => Isr {
+            partition: isr.partition.index(),
+            to: isr.new_isr.iter().copied().collect(),
+            by_leader: isr.by == IsrAuthor::Leader,
         },
-        Change::Election(it) => Leader {
-            partition: it.partition.index(),
-            to: it.to.unwrap_or(-1),
-            epoch: it.leader_epoch,
+        Change::Election(election) => Leader {
+            partition: election.partition.index(),
+            to: election.to.unwrap_or(NO_LEADER),
+            epoch: election.leader_epoch,
         },
-        Change::Broker(it) if it.kind == BrokerChangeKind::Fenced => Fenced(it.broker),
-        Change::Broker(it) if it.kind == BrokerChangeKind::Unfenced => Unfenced(it.broker),
+        Change::Broker(change) if change.kind == BrokerChangeKind::Fenced => Fenced(change.broker),
+        Change::Broker(change) if change.kind == BrokerChangeKind::Unfenced => {
+            Unfenced(change.broker)
+        }
         _ => return None,
     })
 }

@@ -7,6 +7,13 @@
 //! had a lost copy. That is not observed, so we assume what Kafka promises: the leader had it, and so had the ISR if
 //! the copy was committed. A broker keeps it until it loses its disk or its replica, follows a leader without it, or
 //! begins to lead from a lower offset.
+//!
+//! For example, a producer gets offset 5 for a record, but the last leader's final log has another record there. The
+//! copy was *dropped*. [`PartitionHistory`] then emits the events that a simulation would have had: the old leader
+//! appends the copy, another broker is elected, and the old leader truncates. Copies that survived are simply appended
+//! at the end of the run.
+//!
+//! The ELR is the set of eligible leader replicas: those outside the ISR that the controller may still elect.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -38,6 +45,7 @@ const UNKNOWN: Key = Key::MIN;
 const TRANSIT_MS: i64 = 1_000;
 /// An election is attributed to an operator's request for this long.
 const ELECTION_MS: i64 = 2_000;
+/// A truncation about whose cause nothing more is known.
 const TRUNCATION: Removal = Removal::Truncation(None);
 
 /// Everything that was observed in a real run. Times are milliseconds since 1970.
@@ -46,12 +54,13 @@ pub(crate) struct Observations<'a> {
     pub window: Range<i64>,
     pub clients: &'a ClientOutput,
     pub actions: &'a [RecordedAction],
-    /// By partition.
+    /// The leaders, replicas and ISRs of each partition.
     pub metadata: &'a [PartitionMetadata],
-    /// By partition and broker.
+    /// For each partition, the final log of each broker.
     pub final_logs: &'a [BTreeMap<i32, FinalLog>],
 }
 
+/// Converts the observations into events, and returns what the history checker finds in them.
 pub(crate) fn check(plan: &Plan, run: &Observations<'_>) -> Findings {
     let Range { start, end } = run.window;
     let mut events = fault_events(plan, run);
@@ -60,6 +69,7 @@ pub(crate) fn check(plan: &Plan, run: &Observations<'_>) -> Findings {
     }
     events.retain(|(time_ms, _)| *time_ms <= end);
     events.sort_by_key(|(time_ms, _)| *time_ms);
+
     let time = |time_ms: i64| SimTime::from_millis((time_ms - start).max(0) as u64);
     let mut checker = HistoryChecker::new(CheckerConfig {
         faults: Vec::new(),
@@ -70,14 +80,22 @@ pub(crate) fn check(plan: &Plan, run: &Observations<'_>) -> Findings {
         checker.event(time(*time_ms), event);
     }
     let mut findings = checker.finish(time(end));
+
     // Reads of the warm-up's records are checked, but not counted.
-    let id = |it: &ClientEvent<'_>| (it.partition, it.number);
-    let sent = run.clients.events("sent").filter(|it| it.number < 0);
-    let warm_up = BTreeSet::from_iter(sent.map(|it| id(&it)));
-    let reads = run.clients.events("read").filter(|it| it.time_ms < end);
-    let uncounted = reads.filter(|it| warm_up.contains(&id(it))).count();
-    findings.reads.read = findings.reads.read.saturating_sub(uncounted as u64);
+    findings.reads.read = findings.reads.read.saturating_sub(warm_up_reads(run));
     findings
+}
+
+/// Counts the reads of records that were sent before the scenario. Those have negative keys.
+fn warm_up_reads(run: &Observations<'_>) -> u64 {
+    let id = |event: &ClientEvent<'_>| (event.partition, event.number);
+    let sends = run.clients.events("sent").filter(|send| send.number < 0);
+    let warm_up = BTreeSet::from_iter(sends.map(|send| id(&send)));
+
+    let reads = run.clients.events("read");
+    reads
+        .filter(|read| read.time_ms < run.window.end && warm_up.contains(&id(read)))
+        .count() as u64
 }
 
 /// Returns a CSV table of the acknowledged records that the final log lacks, and of the further copies in it.
@@ -86,18 +104,21 @@ pub(crate) fn offsets(plan: &Plan, run: &Observations<'_>) -> String {
     for partition in 0..run.metadata.len() {
         let history = PartitionHistory::new(plan, run, partition);
         let name = plan.partition_name(partition);
-        let mut firsts = BTreeMap::new();
+
+        let mut first_offsets = BTreeMap::new();
         for (offset, key) in (0..).zip(history.last_leader_log(&history.final_keys())) {
-            let first: Offset = *firsts.entry(key).or_insert(offset);
+            let first: Offset = *first_offsets.entry(key).or_insert(offset);
             if first != offset && key >= 0 {
                 table += &format!("{name},duplicated,{offset},{key},{first}\n");
             }
         }
+
         for ack in history.client_events("ack") {
+            let key = ack.number;
             // With acks=0 there is no offset.
-            let (key, offset) = (ack.number, ack.detail.trim_start_matches("-1"));
+            let offset = ack.detail.trim_start_matches("-1");
             let is_in_transit = offset.is_empty() && ack.time_ms + TRANSIT_MS >= run.window.end;
-            if ack.producer().is_some() && !firsts.contains_key(&key) && !is_in_transit {
+            if ack.producer().is_some() && !first_offsets.contains_key(&key) && !is_in_transit {
                 table += &format!("{name},lost,{offset},{key},\n");
             }
         }
@@ -116,11 +137,10 @@ fn fault_events(plan: &Plan, run: &Observations<'_>) -> Vec<(i64, Event<'static>
             (end, Evidence::DisturbanceEnded.into()),
         ]);
     }
-    for accepted in run
-        .clients
-        .events("admin")
-        .filter(|response| response.detail.is_empty())
-    {
+
+    // A response has the index of its fault as its number, and the errors as its detail.
+    let responses = run.clients.events("admin");
+    for accepted in responses.filter(|response| response.detail.is_empty()) {
         let fault = &plan.spec.faults[accepted.number as usize];
         if let Effect::Admin(Command::SetMinIsr(topic, value)) = fault.effect {
             let partitions = PartitionIndex::enumerate(&plan.partitions)
@@ -130,6 +150,7 @@ fn fault_events(plan: &Plan, run: &Observations<'_>) -> Vec<(i64, Event<'static>
             }));
         }
     }
+
     for recorded in run.actions {
         let event = match (recorded.action, recorded.broker()) {
             (Action::Kill | Action::Terminate, Some(broker)) => Evidence::StoppedByFault { broker },
@@ -147,7 +168,7 @@ struct Record {
     batch: Batch,
     acks: Acks,
     sent_ms: i64,
-    /// It was sent with acks=0, and no copy has been appended yet.
+    /// Whether the record was sent with acks=0, and no copy has been appended yet.
     is_in_transit: bool,
 }
 
@@ -157,15 +178,19 @@ struct Sighting {
     time_ms: i64,
     offset: Offset,
     key: Key,
+    /// Whether the copy was read, or acknowledged with acks=all.
     is_committed: bool,
 }
 
 /// A cause for which the logs change during a run.
 enum Step<'a> {
-    /// The states before and after.
+    /// The controller changed the partition from the first state to the second.
     Changed(&'a PartitionState, &'a PartitionState),
+    /// A broker began to lead.
     Led(LeaderStart),
+    /// The broker with this id lost its disk.
     DiskLost(i32),
+    /// A leader wrote a copy that was dropped later.
     Written(Sighting),
 }
 
@@ -175,6 +200,7 @@ struct PartitionHistory<'a> {
     run: &'a Observations<'a>,
     metadata: &'a PartitionMetadata,
     partition: PartitionIndex,
+    /// The time that [`Self::emit`] gives to events.
     now: i64,
     events: Vec<(i64, Event<'static>)>,
     records: BTreeMap<Key, Record>,
@@ -185,6 +211,7 @@ struct PartitionHistory<'a> {
     /// The checker identifies a copy by its offset and a term. The n-th key seen at an offset gets the n-th term.
     keys_by_offset: BTreeMap<Offset, Vec<Key>>,
     terms: Vec<TermId>,
+    /// Only creates the distinct ids in `terms`.
     term_table: History,
     /// The members of the ELR that a reassignment removed while they were in it.
     removed_elr: BTreeSet<i32>,
@@ -210,27 +237,38 @@ impl<'a> PartitionHistory<'a> {
         }
     }
 
+    /// Returns all events with their times. They are not sorted.
     fn into_events(mut self) -> Vec<(i64, Event<'static>)> {
-        let final_logs = &self.run.final_logs[self.partition.index()];
         let final_keys = self.final_keys();
         let leader_log = self.last_leader_log(&final_keys);
 
         self.add_sends();
-        let mut sightings = self.add_outcomes();
+        self.add_failures();
+        let mut sightings = self.add_acknowledgements();
         sightings.extend(self.add_reads());
+        // Only the dropped copies need a history.
         sightings.retain(|copy| leader_log.get(copy.offset as usize) != Some(&copy.key));
         self.replay(&sightings);
 
         self.now = self.run.window.end;
-        let replica = self.replica(self.metadata.latest_leader().broker);
-        self.set_log(replica.broker, &leader_log);
+        self.add_final_logs(&leader_log, &final_keys);
+        self.discard_undelivered();
+        self.events
+    }
+
+    /// Gives each broker the log that was found on its disk. The last leader comes first, and then resigns.
+    fn add_final_logs(&mut self, leader_log: &[Key], final_keys: &BTreeMap<i32, Vec<Key>>) {
+        let leader = self.metadata.latest_leader().broker;
+        self.set_log(leader, leader_log);
         self.emit(Change::Role(LocalRoleChange {
             partition: self.partition,
-            broker: replica.broker,
+            broker: leader,
             leads: false,
             ..LocalRoleChange::default()
         }));
-        for (&broker, keys) in &final_keys {
+
+        let final_logs = &self.run.final_logs[self.partition.index()];
+        for (&broker, keys) in final_keys {
             self.set_log(broker, keys);
             self.emit(RecordEvent::HighWatermark {
                 from: None,
@@ -240,6 +278,10 @@ impl<'a> PartitionHistory<'a> {
                 is_serving_leader: false,
             });
         }
+    }
+
+    /// Reports the records with acks=0 that reached no log, although they had time for it.
+    fn discard_undelivered(&mut self) {
         for record in std::mem::take(&mut self.records).into_values() {
             if record.is_in_transit && record.sent_ms + TRANSIT_MS < self.now {
                 self.emit(RecordEvent::Discarded {
@@ -248,9 +290,9 @@ impl<'a> PartitionHistory<'a> {
                 });
             }
         }
-        self.events
     }
 
+    /// Returns the keys in each broker's final log, by offset.
     fn final_keys(&self) -> BTreeMap<i32, Vec<Key>> {
         let logs = self.run.final_logs[self.partition.index()].iter();
         logs.map(|(&id, log)| (id, keys(log))).collect()
@@ -274,21 +316,27 @@ impl<'a> PartitionHistory<'a> {
         log.cloned().unwrap_or_default()
     }
 
-    /// Returns pairs of a time and a broker.
+    /// Returns the time and the broker of each disk loss.
     fn disk_losses(&self) -> impl Iterator<Item = (i64, i32)> + use<'a> {
-        let (actions, start) = (self.run.actions, self.run.window.start);
-        let losses = actions.iter().filter(|one| one.action == Action::LoseDisk);
+        let actions = self.run.actions;
+        let start = self.run.window.start;
+        let losses = actions
+            .iter()
+            .filter(|recorded| recorded.action == Action::LoseDisk);
         losses.filter_map(move |loss| Some((start + loss.at_ms, loss.broker()?)))
     }
 
+    /// Returns the clients' events of one kind in this partition, until the end of the scenario.
     fn client_events(&self, kind: &'static str) -> Vec<ClientEvent<'a>> {
-        let (clients, partition) = (self.run.clients, self.partition.index());
+        let clients = self.run.clients;
+        let partition = self.partition.index();
         let events = clients.events(kind);
         events
             .filter(|event| event.partition == partition && event.time_ms < self.run.window.end)
             .collect()
     }
 
+    /// Reports each record of the scenario as sent, in a batch of its own.
     fn add_sends(&mut self) {
         let mut counts = vec![0; self.plan.checker.producers.len()];
         for event in self.client_events("sent") {
@@ -309,6 +357,7 @@ impl<'a> PartitionHistory<'a> {
                 sent_ms: event.time_ms,
                 is_in_transit: false,
             };
+
             counts[producer] += 1;
             self.records.insert(event.number, record);
             self.events.push((
@@ -318,28 +367,29 @@ impl<'a> PartitionHistory<'a> {
         }
     }
 
-    /// Returns the copies that the acknowledgements name.
-    fn add_outcomes(&mut self) -> Vec<Sighting> {
+    /// Reports the records for which a producer got an error.
+    fn add_failures(&mut self) {
         for event in self.client_events("failed") {
             if let Some(&Record { batch, acks, .. }) = self.records.get(&event.number) {
-                let is_uncertain = acks != Acks::None;
-                self.events.push((
-                    event.time_ms,
-                    RecordEvent::Failed {
-                        batch,
-                        is_uncertain,
-                        error: invalid_record(event.detail),
-                        age_ns: 0,
-                    }
-                    .into(),
-                ));
+                let failed = RecordEvent::Failed {
+                    batch,
+                    is_uncertain: acks != Acks::None,
+                    error: invalid_record(event.detail),
+                    age_ns: 0,
+                };
+                self.events.push((event.time_ms, failed.into()));
             }
         }
+    }
+
+    /// Reports the acknowledged records. Returns the copies that the acknowledgements name.
+    fn add_acknowledgements(&mut self) -> Vec<Sighting> {
         let mut sightings = Vec::new();
         for event in self.client_events("ack") {
             let Some(record) = self.records.get_mut(&event.number) else {
                 continue;
             };
+
             // With acks=0, a consumer can read a record before the producer's callback runs.
             record.is_in_transit = record.acks == Acks::None;
             let time_ms = if record.is_in_transit {
@@ -347,14 +397,12 @@ impl<'a> PartitionHistory<'a> {
             } else {
                 event.time_ms
             };
-            self.events.push((
-                time_ms,
-                RecordEvent::Acknowledged {
-                    batch: record.batch,
-                    retries: 0,
-                }
-                .into(),
-            ));
+            let acknowledged = RecordEvent::Acknowledged {
+                batch: record.batch,
+                retries: 0,
+            };
+            self.events.push((time_ms, acknowledged.into()));
+
             // There is no offset with acks=0, nor for some retries of an idempotent producer.
             let offset = event.detail.parse().ok().filter(|offset| *offset >= 0);
             sightings.extend(offset.map(|offset| Sighting {
@@ -367,14 +415,18 @@ impl<'a> PartitionHistory<'a> {
         sightings
     }
 
-    /// Returns the copies that were read.
+    /// Reports the reads of the consumers. Returns the copies that were read.
     fn add_reads(&mut self) -> Vec<Sighting> {
         let mut sightings = Vec::new();
         for event in self.client_events("read") {
             let (consumer, offset) = event.detail.split_once(' ').unwrap_or_default();
-            let (Ok(consumer), Ok(offset)) = (consumer.parse(), offset.parse()) else {
+            let Ok(consumer) = consumer.parse() else {
                 continue;
             };
+            let Ok(offset) = offset.parse() else {
+                continue;
+            };
+
             let read = RecordEvent::Read {
                 consumer,
                 partition: self.partition,
@@ -401,16 +453,20 @@ impl<'a> PartitionHistory<'a> {
         let changes = states
             .array_windows()
             .map(|[old, new]| (new.time_ms, Step::Changed(old, new)));
-        let starts = leader_starts.iter().map(|it| (it.time_ms, Step::Led(*it)));
+        let starts = leader_starts
+            .iter()
+            .map(|start| (start.time_ms, Step::Led(*start)));
         let losses = self.disk_losses().map(|(at, id)| (at, Step::DiskLost(id)));
         let writes = dropped
             .iter()
-            .map(|it| (self.held_at(it), Step::Written(*it)));
+            .map(|copy| (self.held_at(copy), Step::Written(*copy)));
         let steps = chain!(changes, starts, losses, writes).sorted_by_key(|(time_ms, _)| *time_ms);
 
-        let (mut state, mut leader) = (&states[0], leader_starts[0]);
+        let mut state = &states[0];
+        let mut leader = leader_starts[0];
         self.emit(Change::Election(self.election(leader.broker)));
         self.report_status(state);
+
         for (time_ms, step) in steps {
             self.now = time_ms;
             match step {
@@ -431,21 +487,27 @@ impl<'a> PartitionHistory<'a> {
                     leader = std::cmp::max_by_key(leader, start, |start| start.epoch);
                 }
                 Step::DiskLost(broker) => self.truncate(broker, 0, Removal::DiskLoss),
-                Step::Written(copy) => {
-                    let followers = state.isr.iter().filter(|_| copy.is_committed);
-                    // A replaced leader can still acknowledge records, but not commit them.
-                    let writer = match self.last_drop(&copy) {
-                        Some([before, after]) if after.time_ms <= time_ms && !copy.is_committed => {
-                            before
-                        }
-                        _ => &leader,
-                    };
-                    for &broker in [&writer.broker].into_iter().chain(followers) {
-                        self.insert(broker, copy);
-                    }
-                }
+                Step::Written(copy) => self.write(copy, leader.broker, &state.isr),
             }
         }
+    }
+
+    /// Puts a dropped copy into the logs that must have had it.
+    fn write(&mut self, copy: Sighting, leader: i32, isr: &[i32]) {
+        if copy.is_committed {
+            self.insert(leader, copy);
+            for &broker in isr {
+                self.insert(broker, copy);
+            }
+            return;
+        }
+
+        // A replaced leader can still acknowledge records, but not commit them.
+        let writer = match self.last_drop(&copy) {
+            Some([before, after]) if after.time_ms <= self.now => before.broker,
+            _ => leader,
+        };
+        self.insert(writer, copy);
     }
 
     /// Returns the leaders before and after the last change that could drop a copy.
@@ -469,6 +531,7 @@ impl<'a> PartitionHistory<'a> {
         }
     }
 
+    /// Applies a change by the controller to the logs, and reports it.
     fn change(&mut self, old: &PartitionState, new: &PartitionState) {
         // A replica that a leader adds to the ISR has that leader's log. The same change can end a reassignment.
         let keeps_or_retires = |id: &i32| new.leader == Some(*id) || !new.replicas.contains(id);
@@ -478,37 +541,51 @@ impl<'a> PartitionHistory<'a> {
                 self.set_log(joined, &log);
             }
         }
+
         for &removed in old.replicas.iter().filter(|id| !new.replicas.contains(id)) {
             self.truncate(removed, 0, Removal::Reassignment);
         }
-        if let Some(leader) = new.leader.filter(|_| new.leader != old.leader) {
-            // The ISR of a reassignment's last change includes the replica that has just joined.
-            let is_handover = old.leader.is_some_and(|id| !new.replicas.contains(&id))
-                && old.adding.contains(&leader);
-            let is_clean = old.isr.contains(&leader) || old.elr.contains(&leader) || is_handover;
-            // Without the setting or a request, the controller may still elect the last known leader. That allows no loss.
-            let allowance = if self.is_unclean_election_requested() {
-                Some(Allowance::RequestedUncleanElection)
-            } else {
-                let (topic, number) = self.plan.partitions[self.partition.index()];
-                self.plan.spec.topics[topic].partitions[number]
-                    .allows_unclean_election(&self.plan.spec.replication)
-                    .then_some(Allowance::UncleanElection)
-            };
-            self.emit(Change::Election(LeaderChange {
-                unclean: !is_clean,
-                allowed_by: allowance.filter(|_| !is_clean),
-                defect: self
-                    .removed_elr
-                    .contains(&leader)
-                    .then_some(Defect::RemovedReplicaElected),
-                ..self.election(leader)
-            }));
+        if let Some(leader) = new.elected_since(old) {
+            self.report_election(leader, old, new);
         }
+
         self.removed_elr.retain(|id| new.elr.contains(id));
         let removed = new.elr.iter().filter(|id| !new.replicas.contains(id));
         self.removed_elr.extend(removed);
         self.report_status(new);
+    }
+
+    /// Reports an election, and whether it may lose records.
+    fn report_election(&mut self, leader: i32, old: &PartitionState, new: &PartitionState) {
+        // The ISR of a reassignment's last change includes the replica that has just joined.
+        let is_handover = old.leader.is_some_and(|id| !new.replicas.contains(&id))
+            && old.adding.contains(&leader);
+        let is_clean = old.isr.contains(&leader) || old.elr.contains(&leader) || is_handover;
+
+        let mut election = self.election(leader);
+        election.unclean = !is_clean;
+        if !is_clean {
+            election.allowed_by = self.unclean_allowance();
+        }
+        if self.removed_elr.contains(&leader) {
+            election.defect = Some(Defect::RemovedReplicaElected);
+        }
+        self.emit(Change::Election(election));
+    }
+
+    /// Returns the request or the setting that allows an unclean election now.
+    ///
+    /// Without either, the controller may still elect the last known leader. That allows no loss.
+    fn unclean_allowance(&self) -> Option<Allowance> {
+        let (topic, number) = self.plan.partitions[self.partition.index()];
+        let partition = &self.plan.spec.topics[topic].partitions[number];
+        if self.is_unclean_election_requested() {
+            Some(Allowance::RequestedUncleanElection)
+        } else if partition.allows_unclean_election(&self.plan.spec.replication) {
+            Some(Allowance::UncleanElection)
+        } else {
+            None
+        }
     }
 
     fn is_unclean_election_requested(&self) -> bool {
@@ -528,10 +605,12 @@ impl<'a> PartitionHistory<'a> {
         }
     }
 
+    /// Reports whether the partition lacks a leader or replicas, or is being reassigned.
     fn report_status(&mut self, state: &PartitionState) {
         let replication_factor = state.replicas.len() - state.adding.len();
         let is_reassigning = !(state.adding.is_empty() && state.removing.is_empty());
         let outside_isr = state.replicas.len().saturating_sub(state.isr.len());
+
         let status = Status {
             reassignment_backlog: is_reassigning.then_some(outside_isr as u8),
             removes_added_replica: state.adding.iter().any(|id| state.removing.contains(id)),
@@ -547,14 +626,16 @@ impl<'a> PartitionHistory<'a> {
 
     /// Puts a copy into a broker's log. If it replaces another known record, the later ones are dropped too.
     fn insert(&mut self, broker: i32, Sighting { offset, key, .. }: Sighting) {
-        let (mut log, index) = (self.logs[&broker].clone(), offset as usize);
-        if log
+        let mut log = self.logs[&broker].clone();
+        let index = offset as usize;
+        let fits = log
             .get(index)
-            .is_none_or(|old| ![UNKNOWN, key].contains(old))
-        {
+            .is_some_and(|&old| old == UNKNOWN || old == key);
+        if !fits {
             log.resize(index + 1, UNKNOWN);
         }
         log[index] = key;
+
         // The producer may have sent the record again. This makes the checker look for its other copies.
         if let Some(&Record { batch, acks, .. }) = self.records.get(&key) {
             let is_uncertain = acks != Acks::None;
@@ -568,12 +649,15 @@ impl<'a> PartitionHistory<'a> {
         self.set_log(broker, &log);
     }
 
+    /// Changes a broker's log to `keys`. It truncates at the first difference, and appends the rest.
     fn set_log(&mut self, broker: i32, keys: &[Key]) {
         let pairs = self.logs[&broker].iter().zip(keys);
         let common = pairs.take_while(|(old, new)| old == new).count();
         self.truncate(broker, common, TRUNCATION);
+
         for (offset, &key) in (common as Offset..).zip(&keys[common..]) {
-            let (replica, span) = (self.replica(broker), self.span(offset, key));
+            let replica = self.replica(broker);
+            let span = self.span(offset, key);
             let event = match self.first_append(offset, key) {
                 Some(batch) => RecordEvent::Appended {
                     replica,
@@ -591,11 +675,18 @@ impl<'a> PartitionHistory<'a> {
     /// record with acks=0.
     fn first_append(&mut self, offset: Offset, key: Key) -> Option<Batch> {
         let record = self.records.get_mut(&key)?;
-        let is_counted = record.acks != Acks::None || std::mem::take(&mut record.is_in_transit);
-        (is_counted && self.appended.insert((offset, key))).then_some(record.batch)
+        if record.acks == Acks::None {
+            if !record.is_in_transit {
+                return None;
+            }
+            record.is_in_transit = false;
+        }
+
+        let is_first = self.appended.insert((offset, key));
+        is_first.then_some(record.batch)
     }
 
-    /// Does nothing if the broker never has a replica.
+    /// Cuts a broker's log to `length` records. Does nothing if it is no longer, or if the broker never has a replica.
     fn truncate(&mut self, broker: i32, length: usize, reason: Removal) {
         if let Some(log) = self.logs.get_mut(&broker).filter(|log| log.len() > length) {
             let from = log.len() as Offset;
@@ -610,6 +701,7 @@ impl<'a> PartitionHistory<'a> {
         }
     }
 
+    /// Returns the checker's name for a copy. Different keys at one offset get different terms.
     fn span(&mut self, offset: Offset, key: Key) -> Span {
         let keys = self.keys_by_offset.entry(offset).or_default();
         let index = keys

@@ -1,4 +1,7 @@
-//! Hand-written observations of two brokers. Times are seconds, and broker 1 leads first.
+//! Tests the checking of real runs with hand-written observations of two brokers.
+//!
+//! Times are seconds, and broker 1 leads first. Most tests change a few fields of [`second_record_lost`].
+//! Negative keys belong to the warm-up.
 
 use isrlab_scenarios::Scenario;
 use isrlab_sim::event::{Allowance, Cause};
@@ -8,32 +11,63 @@ use super::*;
 
 /// The first second of the year 2000.
 const START_MS: i64 = 946_684_800_000;
+
+// Changes of the partition, as the controller logs them.
 const FAILOVER: &str = "isr: [1, 2] -> [2], leader: 1 -> 2, leaderEpoch: 0 -> 1";
 const SHRINK: &str = "isr: [1, 2] -> [1]";
 const UNCLEAN: &str = "isr: [1] -> [2], leader: 1 -> 2, leaderEpoch: 0 -> 1";
 
+/// One line of the clients' output.
+#[derive(Clone, Copy)]
+enum Line {
+    Sent { key: Key, at: i64 },
+    Ack { key: Key, at: i64, offset: Offset },
+    Read { key: Key, at: i64, offset: Offset },
+    TimedOut { key: Key, at: i64 },
+}
+
+impl Line {
+    /// Returns the text that `Clients.java` prints, for partition 0 and consumer 0.
+    fn text(self) -> String {
+        let ms = |second: i64| START_MS + second * 1_000;
+        match self {
+            Line::Sent { key, at } => format!("sent 0 {key} {} ", ms(at)),
+            Line::Ack { key, at, offset } => format!("ack 0 {key} {} {offset}", ms(at)),
+            Line::Read { key, at, offset } => format!("read 0 {key} {} 0 {offset}", ms(at)),
+            Line::TimedOut { key, at } => format!("failed 0 {key} {} timeout", ms(at)),
+        }
+    }
+}
+
+/// The settings and the observations of one run.
 #[derive(Default)]
 struct Case<'a> {
     settings: &'a str,
     acks: &'a str,
-    /// The kind, the key, the time and the rest of each line.
-    clients: &'a [(&'a str, Key, i64, &'a str)],
+    clients: &'a [Line],
+    /// The time and the text of each change by the controller.
     changes: &'a [(i64, &'a str)],
     /// The time and the offset at which broker 2 begins to lead.
     second_leader: Option<(i64, Offset)>,
+    /// The time and the broker of each disk loss.
     disk_losses: &'a [(i64, i32)],
+    /// The keys in the final logs of brokers 1 and 2.
     logs: [&'a [Key]; 2],
 }
 
 impl Case<'_> {
-    fn check(&self) -> Findings {
+    fn plan(&self) -> Plan {
         let Case { settings, acks, .. } = self;
         let text = format!(
             "title = 't'\nduration = '50s'\nbrokers = 2\nsettings = {{ {settings} }}\nconsumer = [{{ name = 'c' }}]\n\
              topic = [{{ name = 't', replicas = [1, 2] }}]\nproducer = [{{ name = 'p', rate = '1/s', acks = '{acks}' }}]"
         );
         let scenario = Scenario::parse(&text, "t").unwrap();
-        let plan = Plan::new(&scenario, &"4.4.0".parse().unwrap()).unwrap();
+        Plan::new(&scenario, &"4.4.0".parse().unwrap()).unwrap()
+    }
+
+    /// Writes the log lines of the controller and of broker 2, and parses them.
+    fn metadata(&self) -> PartitionMetadata {
         let time = |second: i64| format!("[2000-01-01 00:00:{second:02},000]");
         let mut metadata = PartitionMetadata::new(&[1, 2]);
         let log = String::from_iter((1..).zip(self.changes).map(|(epoch, (at, change))| {
@@ -43,9 +77,11 @@ impl Case<'_> {
                 time(*at)
             )
         }));
+
         // The second half is the replay of a restarted controller.
         metadata.add_controller_log("t-0", &log.repeat(2));
         assert_eq!(metadata.states.len(), 1 + self.changes.len());
+
         if let Some((at, offset)) = self.second_leader {
             let line = format!(
                 "{} INFO [Broker id=2] Leader t-0 starts at leader epoch 1 from offset {offset} with",
@@ -53,9 +89,14 @@ impl Case<'_> {
             );
             metadata.add_broker_log("t-0", 2, &line);
         }
-        let lines = self.clients.iter().map(|(kind, key, at, rest)| {
-            format!("{kind} 0 {key} {} {rest}", START_MS + at * 1_000)
-        });
+        metadata
+    }
+
+    /// Runs the history checker, and asserts that the table of offsets agrees with it.
+    fn check(&self) -> Findings {
+        let plan = self.plan();
+        let metadata = self.metadata();
+        let lines = self.clients.iter().map(|line| line.text());
         let actions = self.disk_losses.iter().map(|(at, broker)| RecordedAction {
             at_ms: at * 1_000,
             action: Action::LoseDisk,
@@ -73,6 +114,7 @@ impl Case<'_> {
             metadata: &[metadata],
             final_logs: &[(1..).zip(self.logs.map(final_log)).collect()],
         };
+
         let findings = check(&plan, &observations);
         assert_eq!(findings.self_check_failure(), None);
         let table = offsets(&plan, &observations);
@@ -83,6 +125,7 @@ impl Case<'_> {
         findings
     }
 
+    /// Returns the number of records, the cause and the allowance of each loss.
     fn losses(&self) -> Vec<(u64, Cause, Option<Allowance>)> {
         let losses = self.check().losses.into_iter();
         losses
@@ -103,10 +146,18 @@ fn second_record_lost() -> Case<'static> {
     Case {
         acks: "all",
         clients: &[
-            ("sent", 0, 1, ""),
-            ("ack", 0, 1, "1"),
-            ("sent", 1, 5, ""),
-            ("ack", 1, 5, "2"),
+            Line::Sent { key: 0, at: 1 },
+            Line::Ack {
+                key: 0,
+                at: 1,
+                offset: 1,
+            },
+            Line::Sent { key: 1, at: 5 },
+            Line::Ack {
+                key: 1,
+                at: 5,
+                offset: 2,
+            },
         ],
         changes: &[(10, FAILOVER)],
         second_leader: Some((10, 2)),
@@ -127,7 +178,14 @@ fn a_loss_is_allowed_only_by_a_setting() {
         [(1, Cause::AcksOne, Some(Allowance::AcksOne))]
     );
     let replaced_leader = Case {
-        clients: &[("sent", 1, 15, ""), ("ack", 1, 15, "2")],
+        clients: &[
+            Line::Sent { key: 1, at: 15 },
+            Line::Ack {
+                key: 1,
+                at: 15,
+                offset: 2,
+            },
+        ],
         ..acks_one
     };
     assert_eq!(replaced_leader.losses(), acks_one.losses());
@@ -144,7 +202,14 @@ fn a_loss_is_allowed_only_by_a_setting() {
     let allowed = [(1, Cause::UncleanElection, Some(Allowance::UncleanElection))];
     assert_eq!(unclean.losses(), allowed);
     let late_response = Case {
-        clients: &[("sent", 1, 5, ""), ("ack", 1, 20, "2")],
+        clients: &[
+            Line::Sent { key: 1, at: 5 },
+            Line::Ack {
+                key: 1,
+                at: 20,
+                offset: 2,
+            },
+        ],
         ..unclean
     };
     assert_eq!(late_response.losses(), allowed);
@@ -186,9 +251,17 @@ fn a_follower_keeps_the_records_while_no_broker_leads() {
 fn a_record_that_moved_is_kept_but_its_read_is_lost() {
     let moved = Case {
         clients: &[
-            ("sent", 0, 1, ""),
-            ("read", 0, 2, "0 0"),
-            ("ack", 0, 3, "0"),
+            Line::Sent { key: 0, at: 1 },
+            Line::Read {
+                key: 0,
+                at: 2,
+                offset: 0,
+            },
+            Line::Ack {
+                key: 0,
+                at: 3,
+                offset: 0,
+            },
         ],
         second_leader: Some((10, 0)),
         logs: [&[-1, 0], &[-1, 0]],
@@ -200,10 +273,18 @@ fn a_record_that_moved_is_kept_but_its_read_is_lost() {
 #[test]
 fn reads_of_the_warm_up_are_not_counted() {
     let clients = &[
-        ("sent", -1, 0, ""),
-        ("sent", 0, 1, ""),
-        ("read", -1, 2, "0 0"),
-        ("read", 0, 2, "0 1"),
+        Line::Sent { key: -1, at: 0 },
+        Line::Sent { key: 0, at: 1 },
+        Line::Read {
+            key: -1,
+            at: 2,
+            offset: 0,
+        },
+        Line::Read {
+            key: 0,
+            at: 2,
+            offset: 1,
+        },
     ];
     let case = Case {
         clients,
@@ -242,13 +323,21 @@ fn each_record_with_acks_0_has_one_outcome() {
     let case = Case {
         acks: "0",
         clients: &[
-            ("sent", 0, 1, ""),
-            ("ack", 0, 1, "-1"),
-            ("sent", 1, 2, ""),
-            ("ack", 1, 2, "-1"),
-            ("sent", 2, 3, ""),
-            ("failed", 2, 4, "timeout"),
-            ("sent", 3, 49, ""),
+            Line::Sent { key: 0, at: 1 },
+            Line::Ack {
+                key: 0,
+                at: 1,
+                offset: -1,
+            },
+            Line::Sent { key: 1, at: 2 },
+            Line::Ack {
+                key: 1,
+                at: 2,
+                offset: -1,
+            },
+            Line::Sent { key: 2, at: 3 },
+            Line::TimedOut { key: 2, at: 4 },
+            Line::Sent { key: 3, at: 49 },
         ],
         ..second_record_lost()
     };

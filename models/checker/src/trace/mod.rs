@@ -1,6 +1,7 @@
 //! Counterexamples as data that does not depend on a model's types.
 //!
-//! A [`Trace`] serializes to JSON.
+//! A [`Trace`] is a list of [`Step`]s. Each has an action in words, and the state after it as named [`Variable`]s.
+//! Reports can therefore show the counterexamples of all models in the same way. A trace also serializes to JSON.
 
 mod value;
 
@@ -13,7 +14,7 @@ pub const COMMAND_MARK: &str = "$ ";
 /// One state on a path, and the action that led to it (`None` for the initial state).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PathStep<S, A> {
-    /// `None` for the initial state.
+    /// The action that led to the state; `None` for the initial state.
     pub action: Option<A>,
     /// The state after the action.
     pub state: S,
@@ -22,9 +23,9 @@ pub struct PathStep<S, A> {
 /// A named part of a state.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Variable {
-    /// Unique in the state. Related variables share a prefix, as in `replica 1: log`.
+    /// A name that is unique in the state. Related variables share a prefix, as in `replica 1: log`.
     pub name: String,
-    /// Its value in this state.
+    /// The value in this state.
     pub value: Value,
 }
 
@@ -45,7 +46,7 @@ pub struct Change {
     pub name: String,
     /// The value in the previous step.
     pub before: Value,
-    /// Differs from `before`.
+    /// The value in this step, which differs from `before`.
     pub after: Value,
 }
 
@@ -56,9 +57,10 @@ impl Change {
         debug_assert!(
             before
                 .iter()
-                .map(|v| &v.name)
-                .eq(after.iter().map(|v| &v.name))
+                .map(|variable| &variable.name)
+                .eq(after.iter().map(|variable| &variable.name))
         );
+
         let pairs = before
             .iter()
             .zip(after)
@@ -87,7 +89,7 @@ pub struct Message {
 /// The name and statement of a [`PropertyInfo`](crate::PropertyInfo).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct ViolatedProperty {
-    /// Such as `strong-isr`.
+    /// The name of the property, such as `strong-isr`.
     pub name: String,
     /// The sentence that should have been true.
     pub statement: String,
@@ -100,14 +102,14 @@ pub struct PropertyValue {
     pub name: &'static str,
     /// Whether this state really tests the property.
     pub premise: bool,
-    /// False if this state violates it.
+    /// Whether the property is true in this state.
     pub holds: bool,
 }
 
 /// One step of a trace; step 0 is the initial state.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Step {
-    /// Its index in [`Trace::steps`].
+    /// The index of the step in [`Trace::steps`].
     pub number: usize,
     /// Says what happens; in step 0, how the run starts.
     pub action: String,

@@ -9,11 +9,11 @@ use serde::Serialize;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(untagged)]
 pub enum Value {
-    /// Such as an offset, an epoch or a count.
+    /// A number, such as an offset, an epoch or a count.
     Int(i64),
-    /// Shown as `true` or `false`.
+    /// A flag, shown as `true` or `false`.
     Bool(bool),
-    /// Shown without quotes.
+    /// A text, shown without quotes.
     Text(String),
     /// An ordered list, such as a log.
     Seq(Vec<Value>),
@@ -33,6 +33,7 @@ impl Value {
     }
 }
 
+/// Implements `From` for each type, with the given variant of [`Value`].
 macro_rules! conversions {
     ($($type:ty => $variant:ident),*) => {$(
         impl From<$type> for Value {

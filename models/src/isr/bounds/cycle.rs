@@ -1,16 +1,20 @@
 //! Finds cycles that increase a counter without bound.
 //!
-//! The data-flow graph has the steps that keep or increase the counter. It is unbounded if a cycle there has an
-//! increasing step, and a step that observes the counter is reachable from it.
+//! The *data-flow graph* has only the steps that keep or increase the counter. A step *observes* the counter if the
+//! property's premise is true in it. The counter is unbounded if a cycle of that graph has an increasing step, and an
+//! observing step is reachable from the cycle.
+//!
+//! For example, a counter measures how long a follower stays outside the ISR. If an append, a fetch, an ISR check and a
+//! tick lead back to the same state without a join, a run can repeat them forever.
 
 use std::collections::{HashMap, VecDeque};
 
 use petgraph::algo::kosaraju_scc;
-use petgraph::graph::{DiGraph, NodeIndex};
+use petgraph::graph::{DiGraph, EdgeReference, NodeIndex};
 use petgraph::visit::{Dfs, EdgeRef, Reversed};
 
 use super::graph::Graph;
-use crate::isr::counter::Update;
+use crate::isr::counter::{Measurement, Update};
 use crate::isr::state::State;
 use crate::isr::step::Action;
 
@@ -42,26 +46,15 @@ type DataFlow = DiGraph<(), FlowEdge>;
 
 /// Returns a reachable cycle that increases the counter, if there is one.
 ///
-/// `effects` has the update, and whether the premise is true, for each of [`Graph::all_edges`].
-pub(super) fn growing_cycle(graph: &Graph, effects: &[(Update, bool)]) -> Option<Cycle> {
-    let flow = data_flow(graph, effects);
-    let mut component = vec![0; flow.node_count()];
-    for (number, members) in kosaraju_scc(&flow).into_iter().enumerate() {
-        members
-            .into_iter()
-            .for_each(|node| component[node.index()] = number);
-    }
-    let same_component =
-        |from: NodeIndex, to: NodeIndex| component[from.index()] == component[to.index()];
-    let growing = |node| {
-        flow.edges(node)
-            .find(|edge| edge.weight().grows && same_component(node, edge.target()))
-    };
-    let growing: Vec<_> = flow.node_indices().filter_map(growing).collect();
-    if growing.is_empty() {
+/// `measurements` has an entry for each of [`Graph::all_edges`].
+pub(super) fn growing_cycle(graph: &Graph, measurements: &[Measurement]) -> Option<Cycle> {
+    let flow = data_flow(graph, measurements);
+    let candidates = growing_edges_in_cycles(&flow);
+    if candidates.is_empty() {
         return None;
     }
-    // Find the nodes from which an observation is reachable.
+
+    // Search backwards from all observing steps, to find the nodes from which one is reachable.
     let mut reaches_observation = Dfs::empty(&flow);
     reaches_observation.stack = flow
         .edge_references()
@@ -69,11 +62,13 @@ pub(super) fn growing_cycle(graph: &Graph, effects: &[(Update, bool)]) -> Option
         .map(|edge| edge.source())
         .collect();
     while reaches_observation.next(Reversed(&flow)).is_some() {}
-    let growing = growing.into_iter().find(|edge| {
+    let growing = candidates.into_iter().find(|edge| {
         reaches_observation
             .discovered
             .contains(edge.source().index())
     })?;
+
+    // A round takes the growing edge, and then the shortest way back.
     let node = growing.source();
     let (start, prefix) = graph.path_to(node.index() as u32);
     let mut round = vec![growing.weight().action];
@@ -89,18 +84,39 @@ pub(super) fn growing_cycle(graph: &Graph, effects: &[(Update, bool)]) -> Option
     })
 }
 
-fn data_flow(graph: &Graph, effects: &[(Update, bool)]) -> DataFlow {
+/// Returns edges that increase the counter and lie on a cycle, at most one from each node.
+fn growing_edges_in_cycles(flow: &DataFlow) -> Vec<EdgeReference<'_, FlowEdge>> {
+    // An edge lies on a cycle if both its ends are in the same strongly connected component.
+    let mut component = vec![0; flow.node_count()];
+    for (number, members) in kosaraju_scc(flow).into_iter().enumerate() {
+        for node in members {
+            component[node.index()] = number;
+        }
+    }
+    let same_component =
+        |from: NodeIndex, to: NodeIndex| component[from.index()] == component[to.index()];
+
+    let growing_edge_from = |node| {
+        flow.edges(node)
+            .find(|edge| edge.weight().grows && same_component(node, edge.target()))
+    };
+    flow.node_indices().filter_map(growing_edge_from).collect()
+}
+
+/// Copies the graph without the steps that set or decrease the counter.
+fn data_flow(graph: &Graph, measurements: &[Measurement]) -> DataFlow {
     let mut flow = DataFlow::default();
     for _ in &graph.states {
         flow.add_node(());
     }
+
     // petgraph returns a node's edges in reverse, so paths prefer ticks to fetches and appends.
-    for ((from, edge), &(update, observed)) in graph.all_edges().zip(effects) {
+    for ((from, edge), &Measurement { update, premise }) in graph.all_edges().zip(measurements) {
         if matches!(update, Update::Keep | Update::Increment) {
             let weight = FlowEdge {
                 action: edge.action,
                 grows: update == Update::Increment,
-                observed,
+                observed: premise,
             };
             flow.add_edge(NodeIndex::new(from), edge.to.into(), weight);
         }
@@ -118,19 +134,24 @@ fn shortest_path(
     if done(from, None) {
         return Some(Vec::new());
     }
-    let mut parents = HashMap::new();
+
+    // A breadth-first search, which stores the step by which it first reached each node.
+    let mut parents: HashMap<NodeIndex, (NodeIndex, Action)> = HashMap::new();
     let mut queue = VecDeque::from([from]);
     while let Some(at) = queue.pop_front() {
         for edge in flow.edges(at) {
             let to = edge.target();
             if done(to, Some(edge.weight())) {
-                let back = std::iter::successors(Some((at, edge.weight().action)), |(at, _)| {
-                    parents.get(at).copied()
-                });
-                let mut actions: Vec<Action> = back.map(|(_, action)| action).collect();
+                let mut actions = vec![edge.weight().action];
+                let mut node = at;
+                while let Some(&(parent, action)) = parents.get(&node) {
+                    actions.push(action);
+                    node = parent;
+                }
                 actions.reverse();
                 return Some(actions);
             }
+
             if to != from && !parents.contains_key(&to) {
                 parents.insert(to, (at, edge.weight().action));
                 queue.push_back(to);

@@ -2,6 +2,9 @@
 //!
 //! A proof that a counter is unbounded needs a cycle. A checker that evaluates one state at a time
 //! cannot find one.
+//!
+//! All edges are in one list, ordered by the state they leave. For example, if `first_edge` is `[0, 3, 5]`, state 0
+//! has the edges `0..3` and state 1 has `3..5`. Further states are known, but not *explored* yet.
 
 use ahash::AHashMap;
 use isrlab_checker::StopReason;
@@ -11,6 +14,7 @@ use crate::isr::setting::Setting;
 use crate::isr::state::State;
 use crate::isr::step::{Action, Effect, for_each_step, initial_states_within};
 
+/// One step from a state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Edge {
     /// The next state, as an index into [`Graph::states`].
@@ -19,6 +23,20 @@ pub(crate) struct Edge {
     pub effect: Effect,
 }
 
+/// The last step of a shortest path to a state.
+#[derive(Clone, Copy, Debug)]
+struct Parent {
+    /// The previous state, as an index into [`Graph::states`].
+    from: u32,
+    action: Action,
+}
+
+/// The placeholder for an initial state. It is never read.
+const NO_PARENT: Parent = Parent {
+    from: u32::MAX,
+    action: Action::Tick,
+};
+
 /// The reachable states of a setting, indexed in breadth-first order, and their transitions.
 ///
 /// While the graph is incomplete, its last states have no edges. Each of its paths is still a run of the setting.
@@ -26,15 +44,15 @@ pub(crate) struct Edge {
 pub struct Graph {
     pub(crate) setting: Setting,
     pub(crate) states: Vec<State>,
+    /// The index of each state in `states`; empty once the graph is complete.
     index_of: AHashMap<State, u32>,
     /// The number of initial states. They come first.
     pub(crate) initial: usize,
     /// For each explored state, the index of its first edge; then the number of edges.
     first_edge: Vec<u32>,
     pub(crate) edges: Vec<Edge>,
-    /// For each state, its predecessor on a shortest path and the action from there. The entries of
-    /// initial states are placeholders.
-    parents: Vec<(u32, Action)>,
+    /// The step by which the search first reached each state.
+    parents: Vec<Parent>,
 }
 
 impl Graph {
@@ -68,7 +86,7 @@ impl Graph {
             initial: states.len(),
             first_edge: vec![0],
             edges: Vec::new(),
-            parents: vec![(u32::MAX, Action::Tick); states.len()],
+            parents: vec![NO_PARENT; states.len()],
             states,
         })
     }
@@ -92,7 +110,10 @@ impl Graph {
                 let to = *self.index_of.entry(next).or_insert(new_index);
                 if to == new_index {
                     self.states.push(next);
-                    self.parents.push((at as u32, action));
+                    self.parents.push(Parent {
+                        from: at as u32,
+                        action,
+                    });
                 }
                 self.edges.push(Edge { to, action, effect });
             });
@@ -110,10 +131,12 @@ impl Graph {
         self.first_edge.len() - 1
     }
 
+    /// Whether every reachable state has its edges.
     pub(crate) fn is_complete(&self) -> bool {
         self.explored() == self.states.len()
     }
 
+    /// Returns the edges that leave a state; none if it is not explored yet.
     pub(crate) fn edges(&self, state: u32) -> &[Edge] {
         &self.edges[self.first_edge(state)..self.first_edge(state + 1)]
     }
@@ -134,7 +157,7 @@ impl Graph {
         let mut actions = Vec::new();
         let mut at = state;
         while at as usize >= self.initial {
-            let (from, action) = self.parents[at as usize];
+            let Parent { from, action } = self.parents[at as usize];
             actions.push(action);
             at = from;
         }

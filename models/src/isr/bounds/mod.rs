@@ -3,6 +3,9 @@
 //! The update of a counter depends only on the step, and is monotone. So the largest value with which a run can reach
 //! each state is a fixed point over the graph, and runs of any length are covered. A step *observes* a counter if the
 //! premise of its property is true. Only observed values count.
+//!
+//! For example, one run reaches a state with the value 2 and another with 5. Whatever follows, the first run never
+//! overtakes the second. So the analysis keeps only the 5, and passes it on along the edges until no value rises.
 
 mod cycle;
 pub(super) mod graph;
@@ -14,15 +17,19 @@ use isrlab_checker::{StopReason, Verdict};
 
 use self::cycle::{Cycle, growing_cycle};
 use self::graph::Graph;
-use super::counter::{Counter, Step, Update};
+use super::counter::{Counter, Measurement, Step};
 use crate::check::budget::Budget;
+
+/// The factor by which the cap on a counter grows if it was too low. Each attempt repeats the whole analysis, so a
+/// larger factor needs fewer of them.
+const CAP_GROWTH: u16 = 4;
 
 /// The largest value of a counter over all runs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Bound {
     /// The premise is never true.
     Never,
-    /// In ticks, as a count, or as 0 or 1 for a yes/no counter.
+    /// Some run reaches this value, and none exceeds it. It is in ticks, a count, or 0 or 1 for a yes/no counter.
     Exactly(u16),
     /// The counter grows forever in this cycle.
     Unbounded(Cycle),
@@ -38,7 +45,7 @@ impl Bound {
         }
     }
 
-    /// Compares it with a [`Counter::limit_in`].
+    /// Compares the bound with the result of [`Counter::limit_in`].
     pub(super) fn verdict(&self, limit: Option<u16>) -> Verdict {
         match *self {
             Bound::Never => Verdict::NotTested,
@@ -57,10 +64,10 @@ pub fn exact_bound(
     counter: &Counter,
     budget: &Budget<'_>,
 ) -> Result<Bound, StopReason> {
-    let mut effects = Vec::with_capacity(graph.edges.len());
+    let mut measurements = Vec::with_capacity(graph.edges.len());
     for (from, edge) in graph.all_edges() {
-        budget.poll(effects.len())?;
-        effects.push((counter.update)(&Step {
+        budget.poll(measurements.len())?;
+        measurements.push((counter.update)(&Step {
             setting: &graph.setting,
             before: &graph.states[from],
             action: edge.action,
@@ -68,53 +75,63 @@ pub fn exact_bound(
             after: graph.states[edge.to as usize],
         }));
     }
-    // Most bounds are small. The search for a cycle costs more, and only runs if a counter saturates.
+
+    // Most bounds are small, so the first cap is just above two lag times. The search for a cycle costs more, and only
+    // runs if the counter reaches the cap.
     let mut cap = 2 * u16::from(graph.setting.lag) + 2;
     loop {
-        match largest_value(graph, counter, &effects, cap, budget)? {
+        match largest_value(graph, counter, &measurements, cap, budget)? {
             None => return Ok(Bound::Never),
             Some(value) if value < cap => return Ok(Bound::Exactly(value)),
             Some(_) => {}
         }
-        if let Some(cycle) = growing_cycle(graph, &effects) {
+
+        if let Some(cycle) = growing_cycle(graph, &measurements) {
             return Ok(Bound::Unbounded(cycle));
         }
-        cap = cap.checked_mul(4).ok_or(StopReason::MaxStates)?;
+        cap = cap.checked_mul(CAP_GROWTH).ok_or(StopReason::MaxStates)?;
     }
 }
 
-/// Returns the largest observed value of a counter that saturates at `cap`. `effects` has the result of
+/// Returns the largest observed value of a counter that saturates at `cap`. `measurements` has the result of
 /// [`Counter::update`] for each of [`Graph::all_edges`].
 fn largest_value(
     graph: &Graph,
     counter: &Counter,
-    effects: &[(Update, bool)],
+    measurements: &[Measurement],
     cap: u16,
     budget: &Budget<'_>,
 ) -> Result<Option<u16>, StopReason> {
     // Every state is reachable, so 0 is a lower bound for each.
     let mut values = vec![0; graph.states.len()];
     values[..graph.initial].fill((counter.initial)(&graph.setting));
+
+    // The queue has the states that have not passed on their current value yet.
     let mut queued = vec![true; values.len()];
     let mut queue = VecDeque::from_iter(0..values.len() as u32);
     let mut largest = None;
     for step in 0.. {
-        let Some(from) = queue.pop_front().filter(|_| largest < Some(cap)) else {
+        if largest == Some(cap) {
+            break;
+        }
+        let Some(from) = queue.pop_front() else {
             break;
         };
         budget.poll(step)?;
         queued[from as usize] = false;
-        for (edge, &(update, observed)) in graph
-            .edges(from)
-            .iter()
-            .zip(&effects[graph.first_edge(from)..])
-        {
-            let value = update.apply(values[from as usize]).min(cap);
+
+        let outgoing = &measurements[graph.first_edge(from)..];
+        for (edge, measurement) in graph.edges(from).iter().zip(outgoing) {
+            let value = measurement.update.apply(values[from as usize]).min(cap);
+            if measurement.premise {
+                largest = largest.max(Some(value));
+            }
+
             let to = edge.to as usize;
-            largest = largest.max(observed.then_some(value));
             if value > values[to] {
                 values[to] = value;
-                if !std::mem::replace(&mut queued[to], true) {
+                if !queued[to] {
+                    queued[to] = true;
                     queue.push_back(edge.to);
                 }
             }

@@ -1,5 +1,9 @@
-//! Confirms the graph analysis. One search by stateright must reach each finite bound, and exceed none. Each cycle is
-//! executed.
+//! Confirms the bounds from the graph analysis in a second way, and finds a *witness* for each: a run that reaches it.
+//!
+//! One search by stateright must reach each finite bound, and exceed none. For a bound of 6, it checks "at most 5",
+//! which must fail, and "at most 6", which must hold. The counterexample to the first is the witness.
+//!
+//! An unbounded counter comes with a cycle. The cycle is run several times, and each *round* must raise the value.
 
 use isrlab_checker::{Paths, Report, Verdict};
 use itertools::Itertools;
@@ -10,6 +14,7 @@ use crate::check::budget::Budget;
 use crate::isr::counter::{Counter, Limit, Step};
 use crate::isr::model::{IsrModel, Monitor};
 use crate::isr::setting::Setting;
+use crate::isr::state::State;
 use crate::isr::step::{Action, is_enabled};
 use crate::isr::witness::Witness;
 
@@ -53,16 +58,18 @@ pub fn verify(
         setting: setting.clone(),
         monitors: monitors.collect(),
     };
+
     let (report, paths) = budget.search(&model, Vec::new());
     if report
         .property(IsrModel::EXACT.name)
-        .is_some_and(|it| it.verdict == Verdict::Violated)
+        .is_some_and(|property| property.verdict == Verdict::Violated)
     {
         return Err(Mismatch::Exceeded);
     }
 
     let confirm = |&(counter, ref bound): &(&'static Counter, Bound)| {
         let name = counter.info.name;
+        // The monitor's limit is 1 below a positive bound, so a run that reaches the bound violates it.
         let expected = match bound {
             Bound::Unbounded(cycle) => return endless_run(setting, counter, cycle),
             Bound::Never => Verdict::NotTested,
@@ -102,6 +109,7 @@ pub(crate) fn counterexample(
             exact: None,
         }],
     };
+
     let (report, paths) = budget.search(&model, vec![name.to_owned()]);
     match report.properties[0].verdict {
         Verdict::Holds | Verdict::NotTested => Err(Mismatch::NotConfirmed(name)),
@@ -132,6 +140,7 @@ fn discovered_run(
     witness.if_possible()
 }
 
+/// Returns a run that repeats a cycle; `None` if no real offsets fit it.
 fn endless_run(
     setting: &Setting,
     counter: &'static Counter,
@@ -141,27 +150,61 @@ fn endless_run(
     Ok(witness.if_possible())
 }
 
-/// An endless delay of a commit is shown for more than this many lag times. No built-in rule with one follower takes that long.
+/// An endless delay of a commit is shown for more than this many lag times. No built-in rule with one follower takes
+/// that long.
 const SHOWN_LAG_TIMES: u16 = 4;
 
-/// Repeats a cycle at least three times, and until the counter is above its limit. Returns `None` unless each round
-/// returns to its state with a larger value.
+/// The fewest rounds of a cycle in a witness. More rounds test the growth more often, but make the run longer.
+const MIN_ROUNDS: usize = 3;
+
+/// A point in a run, with the value of one counter there.
+#[derive(Clone, Copy)]
+struct Point {
+    state: State,
+    value: u16,
+    /// Whether the property's premise was true in the last step.
+    premise: bool,
+}
+
+impl Point {
+    /// Returns the point that the actions lead to; `None` if one of them is not enabled.
+    fn after(mut self, setting: &Setting, counter: &Counter, actions: &[Action]) -> Option<Point> {
+        for &action in actions {
+            let before = self.state;
+            if !is_enabled(setting, &before, action) {
+                return None;
+            }
+
+            let step = Step::take(setting, &before, action);
+            let measurement = (counter.update)(&step);
+            self = Point {
+                state: step.after,
+                value: measurement.update.apply(self.value),
+                premise: measurement.premise,
+            };
+        }
+        Some(self)
+    }
+}
+
+/// Repeats a cycle at least [`MIN_ROUNDS`] times, and until the counter is above its limit. Returns `None` unless each
+/// round returns to its state with a larger value.
 fn unroll(setting: &Setting, counter: &'static Counter, cycle: &Cycle) -> Option<Witness> {
-    let take = |from, actions: &[Action]| {
-        actions.iter().try_fold(from, |(state, value, _), &action| {
-            let step =
-                is_enabled(setting, &state, action).then(|| Step::take(setting, &state, action))?;
-            let (update, observed) = (counter.update)(&step);
-            Some((step.after, update.apply(value), observed))
-        })
+    let start = Point {
+        state: cycle.start,
+        value: (counter.initial)(setting),
+        premise: false,
     };
-    let entry = take(
-        (cycle.start, (counter.initial)(setting), false),
-        &cycle.prefix,
-    )?;
-    let (.., ends_observed) = take(entry, &cycle.round)?;
-    let tail = if ends_observed { &[] } else { &cycle.tail[..] };
-    let harmless = match counter.limit {
+    let entry = start.after(setting, counter, &cycle.prefix)?;
+
+    // The premise must be true at the end of the run. The tail leads there, unless a round already does.
+    let after_round = entry.after(setting, counter, &cycle.round)?;
+    let tail = if after_round.premise {
+        &[]
+    } else {
+        &cycle.tail[..]
+    };
+    let value_to_exceed = match counter.limit {
         Limit::FiniteDelay => Some(SHOWN_LAG_TIMES * u16::from(setting.lag)),
         _ => counter.limit_in(setting),
     };
@@ -170,13 +213,21 @@ fn unroll(setting: &Setting, counter: &'static Counter, cycle: &Cycle) -> Option
     let mut rounds = Vec::new();
     let mut at = entry;
     let mut value = 0;
-    while rounds.len() < 3 || Some(value) <= harmless {
-        at = take(at, &cycle.round).filter(|end| end.0 == entry.0)?;
-        let (_, larger, observed) = take(at, tail)?;
-        value = (observed && larger > value).then_some(larger)?;
+    while rounds.len() < MIN_ROUNDS || value_to_exceed.is_some_and(|limit| value <= limit) {
+        at = at.after(setting, counter, &cycle.round)?;
+        if at.state != entry.state {
+            return None;
+        }
+        let end = at.after(setting, counter, tail)?;
+        if !end.premise || end.value <= value {
+            return None;
+        }
+
+        value = end.value;
         rounds.push(actions.len()..actions.len() + cycle.round.len());
         actions.extend(&cycle.round);
     }
+
     actions.extend(tail);
     Some(Witness {
         setting: setting.clone(),

@@ -1,4 +1,9 @@
 //! Decides the properties of one setting.
+//!
+//! Each property is a counter, and its *bound* is the counter's largest value in any run. The analysis builds the graph
+//! of reachable states in rounds, and computes the bounds after each. Every path of an incomplete graph is a run, so a
+//! violation there already counts. But only the complete graph shows that a property holds. A search by stateright then
+//! confirms its bounds.
 
 use std::sync::Arc;
 
@@ -15,7 +20,7 @@ use crate::isr::custom::coverage::RuleCoverage;
 use crate::isr::custom::invariant::OWN;
 use crate::isr::setting::Setting;
 
-/// An incomplete graph grows by this factor between two analyses. Together they then cost twice as much as the last one.
+/// An incomplete graph grows by this factor between two analyses. Together they then cost twice as much as the last.
 const GROWTH: usize = 2;
 
 /// One search of one setting.
@@ -34,7 +39,9 @@ pub(super) struct Analysis<'a> {
 
 /// The reason why an analysis has no exact bounds.
 enum Stop {
+    /// The search has reached a limit, or has found enough violations.
     Early(StopReason),
+    /// The graph analysis was not confirmed, which indicates a bug.
     Mismatch(Mismatch),
 }
 
@@ -101,23 +108,24 @@ impl Analysis<'_> {
     ) -> Result<Vec<(&'static Counter, Bound)>, StopReason> {
         let mut bounds = Vec::new();
         for &counter in self.counters {
-            let mut largest = (counter, exact_bound(graph, counter, budget)?);
+            let first = exact_bound(graph, counter, budget)?;
 
             let invariant = counter.invariant(self.setting);
             if self.setting.followers == 2
                 && invariant.is_some_and(|own| own.reads(StateQuantity::is_of_follower))
             {
                 let second = exact_bound(graph, OWN[1], budget)?;
-                if second.size() > largest.1.size() {
-                    largest = (OWN[1], second);
+                if second.size() > first.size() {
+                    bounds.push((OWN[1], second));
+                    continue;
                 }
             }
-            bounds.push(largest);
+            bounds.push((counter, first));
         }
         Ok(bounds)
     }
 
-    /// Finds a counterexample for each bound that is too large. A limit can then no longer lose the violation.
+    /// Finds a counterexample for each bound that is too large. The violation stays even if the search stops early.
     fn add_violations(
         &self,
         bounds: &[(&'static Counter, Bound)],
@@ -132,9 +140,9 @@ impl Analysis<'_> {
             {
                 *finding = Finding::new(self.setting, counter, bound.clone(), Some(witness));
                 // A finite bound may still grow.
-                finding
-                    .bound
-                    .take_if(|bound| matches!(bound, Bound::Exactly(_)));
+                if matches!(bound, Bound::Exactly(_)) {
+                    finding.bound = None;
+                }
             }
         }
         Ok(())

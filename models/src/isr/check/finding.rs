@@ -1,4 +1,8 @@
 //! The result for one property in one setting, and its comparison with the documented one.
+//!
+//! A property is a counter with a limit. Its *bound* is its largest value in any run, and a *witness* is a run
+//! that reaches the bound. A [`Finding`] has both. This file converts it into the types that all checks share: a
+//! [`PropertyReport`] and a [`Cell`].
 
 use std::sync::{Arc, LazyLock};
 
@@ -19,12 +23,13 @@ use crate::isr::witness::scenario::scenario;
 static EXPECTED: LazyLock<Vec<ExpectedBound>> =
     LazyLock::new(|| rows(include_str!("../../../expected/isr.csv")));
 
+/// One row of `models/expected/isr.csv`.
 #[derive(serde::Deserialize)]
 struct ExpectedBound {
     model: String,
     property: String,
     verdict: Verdict,
-    /// Such as `15000 ms` or `unbounded`; empty if the counter has no unit.
+    /// The bound with its unit, such as `15000 ms` or `unbounded`; empty if the counter has no unit.
     bound: String,
 }
 
@@ -32,16 +37,18 @@ struct ExpectedBound {
 pub(super) struct Finding {
     pub setting: Setting,
     pub counter: &'static Counter,
-    /// `Violated` only with a counterexample of real followers.
+    /// The verdict, which is `Violated` only with a counterexample of real followers.
     pub verdict: Verdict,
-    /// The graph has a violation, but no such counterexample shows it. The verdict is then `Inconclusive`.
+    /// The graph has a violation, but no run of real followers shows it. The verdict is then `Inconclusive`.
     pub is_unconfirmed: bool,
-    /// `None` if the search ended early.
+    /// The counter's largest value; `None` if the search ended early.
     pub bound: Option<Bound>,
+    /// A counterexample, or the worst case of a property that holds.
     pub witness: Option<Witness>,
 }
 
 impl Finding {
+    /// Returns the finding of a search that has no result yet.
     pub(super) fn undecided(setting: &Setting, counter: &'static Counter) -> Self {
         Finding {
             setting: setting.clone(),
@@ -53,6 +60,7 @@ impl Finding {
         }
     }
 
+    /// Judges a bound by the limit of its property.
     pub(super) fn new(
         setting: &Setting,
         counter: &'static Counter,
@@ -82,18 +90,21 @@ impl Finding {
 
     /// Returns the ticket that excuses this violation. No ticket excuses a required property.
     pub(super) fn known_bug(&self, request: &Request) -> Option<&'static str> {
-        let is_excused = !request.gate.requires(self.name())
-            && (self.verdict == Verdict::Violated || self.is_unconfirmed);
-        (self.counter.known_bug)(&self.setting).filter(|_| is_excused)
+        let has_violation = self.verdict == Verdict::Violated || self.is_unconfirmed;
+        if has_violation && !request.gate.requires(self.name()) {
+            (self.counter.known_bug)(&self.setting)
+        } else {
+            None
+        }
     }
 
-    /// Whether it has the counterexample that the user asks for.
+    /// Whether the finding has the counterexample that the user asks for.
     pub(super) fn is_wanted(&self, request: &Request) -> bool {
         self.verdict == Verdict::Violated
             && request.wants_counterexample(self.name(), self.counter.info.kind)
     }
 
-    /// Whether it makes the command fail, whatever the other searches find.
+    /// Whether the finding makes the command fail, whatever the other searches find.
     pub(super) fn fails(&self, request: &Request) -> bool {
         let name = self.name();
         let is_expected = request.values.expects_documented() && self.is_documented();
@@ -115,6 +126,8 @@ impl Finding {
         (counter.name_in(setting), counter.statement_in(setting))
     }
 
+    /// Converts the finding into the report of its property.
+    ///
     /// `search` is the report of stateright, whose properties are about the exact bounds. A property that holds gets
     /// its worst case instead of a counterexample, if the request names it.
     pub(super) fn property(&self, search: &Report, request: &Request) -> PropertyReport {
@@ -122,6 +135,7 @@ impl Finding {
         let (name, statement) = self.name_and_statement();
         let is_named = request.properties.iter().any(|named| named == name);
         let searched = search.property(info.name);
+
         PropertyReport {
             name: name.to_owned(),
             statement: statement.to_owned(),
@@ -129,9 +143,10 @@ impl Finding {
             kind: info.kind,
             verdict: self.verdict,
             premise_states: searched.map_or(0, |property| property.premise_states),
-            violating_states: searched
-                .filter(|_| self.verdict == Verdict::Violated)
-                .map_or(0, |property| property.violating_states),
+            violating_states: match searched {
+                Some(property) if self.verdict == Verdict::Violated => property.violating_states,
+                _ => 0,
+            },
             counterexample: self
                 .witness
                 .as_ref()
@@ -156,7 +171,7 @@ impl Finding {
         }
     }
 
-    /// Compares it with its row in `models/expected/isr.csv`.
+    /// Compares the finding with its row in `models/expected/isr.csv`.
     fn compare(&self) -> Comparison {
         let title = self.setting.to_string();
         let Some(row) = EXPECTED
@@ -182,7 +197,7 @@ impl Finding {
         Comparison::Changed(format!("expected {expected}, got {actual}"))
     }
 
-    /// Returns its entry of [`Results::matrix`]. Its report must be the next one in `results`.
+    /// Returns the finding's entry of [`Results::matrix`]. The report of its search must be the next one in `results`.
     pub(super) fn cell(
         &self,
         property: &PropertyReport,
@@ -199,15 +214,16 @@ impl Finding {
         };
 
         // Where any bound would do, the Explorer tests the exact one, or one that the cycle exceeds.
-        let reached = self
-            .witness
-            .as_ref()
-            .map(|witness| witness.value - u16::from(witness.violates()));
+        let fallback_limit = match &self.witness {
+            Some(witness) if witness.violates() => witness.value - 1,
+            Some(witness) => witness.value,
+            None => 0,
+        };
         let model = IsrModel {
             setting: setting.clone(),
             monitors: vec![Monitor {
                 counter,
-                max: counter.limit_in(setting).or(reached).unwrap_or(0),
+                max: counter.limit_in(setting).unwrap_or(fallback_limit),
                 exact: None,
             }],
         };
@@ -231,7 +247,7 @@ impl Finding {
         }
     }
 
-    /// Returns its bound in a few words; empty if the counter has no unit.
+    /// Returns the bound in a few words; empty if the counter has no unit.
     pub(super) fn detail(&self) -> String {
         match (&self.bound, self.counter.limit) {
             (Some(Bound::Unbounded(_)), _) => "no limit".to_owned(),
@@ -243,9 +259,12 @@ impl Finding {
                 let setting = &self.setting;
                 let time = setting.time(*ticks);
                 // A rule that counts records can wait longer under less load.
-                if self.counter.limit == Limit::FiniteDelay && setting.abstraction().far() > 1 {
+                let rule_counts_records = setting.abstraction().far() > 1;
+                if self.counter.limit == Limit::FiniteDelay && rule_counts_records {
+                    // The smallest load is one batch in each tick.
                     let rate = setting.records(1) as f64 * 1_000.0 / setting.tick_ms as f64;
-                    format!("{time} from {} records/s", (rate * 100.0).ceil() / 100.0)
+                    let rounded_up = (rate * 100.0).ceil() / 100.0;
+                    format!("{time} from {rounded_up} records/s")
                 } else {
                     time
                 }

@@ -1,5 +1,12 @@
 //! `isrlab check isr`: finds exact bounds by graph analysis, confirms them with stateright, and compares them with the
 //! documented ones.
+//!
+//! This file has the command's options, and [`search_all`] connects its parts:
+//!
+//! 1. `selection.rs` turns the options into settings, one for each search.
+//! 2. `plan.rs` orders the searches, and `analysis.rs` runs one of them.
+//! 3. `finding.rs` has the result for one property in one setting. It becomes a *cell* of the results.
+//! 4. `table.rs` and `summary.rs` combine the findings into rows and sentences.
 
 mod analysis;
 mod finding;
@@ -29,6 +36,8 @@ use crate::parameter::Parameter;
 
 /// The time for the user's own rules and invariants, without `--timeout` and `--max-states`.
 const OWN_TIMEOUT: Duration = Duration::from_secs(60);
+
+// The longer help texts of the options below.
 
 const PROFILE: &str = "\
 Check only this profile, or the ISR rule and replica.lag.time.max.ms of a release such as kafka-3.9.1; repeatable \
@@ -105,9 +114,13 @@ pub static CHECK: ModelCheck = ModelCheck {
     summarize: summary::summarize,
 };
 
+/// Runs all searches that the request selects, and fills in `results`.
 fn search_all(search: &mut Search<'_>, results: &mut Results) -> Result<(), CheckError> {
-    let request @ Request { values, limits, .. } = search.request;
+    let request = search.request;
+    let Request { values, limits, .. } = request;
     let settings = settings(values).map_err(|error| values.restore_argument(error))?;
+
+    // Reject an unknown property name before any search starts.
     let invariants = settings.iter().filter_map(Setting::own_invariant);
     let invariants = invariants
         .map(|own| (&*own.invariant.name, &*own.invariant.text))
@@ -122,12 +135,13 @@ fn search_all(search: &mut Search<'_>, results: &mut Results) -> Result<(), Chec
     let counters = selected_counters(request);
     let rules = values.definitions.rules.iter();
     let coverage = Vec::from_iter(rules.map(|(_, own)| Arc::new(RuleCoverage::new(own))));
-    let own_timeout =
-        (limits.timeout.is_none() && limits.max_states.is_none()).then_some(OWN_TIMEOUT);
+    let has_limit = limits.timeout.is_some() || limits.max_states.is_some();
+    let own_timeout = if has_limit { None } else { Some(OWN_TIMEOUT) };
     let mut plan = Plan::new(request, &settings, &counters, &coverage, own_timeout);
     plan.run(search)?;
     plan.drop_settled();
 
+    // Only complete searches can show that a comparison is never tested.
     for rule in &coverage {
         let mut tasks = plan
             .tasks
@@ -137,6 +151,7 @@ fn search_all(search: &mut Search<'_>, results: &mut Results) -> Result<(), Chec
             results.untested.extend(rule.untested());
         }
     }
+
     if !request.stops_at_counterexample {
         results.summary = summary::warnings(&plan.tasks, own_timeout);
         summary::describe_settings(&settings, results);
@@ -148,10 +163,11 @@ fn search_all(search: &mut Search<'_>, results: &mut Results) -> Result<(), Chec
         .map(|setting| (setting.base_name, summary::origin(setting)))
         .collect();
 
+    let findings = add_cells(plan.tasks, request, results);
     let table = Table {
         request,
         settings: &settings,
-        findings: &add_cells(plan.tasks, request, results),
+        findings: &findings,
     };
     let own_rows = invariants
         .iter()

@@ -3,11 +3,13 @@
 //! By default a rule is checked in three steps:
 //!
 //! 1. Searches with one follower find most violations.
-//! 2. Searches with hidden followers extend the other properties to larger clusters.
+//! 2. Searches with hidden followers (`hidden.rs`) extend the other properties to larger clusters.
 //! 3. If those have a violation, searches with up to two real followers confirm or refute it.
 //!
 //! A first pass takes these steps with a limit on the size of each search. A second pass finishes the searches that
 //! were larger, unless their rule has failed by then. So a large search cannot use up the time of a small one.
+//!
+//! A [`Task`] is one of these searches. A [`Finding`] is its result for one property.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
@@ -36,17 +38,33 @@ const CONFIRMATION_STATES: usize = 1_000;
 /// The purpose of a search, in the order of the steps.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Role {
-    /// It decides all properties with real followers.
+    /// Decides all properties with real followers.
     Exact,
-    /// It decides the properties that have no counterexample yet, with hidden followers.
+    /// Decides the properties that have no counterexample yet, with hidden followers.
     Hidden,
-    /// It looks for the violations of the task at this index, with only real followers.
+    /// Looks for the violations of the task at this index, with only real followers.
     Confirms(usize),
 }
 
+/// A group of tasks that run in parallel. They see only the results of earlier stages, so no result depends on a race.
+///
+/// Stages run in this order. One counterexample makes the other confirmations unnecessary, so the simplest comes first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Stage {
+    Exact,
+    Hidden,
+    ConfirmWithDiligentFollower,
+    ConfirmWithoutElection,
+    ConfirmAfterElection,
+    ConfirmWithFrozenHighWatermark,
+}
+
+/// One round through all stages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Pass {
+    /// Stops each search at [`SMALL_STATES`].
     Small,
+    /// Repeats the unfinished searches without that limit.
     Large,
 }
 
@@ -54,7 +72,7 @@ enum Pass {
 pub(super) struct Task {
     pub setting: Setting,
     role: Role,
-    /// `None` if it has not run.
+    /// The report of the latest attempt; `None` if the search has not run.
     pub report: Option<Report>,
     pub findings: Vec<Finding>,
 }
@@ -69,47 +87,49 @@ impl Task {
         }
     }
 
-    /// Tasks of one stage run in parallel. They see only the results of earlier stages, so no result depends on a race.
-    fn stage(&self) -> u8 {
+    fn stage(&self) -> Stage {
         match self.role {
-            Role::Exact => 0,
-            Role::Hidden => 1,
-            // One counterexample makes the other confirmations unnecessary. The simplest one comes first.
-            Role::Confirms(_) if self.setting.freezes => 5,
-            Role::Confirms(_) if !self.setting.may_stop() => 2,
-            Role::Confirms(_) if self.setting.is_established() => 3,
-            Role::Confirms(_) => 4,
+            Role::Exact => Stage::Exact,
+            Role::Hidden => Stage::Hidden,
+            Role::Confirms(_) if self.setting.freezes => Stage::ConfirmWithFrozenHighWatermark,
+            Role::Confirms(_) if !self.setting.may_stop() => Stage::ConfirmWithDiligentFollower,
+            Role::Confirms(_) if self.setting.is_established() => Stage::ConfirmWithoutElection,
+            Role::Confirms(_) => Stage::ConfirmAfterElection,
         }
     }
 
-    /// Whether it may have left a comparison of the rule untested, because it ended early.
+    /// Returns why the search ended early; `None` if it is complete or has not run.
+    pub(super) fn stop_reason(&self) -> Option<StopReason> {
+        self.report.as_ref()?.stopped
+    }
+
+    /// Whether the search may have left a comparison of the rule untested, because it ended early.
     pub(super) fn is_partial(&self) -> bool {
-        let is_stopped = self
-            .report
-            .as_ref()
-            .is_some_and(|report| !report.is_complete());
-        is_stopped && !matches!(self.role, Role::Confirms(_))
+        self.stop_reason().is_some() && !matches!(self.role, Role::Confirms(_))
     }
 
     /// Stores the results of a search. The counterexamples of an earlier attempt stay.
     fn update(&mut self, mut report: Report, mut findings: Vec<Finding>) {
-        if let Some(earlier) = self.report.take().filter(|_| !report.is_complete()) {
+        if let Some(earlier) = &self.report
+            && !report.is_complete()
+        {
             report.distinct_states = report.distinct_states.max(earlier.distinct_states);
         }
-        for earlier in self
-            .findings
-            .drain(..)
-            .filter(|finding| finding.witness.is_some())
-        {
-            match findings
+
+        for earlier in self.findings.drain(..) {
+            if earlier.witness.is_none() {
+                continue;
+            }
+            let latest = findings
                 .iter_mut()
-                .find(|finding| finding.name() == earlier.name())
-            {
+                .find(|finding| finding.name() == earlier.name());
+            match latest {
                 Some(finding) if finding.witness.is_some() => {}
                 Some(finding) => *finding = earlier,
                 None => findings.push(earlier),
             }
         }
+
         self.report = Some(report);
         self.findings = findings;
     }
@@ -120,6 +140,7 @@ pub(super) struct Plan<'a> {
     request: &'a Request,
     /// The built-in properties to check.
     counters: &'a [&'static Counter],
+    /// Records which comparisons of the user's rules the searches test.
     coverage: &'a [Arc<RuleCoverage>],
     /// The end of the default time for the user's own rules and invariants.
     own_deadline: Option<Instant>,
@@ -127,6 +148,7 @@ pub(super) struct Plan<'a> {
 }
 
 impl<'a> Plan<'a> {
+    /// Plans a task for each setting, and for each confirmation that it may need.
     pub(super) fn new(
         request: &'a Request,
         settings: &[Setting],
@@ -166,6 +188,7 @@ impl<'a> Plan<'a> {
             .sorted()
             .dedup()
             .collect_vec();
+
         for (pass, stage) in iproduct!([Pass::Small, Pass::Large], stages) {
             let due = self.take_due(pass, stage);
             let others = self
@@ -196,7 +219,7 @@ impl<'a> Plan<'a> {
     }
 
     /// Returns the indices of the tasks to run now. Closes the unfinished ones that are no longer needed.
-    fn take_due(&mut self, pass: Pass, stage: u8) -> Vec<usize> {
+    fn take_due(&mut self, pass: Pass, stage: Stage) -> Vec<usize> {
         let mut due = Vec::new();
         for index in 0..self.tasks.len() {
             let task = &self.tasks[index];
@@ -234,8 +257,8 @@ impl<'a> Plan<'a> {
                 .iter()
                 .any(|finding| finding.name() == counter.name_in(&task.setting))
         };
-        let stopped = task.report.as_ref().and_then(|report| report.stopped);
-        stopped == Some(StopReason::MaxStates) || self.counters_of(task).iter().any(is_new)
+        task.stop_reason() == Some(StopReason::MaxStates)
+            || self.counters_of(task).iter().any(is_new)
     }
 
     /// Returns the findings of all searches of a setting's rule.
@@ -281,6 +304,7 @@ impl<'a> Plan<'a> {
                     .collect()
             }
         };
+
         counters.retain(|counter| {
             counter.applies_to(setting)
                 && (task.role == Role::Exact || !self.is_violated(setting, counter))
@@ -288,6 +312,7 @@ impl<'a> Plan<'a> {
         counters
     }
 
+    /// Runs the search of one task. `states` receives the number of visited states, for the progress display.
     fn search(
         &self,
         task: &Task,
@@ -297,7 +322,9 @@ impl<'a> Plan<'a> {
     ) -> Result<(Report, Vec<Finding>), CheckError> {
         let setting = &task.setting;
         let mut limits = limits.clone();
-        if let Some(deadline) = self.own_deadline.filter(|_| setting.custom.is_some()) {
+        if let Some(deadline) = self.own_deadline
+            && setting.custom.is_some()
+        {
             limits.timeout = Some(deadline.saturating_duration_since(Instant::now()));
         }
 
@@ -306,8 +333,9 @@ impl<'a> Plan<'a> {
             let all_violated = findings
                 .iter()
                 .all(|finding| finding.verdict == Verdict::Violated);
-            confirms && all_violated || pass == Pass::Large && self.has_failed(task, findings)
+            (confirms && all_violated) || (pass == Pass::Large && self.has_failed(task, findings))
         };
+
         let analysis = Analysis {
             setting,
             counters: &self.counters_of(task),
@@ -331,8 +359,10 @@ impl<'a> Plan<'a> {
 
     /// Whether the task at `index` has confirmations, and the property holds in all of them.
     fn is_refuted(&self, index: usize, counter: &Counter) -> bool {
-        let holds =
-            |finding: &Finding| finding.counter == counter && finding.verdict <= Verdict::Holds;
+        let holds = |finding: &Finding| {
+            finding.counter == counter
+                && matches!(finding.verdict, Verdict::Holds | Verdict::NotTested)
+        };
         let mut confirmations = self
             .tasks
             .iter()

@@ -1,4 +1,13 @@
-//! Turns the options of `check isr` into settings.
+//! Turns the options of `check isr` into settings. Each [`Setting`] becomes one search.
+//!
+//! [`settings`] combines three choices:
+//!
+//! 1. The rule, alone or with one of the user's invariants ([`defaults`]).
+//! 2. The *cluster*: the number of followers, and `min.insync.replicas` ([`clusters`]).
+//! 3. How a run starts, how broker 2 fetches, and which properties are checked ([`settings_of`]).
+//!
+//! A *real* follower has a state in the model. *Hidden* followers stand for further ones, but can do more than real
+//! ones (`hidden.rs`). So a violation with hidden followers needs one of the [`confirmations`].
 
 use std::sync::Arc;
 
@@ -14,6 +23,9 @@ use crate::isr::hidden::visible_counts;
 use crate::isr::properties;
 use crate::isr::setting::{Behaviour, Custom, Focus, MAX_TICKS, Setting, Start};
 use crate::parameter::{Values, in_range};
+
+/// The length of a tick if `--lag` does not divide the default lag time. The help of `--lag` states it.
+const FALLBACK_TICK_MS: i64 = 1_000;
 
 /// Returns the settings that `check isr` searches for these values. It adds others to confirm a violation.
 ///
@@ -33,6 +45,7 @@ pub fn settings(values: &Values) -> Result<Vec<Setting>, CheckError> {
 
 /// Returns the settings with only real followers that can confirm or refute a violation in `setting`.
 pub(super) fn confirmations(setting: &Setting, values: &Values) -> Vec<Setting> {
+    // The model has at most two real followers, so it can replace only one hidden follower.
     if setting.hidden != 1 {
         return Vec::new();
     }
@@ -66,56 +79,63 @@ pub(super) fn confirmations(setting: &Setting, values: &Values) -> Vec<Setting> 
     settings
 }
 
-/// Returns the profiles to check, each with the index of the user's rule on top of it.
-///
-/// As in `replay`, the rules go on top of each `--profile`, unless one of them names a rule.
-fn profiles(values: &Values) -> Result<Vec<(Profile, Option<usize>)>, CheckError> {
-    let definitions = &values.definitions;
+/// Returns the built-in profiles that `--profile` names, or else the default ones.
+fn built_in_profiles(values: &Values) -> Vec<Profile> {
     let names = values.names("profile");
-    let mut built_in = if !names.is_empty() {
+    if !names.is_empty() {
         Profile::all()
-            .filter(|it| names.contains(&it.name()))
+            .filter(|profile| names.contains(&profile.name()))
             .collect()
     } else if values.is_given("all") {
         IsrProfile::ALL.map(Profile::of_isr).to_vec()
-    } else if definitions.invariants.is_empty() {
+    } else if values.definitions.invariants.is_empty() {
         [Pre4485, Proposed4485, Post4485, EqualLeo]
             .map(Profile::of_isr)
             .to_vec()
     } else {
         vec![Profile::of_isr(EqualLeo)]
-    };
+    }
+}
+
+/// Returns the profiles to check, each with the index of the user's rule on top of it.
+///
+/// As in `replay`, the rules go on top of each `--profile`, unless one of them names a rule.
+fn profiles(values: &Values) -> Result<Vec<(Profile, Option<usize>)>, CheckError> {
+    let definitions = &values.definitions;
     if let Some(formula) = definitions.formulas.first() {
         return Err(CheckError::Invalid(format!(
             "--rule: {} is a formula for a lag, not an ISR rule; check it with mirror-lag or share-lag",
             formula.text
         )));
     }
-    let names_a_rule = names.iter().any(|it| it.parse::<Profile>().is_err());
-    let mut with_rules = Vec::new();
+
+    let names = values.names("profile");
+    let names_a_rule = names.iter().any(|name| name.parse::<Profile>().is_err());
+    let mut profiles = Vec::new();
+    if names_a_rule || !definitions.has_rules() {
+        for profile in built_in_profiles(values) {
+            profiles.push((profile, None));
+        }
+    }
+
     for (index, (table, own)) in definitions.rules.iter().enumerate() {
         let rule = table.name();
+        let runs_on_own_base = names.is_empty() || names.contains(&rule);
         let bases = Vec::from_iter(Profile::all().filter(|base| {
             let base = base.name();
-            base == own.rule.base().name() && (names.is_empty() || names.contains(&rule))
-                || names.contains(&&*format!("{base}+{rule}"))
-                || !names_a_rule && names.contains(&base)
+            let is_own_base = base == own.rule.base().name();
+            let is_named_with_rule = names.contains(&format!("{base}+{rule}").as_str());
+            let takes_every_rule = !names_a_rule && names.contains(&base);
+            (is_own_base && runs_on_own_base) || is_named_with_rule || takes_every_rule
         }));
         if bases.is_empty() {
             return Err(CheckError::Invalid(format!(
                 "no --profile names the rule {rule}; add --profile {rule}"
             )));
         }
-        with_rules.extend(bases.into_iter().map(|base| (base, Some(index))));
+        profiles.extend(bases.into_iter().map(|base| (base, Some(index))));
     }
-    if definitions.has_rules() && !names_a_rule {
-        built_in.clear();
-    }
-    Ok(built_in
-        .into_iter()
-        .map(|it| (it, None))
-        .chain(with_rules)
-        .collect())
+    Ok(profiles)
 }
 
 /// Returns the defaults of each profile to check, followed by those for its invariants.
@@ -124,27 +144,26 @@ fn defaults(values: &Values) -> Result<Vec<Setting>, CheckError> {
     let mut defaults = Vec::new();
     for (base, rule) in profiles(values)? {
         let rule = rule.map(|index| &definitions.rules[index]);
-        let shared = definitions.invariants.iter().map(|it| &it.1);
-        let invariants = rule.iter().flat_map(|it| &it.1.invariants).chain(shared);
-        let mut names = [&properties::ALL.map(|it| it.info.name)[..], &[ALLOW_ALL]].concat();
-        for invariant in [None].into_iter().chain(invariants.map(Some)) {
-            if rule.is_none() && invariant.is_none() {
-                defaults.push(built_in(&base, values)?);
-                continue;
-            }
-            let custom = Custom::new(&base, rule, invariant, values)?;
-            names.extend(invariant.map(|it| &*it.name));
-            defaults.push(Setting {
-                tick_ms: custom.tick_ms,
-                lag: (custom.limits.time_max.as_millis() / custom.tick_ms) as u8,
-                period: custom.period,
-                // No expression can tell a larger append from this one.
-                writes: custom.abstraction.far(),
-                custom: Some(Arc::new(custom)),
-                base_name: base.base_name(),
-                ..Setting::of(base.isr_profile)
-            });
+        defaults.push(match rule {
+            Some(_) => with_custom(&base, Custom::new(&base, rule, None, values)?),
+            None => built_in(&base, values)?,
+        });
+
+        // Options select a property by its name, so no invariant may take a name that is in use.
+        let mut names: Vec<&str> = properties::ALL.map(|counter| counter.info.name).to_vec();
+        names.push(ALLOW_ALL);
+
+        let of_rule = rule.iter().flat_map(|(_, own)| &own.invariants);
+        let shared = definitions
+            .invariants
+            .iter()
+            .map(|(_, invariant)| invariant);
+        for invariant in of_rule.chain(shared) {
+            let custom = Custom::new(&base, rule, Some(invariant), values)?;
+            defaults.push(with_custom(&base, custom));
+            names.push(&invariant.name);
         }
+
         if let Some(name) = names.into_iter().duplicates().next() {
             return Err(CheckError::Invalid(format!(
                 "the name of the invariant \"{name}\" is taken by another property; give it another `name`"
@@ -154,29 +173,46 @@ fn defaults(values: &Values) -> Result<Vec<Setting>, CheckError> {
     Ok(defaults)
 }
 
+/// Returns the defaults of the user's rule or invariant on top of `base`.
+fn with_custom(base: &Profile, custom: Custom) -> Setting {
+    Setting {
+        tick_ms: custom.tick_ms,
+        lag: (custom.limits.time_max.as_millis() / custom.tick_ms) as u8,
+        period: custom.period,
+        // No expression can tell a larger append from this one.
+        writes: custom.abstraction.far(),
+        custom: Some(Arc::new(custom)),
+        base_name: base.base_name(),
+        ..Setting::of(base.isr_profile)
+    }
+}
+
 /// Returns the defaults of a built-in rule. If `--lag` does not divide the default lag time, a tick is 1 s.
 fn built_in(profile: &Profile, values: &Values) -> Result<Setting, CheckError> {
     let isr_profile = profile.isr_profile;
     let setting = Setting::of(isr_profile);
     let lag = values.optional("lag").unwrap_or(setting.lag);
     in_range("lag", lag, 1..=MAX_TICKS.into())?;
-    if i64::from(lag) % isr_profile.rules().check_period_divisor != 0 && !values.is_given("period")
-    {
+
+    let has_whole_period = i64::from(lag) % isr_profile.rules().check_period_divisor == 0;
+    if !has_whole_period && !values.is_given("period") {
         return Err(CheckError::Unrepresentable(format!(
             "looking for slow followers after half of --lag {lag}; choose an even --lag, or give --period"
         )));
     }
+
     let given = values.definitions.lag_time_ms();
     let lag_ms = given.unwrap_or(profile.defaults.replica_lag_time_max.as_millis() as i64);
     let tick_ms = match (lag_ms % i64::from(lag), given) {
         (0, _) => lag_ms / i64::from(lag),
-        (_, None) => 1_000,
+        (_, None) => FALLBACK_TICK_MS,
         _ => {
             return Err(CheckError::Unrepresentable(format!(
                 "a replica.lag.time.max.ms of {lag_ms} ms in {lag} ticks; choose a --lag that divides it"
             )));
         }
     };
+
     Ok(Setting {
         tick_ms,
         base_name: profile.base_name(),
@@ -219,12 +255,16 @@ fn clusters(base: &Setting, values: &Values) -> Result<Vec<Setting>, CheckError>
             (1..=custom.followers).map(with_real).collect()
         }
         Some(custom) if custom.counts_replicas => {
-            let fewest = given_min_isr.filter(|_| reads_min_isr).unwrap_or(1);
+            let fewest = match given_min_isr {
+                Some(min_isr) if reads_min_isr => min_isr,
+                _ => 1,
+            };
             if fewest > MAX_REPLICAS.into() {
                 return Err(CheckError::Unrepresentable(format!(
                     "a min.insync.replicas of {fewest}; accepted is 1 to {MAX_REPLICAS}"
                 )));
             }
+            // Two replicas are real: the leader and broker 2.
             ((fewest as u8).max(2)..=MAX_REPLICAS)
                 .map(|replicas| with_hidden(replicas - 2))
                 .collect()
@@ -254,7 +294,8 @@ fn clusters(base: &Setting, values: &Values) -> Result<Vec<Setting>, CheckError>
     Ok(clusters)
 }
 
-/// Whether one of the `smaller` clusters has all runs of this one. A cluster that real followers can confirm always stays.
+/// Whether one of the `smaller` clusters has all runs of this one. A cluster that real followers can confirm never
+/// counts as covered.
 fn is_covered(cluster: &Setting, smaller: &[Setting]) -> bool {
     let counts = visible_counts(cluster);
     let covers = |other: &Setting| other.hidden > 0 && counts.is_subset(&visible_counts(other));
@@ -283,6 +324,7 @@ fn settings_of(cluster: &Setting, values: &Values) -> Vec<Setting> {
             settings.push(setting.clone());
 
             if setting.own_invariant().is_none() && setting.may_stop() {
+                // The properties that time a record need a search of their own.
                 settings.push(Setting {
                     focus: Focus::RecordAge,
                     behaviour: Behaviour::Any,

@@ -1,4 +1,10 @@
 //! The sentences above and below the table of `check isr`.
+//!
+//! [`summarize`] states the result, [`warnings`] says what the searches may have missed, and [`describe_settings`] says
+//! what they covered.
+//!
+//! "The ticket" is KAFKA-4485. A *survey* is a check in which the user has selected no profile or bound. A *subject* is
+//! a rule, alone or with one of the user's invariants.
 
 use std::time::Duration;
 
@@ -38,6 +44,7 @@ fn rules_with<'a>(results: &'a Results, counter: &Counter, verdict: Verdict) -> 
     rows.flat_map(|row| row.profiles_with(verdict)).collect()
 }
 
+/// Puts the main results in front of the summary, the most important first.
 pub(super) fn summarize(results: &mut Results) {
     let mut lines = Vec::new();
     let mut violating = profiles_with(results, Verdict::Violated);
@@ -97,6 +104,7 @@ fn promise(results: &Results, counter: &Counter, ordinal: &str, text: &str) -> O
         .map(|cell| &cell.profile)
         .unique()
         .count();
+
     let kept = match (holding.len(), violating.len()) {
         (0, 0) => return None,
         (_, count @ 2..) if count == profiles => "No profile keeps it".to_owned(),
@@ -134,9 +142,11 @@ fn failures(results: &Results, rule: &str) -> Vec<String> {
     });
     let sentences = violated.enumerate().map(|(index, sentence)| {
         let name = &sentence.property;
-        let counter = properties::ALL.iter().find(|it| it.info.name == name);
+        let counter = properties::ALL
+            .iter()
+            .find(|counter| counter.info.name == name);
         let harm = counter
-            .and_then(|it| it.harm)
+            .and_then(|counter| counter.harm)
             .map_or_else(|| format!("violate {name}"), str::to_owned);
         match index {
             0 => format!("Under {rule}, the leader can {harm}."),
@@ -148,6 +158,21 @@ fn failures(results: &Results, rule: &str) -> Vec<String> {
 
 /// Warns of events that a model leaves out, and of searches that did not finish.
 pub(super) fn warnings(tasks: &[Task], default_timeout: Option<Duration>) -> Vec<String> {
+    let mut lines = coverage_warnings(tasks);
+
+    let is_skipped =
+        |task: &Task| task.is_partial() && task.stop_reason() == Some(StopReason::Found);
+    if tasks.iter().any(is_skipped) {
+        lines
+            .push("Large searches were skipped after a violation. --all finishes them.".to_owned());
+    }
+
+    lines.extend(unfinished_warning(tasks, default_timeout));
+    lines
+}
+
+/// Warns if `--lag` or `--followers` makes a model too small for the user's expressions.
+fn coverage_warnings(tasks: &[Task]) -> Vec<String> {
     let settings = || tasks.iter().map(|task| &task.setting);
     let skipped = settings().filter_map(|setting| {
         let interval = setting.custom.as_deref()?.skipped_interval.as_ref()?;
@@ -157,27 +182,30 @@ pub(super) fn warnings(tasks: &[Task], default_timeout: Option<Duration>) -> Vec
             setting.subject()
         ))
     });
-    let has_two = settings().any(|setting| setting.replicas() > 2);
+
+    let has_two_followers = settings().any(|setting| setting.replicas() > 2);
+    let needs_two_followers = |setting: &Setting| {
+        setting
+            .custom
+            .as_ref()
+            .is_some_and(|custom| custom.followers == 2)
+    };
     let too_few = settings()
-        .filter(|setting| !has_two && setting.custom.as_ref().is_some_and(|own| own.followers == 2))
+        .filter(|setting| !has_two_followers && needs_two_followers(setting))
         .map(|setting| {
             format!(
                 "Warning: {} counts replicas, so 1 follower may leave a clause untested. Omit --followers.",
                 setting.subject()
             )
         });
-    let mut lines = skipped.chain(too_few).unique().collect_vec();
+    skipped.chain(too_few).unique().collect()
+}
 
-    let reason = |task: &Task| task.report.as_ref()?.stopped;
-    let is_skipped = |task: &Task| task.is_partial() && reason(task) == Some(StopReason::Found);
-    if tasks.iter().any(is_skipped) {
-        lines
-            .push("Large searches were skipped after a violation. --all finishes them.".to_owned());
-    }
-
+/// Names the user's rules and invariants whose searches have reached a limit, and says how to finish them.
+fn unfinished_warning(tasks: &[Task], default_timeout: Option<Duration>) -> Option<String> {
     let stopped = tasks.iter().filter(|task| {
         let is_limited = !matches!(
-            reason(task),
+            task.stop_reason(),
             None | Some(StopReason::Interrupt | StopReason::Found)
         );
         task.setting.custom.is_some() && is_limited
@@ -186,28 +214,33 @@ pub(super) fn warnings(tasks: &[Task], default_timeout: Option<Duration>) -> Vec
         .map(|task| task.setting.subject())
         .unique()
         .join(", ");
-    if !subjects.is_empty() {
-        let timed_out = tasks
-            .iter()
-            .any(|task| reason(task) == Some(StopReason::Timeout));
-        let limit = match default_timeout.filter(|_| timed_out) {
-            Some(timeout) => format!(" The default limit is {timeout:?}; --timeout 10m lifts it."),
-            None => String::new(),
-        };
-        lines.push(format!(
-            "Not finished: {subjects}.{limit} A search gets smaller with constants that are small multiples of each \
-             other (--set rule.PARAMETER=VALUE). The options --writes 1, --start established and --followers 1 \
-             also help, but can hide violations."
-        ));
+    if subjects.is_empty() {
+        return None;
     }
-    lines
+
+    let timed_out = tasks
+        .iter()
+        .any(|task| task.stop_reason() == Some(StopReason::Timeout));
+    let limit = match default_timeout {
+        Some(timeout) if timed_out => {
+            format!(" The default limit is {timeout:?}; --timeout 10m lifts it.")
+        }
+        _ => String::new(),
+    };
+    Some(format!(
+        "Not finished: {subjects}.{limit} A search gets smaller with constants that are small multiples of each \
+         other (--set rule.PARAMETER=VALUE). The options --writes 1, --start established and --followers 1 \
+         also help, but can hide violations."
+    ))
 }
 
 /// Defines the terms and the profiles of the results, and says what was searched.
 pub(super) fn describe_settings(settings: &[Setting], results: &mut Results) {
     results.terms = vec![ISR.to_owned()];
     results.terms.extend(for_each_subject(settings, terms_of));
-    let profiles = settings.iter().map(|it| (it.profile_name(), about(it)));
+    let profiles = settings
+        .iter()
+        .map(|setting| (setting.profile_name(), about(setting)));
     results.define(
         "Profiles (the versions of Kafka's rule that were checked)",
         profiles.unique(),
@@ -235,36 +268,30 @@ fn about(setting: &Setting) -> String {
 
 /// Describes the settings. A sentence names the rules and invariants that it is about, unless it is about all.
 fn for_each_subject(settings: &[Setting], describe: fn(&[&Setting]) -> Vec<String>) -> Vec<String> {
-    let subjects = settings
-        .iter()
-        .map(Setting::subject)
-        .unique()
-        .map(|subject| {
-            let sentences = describe(
-                &settings
-                    .iter()
-                    .filter(|it| it.subject() == subject)
-                    .collect_vec(),
-            );
-            (subject, sentences)
-        });
-    let subjects = subjects.collect_vec();
-    let sentences = subjects
-        .iter()
-        .flat_map(|(_, sentences)| sentences)
-        .unique();
-    Vec::from_iter(sentences.map(|sentence| {
-        let about = subjects
+    let mut descriptions: Vec<(String, Vec<String>)> = Vec::new();
+    for subject in settings.iter().map(Setting::subject).unique() {
+        let of_subject = settings
             .iter()
-            .filter(|it| it.1.contains(sentence))
-            .map(|it| &*it.0)
+            .filter(|setting| setting.subject() == subject)
             .collect_vec();
-        if about.len() == subjects.len() {
-            sentence.clone()
+        descriptions.push((subject, describe(&of_subject)));
+    }
+
+    let all_sentences = descriptions.iter().flat_map(|(_, sentences)| sentences);
+    let mut lines = Vec::new();
+    for sentence in all_sentences.unique() {
+        let subjects = descriptions
+            .iter()
+            .filter(|(_, sentences)| sentences.contains(sentence))
+            .map(|(subject, _)| subject.as_str())
+            .collect_vec();
+        if subjects.len() == descriptions.len() {
+            lines.push(sentence.clone());
         } else {
-            format!("For {}: {sentence}", listed(&about, "and"))
+            lines.push(format!("For {}: {sentence}", listed(&subjects, "and")));
         }
-    }))
+    }
+    lines
 }
 
 /// Defines the times that the properties of one rule or invariant refer to.
@@ -285,14 +312,16 @@ fn terms_of(settings: &[&Setting]) -> Vec<String> {
 /// Describes the settings of one rule or invariant.
 fn scope_of(settings: &[&Setting]) -> Vec<String> {
     let setting = settings[0];
-    let mut starts = settings
-        .iter()
-        .map(|it| it.start)
-        .unique()
-        .map(|start| match start {
-            Start::Established => "in sync",
-            Start::Election => "with an election",
-        });
+    let mut starts =
+        settings
+            .iter()
+            .map(|setting| setting.start)
+            .unique()
+            .map(|start| match start {
+                Start::Established => "in sync",
+                Start::Election => "with an election",
+            });
+
     let mut lines = vec![format!(
         "A ✓ covers {}, unless it says otherwise.",
         clusters(settings)
@@ -330,20 +359,16 @@ fn scope_of(settings: &[&Setting]) -> Vec<String> {
         ));
     }
     if setting.reads(StateQuantity::MinIsr) {
-        lines.push(
-            match settings
-                .iter()
-                .map(|setting| setting.min_isr)
-                .all_equal_value()
-            {
-                Ok(min_isr) => format!("min_isr is {min_isr}."),
-                Err(_) => "min_isr has each value up to the number of replicas.".to_owned(),
-            },
-        );
+        let mut minimums = settings.iter().map(|setting| setting.min_isr);
+        lines.push(match minimums.all_equal_value() {
+            Ok(min_isr) => format!("min_isr is {min_isr}."),
+            Err(_) => "min_isr has each value up to the number of replicas.".to_owned(),
+        });
     }
     if setting.reads(StateQuantity::Faults) {
         lines.push("`faults` counts the followers that may stop or be slow.".to_owned());
     }
+
     if setting.own_rule().is_some() {
         lines.push(
             "\"Under load\" means an append in every tick, even while earlier records wait."

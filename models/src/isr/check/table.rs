@@ -1,11 +1,15 @@
 //! The table of `check isr`: the worst result of each rule for each property, and the clusters that it covers.
+//!
+//! A rule is searched in several settings, and each search gives a *finding* for each property. The table has a row for
+//! each property and a column for each rule (or *profile*), so each entry combines several findings.
+//!
+//! *Hidden* followers stand for the rest of a larger cluster: see `hidden.rs`.
 
 use isrlab_checker::Verdict;
 use itertools::Itertools;
 
 use super::finding::Finding;
 use crate::check::{ProfileResult, Request, Sentence};
-use crate::isr::bounds::Bound;
 use crate::isr::counter::{Counter, Limit};
 use crate::isr::custom::invariant::OWN;
 use crate::isr::setting::Setting;
@@ -28,11 +32,12 @@ pub(super) fn clusters(settings: &[&Setting]) -> String {
     }
 }
 
+/// The results of all searches, from which the rows are built.
 pub(super) struct Table<'a> {
     pub request: &'a Request,
-    /// The selected settings, without the confirmations.
+    /// The selected settings, without those that only confirm a violation.
     pub settings: &'a [Setting],
-    /// In the order of [`Results::matrix`](crate::check::Results::matrix).
+    /// The finding of each cell, in the order of [`Results::matrix`](crate::check::Results::matrix).
     pub findings: &'a [Finding],
 }
 
@@ -73,15 +78,17 @@ impl Table<'_> {
         });
         let selected = selected.collect_vec();
         let findings = cells.iter().map(|&cell| &self.findings[cell]).collect_vec();
+
+        // Of equally bad results, the first has the simplest setting. Without `rev`, `max_by_key` returns the last.
+        let worst_cell = cells
+            .iter()
+            .copied()
+            .rev()
+            .max_by_key(|&cell| severity(&self.findings[cell]));
         let mut result = ProfileResult {
             profile: profile.to_owned(),
             condition: None,
-            // Of equally bad results, the first has the simplest setting.
-            cell: cells
-                .iter()
-                .copied()
-                .rev()
-                .max_by_key(|&cell| severity(&self.findings[cell])),
+            cell: worst_cell,
             verdict: Verdict::NotTested,
             detail: String::new(),
             covers: None,
@@ -95,38 +102,47 @@ impl Table<'_> {
 
         result.verdict = worst.verdict;
         result.known_bug = worst.known_bug(self.request);
-        result.covers =
-            (worst.verdict == Verdict::Holds).then(|| covered(counter, &selected, &findings));
+        if worst.verdict == Verdict::Holds {
+            result.covers = Some(covered(counter, &selected, &findings));
+        }
 
-        let with_one = findings
-            .iter()
-            .filter(|finding| finding.setting.replicas() == 2);
-        let holds_with_one = with_one.map(|finding| finding.verdict).max() == Some(Verdict::Holds);
-        let detail = match (result.known_bug, &result.covers) {
-            _ if worst.is_unconfirmed => "not confirmed".to_owned(),
-            (Some(ticket), _) => format!("bug {ticket}"),
-            (_, Some(covers)) if *covers != clusters(&selected) => {
-                format!("{} with {covers}", worst.detail())
-            }
-            _ if worst.verdict == Verdict::Violated && holds_with_one => {
-                worst.detail() + " with 2 followers"
-            }
-            _ => worst.detail(),
+        let detail = if worst.is_unconfirmed {
+            "not confirmed".to_owned()
+        } else if let Some(ticket) = result.known_bug {
+            format!("bug {ticket}")
+        } else if let Some(covers) = &result.covers
+            && *covers != clusters(&selected)
+        {
+            format!("{} with {covers}", worst.detail())
+        } else if worst.verdict == Verdict::Violated && holds_with_one_follower(&findings) {
+            worst.detail() + " with 2 followers"
+        } else {
+            worst.detail()
         };
+        // The finding's own detail can be empty.
         result.detail = detail.trim_start().to_owned();
         Some(result)
     }
+}
+
+/// Whether the searches with a leader and one follower show that a property holds.
+fn holds_with_one_follower(findings: &[&Finding]) -> bool {
+    let worst = findings
+        .iter()
+        .filter(|finding| finding.setting.replicas() == 2)
+        .map(|finding| finding.verdict)
+        .max();
+    worst == Some(Verdict::Holds)
 }
 
 /// Orders the findings of one property from the best to the worst.
 fn severity(finding: &Finding) -> impl Ord {
     // With hidden followers, the bound of a delay is not a time.
     let is_comparable = finding.counter.limit != Limit::FiniteDelay || finding.setting.hidden == 0;
-    let size = finding
-        .bound
-        .as_ref()
-        .filter(|_| is_comparable)
-        .and_then(Bound::size);
+    let size = match &finding.bound {
+        Some(bound) if is_comparable => bound.size(),
+        _ => None,
+    };
     (finding.verdict, finding.is_unconfirmed, size)
 }
 

@@ -1,5 +1,9 @@
 //! Finds out from the expressions of a rule or an invariant what the finite state must keep.
 //!
+//! For example, `since_caught_up > 10s` only needs that age up to 10 s: all larger ages give the same result. Such a
+//! constant is a *threshold*. To find it, the analysis subtracts the right side of the comparison from the left. That
+//! gives a *linear form*, which is a sum of quantities with factors and a constant: here `since_caught_up - 10000`.
+//!
 //! Counts and conditions are exact in the state. Times and offsets only have an effect through
 //! comparisons. Sums and multiples distribute over `min` and `max`, so the result of a comparison
 //! depends only on the signs of some linear forms. The state preserves the sign of these forms:
@@ -66,7 +70,7 @@ enum Refusal {
     #[error("writable does not exist, because the model has no outages; use `isrlab fuzz`")]
     Writable,
     #[error("{0} does not exist, because the model has no broker ids; use `isrlab fuzz`")]
-    BrokerIndex(&'static str),
+    NamedBroker(&'static str),
     #[error("no fault has a name; use `faults`, the number of followers that may stop or be slow")]
     NamedFault,
     #[error("{0} are not known once both are long; compare each with a duration")]
@@ -94,6 +98,7 @@ enum Refusal {
 }
 
 impl Refusal {
+    /// Returns the error for the expression under this key of the user's file.
     fn at(self, key: &str) -> CheckError {
         CheckError::Unrepresentable(format!(
             "{key}: {self}\n  help: `isrlab fuzz` and `isrlab replay` can test this expression"
@@ -115,11 +120,18 @@ pub(super) enum Compared {
 /// A constant in a comparison.
 #[derive(Clone, Debug)]
 pub(super) struct Threshold {
-    /// The key that has it, for messages.
+    /// The key or option that the constant comes from, for messages.
     pub key: String,
     pub compared: Compared,
-    /// In milliseconds or records; not negative.
+    /// The constant, in milliseconds or records; not negative.
     pub value: i64,
+}
+
+/// The time between two neighbouring thresholds of one age.
+pub(super) struct Interval {
+    pub length_ms: i64,
+    /// The interval for messages, in the form `lower < age < upper`.
+    pub text: String,
 }
 
 /// The quantities that some expressions read, and the constants that they compare them with.
@@ -157,6 +169,7 @@ impl Named for Observed {
 /// A sum of quantities with factors other than 0, and a constant.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 struct Linear {
+    /// The factor of each quantity, by its name.
     terms: BTreeMap<&'static str, i64>,
     constant: i64,
 }
@@ -171,10 +184,13 @@ impl Linear {
     fn plus(&self, factor: i64, other: &Linear) -> Result<Linear, Refusal> {
         let add = |sum: i64, value: i64| {
             let sum = sum.saturating_add(factor.saturating_mul(value));
-            (sum.unsigned_abs() <= MAGNITUDE_MAX)
-                .then_some(sum)
-                .ok_or(Refusal::TooLarge)
+            if sum.unsigned_abs() <= MAGNITUDE_MAX {
+                Ok(sum)
+            } else {
+                Err(Refusal::TooLarge)
+            }
         };
+
         let mut sum = self.clone();
         for (name, &value) in &other.terms {
             let term = sum.terms.entry(name).or_default();
@@ -209,42 +225,61 @@ impl Analysis {
             since_caught_up,
             self.limits.time_max.as_millis(),
         );
+
+        // The base's limit on records only matters if the rule leaves removals to the base, or reads its decision.
         let base_removes = clause(Clause::Leaves)
             .is_none_or(|leaves| leaves.quantities().contains(&RuleQuantity::Base));
         if base == IsrProfile::MaxMessages && base_removes {
             self.push("--messages", Compared::Distance, self.limits.messages_max);
         }
+
         for key in Clause::ALL {
-            clause(key).map_or(Ok(()), |expression| self.add(key.name(), expression))?;
+            if let Some(expression) = clause(key) {
+                self.add(key.name(), expression)?;
+            }
         }
         Ok(())
     }
 
+    /// Adds the premise and the condition of an invariant.
     pub(crate) fn add_invariant(&mut self, invariant: &Invariant) -> Result<(), CheckError> {
         let key = |key| format!("invariant.{}.{key}", invariant.name);
         if let Some(premise) = &invariant.premise {
             self.add(&key("premise"), premise)?;
         }
+
         let condition = &invariant.condition;
-        if condition.quantities().any(|it| it.label() == HAS_LEADER) {
+        if condition
+            .quantities()
+            .any(|quantity| quantity.label() == HAS_LEADER)
+        {
             return Err(Refusal::HasLeader.at(&key("condition")));
         }
         self.add(&key("condition"), condition)
     }
 
-    /// Describes the shortest interval between two neighbouring thresholds of one age, and returns
-    /// its length in milliseconds. 0 is a threshold of each age.
-    pub(crate) fn shortest_interval(&self) -> Option<(i64, String)> {
-        let limits = self.thresholds.iter().filter_map(|it| match it.compared {
-            Compared::Age(age) => Some([(age, 0), (age, it.value)]),
-            _ => None,
-        });
-        let neighbours = limits.flatten().sorted().dedup().tuple_windows();
+    /// Returns the shortest interval between two neighbouring thresholds of one age. 0 is a threshold of each age.
+    pub(super) fn shortest_interval(&self) -> Option<Interval> {
+        // The set orders the thresholds by the name of their age, and then by their value.
+        let mut limits: BTreeSet<(&str, i64)> = BTreeSet::new();
+        for threshold in &self.thresholds {
+            if let Compared::Age(age) = threshold.compared {
+                limits.insert((age, 0));
+                limits.insert((age, threshold.value));
+            }
+        }
+
+        let neighbours = limits.into_iter().tuple_windows();
         let ((age, from), (_, to)) = neighbours
             .filter(|((age, _), (other, _))| age == other)
             .min_by_key(|((_, from), (_, to))| to - from)?;
-        let [lower, upper] = [from, to].map(|it| SimDuration::from_millis(it.unsigned_abs()));
-        Some((to - from, format!("{lower} < {age} < {upper}")))
+
+        let lower = SimDuration::from_millis(i64::unsigned_abs(from));
+        let upper = SimDuration::from_millis(i64::unsigned_abs(to));
+        Some(Interval {
+            length_ms: to - from,
+            text: format!("{lower} < {age} < {upper}"),
+        })
     }
 
     fn push(&mut self, key: &str, compared: Compared, value: i64) {
@@ -255,33 +290,39 @@ impl Analysis {
         });
     }
 
+    /// Adds the quantities and thresholds of the expression under `key`.
     fn add<Q: Named>(&mut self, key: &str, expression: &Expression<Q>) -> Result<(), CheckError> {
+        // Each comparison of `isr_size` with `replicas` explains two uses of them. Any further use counts members.
         let sizes = expression
             .quantities()
-            .filter(|it| matches!(it.label(), ISR_SIZE | REPLICAS));
-        let compared = expression.parts().filter(|part| tests_full_isr(part));
-        self.counts_members |= sizes.count() > 2 * compared.count();
+            .filter(|quantity| matches!(quantity.label(), ISR_SIZE | REPLICAS));
+        let full_isr_tests = expression.parts().filter(|part| tests_full_isr(part));
+        self.counts_members |= sizes.count() > 2 * full_isr_tests.count();
+
         expression
             .parts()
             .try_for_each(|part| self.add_part(key, part))
             .map_err(|refusal| refusal.at(key))
     }
 
+    /// Adds one node of an expression, if it is a quantity or a comparison of times or offsets.
     fn add_part<Q: Named>(&mut self, key: &str, part: &Expression<Q>) -> Result<(), Refusal> {
         match part {
             Expression::Quantity(quantity) => match quantity.label() {
                 PENDING_OFFSET => return Err(Refusal::PendingOffset),
                 TIME => return Err(Refusal::Time),
                 WRITABLE => return Err(Refusal::Writable),
-                name @ (LEADER | FOLLOWER) => return Err(Refusal::BrokerIndex(name)),
+                name @ (LEADER | FOLLOWER) => return Err(Refusal::NamedBroker(name)),
                 NAMED_FAULT => return Err(Refusal::NamedFault),
                 name => {
                     self.quantities.insert(name);
                 }
             },
+
             Expression::Binary(operator, operands) if part.unit() == Some(Unit::Condition) => {
                 let unit = operands[0].unit();
                 if matches!(unit, Some(Unit::Time | Unit::Offset | Unit::Records)) {
+                    // The result depends on the sign of `left - right`.
                     for form in self.sums(operands, -1)? {
                         let needed = match unit {
                             Some(Unit::Time) => age_threshold(&form)?,
@@ -305,8 +346,10 @@ impl Analysis {
             LAG_MESSAGES_MAX => Some(self.limits.messages_max),
             _ => None,
         };
-        let is_fixed = expression.quantities().all(|it| setting(it).is_some());
-        is_fixed.then(|| expression.evaluate(&|it| setting(it).unwrap_or_default()))
+        let is_fixed = expression
+            .quantities()
+            .all(|quantity| setting(quantity).is_some());
+        is_fixed.then(|| expression.evaluate(&|quantity| setting(quantity).unwrap_or_default()))
     }
 
     /// Returns the linear forms among which the `min` and `max` of an expression choose.
@@ -314,6 +357,7 @@ impl Analysis {
         if let Some(constant) = self.fixed(expression) {
             return Ok(vec![Linear::of(&[], constant)]);
         }
+
         let names = || expression.quantities().map(Q::label).unique().join(" and ");
         match expression {
             Expression::Quantity(quantity) => Ok(vec![match quantity.label() {
@@ -344,7 +388,8 @@ impl Analysis {
         [left, right]: &[Expression<Q>; 2],
         sign: i64,
     ) -> Result<Vec<Linear>, Refusal> {
-        let (left, right) = (self.forms(left)?, self.forms(right)?);
+        let left = self.forms(left)?;
+        let right = self.forms(right)?;
         if left.len() * right.len() > FORMS_MAX {
             return Err(Refusal::TooLarge);
         }
@@ -359,13 +404,14 @@ fn tests_full_isr<Q: Named>(expression: &Expression<Q>) -> bool {
         return false;
     };
     let has = |name| {
-        operands
-            .iter()
-            .any(|it| matches!(it, Expression::Quantity(it) if it.label() == name))
+        operands.iter().any(
+            |operand| matches!(operand, Expression::Quantity(quantity) if quantity.label() == name),
+        )
     };
     expression.unit() == Some(Unit::Condition) && has(ISR_SIZE) && has(REPLICAS)
 }
 
+/// Lists the quantities of a form, for messages.
 fn names(form: &Linear) -> String {
     form.terms.keys().join(" and ")
 }
@@ -378,6 +424,7 @@ fn root(form: &Linear, factor: i64) -> Result<i64, Refusal> {
     }
 }
 
+/// Returns the age in a form, and the milliseconds at which its sign changes; `None` if the form is constant.
 fn age_threshold(form: &Linear) -> Result<Option<(Compared, i64)>, Refusal> {
     match Vec::from_iter(form.terms.clone())[..] {
         [] => Ok(None),
@@ -386,22 +433,32 @@ fn age_threshold(form: &Linear) -> Result<Option<(Compared, i64)>, Refusal> {
     }
 }
 
-/// `operator` compares `form` with 0.
+/// Returns the kind of distance in a form, and the records at which its sign changes; `None` if every state already
+/// decides the comparison. `operator` compares `form` with 0.
 fn offset_threshold(form: &Linear, operator: Operator) -> Result<Option<(Compared, i64)>, Refusal> {
     // Whether `factor * x + form.constant` compares in the same way for x = 0 and for all larger x.
     let tests_reaching =
         |factor| form.constant == 0 && operator.apply(0, 0) == operator.apply(factor, 0);
+
     match Vec::from_iter(form.terms.clone())[..] {
         [] => Ok(None),
+
+        // One offset: the state only knows whether it is at least 0.
         [(EPOCH_START, _)] => Err(Refusal::EpochStart),
         [(_, factor)] if tests_reaching(factor) || form.constant.signum() == factor.signum() => {
             Ok(None)
         }
         [(offset, _)] => Err(Refusal::AbsoluteOffset(offset)),
+
+        // Two offsets: the form must be a multiple of their difference, plus a constant.
         [(_, one), (_, other)] if one != -other => Err(Refusal::SeveralDistances(names(form))),
-        [(EPOCH_START, _), (_, factor)] | [(_, factor), (EPOCH_START, _)] => tests_reaching(factor)
-            .then_some(None)
-            .ok_or(Refusal::EpochStart),
+        [(EPOCH_START, _), (_, factor)] | [(_, factor), (EPOCH_START, _)] => {
+            if tests_reaching(factor) {
+                Ok(None)
+            } else {
+                Err(Refusal::EpochStart)
+            }
+        }
         [(LEO, _), (_, factor)] | [(_, factor), (LEO, _)] => {
             Ok(Some((Compared::Distance, root(form, factor)?.abs())))
         }

@@ -21,15 +21,41 @@ use crate::isr::step::{advance_with, prepare};
 #[derive(Debug)]
 pub(crate) struct RuleCoverage {
     own: OwnRule,
-    /// For each of [`OwnRule::comparisons`]: whether it has been false, and whether it has been true.
-    seen: Vec<[AtomicBool; 2]>,
+    /// The results so far of each of [`OwnRule::comparisons`].
+    seen: Vec<SeenResults>,
+}
+
+/// The results that one comparison has had. Parallel searches share them.
+#[derive(Debug, Default)]
+struct SeenResults {
+    was_false: AtomicBool,
+    was_true: AtomicBool,
+}
+
+impl SeenResults {
+    fn record(&self, result: bool) {
+        let flag = if result {
+            &self.was_true
+        } else {
+            &self.was_false
+        };
+        flag.store(true, Relaxed);
+    }
+
+    fn has_both(&self) -> bool {
+        self.was_false.load(Relaxed) && self.was_true.load(Relaxed)
+    }
 }
 
 impl RuleCoverage {
     pub(crate) fn new(own: &OwnRule) -> Self {
         RuleCoverage {
             own: own.clone(),
-            seen: own.comparisons.iter().map(|_| Default::default()).collect(),
+            seen: own
+                .comparisons
+                .iter()
+                .map(|_| SeenResults::default())
+                .collect(),
         }
     }
 
@@ -41,7 +67,7 @@ impl RuleCoverage {
             && setting.own_invariant().is_none()
     }
 
-    /// Repeats the steps of a graph, if it tests this rule.
+    /// Records the comparisons in all steps of a graph, if the graph tests this rule.
     pub(crate) fn add(
         self: &Arc<Self>,
         graph: &Graph,
@@ -52,9 +78,13 @@ impl RuleCoverage {
             return Ok(());
         }
 
-        let lacks_value = || self.seen.iter().flatten().any(|it| !it.load(Relaxed));
-        for (step, (from, edge)) in graph.all_edges().take_while(|_| lacks_value()).enumerate() {
+        for (step, (from, edge)) in graph.all_edges().enumerate() {
+            if self.seen.iter().all(SeenResults::has_both) {
+                break;
+            }
             budget.poll(step)?;
+
+            // Repeat the step with `self` as the rule, so that the leader calls `decide` below.
             let (before, end) = prepare(setting, &graph.states[from], edge.action);
             advance_with(setting, Some(self), &before, edge.action, end);
         }
@@ -65,13 +95,14 @@ impl RuleCoverage {
     pub(crate) fn untested(&self) -> impl Iterator<Item = String> {
         let comparisons = self.own.comparisons.iter().zip(&self.seen);
         let names = comparisons.filter_map(|((clause, comparison), seen)| {
-            let reason = match seen.each_ref().map(|it| it.load(Relaxed)) {
-                [true, true] => return None,
-                [true, false] => "always false",
-                [false, true] => "always true",
-                [false, false] => "never evaluated",
+            let reason = match (seen.was_false.load(Relaxed), seen.was_true.load(Relaxed)) {
+                (true, true) => return None,
+                (true, false) => "always false",
+                (false, true) => "always true",
+                (false, false) => "never evaluated",
             };
-            let (text, rule) = (&comparison.text, self.name());
+            let text = &comparison.text;
+            let rule = self.name();
             Some(format!(
                 "comparison \"{text}\" in {clause} of {rule} ({reason})"
             ))
@@ -88,8 +119,10 @@ impl ClauseRule for RuleCoverage {
     fn decide(&self, clause: Clause, follower: &FollowerView, base: bool) -> bool {
         for ((written_in, comparison), seen) in self.own.comparisons.iter().zip(&self.seen) {
             if *written_in == clause {
-                let holds = comparison.expression.holds(&|it| it.value(follower, base));
-                seen[usize::from(holds)].store(true, Relaxed);
+                let holds = comparison
+                    .expression
+                    .holds(&|quantity| quantity.value(follower, base));
+                seen.record(holds);
             }
         }
         self.own.rule.decide(clause, follower, base)

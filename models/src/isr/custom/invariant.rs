@@ -1,18 +1,22 @@
 //! The user's invariants as properties of the model.
 //!
-//! There is always a leader. `faults` is the number of followers that are not diligent.
+//! An invariant has a `condition` that must be true whenever its `premise` is. With `within`, the condition may be
+//! false for that long. This file evaluates both in the model's states, and turns the result into a [`Counter`].
+//!
+//! In the model there is always a leader. `faults` is the number of followers that may stop or be slow.
 
 use isrlab_sim::protocol::{LeaderSettings, TimeMs};
 use isrlab_sim::spec::invariant::{Invariant, Observed, StateQuantity};
 
-use crate::isr::counter::{Counter, DEFAULTS, Limit, Step, Update, violated_if};
+use crate::isr::counter::{Counter, DEFAULTS, Limit, Measurement, Step, Update, violated_if};
 use crate::isr::setting::Setting;
 use crate::isr::state::{State, expand};
 use crate::isr::step::Action;
 
-/// The setting's invariant, for each follower.
+/// The counters for the user's own invariant in a setting: one for broker 2, and one for broker 3.
 pub const OWN: [&Counter; 2] = [&own::<0>(), &own::<1>()];
 
+/// Returns the counter for the follower with the index `FOLLOWER`.
 const fn own<const FOLLOWER: usize>() -> Counter {
     Counter {
         applies: |setting| setting.own_invariant().is_some(),
@@ -33,6 +37,7 @@ const fn own<const FOLLOWER: usize>() -> Counter {
 enum Status {
     /// The premise is false.
     Idle,
+    /// The premise and the condition are true.
     Satisfied,
     /// The premise is true, and the condition is false.
     Unmet,
@@ -40,29 +45,40 @@ enum Status {
 
 /// With `within`, counts the consecutive ticks with the premise and without the condition. Otherwise any such
 /// instant is a violation.
-fn update(step: &Step<'_>, index: usize) -> (Update, bool) {
+fn update(step: &Step<'_>, index: usize) -> Measurement {
     let setting = step.setting;
     let Some(own) = setting.own_invariant() else {
         return Update::Keep.given(false);
     };
     let leader = setting.leader();
     let at = |state, delay_ms| status(&own.invariant, index, setting, &leader, state, delay_ms);
+
     // The state before the step counts too, because no step leads into an initial state.
     let before = at(step.before, 0);
-    // All ages and constants are whole ticks, so the middle of a tick stands for all of it. That makes `>` and `>=` exact.
+    // All ages and constants are whole ticks, so the middle of a tick stands for all of it. That makes `>` and `>=`
+    // exact.
     let during = match step.action {
         Action::Tick => at(step.before, setting.tick_ms / 2),
         _ => before,
     };
     let statuses = [before, during, at(&step.after, 0)];
-    let update = match (&own.invariant.within, before, during) {
-        (None, ..) => violated_if(statuses.contains(&Status::Unmet)),
-        (_, Status::Unmet, Status::Unmet) => step.ticks_while(true),
-        _ => Update::Set((during == Status::Unmet).into()),
+
+    let update = if own.invariant.within.is_none() {
+        violated_if(statuses.contains(&Status::Unmet))
+    } else {
+        match (before, during) {
+            (Status::Unmet, Status::Unmet) if step.action == Action::Tick => Update::Increment,
+            (Status::Unmet, Status::Unmet) => Update::Keep,
+            // The invariant became unmet during this tick, which is the first to count.
+            (_, Status::Unmet) => Update::Set(1),
+            _ => Update::Set(0),
+        }
     };
-    update.given(statuses != [Status::Idle; 3])
+    let had_premise = statuses != [Status::Idle; 3];
+    update.given(had_premise)
 }
 
+/// Evaluates an invariant for the follower at `index`, `delay_ms` after the time of the state.
 fn status(
     invariant: &Invariant,
     index: usize,
@@ -76,6 +92,7 @@ fn status(
         .leader
         .view(leader, index + 1, expanded.now + TimeMs(delay_ms));
     let followers = &state.followers[..setting.followers.into()];
+
     let value_of = |name| {
         let Observed::State(quantity) = name else {
             unreachable!("the analysis refuses {name:?}")
@@ -85,7 +102,10 @@ fn status(
             | StateQuantity::Writable
             | StateQuantity::Leader
             | StateQuantity::Follower => unreachable!("the analysis refuses {name:?}"),
-            StateQuantity::Faults => followers.iter().filter(|it| !it.diligent).count() as i64,
+            StateQuantity::Faults => followers
+                .iter()
+                .filter(|follower| !follower.diligent)
+                .count() as i64,
             StateQuantity::HasLeader => 1,
             StateQuantity::IsrSize => view.isr_size as i64,
             StateQuantity::MinIsr => view.min_isr as i64,
@@ -100,6 +120,7 @@ fn status(
             StateQuantity::SinceCaughtUp => view.since_caught_up.as_millis(),
         }
     };
+
     match &invariant.premise {
         Some(premise) if !premise.holds(&value_of) => Status::Idle,
         _ if invariant.condition.holds(&value_of) => Status::Satisfied,

@@ -2,6 +2,9 @@
 //!
 //! The leader runs in milliseconds and records, so no expression is rewritten or rounded. The state
 //! counts ticks and *batches*, which are chosen so that every constant is a whole number of them.
+//!
+//! For example, a lag time of 10 s with an ISR check every 5 s gives ticks of 2.5 s. A limit of 4,000 records gives
+//! batches of 1,000. `analysis.rs` finds these constants, which it calls *thresholds*.
 
 mod analysis;
 pub(super) mod coverage;
@@ -14,7 +17,7 @@ use isrlab_sim::protocol::{IsrProfile, Profile, TimeMs};
 use isrlab_sim::spec::invariant::Invariant;
 use itertools::Itertools;
 
-use self::analysis::{Analysis, Compared, Threshold};
+use self::analysis::{Analysis, Compared, Interval, Threshold};
 use super::hidden::counts_replicas;
 use super::setting::{Abstraction, Custom, MAX_TICKS, OwnInvariant};
 use crate::error::CheckError;
@@ -26,7 +29,19 @@ const MAX_BATCHES: i64 = 24;
 /// A longer `within` counts as this many ticks. No finite bound is that large.
 const MAX_WITHIN: i64 = 50_000;
 
+/// The preferred minimum of ticks in the lag time. The built-in rules have this many by default.
+const USUAL_LAG_TICKS: i64 = 4;
+
+/// The lag time gets up to this many ticks just to give every duration two ticks. More ticks allow more timings of
+/// events, but enlarge the search.
+const AFFORDABLE_LAG_TICKS: i64 = 20;
+
+/// The preferred minimum of batches in the common divisor of all constants. More batches allow more distances between
+/// two constants, but enlarge the search.
+const USUAL_BATCHES: i64 = 4;
+
 impl OwnInvariant {
+    /// Converts the invariant's `within` into a limit in ticks. Without `within`, the limit is 0.
     fn new(invariant: &Invariant, lag_time_ms: i64, tick_ms: i64) -> Self {
         let within = invariant.within.as_ref();
         let ticks = within.map_or(0, |within| within.evaluate(&|_| lag_time_ms) / tick_ms);
@@ -52,22 +67,16 @@ impl Custom {
             Some(own) => own.on(base),
             None => base.clone(),
         };
-        let defaults = profile.defaults;
-        let lag_ms = definitions
-            .lag_time_ms()
-            .unwrap_or(defaults.replica_lag_time_max.as_millis() as i64);
-        let limits = LagLimits {
-            time_max: TimeMs(lag_ms),
-            messages_max: if values.is_given("messages") {
-                values.number::<u32>("messages").into()
-            } else {
-                defaults.replica_lag_max_messages
-            },
-        };
+        let limits = lag_limits(&profile, values);
+        let lag_ms = limits.time_max.as_millis();
 
         let mut analysis = Analysis::new(limits);
         analysis.add_rule(base.isr_profile, own.map(|own| &*own.rule))?;
-        invariant.map_or(Ok(()), |invariant| analysis.add_invariant(invariant))?;
+        if let Some(invariant) = invariant {
+            analysis.add_invariant(invariant)?;
+        }
+
+        // A threshold of 0 fits every tick and every batch.
         let (times, records): (Vec<_>, Vec<_>) = analysis
             .thresholds
             .iter()
@@ -83,48 +92,81 @@ impl Custom {
         let tick_ms = choose_tick(lag_ms, &times, shortest.as_ref(), lag)?;
         let batch = choose_batch(&records)?;
 
-        let largest = |compared, unit: i64| {
-            let thresholds = analysis.thresholds.iter();
-            let thresholds = thresholds.filter(|threshold| threshold.compared == compared);
-            thresholds.map(|it| (it.value / unit) as u8).max()
-        };
-        let cap = |age: RuleQuantity| {
-            largest(Compared::Age(age.name()), tick_ms).map_or(0, |ticks| ticks + 1)
-        };
+        let skipped_interval = shortest.filter(|interval| interval.length_ms <= tick_ms);
+        let invariant_tables = definitions
+            .invariants
+            .iter()
+            .map(|(table, _)| table.clone());
         Ok(Custom {
             profile_name: profile.name().to_owned(),
             rule: rule.cloned(),
-            invariant: invariant.map(|it| OwnInvariant::new(it, lag_ms, tick_ms)),
-            invariant_tables: Vec::from_iter(definitions.invariants.iter().map(|it| it.0.clone())),
-            followers: 1 + u8::from(analysis.counts_members),
+            invariant: invariant.map(|invariant| OwnInvariant::new(invariant, lag_ms, tick_ms)),
+            invariant_tables: invariant_tables.collect(),
+            followers: if analysis.counts_members { 2 } else { 1 },
             quantities: analysis.quantities.iter().copied().collect(),
-            abstraction: Abstraction {
-                distances: largest(Compared::Distance, batch).unwrap_or(0),
-                gaps: largest(Compared::Gap, batch).unwrap_or(0),
-                caught_up_cap: cap(RuleQuantity::SinceCaughtUp),
-                fetch_cap: cap(RuleQuantity::SinceFetch),
-                isr_change_cap: cap(RuleQuantity::SinceIsrChange),
-                timer_cap: cap(RuleQuantity::Timer),
-                keeps_partial_reads: analysis
-                    .quantities
-                    .contains(RuleQuantity::PreviousLeo.name())
-                    || own.is_some_and(|own| {
-                        own.rule.clause(Clause::CaughtUpAtPreviousFetch).is_some()
-                    }),
-            },
+            abstraction: abstraction(&analysis, own, tick_ms, batch),
             limits,
             may_freeze: base.high_watermark_frozen_below_min_isr
                 || base.name() == IsrProfile::EqualLeo.name(),
             counts_replicas: own.is_some_and(|own| counts_replicas(&own.rule)),
-            waits_for_min_isr: rule
-                .and_then(|(_, own)| own.rule.clause(Clause::HighWatermarkWaits))
+            waits_for_min_isr: own
+                .and_then(|own| own.rule.clause(Clause::HighWatermarkWaits))
                 .is_some_and(|clause| clause.quantities().contains(&RuleQuantity::MinIsr)),
             tick_ms,
-            skipped_interval: shortest
-                .and_then(|(length, text)| (length <= tick_ms).then_some(text)),
+            skipped_interval: skipped_interval.map(|interval| interval.text),
             batch,
             period: u8::try_from(period_ms / tick_ms).unwrap_or(u8::MAX),
         })
+    }
+}
+
+/// Returns the limits on a follower's lag: those that the user has given, or else the profile's defaults.
+fn lag_limits(profile: &Profile, values: &Values) -> LagLimits {
+    let defaults = &profile.defaults;
+    let default_lag_ms = defaults.replica_lag_time_max.as_millis() as i64;
+    LagLimits {
+        time_max: TimeMs(values.definitions.lag_time_ms().unwrap_or(default_lag_ms)),
+        messages_max: if values.is_given("messages") {
+            values.number::<u32>("messages").into()
+        } else {
+            defaults.replica_lag_max_messages
+        },
+    }
+}
+
+/// Returns how much detail the state needs: each distance and age is exact up to its largest threshold.
+fn abstraction(
+    analysis: &Analysis,
+    own: Option<&OwnRule>,
+    tick_ms: i64,
+    batch: i64,
+) -> Abstraction {
+    let largest = |compared: Compared, unit: i64| {
+        analysis
+            .thresholds
+            .iter()
+            .filter(|threshold| threshold.compared == compared)
+            .map(|threshold| (threshold.value / unit) as u8)
+            .max()
+    };
+    // One more tick stands for all ages above the threshold.
+    let cap = |age: RuleQuantity| {
+        largest(Compared::Age(age.name()), tick_ms).map_or(0, |ticks| ticks + 1)
+    };
+
+    let reads_previous_leo = analysis
+        .quantities
+        .contains(RuleQuantity::PreviousLeo.name());
+    let uses_previous_fetch =
+        own.is_some_and(|own| own.rule.clause(Clause::CaughtUpAtPreviousFetch).is_some());
+    Abstraction {
+        distances: largest(Compared::Distance, batch).unwrap_or(0),
+        gaps: largest(Compared::Gap, batch).unwrap_or(0),
+        caught_up_cap: cap(RuleQuantity::SinceCaughtUp),
+        fetch_cap: cap(RuleQuantity::SinceFetch),
+        isr_change_cap: cap(RuleQuantity::SinceIsrChange),
+        timer_cap: cap(RuleQuantity::Timer),
+        keeps_partial_reads: reads_previous_leo || uses_previous_fetch,
     }
 }
 
@@ -138,48 +180,74 @@ fn duration(milliseconds: i64) -> SimDuration {
 fn choose_tick(
     lag_ms: i64,
     times: &[(&str, i64)],
-    shortest: Option<&(i64, String)>,
+    shortest: Option<&Interval>,
     given: Option<u32>,
 ) -> Result<i64, CheckError> {
+    // Each `lag` here is a candidate for the number of ticks in the lag time.
     let fits = |lag: &i64| {
         let tick = lag_ms / lag;
         let is_whole = |time: i64| time % tick == 0 && time / tick <= MAX_TICKS.into();
         lag_ms % lag == 0 && times.iter().all(|&(_, time)| is_whole(time))
     };
-    let accepted = Vec::from_iter((1..=MAX_TICKS.into()).filter(fits));
-    // Half the lag time must be whole ticks. If it is affordable, events can also be closer than
-    // the shortest duration.
-    let separates = |lag: &i64| shortest.is_none_or(|(length, _)| *length > lag_ms / lag);
-    let separating = || accepted.iter().copied().filter(separates);
-    let even = || separating().filter(|lag| lag % 2 == 0);
-    let is_fine = |lag: &i64| *lag <= 20 && times.iter().all(|(_, time)| time * lag >= 2 * lag_ms);
-    let usual = || even().filter(|&lag| lag >= 4);
-    let lag = match given {
-        Some(lag) => Some(lag.into()).filter(|lag| accepted.contains(lag)),
-        None => usual().find(is_fine).or(usual().chain(even()).next()),
-    };
-    if let (None, Some((_, interval)), Some(finest)) = (given, shortest, accepted.last())
-        && !separates(finest)
+    let accepted: Vec<i64> = (1..=i64::from(MAX_TICKS)).filter(fits).collect();
+
+    let has_tick_inside = |interval: &Interval, lag: i64| interval.length_ms > lag_ms / lag;
+    if given.is_none()
+        && let Some(interval) = shortest
+        && let Some(&finest) = accepted.last()
+        && !has_tick_inside(interval, finest)
     {
+        let interval = &interval.text;
         return Err(CheckError::Unrepresentable(format!(
             "an event at {interval} needs a shorter tick, but no duration may exceed {MAX_TICKS} ticks; \
              choose values that are further apart with --set, or skip such events with --lag {finest}"
         )));
     }
-    lag.map(|lag| lag_ms / lag).ok_or_else(|| {
-        let times = times
-            .iter()
-            .unique()
-            .map(|(key, time)| format!("{} in {key}", duration(*time)));
-        let advice = match &accepted[..] {
-            [] => "choose rounder or closer values with --set".to_owned(),
-            lags => format!("accepted is --lag {}", lags.iter().join(" or ")),
-        };
-        CheckError::Unrepresentable(format!(
-            "{}: each must be a whole number of ticks, up to {MAX_TICKS}; {advice}",
-            Vec::from_iter(times).join(", ")
-        ))
-    })
+
+    let lag = match given {
+        Some(lag) => Some(i64::from(lag)).filter(|lag| accepted.contains(lag)),
+        None => {
+            let mut candidates = accepted.clone();
+            if let Some(interval) = shortest {
+                candidates.retain(|&lag| has_tick_inside(interval, lag));
+            }
+            preferred_lag(&candidates, lag_ms, times)
+        }
+    };
+    match lag {
+        Some(lag) => Ok(lag_ms / lag),
+        None => Err(no_tick_error(times, &accepted)),
+    }
+}
+
+/// Chooses the number of ticks in the lag time from `candidates`, which are in ascending order.
+fn preferred_lag(candidates: &[i64], lag_ms: i64, times: &[(&str, i64)]) -> Option<i64> {
+    // Half the lag time must be whole ticks.
+    let even = || candidates.iter().copied().filter(|lag| lag % 2 == 0);
+    let usual = || even().filter(|&lag| lag >= USUAL_LAG_TICKS);
+
+    // If it is affordable, events can also be closer than the shortest duration.
+    let all_have_two_ticks = |lag: i64| times.iter().all(|&(_, time)| time * lag >= 2 * lag_ms);
+    usual()
+        .find(|&lag| lag <= AFFORDABLE_LAG_TICKS && all_have_two_ticks(lag))
+        .or_else(|| usual().next())
+        .or_else(|| even().next())
+}
+
+/// Returns the error for `times` without a suitable tick. `accepted` are the values of `--lag` that would work.
+fn no_tick_error(times: &[(&str, i64)], accepted: &[i64]) -> CheckError {
+    let times = times
+        .iter()
+        .unique()
+        .map(|(key, time)| format!("{} in {key}", duration(*time)))
+        .join(", ");
+    let advice = match accepted {
+        [] => "choose rounder or closer values with --set".to_owned(),
+        lags => format!("accepted is --lag {}", lags.iter().join(" or ")),
+    };
+    CheckError::Unrepresentable(format!(
+        "{times}: each must be a whole number of ticks, up to {MAX_TICKS}; {advice}"
+    ))
 }
 
 /// Returns the number of records in a batch. It is a proper fraction of a divisor of all constants,
@@ -189,17 +257,25 @@ fn choose_batch(records: &[&Threshold]) -> Result<i64, CheckError> {
     let Some(divisor) = constants().reduce(greatest_common_divisor) else {
         return Ok(1);
     };
-    let parts = (4..=MAX_BATCHES).chain([3, 2]);
-    let batches = parts.filter(|parts| divisor % parts == 0);
-    let mut batches = batches.map(|parts| divisor / parts).chain([1]);
+
+    // Split the divisor into the usual number of parts or more. Fall back on fewer parts, and then on single records.
+    let part_counts = (USUAL_BATCHES..=MAX_BATCHES).chain((2..USUAL_BATCHES).rev());
+    let mut candidates = part_counts
+        .filter(|parts| divisor % parts == 0)
+        .map(|parts| divisor / parts)
+        .chain([1]);
     let fits = |batch: &i64| constants().all(|constant| constant / batch <= MAX_BATCHES);
-    batches.find(fits).ok_or_else(|| {
-        let constants = records.iter().map(|it| format!("{} records in {}", it.value, it.key));
-        CheckError::Unrepresentable(format!(
-            "{}: each must be 2 to {MAX_BATCHES} batches of the same size; choose rounder or closer values with --set",
-            constants.unique().join(", ")
-        ))
-    })
+    if let Some(batch) = candidates.find(fits) {
+        return Ok(batch);
+    }
+
+    let described = records
+        .iter()
+        .map(|threshold| format!("{} records in {}", threshold.value, threshold.key));
+    Err(CheckError::Unrepresentable(format!(
+        "{}: each must be 2 to {MAX_BATCHES} batches of the same size; choose rounder or closer values with --set",
+        described.unique().join(", ")
+    )))
 }
 
 fn greatest_common_divisor(one: i64, other: i64) -> i64 {

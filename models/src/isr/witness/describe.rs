@@ -1,4 +1,7 @@
 //! The names and the variables of the model, for reports and for stateright's Explorer.
+//!
+//! The Explorer is a web page on which the user steps through a model. It shows each state as a list of *variables*.
+//! A state has only relative offsets and capped ages, so they read like "the leader's log end − 2" and "5 s or more".
 
 use isrlab_checker::trace::{Value, Variable};
 use isrlab_checker::{Describe, PropertyInfo, PropertyResults};
@@ -6,7 +9,7 @@ use isrlab_checker::{Describe, PropertyInfo, PropertyResults};
 use crate::isr::counter::Limit;
 use crate::isr::model::{IsrModel, Monitor, MonitoredState};
 use crate::isr::setting::{Behaviour, Focus};
-use crate::isr::state::{State, UNKNOWN};
+use crate::isr::state::{Follower, State, UNKNOWN};
 use crate::isr::step::Action;
 use crate::macros::action_kinds_from_variants;
 use crate::text::counted;
@@ -49,7 +52,82 @@ impl IsrModel {
 
     /// Formats an age that saturates at `cap` ticks.
     fn format_age(&self, ticks: u8, cap: u8) -> String {
-        self.setting.time(ticks) + if ticks < cap { "" } else { " or more" }
+        let suffix = if ticks < cap { "" } else { " or more" };
+        self.setting.time(ticks) + suffix
+    }
+
+    /// Returns the variables of the follower with the id `broker`.
+    fn follower_variables(&self, broker: u8, follower: &Follower) -> Vec<Variable> {
+        let variable =
+            |name: &str, value: String| Variable::new(format!("broker {broker}: {name}"), value);
+        let offset = |name: &str, distance: u8| variable(name, self.format_below_leo(distance));
+        let mut variables = vec![
+            offset("log end", follower.actual_leo),
+            offset("last fetch offset", follower.known_leo),
+            offset(
+                "where the leader's log ended at its last fetch",
+                follower.leader_leo_at_fetch,
+            ),
+        ];
+
+        let kept = self.setting.abstraction();
+        let mut fetch_cap = self.setting.fetch_cap(follower.diligent);
+        if follower.diligent {
+            // The age of a diligent follower's fetch is always exact, so it never gets "or more".
+            fetch_cap += 1;
+        }
+
+        let mut add_age = |name: &str, ticks: u8, cap: u8| {
+            let is_tracked = cap > 0;
+            if is_tracked {
+                variables.push(variable(name, self.format_age(ticks, cap)));
+            }
+        };
+        add_age(
+            "time since it counted as caught up",
+            follower.caught_up_age,
+            kept.caught_up_cap,
+        );
+        add_age("time since its last fetch", follower.fetch_age, fetch_cap);
+        add_age(
+            "time since it joined or left the ISR",
+            follower.isr_change_age,
+            kept.isr_change_cap,
+        );
+        add_age("timer", follower.timer_age, kept.timer_cap);
+
+        variables.push(variable("keeps up", follower.diligent.to_string()));
+        variables
+    }
+
+    /// Returns a variable for each property: whether it holds, and how close its counter is to the limit.
+    fn property_variables(&self, monitored: &MonitoredState) -> Vec<Variable> {
+        let setting = &self.setting;
+        let results = self.results(monitored);
+
+        let mut variables = Vec::new();
+        for (index, &Monitor { counter, max, .. }) in self.monitors.iter().enumerate() {
+            let mut status = if results.is_violated(index) {
+                "violated".to_owned()
+            } else {
+                "holds in this state".to_owned()
+            };
+
+            let value = monitored.values[index];
+            if counter.is_duration(setting) {
+                status += &format!(
+                    " ({} so far, of at most {})",
+                    setting.time(value),
+                    setting.time(max)
+                );
+            } else if counter.limit == Limit::FiniteRemovals {
+                status += &format!(" ({} so far, of at most {max})", counted(value, "removal"));
+            }
+
+            let name = format!("property {}", counter.name_in(setting));
+            variables.push(Variable::new(name, status));
+        }
+        variables
     }
 }
 
@@ -59,8 +137,8 @@ impl Describe for IsrModel {
     }
 
     fn property_info(&self) -> Vec<PropertyInfo> {
-        let has_exact = self.monitors.iter().any(|it| it.exact.is_some());
-        let infos = self.monitors.iter().map(|it| it.counter.info);
+        let has_exact = self.monitors.iter().any(|monitor| monitor.exact.is_some());
+        let infos = self.monitors.iter().map(|monitor| monitor.counter.info);
         infos.chain(has_exact.then_some(Self::EXACT)).collect()
     }
 
@@ -90,12 +168,14 @@ impl Describe for IsrModel {
     fn variables(&self, monitored: &MonitoredState) -> Vec<Variable> {
         let setting = &self.setting;
         let state = &monitored.state;
+        // Broker 1, the leader, has the lowest bit. Its followers are brokers 2 and 3.
         let members = (1..=3u8).filter(|broker| state.isr >> (broker - 1) & 1 == 1);
         let until_check = if state.check_due {
             0
         } else {
             setting.period - state.phase
         };
+
         let mut variables = vec![
             Variable::new(
                 "high watermark",
@@ -108,70 +188,10 @@ impl Describe for IsrModel {
             ),
         ];
         variables.extend(self.optional_variables(state));
-
-        let kept = setting.abstraction();
         for (broker, follower) in (2..).zip(&state.followers[..setting.followers.into()]) {
-            let offsets = [
-                ("log end", follower.actual_leo),
-                ("last fetch offset", follower.known_leo),
-                (
-                    "where the leader's log ended at its last fetch",
-                    follower.leader_leo_at_fetch,
-                ),
-            ];
-            let ages = [
-                (
-                    "time since it counted as caught up",
-                    follower.caught_up_age,
-                    kept.caught_up_cap,
-                ),
-                // The age of a diligent follower's fetch is always exact.
-                (
-                    "time since its last fetch",
-                    follower.fetch_age,
-                    setting.fetch_cap(follower.diligent) + u8::from(follower.diligent),
-                ),
-                (
-                    "time since it joined or left the ISR",
-                    follower.isr_change_age,
-                    kept.isr_change_cap,
-                ),
-                ("timer", follower.timer_age, kept.timer_cap),
-            ];
-            let ages = ages.into_iter().filter(|&(.., cap)| cap > 0);
-            let values = offsets
-                .into_iter()
-                .map(|(name, distance)| (name, self.format_below_leo(distance)))
-                .chain(ages.map(|(name, age, cap)| (name, self.format_age(age, cap))))
-                .chain([("keeps up", follower.diligent.to_string())]);
-            variables.extend(
-                values
-                    .map(|(name, value)| Variable::new(format!("broker {broker}: {name}"), value)),
-            );
+            variables.extend(self.follower_variables(broker, follower));
         }
-        let violated = self.results(monitored).violated;
-        for (index, &Monitor { counter, max, .. }) in self.monitors.iter().enumerate() {
-            let value = monitored.values[index];
-            let mut status = if violated >> index & 1 == 1 {
-                "violated"
-            } else {
-                "holds in this state"
-            }
-            .to_owned();
-            if counter.is_duration(setting) {
-                status += &format!(
-                    " ({} so far, of at most {})",
-                    setting.time(value),
-                    setting.time(max)
-                );
-            } else if counter.limit == Limit::FiniteRemovals {
-                status += &format!(" ({} so far, of at most {max})", counted(value, "removal"));
-            }
-            variables.push(Variable::new(
-                format!("property {}", counter.name_in(setting)),
-                status,
-            ));
-        }
+        variables.extend(self.property_variables(monitored));
         variables
     }
 }

@@ -1,4 +1,11 @@
 //! A run that reaches the bound of a counter, and its story in Kafka's terms.
+//!
+//! A search finds a [`Witness`] as a list of actions on the model's finite states. `offsets.rs` chooses real offsets
+//! for it, and `schedule.rs` real times. This file turns those into a *story*: steps such as "5 s: The leader appends
+//! record 3." `scenario.rs` turns them into a file for the simulator instead.
+//!
+//! The witness of an unbounded counter repeats a cycle, and each repetition is a *round*. A *slot* numbers a replica:
+//! 0 is the leader, broker 1. A follower's `index` is its slot minus 1.
 
 mod describe;
 mod offsets;
@@ -54,12 +61,16 @@ impl Witness {
     /// of the last tick, because a simulation cannot stop before it.
     pub fn schedule(&self) -> Schedule {
         let mut actions = self.actions.clone();
-        if self.setting.tick_ms > 1 && self.last_step().1.check_due {
-            actions.push(Action::Check);
+        if self.setting.tick_ms > 1 {
+            let (_, last_state) = self.last_step();
+            if last_state.check_due {
+                actions.push(Action::Check);
+            }
         }
         Schedule::of(&self.setting, &self.start, &actions)
     }
 
+    /// Repeats the run, and returns the effect of its last step and its final state.
     fn last_step(&self) -> (Effect, State) {
         let take = |(_, state), &action| step(&self.setting, &state, action);
         self.actions
@@ -74,23 +85,18 @@ impl Witness {
             states: Schedule::of(&self.setting, &self.start, &self.actions).states,
             steps: Vec::new(),
         };
+
         story.push(story.start(), None, 0);
         match &self.rounds[..] {
+            // A cycle in which nothing happens is told as one long pause instead.
             [first, .., last] if !first.clone().all(|index| story.is_idle(index)) => {
                 story.narrate(0..first.start);
-                let from = story.steps.len();
-                story.narrate(first.clone());
-                let ticks = story.states[first.end].tick - story.states[first.start].tick;
-                let text = format!(
-                    "The steps from {from} on repeat every {}, here until {}.",
-                    self.setting.time(ticks),
-                    self.setting.time(story.states[last.end].tick)
-                );
-                story.push(text, None, last.end);
+                story.narrate_cycle(first.clone(), last.end);
                 story.narrate(last.end..self.actions.len());
             }
             _ => story.narrate(0..self.actions.len()),
         }
+
         let brokers = (0..=self.setting.followers).map(broker);
         Trace {
             model: self.setting.to_string(),
@@ -105,23 +111,28 @@ impl Witness {
         }
     }
 
+    /// Returns the sentences that explain the final state, `end`.
     fn conclusion(&self, end: &Snapshot) -> Vec<String> {
         let setting = &self.setting;
+        let (effect, _) = self.last_step();
         let mut finding = (self.counter.explain)(&End {
             setting,
             tick: end.tick,
-            effect: self.last_step().0,
+            effect,
             value: self.value,
             marked_record: end.mark - 1,
         });
+
         if let Limit::Own(index) = self.counter.limit {
-            let offset = or_unknown(Some(end.known_leo[index]).filter(|&it| it >= 0));
+            let known_leo = end.known_leo[index];
+            let offset = or_unknown((known_leo >= 0).then_some(known_leo));
             finding += &format!(
                 ". The last fetch offset of {} is {offset}, and it {}",
                 broker(index + 1),
                 caught_up(setting, end, index)
             );
         }
+
         // A cycle can split the same records into more and more parts.
         let splits =
             |action: &Action| matches!(action, Action::SlowFetch(_, position) if position.room > 0);
@@ -134,11 +145,9 @@ impl Witness {
         };
 
         let mut sentences = vec![format!("At {} {finding}.{forever}", setting.time(end.tick))];
-        sentences.extend(
-            self.counter
-                .shows_commits
-                .then(|| describe_state(setting, end)),
-        );
+        if self.counter.shows_commits {
+            sentences.push(describe_state(setting, end));
+        }
         if setting.hidden > 0 {
             sentences.push(
                 "This run is not confirmed: real followers may be unable to have these effects."
@@ -149,17 +158,22 @@ impl Witness {
     }
 }
 
+/// The name of the producer in a sequence diagram.
 const PRODUCER: &str = "producer";
+
+/// The slot of the leader, broker 1.
+const LEADER_SLOT: u8 = 0;
 
 /// Builds the steps of a [`Trace`].
 struct Story<'a> {
     witness: &'a Witness,
-    /// See [`Schedule::states`].
+    /// The state before each action, and the one after the last.
     states: Vec<Snapshot>,
     steps: Vec<Step>,
 }
 
 impl Story<'_> {
+    /// Describes the initial state and the rule.
     fn start(&self) -> String {
         let setting = &self.witness.setting;
         let state = &self.states[0];
@@ -209,29 +223,52 @@ impl Story<'_> {
 
     /// Whether the action at `index` is a tick, a mark, or an ISR check without an effect.
     fn is_idle(&self, index: usize) -> bool {
-        let [before, after] =
-            [index, index + 1].map(|it| (self.states[it].isr, self.states[it].high_watermark));
-        matches!(
+        let before = &self.states[index];
+        let after = &self.states[index + 1];
+        let may_be_idle = matches!(
             self.witness.actions[index],
             Action::Tick | Action::Mark | Action::Check
-        ) && before == after
+        );
+        may_be_idle && before.isr == after.isr && before.high_watermark == after.high_watermark
     }
 
-    /// Adds the steps for the actions at these indices.
+    /// Adds the steps of a cycle's first round, and one step for all further rounds, which end in the state at `end`.
+    fn narrate_cycle(&mut self, first_round: Range<usize>, end: usize) {
+        let from = self.steps.len();
+        self.narrate(first_round.clone());
+
+        let setting = &self.witness.setting;
+        let ticks = self.states[first_round.end].tick - self.states[first_round.start].tick;
+        let text = format!(
+            "The steps from {from} on repeat every {}, here until {}.",
+            setting.time(ticks),
+            setting.time(self.states[end].tick)
+        );
+        self.push(text, None, end);
+    }
+
+    /// Adds the steps for the actions at these indices. Consecutive idle actions form one *pause*.
     fn narrate(&mut self, indices: Range<usize>) {
         let Witness {
             setting, actions, ..
         } = self.witness;
         let mut index = indices.start;
         while index < indices.end {
+            // Take a whole pause, or else a single action.
             let pause_end = (index..indices.end)
-                .find(|&it| !self.is_idle(it))
+                .find(|&later| !self.is_idle(later))
                 .unwrap_or(indices.end);
             let end = pause_end.max(index + 1);
-            let (before, after) = (&self.states[index], &self.states[end]);
-            let (at, ticks) = (setting.time(before.tick), after.tick - before.tick);
+            let is_pause = pause_end > index;
             let is_last = end == actions.len();
-            if pause_end == index || is_last && ticks == 0 {
+
+            let before = &self.states[index];
+            let after = &self.states[end];
+            let at = setting.time(before.tick);
+            let ticks = after.tick - before.tick;
+
+            // A pause that fits between two regular fetches is left out. But the end of the run is always shown.
+            if !is_pause || (is_last && ticks == 0) {
                 let mut text = capitalize(&describe_action(setting, actions[index], before, after));
                 let committed = before.high_watermark..after.high_watermark;
                 let shows_commits = self.witness.counter.shows_commits || setting.hidden > 0;
@@ -256,8 +293,8 @@ impl Story<'_> {
     }
 
     /// Adds a step that ends in the state with this index.
-    fn push(&mut self, text: String, action: Option<Action>, state: usize) {
-        let after = &self.states[state];
+    fn push(&mut self, text: String, action: Option<Action>, state_index: usize) {
+        let after = &self.states[state_index];
         let mut state = vec![
             Variable::new(
                 "ISR",
@@ -268,20 +305,22 @@ impl Story<'_> {
         state.extend(
             log_ends(after).map(|(broker, end)| Variable::new(format!("{broker}: log end"), end)),
         );
+
         let sender = action.and_then(|action| match action {
             Action::Append(_) => Some(PRODUCER.to_owned()),
             Action::Fetch(slot) | Action::SlowFetch(slot, _) | Action::Return(slot) => {
                 Some(broker(slot))
             }
-            Action::Check | Action::Commit(_) | Action::Resize(_) => Some(broker(0u8)),
+            Action::Check | Action::Commit(_) | Action::Resize(_) => Some(broker(LEADER_SLOT)),
             Action::Tick | Action::Mark => None,
         });
+
         self.steps.push(Step {
             number: self.steps.len(),
             kind: action.map(|action| Action::VARIANTS[action.kind()].to_owned()),
             message: sender.map(|from| Message {
                 from,
-                to: broker(0u8),
+                to: broker(LEADER_SLOT),
                 text: text.clone(),
             }),
             action: text,
@@ -297,12 +336,14 @@ impl Story<'_> {
 
 /// Says when the leader removes a follower.
 fn describe_rule(setting: &Setting) -> String {
-    let [period, limit] = [setting.period, setting.lag].map(|ticks| setting.time(ticks));
+    let period = setting.time(setting.period);
+    let limit = setting.time(setting.lag);
     if setting.own_rule().is_some() {
         return format!(
             "Every {period}, the leader removes followers from the ISR by your rule. replica.lag.time.max.ms is {limit}."
         );
     }
+
     let caught_up = match setting.isr_profile {
         IsrProfile::MaxMessages => {
             "at every fetch, but is also removed if it lacks too many records"
@@ -328,10 +369,12 @@ fn records(offsets: Range<i64>) -> String {
     }
 }
 
+/// Lists the broker ids of an ISR, as in `[1, 2]`.
 fn isr(members: ReplicaSet) -> String {
     format!("[{}]", members.iter().map(|slot| slot + 1).join(", "))
 }
 
+/// Returns the name and the log end offset of each broker, the leader first.
 fn log_ends(state: &Snapshot) -> impl Iterator<Item = (String, i64)> {
     (0u8..).map(broker).zip(
         [state.log_end_offset]
@@ -340,6 +383,7 @@ fn log_ends(state: &Snapshot) -> impl Iterator<Item = (String, i64)> {
     )
 }
 
+/// Describes the ISR, the high watermark and the logs, in full sentences.
 fn describe_state(setting: &Setting, state: &Snapshot) -> String {
     let others = match state.hidden_members {
         0 if setting.hidden > 0 && !setting.counts_replicas() => {
@@ -358,6 +402,7 @@ fn describe_state(setting: &Setting, state: &Snapshot) -> String {
     )
 }
 
+/// Says when the follower at `index` last counted as caught up, as a phrase that follows its name.
 fn caught_up(setting: &Setting, state: &Snapshot, index: usize) -> String {
     match state.caught_up_age[index] {
         Some(0) => "is caught up".to_owned(),
@@ -381,59 +426,75 @@ pub(super) fn describe_action(
     let mut text = match action {
         Action::Append(_) => format!("the leader appends {}", records(before.log_end_offset..leo)),
         Action::Fetch(slot) | Action::SlowFetch(slot, _) | Action::Return(slot) => {
-            let index = usize::from(slot) - 1;
-            let [from, to] = [before, after].map(|it| it.actual_leo[index]);
-            let read = match (from == leo, to == leo) {
-                (true, _) => "and finds no new record".to_owned(),
-                (_, true) => format!("{}, and now has all records", records(from..to)),
-                _ if from == to => {
-                    format!("but gets no record, and still lacks {}", records(to..leo))
-                }
-                _ => format!(
-                    "{}, and still lacks {}",
-                    records(from..to),
-                    records(to..leo)
-                ),
-            };
-            let status = match after.caught_up_age[index] {
-                Some(0) => "counts as caught up".to_owned(),
-                age @ Some(ticks) if age != before.caught_up_age[index] => {
-                    format!("counts as caught up as of {} ago", setting.time(ticks))
-                }
-                _ => "does not count as caught up".to_owned(),
-            };
-            format!("{} fetches {read}. It {status}", broker(slot))
+            describe_fetch(setting, slot, before, after)
         }
         Action::Check if !removed.is_empty() => {
-            let reason = |slot: usize| {
-                let lag = match before.known_leo[slot - 1] {
-                    offset @ 0.. if setting.abstraction().far() > 1 => {
-                        format!(
-                            " and whose last fetch offset is now {} below the log end",
-                            leo - offset
-                        )
-                    }
-                    _ => String::new(),
-                };
-                format!(
-                    "{}, which {}{lag}",
-                    broker(slot),
-                    caught_up(setting, before, slot - 1)
-                )
-            };
-            format!(
-                "the leader removes {}",
-                removed.iter().map(reason).join(", and ")
-            )
+            let mut followers = removed
+                .iter()
+                .map(|slot| describe_removed(setting, slot, before, leo));
+            format!("the leader removes {}", followers.join(", and "))
         }
         Action::Commit(_) => "the other followers let the high watermark rise".to_owned(),
         Action::Check | Action::Tick | Action::Mark | Action::Resize(_) => action.label(setting),
     };
+
     if matches!(action, Action::Return(_)) {
         text += ". From now on it keeps up";
     }
     if !after.isr.is_subset_of(before.isr) {
         text += ". It joins the ISR";
+    }
+    text
+}
+
+/// Says which records the follower in `slot` reads, and whether it then counts as caught up.
+fn describe_fetch(setting: &Setting, slot: u8, before: &Snapshot, after: &Snapshot) -> String {
+    let index = usize::from(slot) - 1;
+    let from = before.actual_leo[index];
+    let to = after.actual_leo[index];
+    let leo = after.log_end_offset;
+
+    let read = if from == leo {
+        "and finds no new record".to_owned()
+    } else if to == leo {
+        format!("{}, and now has all records", records(from..to))
+    } else if from == to {
+        format!("but gets no record, and still lacks {}", records(to..leo))
+    } else {
+        format!(
+            "{}, and still lacks {}",
+            records(from..to),
+            records(to..leo)
+        )
+    };
+
+    let has_new_age = after.caught_up_age[index] != before.caught_up_age[index];
+    let status = match after.caught_up_age[index] {
+        Some(0) => "counts as caught up".to_owned(),
+        Some(ticks) if has_new_age => {
+            format!("counts as caught up as of {} ago", setting.time(ticks))
+        }
+        _ => "does not count as caught up".to_owned(),
+    };
+    format!("{} fetches {read}. It {status}", broker(slot))
+}
+
+/// Names the removed follower in `slot`, and says how far behind it was. `leo` is the leader's log end offset.
+fn describe_removed(setting: &Setting, slot: usize, before: &Snapshot, leo: i64) -> String {
+    let index = slot - 1;
+    let mut text = format!(
+        "{}, which {}",
+        broker(slot),
+        caught_up(setting, before, index)
+    );
+
+    let offset = before.known_leo[index];
+    let rule_counts_records = setting.abstraction().far() > 1;
+    if offset >= 0 && rule_counts_records {
+        text += &format!(
+            " and whose last fetch offset is now {} below the log end",
+            leo - offset
+        );
     }
     text
 }

@@ -1,8 +1,11 @@
 //! Chooses real offsets for a path of the model.
 //!
-//! A state does not know how large its open gaps are. If a slow follower needs five fetches for one append, that append
-//! must have had at least five records. So each offset of the path is a variable, and each state limits the differences
-//! between its offsets. The smallest solution gives the story with the fewest records.
+//! A state stores each offset as a *distance* below the leader's log end. The gap between two distances can be *open*:
+//! it then stands for all larger gaps too, and only later steps show how large it was. If a slow follower needs five
+//! fetches for one append, that append must have had at least five records.
+//!
+//! So each offset of the path is a variable, and each state limits the differences between its offsets. The smallest
+//! solution gives the story with the fewest records.
 
 use std::collections::BTreeMap;
 
@@ -26,6 +29,7 @@ pub(super) fn concrete_run(
     actions: &[Action],
 ) -> Option<Vec<Expanded>> {
     let mut system = System::default();
+    // Offsets at the same distance are equal, and share a variable. The distance 0 is the log end.
     let distances = chain!([0], start.distances()).filter(|&distance| distance != UNKNOWN);
     let initial: BTreeMap<u8, Variable> = distances
         .unique()
@@ -40,6 +44,7 @@ pub(super) fn concrete_run(
         ends.push(system.add_step(setting, &mut state, &mut variables, action));
     }
 
+    // Repeat the path with the real offsets.
     let values = system.solve()?;
     let offset = |variable: &Variable| setting.records(LEO + values[*variable]);
     let mut leader = expand_with(setting, start, |distance| {
@@ -74,16 +79,19 @@ struct Constraint {
 /// A system of difference constraints.
 #[derive(Default)]
 struct System {
+    /// The number of variables so far.
     variables: usize,
     constraints: Vec<Constraint>,
 }
 
 impl System {
+    /// Adds a variable without constraints.
     fn variable(&mut self) -> Variable {
         self.variables += 1;
         self.variables - 1
     }
 
+    /// Demands `upper - lower >= batches`.
     fn at_least(&mut self, lower: Variable, upper: Variable, batches: i64) {
         self.constraints.push(Constraint {
             lower,
@@ -92,6 +100,7 @@ impl System {
         });
     }
 
+    /// Demands `upper - lower == batches`.
     fn exactly(&mut self, lower: Variable, upper: Variable, batches: i64) {
         self.at_least(lower, upper, batches);
         self.at_least(upper, lower, -batches);
@@ -129,15 +138,18 @@ impl System {
             self.at_least(lower, upper, 1);
         }
         if let Action::Append(batches) = action {
+            let log_end = variables[&0];
             if setting.limits_writes() {
-                self.exactly(variables[&0], end_variable, batches.into());
+                self.exactly(log_end, end_variable, batches.into());
             } else {
-                self.at_least(variables[&0], end_variable, batches.into());
+                self.at_least(log_end, end_variable, batches.into());
             }
         }
 
+        // The offsets keep their variables, but have new distances in the next state.
         let after = advance(setting, &before, action, end);
-        (_, *state) = step(setting, state, action);
+        let (_, next) = step(setting, state, action);
+        *state = next;
         variables.clear();
         for (offset, distance) in offsets_with_distances(setting, &after, state) {
             variables.insert(distance, by_offset[&offset]);
@@ -149,6 +161,7 @@ impl System {
     /// Returns the smallest values from 0 on that meet all constraints, by the algorithm of Bellman and Ford.
     fn solve(&self) -> Option<Vec<i64>> {
         let mut values = vec![0; self.variables];
+        // If values still rise after one pass for each variable, the constraints contradict each other.
         for _ in 0..=self.variables {
             let mut is_solved = true;
             for constraint in &self.constraints {

@@ -1,8 +1,12 @@
-//! Converts a witness into a scenario. Its expectations are the model's state after each step.
+//! Converts a *witness*, a run that the model has found, into a scenario that the simulator can replay.
+//!
+//! The scenario scripts each append and each fetch. Its expectations are the model's state after each step, so a replay
+//! shows whether the simulator agrees. The replica in *slot* n becomes broker n + 1, and broker 1 is the leader.
 //!
 //! Microseconds order the events within the first millisecond of a tick. A record has one byte.
 //! Links take no time, and fetches return immediately.
 
+use isrlab_checker::trace::Trace;
 use isrlab_scenarios::COUNTEREXAMPLE_MARK;
 use isrlab_scenarios::file::{
     ArrivalKind, Arrivals, Broker, Bytes, Duration, Expect, ExpectedEvents, Fault, FaultKind, Link,
@@ -17,14 +21,15 @@ use super::schedule::{CHECK_AT_MICROS, EVENT_SPACING_MICROS, Schedule, Snapshot,
 use super::{Witness, describe_action};
 use crate::isr::properties::EARLIER_COMMITS;
 use crate::isr::setting::{Setting, Start};
-use crate::isr::state::UNKNOWN;
+use crate::isr::state::{BROKER_2_SLOT, UNKNOWN};
 use crate::isr::step::Action;
 use crate::replay::{ReplayError, timed_step};
 
 /// Returns the scenario of a witness, as TOML.
 ///
 /// # Errors
-/// If the run has hidden followers or a frozen high watermark, or no profile of the simulator has both the ISR profile and the reset of the setting.
+/// If the run has hidden followers or a frozen high watermark, or no profile of the simulator has both the ISR profile
+/// and the reset of the setting.
 pub fn scenario(witness: &Witness) -> Result<String, ReplayError> {
     let setting = &witness.setting;
     if setting.hidden > 0 {
@@ -41,112 +46,18 @@ pub fn scenario(witness: &Witness) -> Result<String, ReplayError> {
     let schedule = witness.schedule();
     let profile =
         profile_of(setting).ok_or_else(|| ReplayError::NoProfile(format!("[{setting}]")))?;
-    let leader = setting.leader();
-    let tick = ticks_to_micros(setting, 1u8);
-    let (sample_every, end) = match setting.tick_ms {
-        1 => (
-            EVENT_SPACING_MICROS,
-            schedule.events.last().map_or(0, |it| it.micros) + EVENT_SPACING_MICROS,
-        ),
-        _ => (
-            tick / 2,
-            ticks_to_micros(setting, schedule.states[witness.actions.len()].tick) + tick / 2,
-        ),
-    };
-    // An expectation needs a sample, and sees only the last event before it.
-    let sampled_at = |timed: &TimedEvent| (timed.micros + 1).next_multiple_of(sample_every);
-    let next_events = schedule.events.iter().skip(1).map(Some).chain([None]);
-    let states =
-        (1..)
-            .zip(&schedule.events)
-            .zip(next_events)
-            .filter_map(|((step, timed), next)| {
-                let is_last = next.is_none_or(|next| sampled_at(next) > sampled_at(timed));
-                is_last.then(|| expect_state(setting, step, timed, sampled_at(timed)))
-            });
-    let mut states = Vec::from_iter(states);
-    let trace = witness.trace();
-    let (name, statement) = (trace.violated.name, trace.violated.statement);
-    let (title, outcome) = if witness.violates() {
-        ("A counterexample to", "is violated")
-    } else {
-        ("The worst case of", "reaches its bound")
-    };
-    if let Some(last) = states.last_mut() {
-        last.that += &format!("; {COUNTEREXAMPLE_MARK}{name} {outcome}");
-    }
-    let steps = (1..).zip(&schedule.events).map(|(step, timed)| {
-        let at = SimDuration::from_micros(timed.micros);
-        timed_step(at, step, &describe(setting, timed))
-    });
-    let mut file = ScenarioFile {
-        title: format!("{title} {name}"),
-        about: Some(format!(
-            "Property: {statement}.\nResult: {}\n\nThe model is isr: {setting}.\n\n{}At {}, the run is complete.\n",
-            trace.conclusion.join(" "),
-            String::from_iter(steps),
-            SimDuration::from_micros(end)
-        )),
-        duration: micros(end),
-        // The followers stop fetching after the last step.
-        open_ended: Some(true),
-        timer_phases: Some(TimerPhases::Fixed),
-        sample_every: Some(micros(sample_every)),
-        compare: vec![profile.name().into()],
-        settings: Some(
-            Settings::default()
-                .with(
-                    "replica.lag.time.max.ms",
-                    <Duration>::from_millis(leader.lag.time_max.as_millis().unsigned_abs()),
-                )
-                .with("replica.lag.max.messages", leader.lag.messages_max)
-                .with(
-                    "min.insync.replicas",
-                    setting.custom.as_deref().map(|_| setting.min_isr),
-                )
-                .with(
-                    "isr.check.period",
-                    <Duration>::from_millis(ticks_to_micros(setting, setting.period) / 1_000),
-                )
-                .with("replica.fetch.wait.max.ms", "0s")
-                .with("replica.fetch.min.bytes", 0),
-        ),
-        brokers: brokers(&schedule),
-        topics: vec![topic(&schedule)],
-        producers: producer(&schedule).into_iter().collect(),
-        links: [
-            (
-                "producer".to_owned(),
-                Link {
-                    latency: Some(micros(0)),
-                    ..Link::default()
-                },
-            ),
-            (
-                "follower".to_owned(),
-                Link {
-                    request_latency: Some(micros(1)),
-                    response_latency: Some(micros(0)),
-                    ..Link::default()
-                },
-            ),
-        ]
-        .into(),
-        expectations: (1..=setting.followers.into())
-            .filter_map(|slot| expect_isr_changes(&schedule, slot))
-            .chain(states)
-            .collect(),
-        ..ScenarioFile::default()
-    };
+    let timing = Timing::of(witness, &schedule);
+    let mut file = scenario_file(witness, &schedule, &profile, timing);
 
     if witness.counter == EARLIER_COMMITS {
-        add_loss(&mut file, &schedule, end, sample_every);
+        add_loss(&mut file, &schedule, timing);
     }
     add_definitions(&mut file, witness, &profile);
     // Another profile may avoid the counterexample, and that is no failure.
     for table in &mut file.expectations {
         table.under.clone_from(&file.compare);
     }
+
     let mut document = file
         .to_document()
         .map_err(|error| ReplayError::Simulation(error.into()))?;
@@ -161,15 +72,140 @@ pub fn scenario(witness: &Witness) -> Result<String, ReplayError> {
     Ok(document.to_string())
 }
 
+/// When a scenario samples its state, and when it ends. Both times are in microseconds.
+#[derive(Clone, Copy)]
+struct Timing {
+    sample_every: u64,
+    end: u64,
+}
+
+impl Timing {
+    /// Samples after each event if a tick is 1 ms, and otherwise twice in a tick.
+    fn of(witness: &Witness, schedule: &Schedule) -> Timing {
+        let setting = &witness.setting;
+        if setting.tick_ms == 1 {
+            let last_event = schedule.events.last().map_or(0, |timed| timed.micros);
+            return Timing {
+                sample_every: EVENT_SPACING_MICROS,
+                end: last_event + EVENT_SPACING_MICROS,
+            };
+        }
+
+        let half_tick = ticks_to_micros(setting, 1u8) / 2;
+        let last_tick = schedule.states[witness.actions.len()].tick;
+        Timing {
+            sample_every: half_tick,
+            end: ticks_to_micros(setting, last_tick) + half_tick,
+        }
+    }
+
+    /// Returns the time of the first sample after an event.
+    fn sample_after(self, timed: &TimedEvent) -> u64 {
+        (timed.micros + 1).next_multiple_of(self.sample_every)
+    }
+}
+
+/// Returns the scenario that takes the steps of a witness under a built-in profile.
+fn scenario_file(
+    witness: &Witness,
+    schedule: &Schedule,
+    profile: &Profile,
+    timing: Timing,
+) -> ScenarioFile {
+    let setting = &witness.setting;
+    let trace = witness.trace();
+    let name = &trace.violated.name;
+    let (title, outcome) = if witness.violates() {
+        ("A counterexample to", "is violated")
+    } else {
+        ("The worst case of", "reaches its bound")
+    };
+
+    let mut states = expect_states(schedule, timing);
+    if let Some(last) = states.last_mut() {
+        last.that += &format!("; {COUNTEREXAMPLE_MARK}{name} {outcome}");
+    }
+    let isr_changes =
+        (1..=usize::from(setting.followers)).filter_map(|slot| expect_isr_changes(schedule, slot));
+
+    ScenarioFile {
+        title: format!("{title} {name}"),
+        about: Some(describe_run(&trace, schedule, timing)),
+        duration: micros(timing.end),
+        // The followers stop fetching after the last step.
+        open_ended: Some(true),
+        timer_phases: Some(TimerPhases::Fixed),
+        sample_every: Some(micros(timing.sample_every)),
+        compare: vec![profile.name().into()],
+        settings: Some(broker_settings(setting)),
+        brokers: brokers(schedule),
+        topics: vec![topic(schedule)],
+        producers: producer(schedule).into_iter().collect(),
+        links: links().into(),
+        expectations: isr_changes.chain(states).collect(),
+        ..ScenarioFile::default()
+    }
+}
+
+/// Returns the scenario's `about` text: the property, the result and each step.
+fn describe_run(trace: &Trace, schedule: &Schedule, timing: Timing) -> String {
+    let setting = &schedule.setting;
+    let statement = &trace.violated.statement;
+    let steps = (1..).zip(&schedule.events).map(|(step, timed)| {
+        let at = SimDuration::from_micros(timed.micros);
+        timed_step(at, step, &describe(setting, timed))
+    });
+    format!(
+        "Property: {statement}.\nResult: {}\n\nThe model is isr: {setting}.\n\n{}At {}, the run is complete.\n",
+        trace.conclusion.join(" "),
+        String::from_iter(steps),
+        SimDuration::from_micros(timing.end)
+    )
+}
+
+/// Returns the model's limits under Kafka's names, and settings that make each fetch return immediately.
+fn broker_settings(setting: &Setting) -> Settings {
+    let limits = setting.leader().lag;
+    let lag_time = <Duration>::from_millis(limits.time_max.as_millis().unsigned_abs());
+    let check_period = <Duration>::from_millis(ticks_to_micros(setting, setting.period) / 1_000);
+    // The model ignores `min_isr` for a built-in rule alone.
+    let min_isr = setting.custom.is_some().then_some(setting.min_isr);
+
+    Settings::default()
+        .with("replica.lag.time.max.ms", lag_time)
+        .with("replica.lag.max.messages", limits.messages_max)
+        .with("min.insync.replicas", min_isr)
+        .with("isr.check.period", check_period)
+        .with("replica.fetch.wait.max.ms", "0s")
+        .with("replica.fetch.min.bytes", 0)
+}
+
+/// Returns the links of the producer and of the followers, with their names.
+fn links() -> [(String, Link); 2] {
+    let producer = Link {
+        latency: Some(micros(0)),
+        ..Link::default()
+    };
+    let follower = Link {
+        request_latency: Some(micros(1)),
+        response_latency: Some(micros(0)),
+        ..Link::default()
+    };
+    [
+        ("producer".to_owned(), producer),
+        ("follower".to_owned(), follower),
+    ]
+}
+
 /// The time that broker 2 gets to become the leader, and the others to truncate their logs, in microseconds.
 const ELECTION_MICROS: u64 = 1_000_000;
 
-/// Continues a run with the election of broker 2, which lacks a record that the previous leader committed. The run ends
-/// at `end`, and times are in microseconds.
-fn add_loss(file: &mut ScenarioFile, schedule: &Schedule, end: u64, sample_every: u64) {
+/// Continues a run with the election of broker 2, which lacks a record that the previous leader committed.
+fn add_loss(file: &mut ScenarioFile, schedule: &Schedule, timing: Timing) {
+    let Timing { sample_every, end } = timing;
     let last = schedule.states.last().expect("a schedule has a start");
     let about = file.about.get_or_insert_default();
-    if !last.isr.contains(1) {
+    if !last.isr.contains(BROKER_2_SLOT) {
         *about += "\nThe leader removes broker 2 within the same millisecond, so no election can show the loss.\n";
         return;
     }
@@ -177,13 +213,14 @@ fn add_loss(file: &mut ScenarioFile, schedule: &Schedule, end: u64, sample_every
     file.faults.push(Fault {
         name: "election".into(),
         kind: FaultKind::Election,
-        leader: Some(broker_id(1)),
+        leader: Some(broker_id(BROKER_2_SLOT)),
         at: micros(end + 1),
         ..Fault::default()
     });
 
     // An expectation about ISR changes is not tested before the first ISR check. The states show the join too.
     file.expectations.retain(|expect| expect.events.is_empty());
+
     let truncated_at = (end + ELECTION_MICROS).next_multiple_of(sample_every);
     let record = last.mark - 1;
     let loss = format!("broker 2 is elected, and every broker loses the committed record {record}");
@@ -211,13 +248,14 @@ fn add_definitions(file: &mut ScenarioFile, witness: &Witness, profile: &Profile
     let Some(custom) = &witness.setting.custom else {
         return;
     };
-    let violated = witness
-        .counter
-        .invariant(&witness.setting)
-        .filter(|own| witness.violates() && !own.reads(|it| it == StateQuantity::Faults));
+
+    let violated = witness.counter.invariant(&witness.setting).filter(|own| {
+        witness.violates() && !own.reads(|quantity| quantity == StateQuantity::Faults)
+    });
     let is_violated = |name: &str| violated.is_some_and(|own| own.invariant.name == name);
     file.invariants.clone_from(&custom.invariant_tables);
     file.invariants.retain(|table| is_violated(&table.name));
+
     if let Some((table, own)) = &custom.rule {
         let mut table = table.clone();
         table.invariants.retain(|table| is_violated(&table.name));
@@ -251,6 +289,7 @@ pub fn profile_of(setting: &Setting) -> Option<Profile> {
         })
 }
 
+/// Converts microseconds into one of the time types of a scenario file.
 fn micros<T: From<SimDuration>>(value: u64) -> T {
     SimDuration::from_micros(value).into()
 }
@@ -271,23 +310,24 @@ fn broker_ids(slots: ReplicaSet) -> Vec<i32> {
     slots.iter().map(broker_id).collect()
 }
 
-/// Returns the leader, then the followers.
+/// Returns the leader with the time of its first ISR check, and then the followers with their scripted fetches.
 fn brokers(schedule: &Schedule) -> Vec<Broker> {
-    let (setting, period) = (&schedule.setting, schedule.setting.period);
-    let first_check =
-        ticks_to_micros(setting, (period - schedule.start.phase) % period) + CHECK_AT_MICROS;
+    let setting = &schedule.setting;
+    let ticks_until_check = (setting.period - schedule.start.phase) % setting.period;
+    let first_check = ticks_to_micros(setting, ticks_until_check) + CHECK_AT_MICROS;
     let leader = Broker {
         id: 1,
         isr_check_first: Some(micros(first_check)),
         ..Broker::default()
     };
+
     let followers = (1..=schedule.setting.followers).map(|slot| {
         let fetches = schedule
             .events
             .iter()
             .filter(|timed| timed.action.fetcher() == Some(slot));
         let index = usize::from(slot) - 1;
-        let read = |timed: &TimedEvent| {
+        let records_read = |timed: &TimedEvent| {
             records_between(
                 timed.before.actual_leo[index],
                 timed.after.actual_leo[index],
@@ -299,13 +339,15 @@ fn brokers(schedule: &Schedule) -> Vec<Broker> {
         Broker {
             id: broker_id(slot.into()),
             fetches: Some(fetches.clone().map(|timed| micros(timed.micros)).collect()),
-            fetch_records: is_slow.then(|| fetches.map(read).collect()),
+            fetch_records: is_slow.then(|| fetches.map(records_read).collect()),
             ..Broker::default()
         }
     });
+
     [leader].into_iter().chain(followers).collect()
 }
 
+/// Returns a topic with one partition, in the initial state of the run.
 fn topic(schedule: &Schedule) -> Topic {
     let followers = &schedule.start.followers[..schedule.setting.followers.into()];
     let replicas = vec![broker_ids(ReplicaSet::first(followers.len() + 1))];
@@ -317,6 +359,8 @@ fn topic(schedule: &Schedule) -> Topic {
     if schedule.setting.start == Start::Established {
         return topic;
     }
+
+    // A new leader starts with the offsets and times from before its election.
     let Snapshot {
         log_end_offset,
         high_watermark,
@@ -334,6 +378,7 @@ fn topic(schedule: &Schedule) -> Topic {
             log_end_offset
         }
     });
+
     Topic {
         start: Some(TopicStart::Elected),
         earlier_isr: Some(broker_ids(isr)),
@@ -345,7 +390,7 @@ fn topic(schedule: &Schedule) -> Topic {
     }
 }
 
-/// Returns `None` if nothing is appended.
+/// Returns a producer that makes the appends of the run; `None` if there are none.
 fn producer(schedule: &Schedule) -> Option<Producer> {
     let appends = schedule
         .events
@@ -357,8 +402,13 @@ fn producer(schedule: &Schedule) -> Option<Producer> {
             )),
             _ => None,
         });
+
     let (times, records): (Vec<_>, Vec<_>) = appends.unzip();
-    (!times.is_empty()).then(|| Producer {
+    if times.is_empty() {
+        return None;
+    }
+
+    Some(Producer {
         name: "producer".into(),
         settings: Settings::default().with("acks", Acks::Leader),
         record_bytes: Some(Bytes(1)),
@@ -374,24 +424,30 @@ fn producer(schedule: &Schedule) -> Option<Producer> {
 
 /// Expects the times at which a follower leaves and joins the ISR. Returns `None` if it does neither.
 fn expect_isr_changes(schedule: &Schedule, slot: usize) -> Option<Expect> {
-    let changes = [
-        (PartitionChange::IsrShrink, [true, false]),
-        (PartitionChange::IsrExpand, [false, true]),
-    ];
-    let events = Vec::from_iter(changes.into_iter().filter_map(|(change, membership)| {
-        let steps = schedule
-            .events
-            .iter()
-            .filter(|it| [it.before.isr, it.after.isr].map(|isr| isr.contains(slot)) == membership);
-        let times = Vec::from_iter(steps.map(|it| micros(it.micros)));
-        (!times.is_empty()).then_some(ExpectedEvents {
-            change,
-            broker: Some(broker_id(slot)),
-            at: Some(times),
-            leaders: None,
-        })
-    }));
-    (!events.is_empty()).then(|| Expect {
+    let has_left = |timed: &&TimedEvent| timed.before.isr.without(timed.after.isr).contains(slot);
+    let has_joined = |timed: &&TimedEvent| timed.after.isr.without(timed.before.isr).contains(slot);
+    let removals = schedule.events.iter().filter(has_left).collect_vec();
+    let joins = schedule.events.iter().filter(has_joined).collect_vec();
+
+    let mut events = Vec::new();
+    for (change, steps) in [
+        (PartitionChange::IsrShrink, removals),
+        (PartitionChange::IsrExpand, joins),
+    ] {
+        if !steps.is_empty() {
+            events.push(ExpectedEvents {
+                change,
+                broker: Some(broker_id(slot)),
+                at: Some(steps.iter().map(|timed| micros(timed.micros)).collect()),
+                leaders: None,
+            });
+        }
+    }
+    if events.is_empty() {
+        return None;
+    }
+
+    Some(Expect {
         that: format!(
             "broker {} leaves and joins the ISR as in the model",
             broker_id(slot)
@@ -401,10 +457,30 @@ fn expect_isr_changes(schedule: &Schedule, slot: usize) -> Option<Expect> {
     })
 }
 
+/// Expects the model's state at the first sample after each event. A sample sees only the last event before it.
+fn expect_states(schedule: &Schedule, timing: Timing) -> Vec<Expect> {
+    let mut expectations = Vec::new();
+    for (index, timed) in schedule.events.iter().enumerate() {
+        let sampled_at = timing.sample_after(timed);
+        let next = schedule.events.get(index + 1);
+        if next.is_none_or(|next| timing.sample_after(next) > sampled_at) {
+            expectations.push(expect_state(
+                &schedule.setting,
+                index + 1,
+                timed,
+                sampled_at,
+            ));
+        }
+    }
+    expectations
+}
+
 /// Expects the state after an event, at `when` in microseconds.
 fn expect_state(setting: &Setting, step: usize, timed: &TimedEvent, when: u64) -> Expect {
     let after = &timed.after;
     let mut holds = format!("hw == {}", after.high_watermark);
+
+    // Each replica has an actual log end offset, and one that the leader knows. For the leader, they are the same.
     let leader = (&after.log_end_offset, &after.log_end_offset);
     let followers = after.actual_leo.iter().zip(&after.known_leo);
     for (slot, (actual, known)) in [leader].into_iter().chain(followers).enumerate() {
@@ -416,6 +492,7 @@ fn expect_state(setting: &Setting, step: usize, timed: &TimedEvent, when: u64) -
         };
         holds += &format!("\n&& {not}in_isr({id}) && leo({id}) == {actual} && {offset}");
     }
+
     Expect {
         that: format!("step {step}: {}", describe(setting, timed)),
         at: Some(micros(when)),

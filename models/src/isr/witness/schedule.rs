@@ -1,5 +1,8 @@
 //! A path of the model as timed events with absolute offsets, for the simulator and for people.
 //!
+//! The model only orders the actions within a tick. A schedule puts them microseconds apart, all in the tick's first
+//! millisecond. The leader's clock counts milliseconds, so it sees them at the same time, as in the model.
+//!
 //! A *slot* numbers a replica: 0 is the leader, and 1 and 2 are the followers. Lists of followers
 //! start with slot 1.
 
@@ -16,7 +19,7 @@ pub struct TimedEvent {
     /// The time in microseconds. It lies in the first millisecond of the tick. Every ISR check is at `CHECK_AT_MICROS`
     /// there, so that checks are whole periods apart.
     pub micros: u64,
-    /// Never [`Action::Tick`] or [`Action::Mark`]. The states have the real size of an append or a read.
+    /// The action, never [`Action::Tick`] or [`Action::Mark`]. The states have the real size of an append or a read.
     pub action: Action,
     /// The state in which the action is taken.
     pub before: Snapshot,
@@ -34,11 +37,11 @@ pub(crate) const EVENT_SPACING_MICROS: u64 = 100;
 /// A state with offsets from the start of the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Snapshot {
-    /// Counted from 0 at the start of the path.
+    /// The number of ticks since the start of the path.
     pub tick: u32,
-    /// The leader's, in records.
+    /// The leader's log end offset, in records.
     pub log_end_offset: Offset,
-    /// The leader's, in records.
+    /// The leader's high watermark, in records.
     pub high_watermark: Offset,
     /// See [`State::mark`]; −1 if there is none.
     pub mark: Offset,
@@ -55,16 +58,21 @@ pub struct Snapshot {
 }
 
 impl Snapshot {
-    /// Subtracts `base` from all offsets.
+    /// Takes a snapshot in which the log starts at `base`. Unknown offsets stay −1.
     fn of(setting: &Setting, expanded: &Expanded, base: Offset) -> Snapshot {
         let offset = |offset: Offset| if offset < 0 { offset } else { offset - base };
         let followers = 0..usize::from(setting.followers);
         let tracked = |index: usize| *expanded.leader.follower(index + 1);
+
         let tick = expanded.now.as_millis() / setting.tick_ms - NOW;
         let age = |index| {
             let age = tracked(index).caught_up_age(expanded.now).as_millis() / setting.tick_ms;
-            (age - tick < setting.caught_up_cap().into()).then_some(age)
+            let age_at_start = age - tick;
+            // An age that began at its cap stands for any larger age.
+            let is_exact = age_at_start < i64::from(setting.caught_up_cap());
+            is_exact.then_some(age)
         };
+
         Snapshot {
             tick: tick as u32,
             log_end_offset: offset(expanded.leader.log_end_offset()),
@@ -93,7 +101,7 @@ pub struct Schedule {
     pub(crate) start: State,
     /// The state before each action, and the one after the last.
     pub(crate) states: Vec<Snapshot>,
-    /// In the order of their times.
+    /// The events, in the order of their times.
     pub events: Vec<TimedEvent>,
 }
 
@@ -105,16 +113,19 @@ impl Schedule {
     pub(crate) fn of(setting: &Setting, start: &State, actions: &[Action]) -> Schedule {
         let followers = usize::from(setting.followers);
         let run = concrete_run(setting, start, actions).expect("the path is possible");
-        let expanded = &run[0];
-        let mut base_offset = expanded.actual_leo[..followers]
+
+        // Count offsets from the lowest one at the start, so that they are small.
+        let initial = &run[0];
+        let mut base_offset = initial.actual_leo[..followers]
             .iter()
-            .fold(expanded.leader.high_watermark(), |a, &b| a.min(b));
+            .copied()
+            .fold(initial.leader.high_watermark(), Offset::min);
         if setting.custom.is_some() && setting.start == Start::Election {
             // An unknown offset must be further behind than every constant.
             base_offset -= setting.records(setting.abstraction().far());
         }
 
-        let mut states = vec![Snapshot::of(setting, expanded, base_offset)];
+        let mut states = vec![Snapshot::of(setting, initial, base_offset)];
         let mut events = Vec::new();
         let mut within_tick = 0;
         for (index, &action) in actions.iter().enumerate() {
@@ -125,6 +136,7 @@ impl Schedule {
                 Action::Check => CHECK_AT_MICROS,
                 _ => within_tick + EVENT_SPACING_MICROS,
             };
+
             if !matches!(action, Action::Tick | Action::Mark) {
                 let micros =
                     1_000 * setting.tick_ms.unsigned_abs() * u64::from(after.tick) + within_tick;
@@ -137,6 +149,7 @@ impl Schedule {
             }
             states.push(after);
         }
+
         Schedule {
             setting: setting.clone(),
             start: *start,

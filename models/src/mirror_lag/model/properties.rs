@@ -1,4 +1,8 @@
-//! The properties of a reported lag.
+//! The properties of the lag that a mirror reports.
+//!
+//! Most compare the lag with the *backlog*: the records that the mirror has left to copy. The LRO is the last
+//! replicated offset. In each definition, `premise` says whether a state tests the property, and `explain` writes the
+//! last sentence of a counterexample.
 
 use isrlab_checker::PropertyInfo;
 use isrlab_sim::properties::Property;
@@ -6,6 +10,7 @@ use isrlab_sim::properties::lag::{LagReport, ReaderProgress};
 
 use super::MirrorLag;
 use crate::lag::{MONOTONE, RISE_IS_REAL};
+use crate::mirror_lag::constants::RESPONSES_TO_SETTLE;
 use crate::mirror_lag::state::{Entry, MirrorState};
 use crate::property::{PropertyDef, shared};
 use crate::text::or_unknown;
@@ -43,7 +48,8 @@ const PROPERTIES: [PropertyDef<MirrorLag>; 9] = [
             lag_of_this_topic(state).is_none_or(|lag| !state.is_understated(LagReport { lag, end }))
         },
         explain: |_, _, state| {
-            let (lag, end) = (or_unknown(state.reported()), state.seen_end);
+            let lag = or_unknown(state.reported());
+            let end = state.seen_end;
             let backlog = state.backlog_in(0..end);
             format!("The lag is {lag}, but the backlog below end offset {end} is {backlog}.")
         },
@@ -53,7 +59,8 @@ const PROPERTIES: [PropertyDef<MirrorLag>; 9] = [
         premise: |_, state| lag_of_this_topic(state).is_some(),
         holds: |_, state| !state.overstated,
         explain: |model, _, state| {
-            let (lag, max) = (or_unknown(state.reported()), state.lag_limit(model.profile));
+            let lag = or_unknown(state.reported());
+            let max = state.lag_limit(model.profile);
             format!(
                 "The lag is {lag}, but the backlog and the age of the inputs explain only {max}."
             )
@@ -66,7 +73,7 @@ const PROPERTIES: [PropertyDef<MirrorLag>; 9] = [
             state
                 .task
                 .committable()
-                .is_none_or(|it| state.may_commit(it))
+                .is_none_or(|offset| state.may_commit(offset))
         },
         explain: |_, _, state| {
             format!(
@@ -84,7 +91,8 @@ const PROPERTIES: [PropertyDef<MirrorLag>; 9] = [
         premise: |_, state| state.lro.is_some(),
         holds: |_, state| !state.lro_went_back,
         explain: |_, before, state| {
-            let [from, to] = [before.lro, state.lro].map(or_unknown);
+            let from = or_unknown(before.lro);
+            let to = or_unknown(state.lro);
             format!("The LRO fell from {from} to {to}.")
         },
     },
@@ -95,14 +103,22 @@ const PROPERTIES: [PropertyDef<MirrorLag>; 9] = [
             "an end offset or a last replicated offset is not known",
         ),
         premise: |_, state| state.leo.is_none() || state.lro.is_none(),
-        holds: |_, state| state.reported().is_none() || state.leo.is_some() && state.lro.is_some(),
+        holds: |_, state| {
+            state.reported().is_none() || (state.leo.is_some() && state.lro.is_some())
+        },
         explain: |_, _, state| {
-            let (lag, lro) = (or_unknown(state.reported()), or_unknown(state.lro));
+            let lag = or_unknown(state.reported());
+            let lro = or_unknown(state.lro);
             format!("The lag is {lag}, but the LRO is {lro}.")
         },
     },
 ];
 
+/// The age in ticks that [`FRESH`] allows. The source reads its next end offset after at most two ticks, and that
+/// response takes at most one.
+const FRESH_AGE_MAX: u8 = 3;
+
+/// The property that applies only under the condition `timed`.
 const FRESH: PropertyDef<MirrorLag> = PropertyDef {
     info: PropertyInfo::guarantee(
         "fresh",
@@ -110,9 +126,10 @@ const FRESH: PropertyDef<MirrorLag> = PropertyDef {
         Property::LagNeverUnderstated.premise(),
     ),
     premise: |_, state| lag_of_this_topic(state).is_some(),
-    holds: |_, state| lag_of_this_topic(state).is_none() || state.leo_age <= 3,
+    holds: |_, state| lag_of_this_topic(state).is_none() || state.leo_age <= FRESH_AGE_MAX,
     explain: |_, _, state| {
-        let (lag, age) = (or_unknown(state.reported()), state.leo_age);
+        let lag = or_unknown(state.reported());
+        let age = state.leo_age;
         format!("The end offset behind the lag of {lag} is {age} ticks old.")
     },
 };
@@ -126,7 +143,11 @@ pub(crate) fn of(model: &MirrorLag) -> impl Iterator<Item = &'static PropertyDef
 
 /// Returns the reported lag, unless its end offset is from a topic that was deleted since.
 fn lag_of_this_topic(state: &MirrorState) -> Option<i64> {
-    state.reported().filter(|_| state.seen_this_topic)
+    if state.seen_this_topic {
+        state.reported()
+    } else {
+        None
+    }
 }
 
 /// Whether all records (at least one) are in the target, and two
@@ -134,7 +155,7 @@ fn lag_of_this_topic(state: &MirrorState) -> Option<i64> {
 fn is_settled(model: &MirrorLag, state: &MirrorState) -> bool {
     state.is_done()
         && state.log.contains(&Entry::InTarget)
-        && state.responses_since_done == 2
+        && state.responses_since_done == RESPONSES_TO_SETTLE
         && (!model.profile.reads_flushes() || state.stored == state.task.committable())
 }
 

@@ -1,4 +1,8 @@
 //! The properties of the reported lag and of the share partition.
+//!
+//! The lag should equal the *backlog*: the records that the group has not finished. A leader is *current* unless it
+//! has yet to read an offset reset. In each definition, `premise` says whether a state tests the property, and
+//! `explain` writes the last sentence of a counterexample.
 
 use isrlab_checker::{Describe, PropertyInfo};
 use isrlab_sim::properties::Property;
@@ -52,7 +56,7 @@ const PROPERTIES: [PropertyDef<ShareLag>; 13] = [
         holds: |model, state| {
             model
                 .report(state)
-                .is_none_or(|it| !state.is_understated(it))
+                .is_none_or(|report| !state.is_understated(report))
         },
         explain: explain_lag,
     },
@@ -63,7 +67,8 @@ const PROPERTIES: [PropertyDef<ShareLag>; 13] = [
             !state.leader_is_current() || state.start_offset >= state.start_offset_max
         },
         explain: |_, _, state| {
-            let (from, to) = (state.start_offset_max, state.start_offset);
+            let from = state.start_offset_max;
+            let to = state.start_offset;
             format!("The leader's start offset fell from {from} to {to}.")
         },
     },
@@ -76,7 +81,8 @@ const PROPERTIES: [PropertyDef<ShareLag>; 13] = [
         premise: |_, state| state.start_offset < state.end_offset,
         holds: |_, state| state.start_offset >= state.log_start.min(state.end_offset),
         explain: |_, _, state| {
-            let (start, log_start) = (state.start_offset, state.log_start);
+            let start = state.start_offset;
+            let log_start = state.log_start;
             format!("The leader's start offset is {start}, but the log starts at {log_start}.")
         },
     },
@@ -99,7 +105,8 @@ const PROPERTIES: [PropertyDef<ShareLag>; 13] = [
         premise: |_, state| state.persisted.count > Some(0),
         holds: |_, state| !state.count_fell,
         explain: |_, before, state| {
-            let [from, to] = [before, state].map(|it| or_unknown(it.persisted.count));
+            let from = or_unknown(before.persisted.count);
+            let to = or_unknown(state.persisted.count);
             format!("The delivery complete count fell from {from} to {to}.")
         },
     },
@@ -141,11 +148,12 @@ const PROPERTIES: [PropertyDef<ShareLag>; 13] = [
     },
 ];
 
+/// Returns the properties that apply to a model.
 pub(crate) fn of(model: &ShareLag) -> impl Iterator<Item = &'static PropertyDef<ShareLag>> {
     let has_deletion = model.constants.log_moves > 0;
     PROPERTIES
         .iter()
-        .filter(move |it| has_deletion || it.info.name != Property::SkipsDeleted.name())
+        .filter(move |property| has_deletion || property.info.name != Property::SkipsDeleted.name())
 }
 
 /// Whether a lag can be reported, and all of its inputs are up to date.
@@ -164,15 +172,15 @@ fn is_drained(model: &ShareLag, state: &ShareLagState) -> bool {
 
 /// Returns the first offset that the leader has passed although it is unfinished, or that it does not track.
 fn lost_record(state: &ShareLagState) -> Option<Offset> {
-    let passed = (0..state.start_offset).find(|&at| !state.done[at as usize]);
+    let passed = (0..state.start_offset).find(|&offset| !state.done[offset as usize]);
     let mut in_flight = state.start_offset..state.end_offset;
-    passed.or_else(|| in_flight.find(|&at| state.records[at as usize].state.is_none()))
+    passed.or_else(|| in_flight.find(|&offset| state.records[offset as usize].state.is_none()))
 }
 
 /// Returns the first available record below the leader's start offset.
 fn awaited_deleted_record(state: &ShareLagState) -> Option<usize> {
     let mut deleted = state.records.iter().take(state.start_offset as usize);
-    deleted.position(|it| it.state == Some(RecordState::Available) && !it.pending)
+    deleted.position(|slot| slot.state == Some(RecordState::Available) && !slot.pending)
 }
 
 fn is_acquired(record: &RecordSlot) -> bool {

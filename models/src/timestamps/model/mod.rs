@@ -1,4 +1,7 @@
-//! The steps of the model.
+//! The steps of the timestamp model: clocks move, the leadership moves, and producers send batches.
+//!
+//! The protocol's [`append`] decides what a leader stores. Under *CreateTime* it keeps the producer's timestamps, if
+//! they are close enough to its clock. Under *LogAppendTime* it uses its clock instead. One *tick* is 1 ms.
 
 pub(super) mod properties;
 
@@ -61,6 +64,10 @@ pub(crate) enum TimestampAction {
 
 /// How often a clock may move back in one run, counted over both brokers.
 const STEPS_BACK_MAX: u8 = 1;
+/// The highest value of `--max-clock`. Each further tick multiplies the possible clocks and timestamps.
+const CLOCK_MAX: u32 = 4;
+/// The highest value of `--max-leader-epoch`. It lets each record of the longest log have its own epoch.
+const EPOCH_MAX: u32 = 3;
 
 /// The model of one profile within one bound.
 #[derive(Clone)]
@@ -77,9 +84,9 @@ impl Timestamps {
         condition: TimestampCondition,
         constants: TimestampConstants,
     ) -> Result<Self, CheckError> {
-        in_range("max-clock", constants.max_clock, 1..=4)?;
+        in_range("max-clock", constants.max_clock, 1..=CLOCK_MAX)?;
         in_range("records", constants.max_records, 1..=RECORDS_MAX as u32)?;
-        in_range("max-leader-epoch", constants.max_epoch, 0..=3)?;
+        in_range("max-leader-epoch", constants.max_epoch, 0..=EPOCH_MAX)?;
         Ok(Self {
             rules,
             condition,
@@ -87,13 +94,19 @@ impl Timestamps {
         })
     }
 
-    /// The limits are in ticks. They differ where the rules have one for each direction.
+    /// Returns the topic's timestamp settings. A timestamp may be one tick from the leader's clock.
     pub(super) fn policy(&self) -> TimestampPolicy {
+        // From Kafka 3.6 on, each direction has its own limit. Different values test that they are not confused.
+        let after_max = if self.rules < TimestampRules::V3_6 {
+            TimeMs(1)
+        } else {
+            TimeMs::ZERO
+        };
         TimestampPolicy {
             timestamp_type: self.condition.timestamp_type(),
             limits: TimestampLimits {
                 before_max: TimeMs(1),
-                after_max: TimeMs((self.rules < TimestampRules::V3_6).into()),
+                after_max,
             },
             ..TimestampPolicy::new(self.rules)
         }
@@ -117,26 +130,48 @@ impl Timestamps {
         times
     }
 
+    /// Adds each batch of one or two records that fits into the log, both uncompressed and compressed.
+    fn produce_actions(&self, state: &TimestampState, actions: &mut Vec<TimestampAction>) {
+        let free_slots = self.constants.max_records.saturating_sub(state.length);
+        if free_slots == 0 {
+            return;
+        }
+
+        let times = self.times();
+        for compressed in [false, true] {
+            for &first in &times {
+                let batch = |second| TimestampAction::Produce {
+                    first,
+                    second,
+                    compressed,
+                };
+                actions.push(batch(None));
+                if free_slots >= 2 {
+                    actions.extend(times.iter().map(|&second| batch(Some(second))));
+                }
+            }
+        }
+    }
+
+    /// Returns the state after the leader has appended or rejected a batch with these timestamps.
     fn produce(
         &self,
         state: &TimestampState,
         times: &[TimeMs],
-        compressed: bool,
+        codec: Compression,
     ) -> TimestampState {
         let records: Vec<SentRecord> = times
             .iter()
             .enumerate()
             .map(|(index, &time)| SentRecord::at(index, time))
             .collect();
-        let codec = if compressed {
-            Compression::Gzip
-        } else {
-            Compression::None
-        };
-        let (policy, batch) = (&self.policy(), &SentBatch::new(codec, &records));
-        let (base_offset, clock) = (state.length.into(), state.leader_clock());
+        let policy = &self.policy();
+        let batch = &SentBatch::new(codec, &records);
+        let base_offset = state.length.into();
+        let clock = state.leader_clock();
         let mut added = Vec::new();
         let stored = append(policy, batch, base_offset, clock, &mut added).ok();
+
         let mut next = TimestampState {
             rejected: stored.is_none(),
             ..*state
@@ -149,10 +184,14 @@ impl Timestamps {
                 epoch: state.epoch,
                 batch_size: times.len() as u8,
                 batch_index: record.index as u8,
-                header: stored.and_then(|it| it.header).map(|it| it.max_timestamp),
-                batch_max: stored.map_or(record.timestamp, |it| it.max_timestamp),
+                header: stored
+                    .and_then(|stored| stored.header)
+                    .map(|header| header.max_timestamp),
+                batch_max: stored.map_or(record.timestamp, |stored| stored.max_timestamp),
             });
         }
+
+        // The state keeps only the result of these checks, because a rejected batch leaves nothing to check later.
         let append = Append {
             policy,
             batch,
@@ -187,23 +226,11 @@ impl Model for Timestamps {
                 actions.push(TimestampAction::StepBack { broker });
             }
         }
+
         if state.epoch < self.constants.max_epoch {
             actions.push(TimestampAction::Elect);
         }
-        let free_slots = self.constants.max_records.saturating_sub(state.length);
-        let times = self.times();
-        for compressed in [false, true] {
-            for &first in times.iter().filter(|_| free_slots >= 1) {
-                let second_times = [None]
-                    .into_iter()
-                    .chain(times.iter().copied().filter(|_| free_slots >= 2).map(Some));
-                actions.extend(second_times.map(|second| TimestampAction::Produce {
-                    first,
-                    second,
-                    compressed,
-                }));
-            }
-        }
+        self.produce_actions(state, actions);
     }
 
     fn next_state(
@@ -216,6 +243,7 @@ impl Model for Timestamps {
             checked: Checked::default(),
             ..*state
         };
+
         match action {
             TimestampAction::Tick { broker } => next.clocks[usize::from(broker)] += TimeMs(1),
             TimestampAction::StepBack { broker } => {
@@ -235,7 +263,12 @@ impl Model for Timestamps {
                     None => &[first],
                     Some(second) => &[first, second],
                 };
-                next = self.produce(&next, times, compressed);
+                let codec = if compressed {
+                    Compression::Gzip
+                } else {
+                    Compression::None
+                };
+                next = self.produce(&next, times, codec);
             }
         }
         Some(next)

@@ -1,4 +1,8 @@
 //! The properties of stored timestamps.
+//!
+//! A model has the properties of its timestamp type, those of batches, and those of *lookups*, which find the first
+//! record at or after a time. A *probe* is a property that Kafka does not promise. In each definition, `premise` says
+//! whether a state tests the property, and `explain` writes the last sentence of a counterexample.
 
 use isrlab_checker::PropertyInfo;
 use isrlab_sim::properties::timestamps::{
@@ -13,6 +17,7 @@ use super::Timestamps;
 use crate::property::{PropertyDef, shared};
 use crate::timestamps::state::{Entry, TimestampState, time};
 
+/// The premise of the lookups. In a sorted log, both ways to search are trivially right.
 const OUT_OF_ORDER: &str = "a stored time is below the one before it";
 
 /// Defines a guarantee that is checked at each append, as in runs.
@@ -31,14 +36,7 @@ macro_rules! of_append {
 }
 
 const CREATE_TIME: [PropertyDef<Timestamps>; 2] = [
-    of_append!(CreateTimeWithinLimits, |model, before, state| {
-        let is_valid = |it: &Entry| create_time_within_limits(&model.policy(), it.stored, it.clock);
-        let Some(entry) = state.records().iter().find(|it| !is_valid(it)) else {
-            return explain_kept(model, before, state);
-        };
-        let (stored, clock) = (time(entry.stored), entry.clock);
-        format!("The time {stored} is stored, but is outside the limits of a clock at {clock}.")
-    }),
+    of_append!(CreateTimeWithinLimits, explain_outside_limits),
     of_append!(RejectedLeavesLog, explain_kept),
 ];
 
@@ -66,29 +64,8 @@ const BATCHES: [PropertyDef<Timestamps>; 4] = [
         "Every time in the rejected batch is valid.".into()
     }),
     of_append!(WholeBatch, explain_kept),
-    of_append!(RecordTime, |_, before, state| {
-        let batch = state.records()[before.length.into()..].iter();
-        let mut sentences = batch.map(|it| {
-            format!(
-                "The time {} is stored as {}.",
-                time(it.sent),
-                time(it.stored)
-            )
-        });
-        sentences.join(" ")
-    }),
-    of_append!(BatchTime, |model, before, state| {
-        let batch @ [first, ..] = &state.records()[before.length.into()..] else {
-            return explain_kept(model, before, state);
-        };
-        let sent = batch.iter().map(|it| it.sent);
-        let (largest, header) = batch_times(&model.policy(), sent, first.clock);
-        let [actual, expected] = match first.header {
-            Some(actual) if actual != header => [actual, header].map(time),
-            _ => [first.batch_max, largest].map(time),
-        };
-        format!("The batch has the time {actual}, but should have {expected}.")
-    }),
+    of_append!(RecordTime, explain_record_times),
+    of_append!(BatchTime, explain_batch_time),
 ];
 
 const LOOKUPS: [PropertyDef<Timestamps>; 2] = [
@@ -146,11 +123,19 @@ fn is_out_of_order(state: &TimestampState) -> bool {
         .any(|pair| pair[1].stored < pair[0].stored)
 }
 
+/// A way to find the offset of the first record at or after a time.
 type Search = fn(&[Entry], TimeMs) -> Option<usize>;
+
+/// A time for which a search finds another offset than a scan of the whole log.
+struct WrongLookup {
+    time: TimeMs,
+    found: Option<usize>,
+    scanned: Option<usize>,
+}
 
 /// Returns a time for which `search` and a scan of the whole log differ, and the results of both.
 /// It tries each stored timestamp and the next higher one.
-fn wrong_lookup(state: &TimestampState, search: Search) -> Option<(TimeMs, [Option<usize>; 2])> {
+fn wrong_lookup(state: &TimestampState, search: Search) -> Option<WrongLookup> {
     let records = state.records();
     let targets = records
         .iter()
@@ -161,7 +146,11 @@ fn wrong_lookup(state: &TimestampState, search: Search) -> Option<(TimeMs, [Opti
         .find_map(|time| {
             let scanned = records.iter().position(|entry| entry.stored >= time);
             let found = search(records, time);
-            (found != scanned).then_some((time, [found, scanned]))
+            (found != scanned).then_some(WrongLookup {
+                time,
+                found,
+                scanned,
+            })
         })
 }
 
@@ -182,15 +171,76 @@ fn by_binary_search(records: &[Entry], time: TimeMs) -> Option<usize> {
     (offset < records.len()).then_some(offset)
 }
 
+/// Names a stored time that the leader should have rejected.
+fn explain_outside_limits(
+    model: &Timestamps,
+    before: &TimestampState,
+    state: &TimestampState,
+) -> String {
+    let is_valid =
+        |entry: &Entry| create_time_within_limits(&model.policy(), entry.stored, entry.clock);
+    let Some(entry) = state.records().iter().find(|entry| !is_valid(entry)) else {
+        return explain_kept(model, before, state);
+    };
+
+    let stored = time(entry.stored);
+    let clock = entry.clock;
+    format!("The time {stored} is stored, but is outside the limits of a clock at {clock}.")
+}
+
+/// Lists the sent and the stored time of each record in the last batch.
+fn explain_record_times(_: &Timestamps, before: &TimestampState, state: &TimestampState) -> String {
+    let batch = state.records()[before.length.into()..].iter();
+    let mut sentences = batch.map(|entry| {
+        format!(
+            "The time {} is stored as {}.",
+            time(entry.sent),
+            time(entry.stored)
+        )
+    });
+    sentences.join(" ")
+}
+
+/// Names the wrong time of the last batch: the one in its header, or else the one for the time index.
+fn explain_batch_time(
+    model: &Timestamps,
+    before: &TimestampState,
+    state: &TimestampState,
+) -> String {
+    let batch @ [first, ..] = &state.records()[before.length.into()..] else {
+        return explain_kept(model, before, state);
+    };
+
+    let sent = batch.iter().map(|entry| entry.sent);
+    let (largest, header) = batch_times(&model.policy(), sent, first.clock);
+    let (actual, expected) = match first.header {
+        Some(actual) if actual != header => (time(actual), time(header)),
+        _ => (time(first.batch_max), time(largest)),
+    };
+    format!("The batch has the time {actual}, but should have {expected}.")
+}
+
 fn explain_lookup(state: &TimestampState, search: Search) -> String {
-    let (time, offsets) = wrong_lookup(state, search).expect("the property is violated");
-    let [found, right] = offsets.map(|it| it.map_or("nothing".into(), |at| format!("offset {at}")));
+    let lookup = wrong_lookup(state, search).expect("the property is violated");
+    let offset_text = |offset: Option<usize>| match offset {
+        Some(offset) => format!("offset {offset}"),
+        None => "nothing".to_owned(),
+    };
+
+    let time = lookup.time;
+    let found = offset_text(lookup.found);
+    let right = offset_text(lookup.scanned);
     format!("A search for the time {time} finds {found}, but should find {right}.")
 }
 
 fn explain_fall(_: &Timestamps, _: &TimestampState, state: &TimestampState) -> String {
-    let pair = state.records().windows(2).rfind(|it| !is_monotonic(it));
-    let [from, to] = [0, 1].map(|at| pair.expect("the property is violated")[at].stored);
+    let pair = state
+        .records()
+        .windows(2)
+        .rfind(|pair| !is_monotonic(pair))
+        .expect("the property is violated");
+    let from = pair[0].stored;
+    let to = pair[1].stored;
     format!("LogAppendTime fell from {from} to {to}.")
 }
 

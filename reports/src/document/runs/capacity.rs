@@ -1,4 +1,7 @@
 //! The bottlenecks of a run, its operations, and the replicas that were still catching up.
+//!
+//! A *bottleneck* is a resource, throttle or socket buffer that limited a transfer. An *operation* is a fault with
+//! several steps, such as a rolling restart. Most functions return one clause, or `None` if it does not apply.
 
 use std::collections::BTreeSet;
 
@@ -18,81 +21,97 @@ const PLAUSIBLE_BYTES_PER_S: f64 = 1.25e9;
 const HARMLESS_BYTES: f64 = 1e9;
 const FOLLOWER_BUFFER: &str = "replica.socket.receive.buffer.bytes";
 
+/// Returns the table of bottlenecks, and the notes. Without `--verbose`, one sentence replaces the table.
 pub(crate) fn blocks(details: &Details) -> Vec<Block> {
-    let table = details.table(
-        ["bottleneck", "was the limit for", "more like it", "setting"],
-        |run| {
-            // Followers, producers and consumers have different buffers, so each gets a row.
-            let groups = grouped(bottlenecks(run).map(|it| {
-                let buffers = it
-                    .setting
-                    .clone()
-                    .filter(|_| it.kind == LimitKind::SocketBuffer);
-                ((it.kind, buffers), it)
-            }));
-            let rows = groups.into_iter().map(|(_, all)| {
-                let more = if all.len() > 1 {
-                    Cell::count(all.len() - 1)
-                } else {
-                    "".into()
-                };
-                let longest = Cell::number(Some(ms(all[0].time.as_nanos())), duration);
-                [
-                    all[0].name.clone().into(),
-                    longest,
-                    more,
-                    all[0].setting.iter().join("").into(),
-                ]
-            });
-            rows.collect()
-        },
-    );
-    let main = details.notes(|run| {
-        Vec::from_iter(bottlenecks(run).max_by_key(|it| it.time).map(|it| {
-            let setting = human::in_brackets("", it.setting.iter());
-            format!(
-                "the main bottleneck was {}{setting}, for {}",
-                it.name,
-                length(it.time)
-            )
-        }))
-    });
+    let titles = ["bottleneck", "was the limit for", "more like it", "setting"];
+    let table = details.table(titles, bottleneck_rows);
+    let main = details.notes(|run| Vec::from_iter(main_bottleneck(run)));
+
     let mut blocks = vec![Block::verbose(table)];
     blocks.extend(main.into_iter().map(Block::brief));
-    blocks.extend(details.notes(|run| {
-        let has_limits = run.spec.has_limits() || !run.end_of_load().bottlenecks().is_empty();
-        let of_limits = [overload(run), catch_up(run), bystanders(run)]
-            .into_iter()
-            .flatten()
-            .filter(|_| has_limits);
-        run.summary
-            .operations
-            .iter()
-            .map(operation)
-            .chain(blocked_followers(run))
-            .chain(of_limits)
-            .chain(buffer_advice(run))
-            .chain(warning(run))
-            .collect()
-    }));
+    blocks.extend(details.notes(remarks));
     blocks
 }
 
-fn bottlenecks(run: &RunDetails) -> impl Iterator<Item = Bottleneck> {
-    // A larger buffer does not help a follower that cannot fetch a record.
-    let is_blocked = blocked_followers(run).is_some();
-    let all = run.end_of_load().bottlenecks().into_iter();
-    all.filter(move |it| !is_blocked || !it.setting.iter().any(|it| it.contains(FOLLOWER_BUFFER)))
+/// Returns a row for the longest bottleneck of each kind.
+fn bottleneck_rows(run: &RunDetails) -> Vec<[Cell; 4]> {
+    // Followers, producers and consumers have different buffers, so each gets a row.
+    let groups = grouped(bottlenecks(run).map(|bottleneck| {
+        let buffers = match bottleneck.kind {
+            LimitKind::SocketBuffer => bottleneck.setting.clone(),
+            _ => None,
+        };
+        ((bottleneck.kind, buffers), bottleneck)
+    }));
+
+    let rows = groups.into_iter().map(|(_, group)| {
+        let longest = &group[0];
+        let more = if group.len() > 1 {
+            Cell::count(group.len() - 1)
+        } else {
+            Cell::default()
+        };
+        [
+            Cell::from(&longest.name),
+            Cell::number(Some(ms(longest.time.as_nanos())), duration),
+            more,
+            Cell::from(longest.setting.clone().unwrap_or_default()),
+        ]
+    });
+    rows.collect()
 }
 
+/// Names the bottleneck that was the limit for the longest time.
+fn main_bottleneck(run: &RunDetails) -> Option<String> {
+    let longest = bottlenecks(run).max_by_key(|bottleneck| bottleneck.time)?;
+    let setting = human::in_brackets("", longest.setting.iter());
+    Some(format!(
+        "the main bottleneck was {}{setting}, for {}",
+        longest.name,
+        length(longest.time)
+    ))
+}
+
+/// Returns the clauses below the table of bottlenecks.
+fn remarks(run: &RunDetails) -> Vec<String> {
+    let mut clauses = run.summary.operations.iter().map(operation).collect_vec();
+    clauses.extend(blocked_followers(run));
+
+    let has_limits = run.spec.has_limits() || !run.end_of_load().bottlenecks().is_empty();
+    if has_limits {
+        clauses.extend(overload(run));
+        clauses.extend(catch_up(run));
+        clauses.extend(bystanders(run));
+    }
+
+    clauses.extend(buffer_advice(run));
+    clauses.extend(warning(run));
+    clauses
+}
+
+/// Iterates over the bottlenecks that are worth showing, the longest first.
+fn bottlenecks(run: &RunDetails) -> impl Iterator<Item = Bottleneck> {
+    let mut bottlenecks = run.end_of_load().bottlenecks();
+    // A larger buffer does not help a follower that cannot fetch a record.
+    if blocked_followers(run).is_some() {
+        bottlenecks.retain(|bottleneck| {
+            let setting = bottleneck.setting.as_deref().unwrap_or_default();
+            !setting.contains(FOLLOWER_BUFFER)
+        });
+    }
+    bottlenecks.into_iter()
+}
+
+/// Explains how to raise the limit, if a socket buffer was a bottleneck.
 fn buffer_advice(run: &RunDetails) -> Option<String> {
     let advice = "the smaller of a connection's two buffers is its limit. On Linux, also raise net.core.rmem_max \
                   and net.core.wmem_max: they cap these settings, which is not simulated";
     bottlenecks(run)
-        .any(|it| it.kind == LimitKind::SocketBuffer)
+        .any(|bottleneck| bottleneck.kind == LimitKind::SocketBuffer)
         .then(|| advice.to_owned())
 }
 
+/// Names the first topic with records that are too large to replicate.
 fn blocked_followers(run: &RunDetails) -> Option<String> {
     let topic = oversized_topics(&run.spec, &run.summary).pop_first()?;
     Some(format!(
@@ -100,6 +119,7 @@ fn blocked_followers(run: &RunDetails) -> Option<String> {
     ))
 }
 
+/// Says how long an operation took, or how far it got.
 fn operation(operation: &OperationSummary) -> String {
     let name = &operation.name;
     let steps = counted(operation.steps, operation.unit);
@@ -110,6 +130,7 @@ fn operation(operation: &OperationSummary) -> String {
             counted(skipped, operation.unit)
         ),
     };
+
     match operation.finished.zip(operation.duration()) {
         Some((at, took)) => format!(
             "\"{name}\" took {} for {steps} and finished at {}{skipped}",
@@ -123,13 +144,14 @@ fn operation(operation: &OperationSummary) -> String {
     }
 }
 
-/// Assumes that the waiting records are as large as the appended ones.
+/// Compares the offered and the appended bytes per second, if the run was overloaded.
 fn overload(run: &RunDetails) -> Option<String> {
     let record = &run.record;
-    record
-        .checks
-        .iter()
-        .find(|check| check.is(Fact::Overload))?;
+    if !record.checks.iter().any(|check| check.is(Fact::Overload)) {
+        return None;
+    }
+
+    // The estimate assumes that the waiting records are as large as the appended ones.
     let appended = record.value(MetricId::BytesAppendedPerS)?;
     let offered = appended * record.value(MetricId::RecordsOffered)?
         / run.end_of_load().records_appended as f64;
@@ -142,12 +164,18 @@ fn overload(run: &RunDetails) -> Option<String> {
     })
 }
 
+/// Says how much the replicas still had to copy when the load ended.
 fn catch_up(run: &RunDetails) -> Option<String> {
     let catch_up = &run.end_of_load().catch_up;
-    (catch_up.bytes > 0).then(|| format!(
-        "when the load ended, {} still had {} to copy (the peak was {}). A longer --duration shows how that ends",
-        counted(catch_up.replicas, "replica"), bytes(catch_up.bytes as f64), bytes(catch_up.bytes_max as f64)
-    ))
+    (catch_up.bytes > 0).then(|| {
+        format!(
+            "when the load ended, {} still had {} to copy (the peak was {}). \
+             A longer --duration shows how that ends",
+            counted(catch_up.replicas, "replica"),
+            bytes(catch_up.bytes as f64),
+            bytes(catch_up.bytes_max as f64)
+        )
+    })
 }
 
 /// Names the topics whose records were delayed while only replicas of other topics were out of sync.
@@ -155,23 +183,29 @@ fn bystanders(run: &RunDetails) -> Option<String> {
     let topic = |partition: PartitionIndex| &run.log.layout.partitions[partition].topic;
     let recovering = BTreeSet::from_iter(
         PartitionIndex::enumerate(&run.end_of_load().catch_up.was_out_of_sync)
-            .filter(|it| *it.1)
-            .map(|it| topic(it.0)),
+            .filter(|&(_, &was_out_of_sync)| was_out_of_sync)
+            .map(|(partition, _)| topic(partition)),
     );
-    let outages = run
-        .summary
-        .history
-        .outages
-        .observed
+    if recovering.is_empty() {
+        return None;
+    }
+
+    let observed = &run.summary.history.outages.observed;
+    let outages = observed
         .iter()
-        .filter(|it| !recovering.is_empty() && !recovering.contains(topic(it.0)));
-    let (partition, longest) = outages.clone().max_by_key(|it| it.1.wait_max)?;
-    let more = outages.map(|it| topic(it.0)).unique().count() - 1;
-    let topics = human::listed(
-        [topic(partition).clone()]
-            .into_iter()
-            .chain((more > 0).then(|| counted(more, "more topic"))),
-    );
+        .filter(|&(partition, _)| !recovering.contains(topic(partition)));
+    let (partition, longest) = outages.clone().max_by_key(|(_, outage)| outage.wait_max)?;
+    let more = outages
+        .map(|(partition, _)| topic(partition))
+        .unique()
+        .count()
+        - 1;
+
+    let mut topics = vec![topic(partition).clone()];
+    if more > 0 {
+        topics.push(counted(more, "more topic"));
+    }
+    let topics = human::listed(topics);
     Some(format!(
         "writes to {topics} waited for up to {}, although no replica there left an ISR or moved",
         length(longest.wait_max)
@@ -180,17 +214,20 @@ fn bystanders(run: &RunDetails) -> Option<String> {
 
 /// Warns if machines without limits copied or store much data.
 fn warning(run: &RunDetails) -> Option<String> {
+    if run.spec.has_shared_limits() {
+        return None;
+    }
+
     let stored: f64 = run
         .spec
         .topics
         .iter()
-        .map(|it| it.storage.records as f64 * f64::from(it.storage.record_bytes))
+        .map(|topic| topic.storage.records as f64 * f64::from(topic.storage.record_bytes))
         .sum();
-    let [rate, backlog] = [MetricId::ReplicatedBytesPerSMax, MetricId::CatchUpBytesMax]
-        .map(|id| run.record.value(id).unwrap_or(0.0));
-    if run.spec.has_shared_limits() {
-        return None;
-    }
+    let value = |metric: MetricId| run.record.value(metric).unwrap_or(0.0);
+    let rate = value(MetricId::ReplicatedBytesPerSMax);
+    let backlog = value(MetricId::CatchUpBytesMax);
+
     let fact = if rate > PLAUSIBLE_BYTES_PER_S {
         format!("a broker copied {} in one second", bytes(rate))
     } else if backlog > HARMLESS_BYTES {

@@ -1,4 +1,8 @@
 //! Lists the checks that did not pass, and counts the others.
+//!
+//! A [`CheckTotal`] is the result of one check over all seeds of one *cell*: one profile with one value of each varied
+//! key. A *group* holds the totals of the same check with the same status in different cells. It is never empty, and
+//! its first total stands for all. A *problem* is a group that did not pass.
 
 use std::cmp::Reverse;
 
@@ -12,11 +16,19 @@ use crate::wording::{clause, evidence, stated};
 
 /// The maximum number of different results that are quoted for one check.
 const QUOTED_MAX: usize = 4;
+/// The advice for a command that ended before all runs were done.
 pub(crate) const HOW_TO_RESUME: &str =
     "The same command continues the runs, unless it writes no files.";
 
-/// Returns the evidence of a check in one cell, and the name of that cell. Either may be empty.
-type Quote = fn(&Results, &CheckTotal) -> (String, String);
+/// The evidence for the result of a check in one cell. Either field may be empty.
+pub(crate) struct Quotation {
+    pub evidence: String,
+    /// The profile and the varied settings.
+    pub cell_name: String,
+}
+
+/// A function that words the evidence of a check. Simulations, searches and real runs each have their own.
+type Quote = fn(&Results, &CheckTotal) -> Quotation;
 
 /// Groups the same check in different cells, the worst first.
 fn groups(results: &Results, is_wanted: impl Fn(&CheckTotal) -> bool) -> Vec<Vec<&CheckTotal>> {
@@ -35,7 +47,7 @@ fn groups(results: &Results, is_wanted: impl Fn(&CheckTotal) -> bool) -> Vec<Vec
         .collect()
 }
 
-/// Returns the checks that did not pass, without harms.
+/// Returns the groups that did not pass, the worst first. Harms are left to the headline.
 pub(crate) fn problems(results: &Results) -> Vec<Vec<&CheckTotal>> {
     groups(results, |total| {
         total.outcome > Outcome::Passed && total.check.kind != CheckKind::Harm
@@ -52,8 +64,8 @@ pub(crate) fn findings(results: &Results) -> Vec<(Finding, Vec<&CheckTotal>)> {
 pub(crate) fn named_properties(plan: &Plan) -> impl Iterator<Item = &str> {
     let tables = plan.scenario.file().expectations.iter();
     let expected = tables
-        .filter(|it| it.at.is_none())
-        .flat_map(|it| &it.violates);
+        .filter(|expectation| expectation.at.is_none())
+        .flat_map(|expectation| &expectation.violates);
     expected
         .chain(&plan.gate.require)
         .map(String::as_str)
@@ -62,16 +74,20 @@ pub(crate) fn named_properties(plan: &Plan) -> impl Iterator<Item = &str> {
 
 /// Returns the result of a property or invariant in one cell, in a word or two.
 pub(crate) fn result_in(results: &Results, cell: usize, name: &str) -> &'static str {
-    let totals = results.checks.iter().filter(|it| it.cell == Some(cell));
-    let same = totals.filter(|it| it.check.kind.is_property() && it.check.name == name);
-    match same.map(|it| it.check.status).max() {
+    let totals = results
+        .checks
+        .iter()
+        .filter(|total| total.cell == Some(cell));
+    let same = totals.filter(|total| total.check.kind.is_property() && total.check.name == name);
+    match same.map(|total| total.check.status).max() {
         None | Some(Status::NotTested) => "not tested",
         Some(Status::Held) => "held",
         Some(Status::Allowed | Status::Violated) => "violated",
     }
 }
 
-/// Whether the scenario's summary and the table of results explain every violation. Then their list is only a detail.
+/// Whether the scenario's summary and the table of results explain every violation.
+/// The list of problems is then only a detail.
 pub(crate) fn is_brief(results: &Results) -> bool {
     let plan = &results.plan;
     let has_column =
@@ -79,19 +95,21 @@ pub(crate) fn is_brief(results: &Results) -> bool {
     has_true_summary(results) && plan.seeds.count == 1 && problems(results).iter().all(has_column)
 }
 
-/// The terminal shows a title only if `blocks` begin with a [`list`] that has entries.
+/// Builds the section of checks. The terminal shows its title only if `blocks` begin with a [`list`] that has entries.
 pub(crate) fn section(blocks: impl Iterator<Item = Block>) -> Section {
     let blocks = blocks.collect_vec();
     match blocks.first() {
         Some(Block::Items(items)) if !items.is_empty() => {
             Section::new("checks", "Failures and warnings", blocks)
         }
-        _ => Section::new("checks", "Properties", blocks).titled(false),
+        _ => Section::new("checks", "Properties", blocks).without_title_in_text(),
     }
 }
 
+/// Lists the problems, without repeating an explanation or a command in consecutive entries.
 pub(crate) fn list(results: &Results, problems: &[Vec<&CheckTotal>], quote: Quote) -> Block {
-    let mut items = Vec::from_iter(problems.iter().map(|it| item(results, it, quote)));
+    let mut items = Vec::from_iter(problems.iter().map(|totals| item(results, totals, quote)));
+
     // One cause often violates several properties, and one change skips several expectations.
     for index in (1..items.len()).rev() {
         let earlier = items[index - 1].details.clone();
@@ -99,6 +117,8 @@ pub(crate) fn list(results: &Results, problems: &[Vec<&CheckTotal>], quote: Quot
             .details
             .retain(|detail| !(earlier.contains(detail) && detail.ends_with('.')));
     }
+
+    // Of consecutive entries with the same command, only the last shows it.
     for index in 1..items.len() {
         if items[index - 1].command == items[index].command {
             items[index - 1].command = None;
@@ -118,76 +138,88 @@ pub(crate) fn tally(results: &Results, advice: Option<&str>, quote: Quote) -> Ve
     let held = groups(results, |total| {
         total.check.status == Status::Held && is_clean(total)
     });
+
+    // A guarantee is excused if it was false, but only in a situation to which it does not apply.
+    let not_applicable = groups(results, |total| {
+        total.outcome == Outcome::NotApplicable && total.check.kind == CheckKind::Guarantee
+    });
+    let (excused, untested): (Vec<_>, Vec<_>) = not_applicable
+        .into_iter()
+        .filter(|totals| !is_tested(results, totals[0]))
+        .partition(|totals| totals.iter().any(|total| total.check.was_false));
+
+    let mut sentences = vec![outcome_sentence(results.outcome()).to_owned()];
+    sentences.extend(held_sentence(&held));
+    if !untested.is_empty() {
+        let guarantees = counted(untested.len(), "guarantee");
+        let verb = if untested.len() == 1 { "was" } else { "were" };
+        sentences.push(format!("{guarantees} {verb} not tested."));
+    }
+    sentences.extend(untested_by_rules(results));
+    if let Some((profile, violation)) = results.model_violation() {
+        sentences.push(format!(
+            "Under {profile}, the run repeats the model's, in which {violation}."
+        ));
+    }
+    if !results.is_complete() {
+        sentences.extend(advice.map(str::to_owned));
+    }
+
+    let users_checks = held
+        .iter()
+        .filter(|totals| totals[0].check.kind.is_users())
+        .map(|totals| item(results, totals, quote));
+    vec![
+        Block::Note(sentences.join(" ")),
+        Block::verbose([untested_list(&untested)]),
+        Block::Note(excused.iter().map(|totals| exception(totals)).join("\n")),
+        Block::collapsed(
+            "Expectations and invariants that held",
+            [Block::items(users_checks)],
+        ),
+    ]
+}
+
+fn outcome_sentence(outcome: Outcome) -> &'static str {
+    match outcome {
+        Outcome::NotApplicable | Outcome::Passed => "Passed.",
+        Outcome::Tolerated | Outcome::Skipped => "Passed with a warning (!).",
+        Outcome::Incomplete | Outcome::NothingRan => "Incomplete.",
+        Outcome::Failed | Outcome::Bug => "Failed.",
+    }
+}
+
+/// Counts the groups by kind, as in `2 expectations and 9 guarantees held.` Returns `None` if all counts are 0.
+fn held_sentence(held: &[Vec<&CheckTotal>]) -> Option<String> {
     let kinds = [
         (CheckKind::Expectation, "expectation"),
         (CheckKind::Invariant, "invariant"),
         (CheckKind::Guarantee, "guarantee"),
     ];
-    let counts = kinds.map(|(kind, noun)| {
-        (
-            held.iter()
-                .filter(|totals| totals[0].check.kind == kind)
-                .count(),
-            noun,
-        )
-    });
-    let counts = listed(
-        counts
+
+    let mut counts = Vec::new();
+    for (kind, noun) in kinds {
+        let number = held
             .iter()
-            .filter(|(number, _)| *number > 0)
-            .map(|(number, noun)| counted(*number, noun)),
-    );
-    let untested = groups(results, |total| {
-        total.outcome == Outcome::NotApplicable && total.check.kind == CheckKind::Guarantee
-    });
-    let untested_by_rules = untested_by_rules(results);
-    let (excused, untested): (Vec<_>, Vec<_>) = untested
-        .iter()
-        .filter(|totals| !is_tested(results, totals[0]))
-        .partition(|totals| totals.iter().any(|total| total.check.was_false));
-    let verb = if untested.len() == 1 { "was" } else { "were" };
-    let result = match results.outcome() {
-        Outcome::NotApplicable | Outcome::Passed => "Passed.",
-        Outcome::Tolerated | Outcome::Skipped => "Passed with a warning (!).",
-        Outcome::Incomplete | Outcome::NothingRan => "Incomplete.",
-        Outcome::Failed | Outcome::Bug => "Failed.",
-    };
-    let sentences = [
-        Some(result.to_owned()),
-        (!counts.is_empty()).then(|| format!("{counts} held.")),
-        (!untested.is_empty()).then(|| {
-            format!(
-                "{} {verb} not tested.",
-                counted(untested.len(), "guarantee")
-            )
-        }),
-        (!untested_by_rules.is_empty()).then(|| untested_by_rules.join(" ")),
-        results.model_violation().map(|(profile, violation)| {
-            format!("Under {profile}, the run repeats the model's, in which {violation}.")
-        }),
-        advice.filter(|_| !results.is_complete()).map(str::to_owned),
-    ];
-    let own = held.iter().filter(|totals| totals[0].check.kind.is_users());
+            .filter(|totals| totals[0].check.kind == kind)
+            .count();
+        if number > 0 {
+            counts.push(counted(number, noun));
+        }
+    }
+    (!counts.is_empty()).then(|| format!("{} held.", listed(counts)))
+}
+
+/// Lists the untested guarantees. Those with the same reason share an entry.
+fn untested_list(untested: &[Vec<&CheckTotal>]) -> Block {
     let by_reason = grouped(untested.iter().map(|totals| {
         let reasons = totals.iter().map(|total| &total.check.evidence);
         (reasons.unique().join(", or "), &totals[0].check.name)
     }));
-    let untested = by_reason.into_iter().map(|(reason, names)| {
-        Item::new(
-            document::Mark::Unmarked,
-            format!("Not tested: {} ({reason})", listed(names)),
-            Vec::new(),
-        )
-    });
-    vec![
-        Block::Note(sentences.into_iter().flatten().join(" ")),
-        Block::verbose([Block::items(untested)]),
-        Block::Note(excused.iter().map(|totals| exception(totals)).join("\n")),
-        Block::collapsed(
-            "Expectations and invariants that held",
-            [Block::items(own.map(|totals| item(results, totals, quote)))],
-        ),
-    ]
+    Block::items(by_reason.into_iter().map(|(reason, names)| {
+        let text = format!("Not tested: {} ({reason})", listed(names));
+        Item::new(document::Mark::Unmarked, text, Vec::new())
+    }))
 }
 
 /// Explains a guarantee that was false in a situation to which it does not apply.
@@ -207,20 +239,24 @@ fn is_tested(results: &Results, property: &CheckTotal) -> bool {
     same.any(|total| total.check.status > Status::NotTested)
 }
 
-/// Returns a sentence for each of the user's rules, about the guarantees that held under other profiles, and that it did not test.
+/// Names the guarantees that a custom rule left untested, although they held under another profile.
+/// Each such rule gets a sentence.
 fn untested_by_rules(results: &Results) -> Vec<String> {
     let profiles = results.plan.profiles.iter();
-    let rules = profiles.filter(|it| it.custom_rule().is_some());
+    let rules = profiles.filter(|profile| profile.custom_rule().is_some());
     let sentences = rules.filter_map(|profile| {
         let name = profile.name();
         let tested = results
             .checks
             .iter()
-            .filter(|it| it.check.status > Status::NotTested);
-        let (own, others): (Vec<_>, Vec<_>) = tested.partition(|it| it.profile == name);
+            .filter(|total| total.check.status > Status::NotTested);
+        let (own, others): (Vec<_>, Vec<_>) = tested.partition(|total| total.profile == name);
+
         let guarantees = others
             .iter()
-            .filter(|it| it.check.kind == CheckKind::Guarantee && it.check.status == Status::Held)
+            .filter(|total| {
+                total.check.kind == CheckKind::Guarantee && total.check.status == Status::Held
+            })
             .filter(|other| own.iter().all(|total| total.check.id != other.check.id))
             .map(|total| &total.check.name)
             .unique()
@@ -231,8 +267,9 @@ fn untested_by_rules(results: &Results) -> Vec<String> {
 }
 
 /// The [`Quote`] of simulated runs. It names one of several seeds.
-pub(crate) fn quote(results: &Results, total: &CheckTotal) -> (String, String) {
-    let (seeds, runs) = (results.plan.seeds.count, total.runs);
+pub(crate) fn quote(results: &Results, total: &CheckTotal) -> Quotation {
+    let seeds = results.plan.seeds.count;
+    let runs = total.runs;
     let text = match (total.seed, evidence(&total.check)) {
         (Some(seed), evidence) if seeds > 1 && total.check.status != Status::NotTested => {
             format!("in {}; with seed {seed} {evidence}", counted(runs, "run"))
@@ -243,9 +280,14 @@ pub(crate) fn quote(results: &Results, total: &CheckTotal) -> (String, String) {
         }
         (_, evidence) => evidence,
     };
-    (text, joined(&total.profile, ", ", &total.settings))
+
+    Quotation {
+        evidence: text,
+        cell_name: joined(&total.profile, ", ", &total.settings),
+    }
 }
 
+/// Builds the list entry of one group: its result, the evidence, an explanation, and how to repeat a failure.
 fn item(results: &Results, totals: &[&CheckTotal], quote: Quote) -> Item {
     let plan = &results.plan;
     let CheckTotal {
@@ -254,6 +296,7 @@ fn item(results: &Results, totals: &[&CheckTotal], quote: Quote) -> Item {
         command,
         ..
     } = totals[0];
+
     let mut text = capitalized(&clause(check));
     if !plan.axes.is_empty() && totals[0].cell.is_some() {
         text += &format!(" in {}", counted(totals.len(), "combination"));
@@ -264,31 +307,52 @@ fn item(results: &Results, totals: &[&CheckTotal], quote: Quote) -> Item {
     if check.violation.is_some() {
         text += &format!(". It says: {}", check.sentence());
     }
-    // The grid shows the other cells of a sweep.
-    let quoted = totals
-        .iter()
-        .take(if plan.axes.is_empty() { usize::MAX } else { 1 });
-    let quoted = grouped(quoted.map(|total| quote(results, total)));
-    let lines = quoted.iter().take(QUOTED_MAX);
-    let lines = lines.map(|(evidence, cells)| joined(&listed(cells), ": ", evidence));
-    // The name of the only profile says nothing by itself.
-    let lines = lines.filter(|line| plan.cells() > 1 || *line != totals[0].profile);
-    let more = (quoted.len() > QUOTED_MAX)
-        .then(|| format!("checks.csv has {} more", count(quoted.len() - QUOTED_MAX)));
-    let explanation = (check.kind != CheckKind::SelfCheck).then(|| check.explanation());
+
+    let mut details = evidence_lines(results, totals, quote);
+    if check.kind != CheckKind::SelfCheck {
+        details.push(check.explanation());
+    }
+    details.retain(|line| !line.is_empty());
+
+    let shows_command = *outcome >= Outcome::Failed && !command.is_empty();
     Item {
         mark: document::Mark::from(*outcome),
         text,
-        details: lines
-            .chain(more)
-            .chain(explanation)
-            .filter(|line| !line.is_empty())
-            .collect(),
-        command: (*outcome >= Outcome::Failed && !command.is_empty()).then(|| command.clone()),
+        details,
+        command: shows_command.then(|| command.clone()),
     }
 }
 
-/// Whether the scenario has a summary that describes these runs. Only the expectations of the unchanged scenario show that.
+/// Returns lines of the form `CELLS: EVIDENCE` for one group. Cells with the same evidence share a line.
+fn evidence_lines(results: &Results, totals: &[&CheckTotal], quote: Quote) -> Vec<String> {
+    let plan = &results.plan;
+    // The grid shows the other cells of a sweep.
+    let quoted = if plan.axes.is_empty() {
+        totals
+    } else {
+        &totals[..1]
+    };
+    let quotations = quoted.iter().map(|total| quote(results, total));
+    let by_evidence =
+        grouped(quotations.map(|quotation| (quotation.evidence, quotation.cell_name)));
+
+    let mut lines = Vec::new();
+    for (evidence, cells) in by_evidence.iter().take(QUOTED_MAX) {
+        let line = joined(&listed(cells), ": ", evidence);
+        // The name of the only profile says nothing by itself.
+        if plan.cells() > 1 || line != totals[0].profile {
+            lines.push(line);
+        }
+    }
+    if by_evidence.len() > QUOTED_MAX {
+        let more = count(by_evidence.len() - QUOTED_MAX);
+        lines.push(format!("checks.csv has {more} more"));
+    }
+    lines
+}
+
+/// Whether the scenario's written summary describes these runs.
+/// That is known only if the scenario is unchanged, and its expectations held.
 pub(crate) fn has_true_summary(results: &Results) -> bool {
     let plan = &results.plan;
     results.outcome() <= Outcome::Tolerated

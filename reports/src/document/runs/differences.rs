@@ -1,4 +1,7 @@
 //! The paired differences between the first profile of a sweep and the others.
+//!
+//! The first profile is the *baseline*. A *pair* is two runs with the same seed and settings: one under the baseline,
+//! and one under another profile. A difference is *clear* if its 95 % interval excludes 0.
 
 use isrlab_runner::{Comparison, HEADLINES, Results, Statistic};
 use itertools::Itertools;
@@ -15,9 +18,10 @@ const VERBOSE_ROWS_MAX: usize = 200;
 
 /// Builds the section. It is empty with one profile.
 pub(super) fn section(grid: &Grid<'_>) -> Section {
-    Section::new("differences", "Differences", blocks(grid)).titled(false)
+    Section::new("differences", "Differences", blocks(grid)).without_title_in_text()
 }
 
+/// Returns a table of the differences if it fits, or a note that says why there are none.
 fn blocks(grid: &Grid<'_>) -> Vec<Block> {
     let Results {
         plan, differences, ..
@@ -85,40 +89,47 @@ fn metrics(grid: &Grid<'_>) -> Vec<Statistic> {
     metrics.into_iter().unique().collect()
 }
 
+/// Tabulates each metric in each comparison.
 fn table(grid: &Grid<'_>, metrics: &[Statistic]) -> Block {
     let Results {
         plan, differences, ..
     } = grid.results;
     let rows = metrics.iter().cartesian_product(differences);
-    let rows = rows.map(|(&metric, comparison)| (metric, comparison, comparison.metric(metric)));
-    let lacks_pairs = rows
-        .clone()
-        .any(|(.., pairs)| pairs.difference.count() < plan.seeds.count);
+    let rows = rows.map(|(&metric, comparison)| (metric, comparison));
+    let lacks_pairs = rows.clone().any(|(metric, comparison)| {
+        comparison.metric(metric).difference.count() < plan.seeds.count
+    });
 
     let mut table = TableBuilder::new("Differences", rows);
-    table.text("metric", |(metric, ..)| wording::label(*metric));
-    if grid.keys.is_empty() || plan.profiles.len() > 2 {
-        table.text("profile", |(_, comparison, _)| comparison.profile.clone());
+    table.text("metric", |&(metric, _)| wording::label(metric));
+    let has_several_besides_baseline = plan.profiles.len() > 2;
+    if grid.keys.is_empty() || has_several_besides_baseline {
+        table.text("profile", |(_, comparison)| comparison.profile.clone());
     }
     for (position, key) in grid.keys.iter().enumerate() {
-        table.text(&key.title, |(_, comparison, _)| {
+        table.text(&key.title, |(_, comparison)| {
             let (_, value) = plan.point(comparison.cell)[position];
             key.values[value].clone()
         });
     }
     if lacks_pairs {
         table
-            .number("pairs", |(.., pairs)| Cell::count(pairs.difference.count()))
+            .number("pairs", |&(metric, comparison)| {
+                Cell::count(comparison.metric(metric).difference.count())
+            })
             .help("Seeds with which both profiles have a value");
     }
 
     table
-        .number("difference", |(metric, _, pairs)| {
+        .number("difference", |&(metric, comparison)| {
+            let pairs = comparison.metric(metric);
             Cell::number(pairs.difference.mean(), |mean| {
-                wording::difference(*metric, mean, pairs.interval())
+                wording::difference(metric, mean, pairs.interval())
             })
         })
-        .text("result", |(.., pairs)| pairs.direction().name())
+        .text("result", |&(metric, comparison)| {
+            comparison.metric(metric).direction().name()
+        })
         .build()
 }
 

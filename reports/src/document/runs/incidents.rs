@@ -16,20 +16,41 @@ use crate::run_log::{Details, Episode, Impact, Incident, Reason, Role, RunDetail
 /// The maximum number of partitions that a row names.
 const NAMES_MAX: usize = 2;
 /// A table with more rows merges those of one incident.
-const ROWS_MAX: usize = 8;
+const UNMERGED_ROWS_MAX: usize = 8;
 /// The maximum number of brokers whose events the terminal lists, over all incidents.
 const BROKERS_MAX: usize = 4;
 
+/// An episode in which its partition was unavailable, with its context.
+struct Outage<'a> {
+    run: &'a RunDetails,
+    incident: &'a Incident,
+    episode: &'a Episode,
+}
+
 /// Says where and why the longest outage of all runs happened, without the final full stop.
 pub(crate) fn answer(details: &Details) -> Option<String> {
-    let incidents = details
-        .runs
-        .iter()
-        .flat_map(|run| run.incidents.iter().map(move |it| (run, it)));
-    let (run, incident, episode) = incidents
-        .flat_map(|(run, incident)| incident.episodes.iter().map(move |it| (run, incident, it)))
-        .filter(|(.., it)| it.impact.unavailable_ns > 0)
-        .max_by_key(|(.., it)| it.impact.unavailable_ns)?;
+    let mut outages = Vec::new();
+    for run in &details.runs {
+        for incident in &run.incidents {
+            for episode in &incident.episodes {
+                if episode.impact.unavailable_ns > 0 {
+                    outages.push(Outage {
+                        run,
+                        incident,
+                        episode,
+                    });
+                }
+            }
+        }
+    }
+    let Outage {
+        run,
+        incident,
+        episode,
+    } = outages
+        .into_iter()
+        .max_by_key(|outage| outage.episode.impact.unavailable_ns)?;
+
     let mut text = format!(
         "a partition has an outage while its writes wait for more than {}. The longest outage was in partition {}",
         human::length(run.spec.outage_threshold),
@@ -38,8 +59,14 @@ pub(crate) fn answer(details: &Details) -> Option<String> {
     if details.runs.len() > 1 {
         text += &format!(" under {}", run.spec.profile.name());
     }
-    let (faults, others): (Vec<_>, Vec<_>) =
-        (episode.impact.reasons.iter().cloned()).partition(|reason| reason.role() == Role::Fault);
+
+    // The faults continue that sentence. Each other reason gets its own.
+    let (faults, others): (Vec<_>, Vec<_>) = episode
+        .impact
+        .reasons
+        .iter()
+        .cloned()
+        .partition(|reason| reason.role() == Role::Fault);
     match &faults[..] {
         [] => {}
         [only] => text += &format!(", {only}"),
@@ -54,8 +81,11 @@ pub(crate) fn answer(details: &Details) -> Option<String> {
 /// Says when and why the first broker of a run gave up, without the final full stop.
 pub(crate) fn broker_timeout(details: &Details) -> Option<String> {
     details.runs.iter().find_map(|run| {
-        let (event, reason) = (run.log.broker_events().into_iter())
-            .find_map(|it| Some((it, explain_timeout(it.kind, &run.spec)?)))?;
+        let (event, reason) = run
+            .log
+            .broker_events()
+            .into_iter()
+            .find_map(|event| Some((event, explain_timeout(event.kind, &run.spec)?)))?;
         let at = human::moment(ms(event.at_ns));
         let mut text = format!("broker {} gave up and exited at {at}", event.broker);
         if details.runs.len() > 1 {
@@ -65,6 +95,7 @@ pub(crate) fn broker_timeout(details: &Details) -> Option<String> {
     })
 }
 
+/// Returns the table of incidents and its notes for `--verbose`, and a warning if events are missing.
 pub(crate) fn blocks(details: &Details) -> Vec<Block> {
     let titles = [
         "time",
@@ -76,43 +107,20 @@ pub(crate) fn blocks(details: &Details) -> Vec<Block> {
         "longest outage",
         "reason",
     ];
+    // The rows of several runs share the table, so each run gets fewer.
+    let finest = if details.runs.len() > 1 {
+        Grouping::Reasons
+    } else {
+        Grouping::LeadersAndReasons
+    };
     let mut blocks = details.table(titles, |run| {
-        rows(&run.incidents, details.runs.len() > 1)
+        rows(&run.incidents, finest)
             .iter()
             .map(|episodes| row(episodes))
             .collect()
     });
-    blocks.extend(details.notes(|run| {
-        let mut clauses = broker_events(run);
-        if clauses.len() > BROKERS_MAX {
-            clauses.clear();
-        }
-        let halted = run
-            .log
-            .broker_events()
-            .into_iter()
-            .filter(|it| it.kind == BrokerChangeKind::Halted);
-        clauses.extend(halted.map(|it| {
-            let broker = it.broker;
-            let at = human::moment(ms(it.at_ns));
-            format!("broker {broker} halted at {at} and stayed down (KAFKA-3410)")
-        }));
-        let errors =
-            Impact::of(run.incidents.iter().flat_map(|incident| &incident.episodes)).errors;
-        clauses.extend(
-            errors
-                .iter()
-                .map(|(name, count)| format!("{} {name}", human::count(*count))),
-        );
-        clauses.extend(run.summary.too_large.iter().map(|(setting, &count)| {
-            format!("{} exceeded {setting}", human::counted(count, "attempt"))
-        }));
-        let unhealthy = run.end_of_load().history.health.unhealthy;
-        if unhealthy > 0 && !run.incidents.is_empty() {
-            clauses.push(human::counted(unhealthy, "partition") + " not healthy at the end");
-        }
-        Vec::from_iter((!clauses.is_empty()).then(|| clauses.join("; ")))
-    }));
+    blocks.extend(details.notes(|run| Vec::from_iter(note(run))));
+
     let mut blocks = vec![Block::verbose(blocks)];
     blocks.extend(details.cut_at().map(|at| {
         Block::Note(format!(
@@ -124,6 +132,38 @@ pub(crate) fn blocks(details: &Details) -> Vec<Block> {
     blocks
 }
 
+/// Returns the note below the table: the events of brokers, the errors, and the partitions that did not recover.
+fn note(run: &RunDetails) -> Option<String> {
+    let mut clauses = broker_events(run);
+    if clauses.len() > BROKERS_MAX {
+        clauses.clear();
+    }
+    for event in run.log.broker_events() {
+        if event.kind == BrokerChangeKind::Halted {
+            let broker = event.broker;
+            let at = human::moment(ms(event.at_ns));
+            clauses.push(format!(
+                "broker {broker} halted at {at} and stayed down (KAFKA-3410)"
+            ));
+        }
+    }
+
+    let impact = Impact::of(run.incidents.iter().flat_map(|incident| &incident.episodes));
+    for (name, &count) in &impact.errors {
+        clauses.push(format!("{} {name}", human::count(count)));
+    }
+    for (setting, &count) in &run.summary.too_large {
+        let attempts = human::counted(count, "attempt");
+        clauses.push(format!("{attempts} exceeded {setting}"));
+    }
+
+    let unhealthy = run.end_of_load().history.health.unhealthy;
+    if unhealthy > 0 && !run.incidents.is_empty() {
+        clauses.push(human::counted(unhealthy, "partition") + " not healthy at the end");
+    }
+    (!clauses.is_empty()).then(|| clauses.join("; "))
+}
+
 /// Returns a line for each broker in each incident: `broker 1 stopped at 20.000 s, fenced at 29.512 s`.
 fn broker_events(run: &RunDetails) -> Vec<String> {
     let all = run
@@ -131,6 +171,7 @@ fn broker_events(run: &RunDetails) -> Vec<String> {
         .broker_events()
         .into_iter()
         .into_group_map_by(|event| (event.broker, event.kind.name()));
+
     let by_broker = run.incidents.iter().flat_map(|incident| {
         let end_ns = Impact::of(&incident.episodes).time.end;
         grouped(incident.events.iter().map(|event| {
@@ -154,32 +195,63 @@ fn broker_events(run: &RunDetails) -> Vec<String> {
         .collect()
 }
 
-/// Groups the episodes of each incident by their leaders and reasons. While there are more than [`ROWS_MAX`]
-/// rows, it drops these keys in that order. `is_brief` drops the first. If not all rows fit, the worst come first.
-fn rows(incidents: &[Incident], is_brief: bool) -> Vec<Vec<&Episode>> {
-    let groupings = (usize::from(is_brief)..3).map(|level| {
-        let keyed = incidents.iter().enumerate().flat_map(|(index, incident)| {
-            incident.episodes.iter().map(move |episode| {
-                let key = (
-                    (level < 1).then_some(&episode.leaders),
-                    index,
-                    (level < 2).then_some(&episode.impact.reasons),
-                    episode.impact.wait_ns > 0,
-                    episode.impact.is_open,
-                    // A row with a loss must not name partitions that lost nothing.
-                    episode.impact.lost.is_empty(),
-                );
-                (key, episode)
-            })
-        });
-        grouped(keyed)
-            .into_iter()
-            .map(|(_, episodes)| episodes)
-            .collect_vec()
-    });
-    let mut rows = groupings
-        .find_or_last(|groups| groups.len() <= ROWS_MAX)
-        .unwrap_or_default();
+/// What the episodes of an incident must have in common to share a row. Each variant merges more than the one before.
+#[derive(Clone, Copy, PartialEq, PartialOrd)]
+enum Grouping {
+    LeadersAndReasons,
+    Reasons,
+    IncidentOnly,
+}
+
+/// Episodes with equal keys share a row. A field that the [`Grouping`] ignores is `None`.
+#[derive(PartialEq)]
+struct RowKey<'a> {
+    leaders: Option<&'a [Option<i32>]>,
+    incident_index: usize,
+    reasons: Option<&'a [Reason]>,
+    has_wait: bool,
+    is_open: bool,
+    /// A row with a loss must not name partitions that lost nothing.
+    has_loss: bool,
+}
+
+/// Returns the episodes of each row under one grouping.
+fn group_episodes(incidents: &[Incident], grouping: Grouping) -> Vec<Vec<&Episode>> {
+    let by_leaders = grouping == Grouping::LeadersAndReasons;
+    let by_reasons = grouping != Grouping::IncidentOnly;
+
+    let mut keyed = Vec::new();
+    for (incident_index, incident) in incidents.iter().enumerate() {
+        for episode in &incident.episodes {
+            let impact = &episode.impact;
+            let key = RowKey {
+                leaders: by_leaders.then_some(episode.leaders.as_slice()),
+                incident_index,
+                reasons: by_reasons.then_some(impact.reasons.as_slice()),
+                has_wait: impact.wait_ns > 0,
+                is_open: impact.is_open,
+                has_loss: !impact.lost.is_empty(),
+            };
+            keyed.push((key, episode));
+        }
+    }
+    grouped(keyed)
+        .into_iter()
+        .map(|(_, episodes)| episodes)
+        .collect()
+}
+
+/// Returns the episodes of each row.
+/// The grouping starts with the `finest`, and merges more while there are too many rows.
+fn rows(incidents: &[Incident], finest: Grouping) -> Vec<Vec<&Episode>> {
+    let mut rows = group_episodes(incidents, finest);
+    for coarser in [Grouping::Reasons, Grouping::IncidentOnly] {
+        if coarser > finest && rows.len() > UNMERGED_ROWS_MAX {
+            rows = group_episodes(incidents, coarser);
+        }
+    }
+
+    // If the table will be cut off, the worst rows must come first.
     if rows.len() > super::ROWS_MAX {
         rows.sort_by_cached_key(|episodes| {
             let impact = Impact::of(episodes.iter().copied());
@@ -189,6 +261,7 @@ fn rows(incidents: &[Incident], is_brief: bool) -> Vec<Vec<&Episode>> {
     rows
 }
 
+/// Adds up the episodes of one row. A number that is 0 stays empty.
 fn row(episodes: &[&Episode]) -> [Cell; 8] {
     let impact = Impact::of(episodes.iter().copied());
     let number = |value: f64, format: human::Format| {
@@ -198,22 +271,9 @@ fn row(episodes: &[&Episode]) -> [Cell; 8] {
             "".into()
         }
     };
-    let seconds = [impact.time.start, impact.time.end].map(|ns| human::trimmed(ns as f64 / 1e9, 1));
-
-    let mut time = if impact.is_open {
-        format!("from {} s, not ended", seconds[0])
-    } else {
-        format!("{} s", seconds.iter().dedup().join("–"))
-    };
-    let by_partition = episodes.iter().counts_by(|episode| &episode.partition);
-    match by_partition.into_values().minmax().into_option() {
-        None | Some((_, 1)) => {}
-        Some((fewest, most)) if fewest == most => time += &format!(", {most} times"),
-        Some((_, most)) => time += &format!(", up to {most} times"),
-    }
 
     [
-        time.into(),
+        period(episodes, &impact).into(),
         partitions(episodes.iter().map(|episode| &episode.partition)).into(),
         leaders(episodes).into(),
         number(impact.lost.values().sum::<u64>() as f64, human::count),
@@ -229,6 +289,28 @@ fn row(episodes: &[&Episode]) -> [Cell; 8] {
     ]
 }
 
+/// Says when the episodes happened, and how often in one partition: `20–31.5 s, 3 times`. `impact` is their sum.
+fn period(episodes: &[&Episode], impact: &Impact) -> String {
+    let seconds = |ns: u64| human::trimmed(ns as f64 / 1e9, 1);
+    let start = seconds(impact.time.start);
+    let end = seconds(impact.time.end);
+    let mut text = if impact.is_open {
+        format!("from {start} s, not ended")
+    } else if start == end {
+        format!("{start} s")
+    } else {
+        format!("{start}–{end} s")
+    };
+
+    let by_partition = episodes.iter().counts_by(|episode| &episode.partition);
+    match by_partition.into_values().minmax().into_option() {
+        None | Some((_, 1)) => {}
+        Some((fewest, most)) if fewest == most => text += &format!(", {most} times"),
+        Some((_, most)) => text += &format!(", up to {most} times"),
+    }
+    text
+}
+
 /// Joins the reasons, and consecutive faults as `during fault a, b`.
 fn reasons(reasons: &[Reason]) -> String {
     let text = |index: usize| match &reasons[..=index] {
@@ -240,6 +322,7 @@ fn reasons(reasons: &[Reason]) -> String {
 
 /// Returns `orders-0, orders-3`, or `orders-0 and 166 more`.
 pub(crate) fn partitions<'a>(names: impl Iterator<Item = &'a String>) -> String {
+    // Sorting by length first puts `orders-9` before `orders-10`.
     let names = names
         .map(String::as_str)
         .sorted_by_key(|name| (name.len(), *name))
@@ -255,17 +338,15 @@ pub(crate) fn partitions<'a>(names: impl Iterator<Item = &'a String>) -> String 
 fn leaders(episodes: &[&Episode]) -> String {
     let leaders = &episodes[0].leaders;
     if episodes.iter().any(|episode| episode.leaders != *leaders) {
-        return match episodes
-            .iter()
-            .map(|episode| episode.leaders.len() > 1)
-            .all_equal_value()
-        {
+        let mut has_changed = episodes.iter().map(|episode| episode.leaders.len() > 1);
+        let summary = match has_changed.all_equal_value() {
             Ok(true) => "changed",
             Ok(false) => "same",
             Err(_) => "various",
-        }
-        .to_owned();
+        };
+        return summary.to_owned();
     }
+
     let name = |leader: &Option<i32>| leader.map_or("none".into(), |broker| broker.to_string());
     match leaders.as_slice() {
         [first, _, _, .., last] => format!("{} → … → {}", name(first), name(last)),

@@ -1,7 +1,12 @@
-//! The backlogs of mirrors and share groups, and how well each lag formula reports them. A *reader* is either of them.
+//! The backlogs of mirrors and share groups, and how well each lag formula reports them.
+//!
+//! A *reader* is a mirror or a share group. Its *backlog* is the true number of records that it still has to process.
+//! A *formula* estimates that number from offsets, and its result is the *reported lag*. The formula's *error* is the
+//! reported lag minus the backlog.
 
 use std::cmp::Reverse;
 
+use isrlab_runner::Results;
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{Drained, QuietRises, TaskState};
 use isrlab_sim::properties::lag::{BACKLOG, ERROR, MONOTONE};
@@ -10,12 +15,13 @@ use isrlab_sim::spec::{Effect, PartitionAction};
 use isrlab_sim::summary::{Backlog, LagCounts, LagSummary, PartitionLag, Progress, ReaderSummary};
 use itertools::{Itertools, chain};
 
+use super::definition;
 use crate::document::{Block, Cell};
 use crate::human::{self, count, ms};
 use crate::run_log::{Details, RunDetails};
 use crate::wording::is_main;
 
-/// From 1 s on it rounds to 100 ms, because samples are not exact to the millisecond.
+/// Formats the time of a sample. From 1 s on it rounds to 100 ms, because samples are not exact to the millisecond.
 fn time(at: SimTime) -> String {
     match ms(at.as_nanos()) {
         ms if ms < 1_000.0 => human::duration(ms),
@@ -32,6 +38,7 @@ fn rate(per_s: f64) -> Cell {
     })
 }
 
+/// Describes the progress of a reader, such as `is catching up`.
 fn describe(backlog: &Backlog) -> String {
     match backlog.progress() {
         Progress::KeepsUp(_) if backlog.records_max == 0 => "no backlog".into(),
@@ -46,60 +53,94 @@ fn describe(backlog: &Backlog) -> String {
     }
 }
 
-/// Sorts the worst rows first.
-type Rank = Reverse<(bool, bool, bool, i64)>;
+/// The importance of a row in the table of backlogs. The fields are compared in order.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Rank {
+    is_total: bool,
+    is_stalled: bool,
+    is_behind: bool,
+    records: i64,
+}
 
-/// Returns the row of one partition of a reader, or of its total.
+/// Returns the row of one partition of the reader with this `name`, or of its total if `partition` is `None`.
 fn row(
     run: &RunDetails,
-    (name, reader): (&String, &ReaderSummary),
+    name: &str,
+    reader: &ReaderSummary,
     partition: Option<&PartitionLag>,
 ) -> (Rank, [Cell; 8]) {
     let (backlog, reported) = match partition {
         Some(partition) => (&partition.backlog, partition.reported),
         None => (&reader.backlog, reader.recommended().last),
     };
-    let progress = backlog.progress();
-    let only = partition.or(reader.partitions.iter().exactly_one().ok());
+
+    // The total of a reader with one partition is about that partition too.
+    let only_partition = partition.or(reader.partitions.iter().exactly_one().ok());
     let kind = reader.kind.name();
-    let unprocessed = partition.map_or_else(|| reader.unprocessed(), |it| it.unprocessed);
-    // Like Kafka's admin client, this treats a negative number as unknown.
-    let known = |value: i64| match value {
-        0.. => Cell::count(value),
-        _ => "unknown".into(),
+    let subject = match only_partition.map(|lag| &run.log.layout.partitions[lag.index]) {
+        Some(partition_name) if partition.is_some() => format!("{name} {partition_name}"),
+        Some(partition_name) => format!("{kind} {name} {partition_name}"),
+        None => format!("{kind} {name} total"),
+    };
+    let saved_start = match only_partition.and_then(|lag| lag.described) {
+        Some(described) => count_or_unknown(Some(described.start_offset)),
+        None => Cell::default(),
+    };
+
+    let progress = backlog.progress();
+    let unprocessed = partition.map_or_else(|| reader.unprocessed(), |lag| lag.unprocessed);
+    let progress_text = match (partition, progress) {
+        (Some(lag), Progress::Down(_)) => format!("task {} {}", lag.task, describe(backlog)),
+        (_, Progress::KeepsUp(_)) if unprocessed > 0 => {
+            format!("{} never completed", count(unprocessed))
+        }
+        _ => describe(backlog),
+    };
+
+    let rank = Rank {
+        is_total: partition.is_none(),
+        is_stalled: matches!(progress, Progress::Stuck(_) | Progress::Down(_)),
+        is_behind: progress.is_behind(),
+        records: backlog.records,
     };
     let cells = [
-        match only.map(|it| &run.log.layout.partitions[it.index]) {
-            Some(it) if partition.is_some() => format!("{name} {it}").into(),
-            Some(it) => format!("{kind} {name} {it}").into(),
-            None => format!("{kind} {name} total").into(),
-        },
+        subject.into(),
         Cell::count(backlog.records),
         Cell::count(backlog.records_max),
         rate(backlog.growth_per_s()),
         rate(backlog.throughput_per_s()),
-        match (partition, progress) {
-            (Some(it), Progress::Down(_)) => {
-                format!("task {} {}", it.task, describe(backlog)).into()
-            }
-            (_, Progress::KeepsUp(_)) if unprocessed > 0 => {
-                format!("{} never completed", count(unprocessed)).into()
-            }
-            _ => describe(backlog).into(),
-        },
-        (only.and_then(|it| it.described)).map_or("".into(), |it| known(it.start_offset)),
-        known(reported.unwrap_or(-1)),
+        progress_text.into(),
+        saved_start,
+        count_or_unknown(reported),
     ];
-    let is_stalled = matches!(progress, Progress::Stuck(_) | Progress::Down(_));
-    let rank = (
-        partition.is_none(),
-        is_stalled,
-        progress.is_behind(),
-        backlog.records,
-    );
-    (Reverse(rank), cells)
+    (rank, cells)
 }
 
+/// Formats an offset or a lag. Like Kafka's admin client, it treats a negative number as unknown.
+fn count_or_unknown(value: Option<i64>) -> Cell {
+    match value {
+        Some(value) if value >= 0 => Cell::count(value),
+        _ => "unknown".into(),
+    }
+}
+
+/// Returns the total of each reader, and its partitions if it has several, by descending [`Rank`].
+fn backlog_rows(run: &RunDetails) -> Vec<[Cell; 8]> {
+    let mut rows = Vec::new();
+    for (name, reader) in &run.end_of_load().lag.readers {
+        if reader.partitions.len() > 1 {
+            for partition in &reader.partitions {
+                rows.push(row(run, name, reader, Some(partition)));
+            }
+        }
+        rows.push(row(run, name, reader, None));
+    }
+
+    rows.sort_by_key(|&(rank, _)| Reverse(rank));
+    rows.into_iter().map(|(_, cells)| cells).collect()
+}
+
+/// Returns the table of backlogs at the end of the load, and its notes.
 pub(crate) fn backlogs(details: &Details) -> Vec<Block> {
     let titles = [
         "who reads what",
@@ -111,68 +152,92 @@ pub(crate) fn backlogs(details: &Details) -> Vec<Block> {
         "saved start",
         "reported lag",
     ];
-    let mut blocks = details.table(titles, |run| {
-        let rows = run.end_of_load().lag.readers.iter().flat_map(|reader| {
-            let all = &reader.1.partitions;
-            let single = all.iter().filter(|_| all.len() > 1).map(Some);
-            single.chain([None]).map(move |it| row(run, reader, it))
-        });
-        rows.sorted_by_key(|it| it.0).map(|it| it.1).collect()
-    });
+    let mut blocks = details.table(titles, backlog_rows);
     if !blocks[0].is_empty() {
         blocks.push(Block::Note(format!(
             "{BACKLOG} The table shows it when the load ends."
         )));
     }
-    let mut remarks = details.notes(|run| {
-        let mut readers = run.end_of_load().lag.readers.values();
-        let formulas = readers
-            .clone()
-            .map(|it| Formula::recommended(it.kind).name().to_owned());
-        let formulas = formulas.unique().join(" or ");
-        let mut notes = Vec::from_iter(
-            (!formulas.is_empty())
-                .then(|| format!("the reported lag follows the formula {formulas}")),
-        );
-        if readers.any(|it| it.partitions.len() > 1) {
-            notes.push(
-                "the progress of a row is judged by how long its records wait, not by its peak"
-                    .into(),
-            );
-        }
-        notes
-    });
-    blocks.extend(details.notes(|run| {
-        let unread = &run.end_of_load().lag.unread;
-        let names = &run.log.layout.partitions;
-        let names = Vec::from_iter(unread.keys().map(|&it| names[it].to_string()));
-        Vec::from_iter((!names.is_empty()).then(|| {
-            format!(
-                "a mirror reads only its source.partition, so the backlogs omit {} in {}",
-                human::counted(unread.values().sum::<i64>(), "record"),
-                super::incidents::partitions(names.iter())
-            )
-        }))
-    }));
-    remarks.extend(details.notes(|run| {
-        let unprocessed = |lag: &LagSummary| lag.readers.values().map(|it| it.unprocessed()).sum::<i64>();
-        let later = unprocessed(&run.summary.lag) - unprocessed(&run.end_of_load().lag);
-        Vec::from_iter((later > 0).then(|| {
-            format!(
-                "the backlog includes {} that retention or the delivery limit removed after the load ended",
-                human::counted(later, "record")
-            )
-        }))
-    }));
-    remarks.extend(details.notes(|run| match run.end_of_load().lag.groups.refused {
-        0 => vec![],
-        records => vec![format!(
-            "members acknowledged {} too late: the locks had expired (share.record.lock.duration.ms), or retention, a failover or an offset reset had dropped them",
-            human::counted(records, "record")
-        )],
-    }));
-    blocks.push(Block::verbose(remarks));
+    blocks.extend(details.notes(unread_note));
+
+    blocks.push(Block::verbose(chain!(
+        details.notes(column_notes),
+        details.notes(removed_later_note),
+        details.notes(late_acknowledgements_note)
+    )));
     blocks
+}
+
+/// Explains the columns "reported lag" and "progress".
+fn column_notes(run: &RunDetails) -> Vec<String> {
+    let readers = &run.end_of_load().lag.readers;
+    let formulas = readers
+        .values()
+        .map(|reader| Formula::recommended(reader.kind).name().to_owned())
+        .unique()
+        .join(" or ");
+
+    let mut notes = Vec::new();
+    if !formulas.is_empty() {
+        notes.push(format!("the reported lag follows the formula {formulas}"));
+    }
+    if readers.values().any(|reader| reader.partitions.len() > 1) {
+        notes.push(
+            "the progress of a row is judged by how long its records wait, not by its peak".into(),
+        );
+    }
+    notes
+}
+
+/// Counts the records in the partitions that a mirror does not read, if there are any.
+fn unread_note(run: &RunDetails) -> Vec<String> {
+    let unread = &run.end_of_load().lag.unread;
+    if unread.is_empty() {
+        return Vec::new();
+    }
+
+    let names = unread
+        .keys()
+        .map(|&partition| run.log.layout.partitions[partition].to_string())
+        .collect_vec();
+    vec![format!(
+        "a mirror reads only its source.partition, so the backlogs omit {} in {}",
+        human::counted(unread.values().sum::<i64>(), "record"),
+        super::incidents::partitions(names.iter())
+    )]
+}
+
+/// Counts the records of the backlog that were removed after the load ended, if there are any.
+fn removed_later_note(run: &RunDetails) -> Vec<String> {
+    let unprocessed = |lag: &LagSummary| {
+        lag.readers
+            .values()
+            .map(|reader| reader.unprocessed())
+            .sum::<i64>()
+    };
+    let removed = unprocessed(&run.summary.lag) - unprocessed(&run.end_of_load().lag);
+    if removed <= 0 {
+        return Vec::new();
+    }
+
+    vec![format!(
+        "the backlog includes {} that retention or the delivery limit removed after the load ended",
+        human::counted(removed, "record")
+    )]
+}
+
+/// Counts the records whose acknowledgements by members of share groups were refused, if there are any.
+fn late_acknowledgements_note(run: &RunDetails) -> Vec<String> {
+    let refused = run.end_of_load().lag.groups.refused;
+    if refused == 0 {
+        return Vec::new();
+    }
+
+    vec![format!(
+        "members acknowledged {} too late: the locks had expired (share.record.lock.duration.ms), \
+         or retention, a failover or an offset reset had dropped them",
+        human::counted(refused, "record")
+    )]
 }
 
 /// Returns a clause for each reason why share groups never completed some records.
@@ -206,26 +271,32 @@ fn outlasts_lock(run: &RunDetails, name: &str) -> bool {
     else {
         return false;
     };
+
     let lock_ms = group.settings.record_lock_duration_ms.as_millis() as f64;
     let mut members = group.process_times.iter().zip(&group.record_process_times);
     run.summary.lag.groups.refused > 0
         && members.any(|(per_poll, per_record)| {
-            ms(per_poll.as_nanos()) + ms(per_record.as_nanos()) * f64::from(group.max_records)
-                >= lock_ms
+            let processing_ms =
+                ms(per_poll.as_nanos()) + ms(per_record.as_nanos()) * f64::from(group.max_records);
+            processing_ms >= lock_ms
         })
 }
 
+/// Returns the likely reason why a share group never completed some records of a partition.
 fn why_unprocessed(run: &RunDetails, group: &str, partition: &PartitionLag) -> &'static str {
-    let (spec, topic) = (&run.spec, &run.log.layout.partitions[partition.index].topic);
+    let spec = &run.spec;
+    let topic_name = &run.log.layout.partitions[partition.index].topic;
     let has_retention = spec
         .topics
         .iter()
-        .any(|it| it.name == *topic && it.storage.retention.is_some());
-    let mut effects = spec.faults.iter().map(|it| &it.effect);
-    let deletes_by_hand =
-        effects.any(|it| matches!(it, Effect::Partition(_, PartitionAction::DeleteRecords)));
+        .any(|topic| topic.name == *topic_name && topic.storage.retention.is_some());
+    let mut effects = spec.faults.iter().map(|fault| &fault.effect);
+    let deletes_by_hand = effects
+        .any(|effect| matches!(effect, Effect::Partition(_, PartitionAction::DeleteRecords)));
+
     if !partition.has_deleted && outlasts_lock(run, group) {
-        "the members processed records for longer than their lock (share.record.lock.duration.ms), so the records were delivered again, up to the delivery limit"
+        "the members processed records for longer than their lock (share.record.lock.duration.ms), \
+         so the records were delivered again, up to the delivery limit"
     } else if !partition.has_deleted {
         "the unprocessed records had too many deliveries, unless an offset reset or a truncated log skipped them"
     } else if has_retention && !deletes_by_hand {
@@ -238,50 +309,52 @@ fn why_unprocessed(run: &RunDetails, group: &str, partition: &PartitionLag) -> &
 /// Returns the formulas of one kind of reader, each with its counts over all those readers.
 fn formulas(run: &RunDetails, kind: ReaderKind) -> Vec<(&Formula, LagCounts)> {
     let lag = &run.end_of_load().lag;
-    let reader = lag.readers.values().find(|it| it.kind == kind);
-    let all = reader.into_iter().flat_map(|it| &it.formulas);
-    all.map(|(it, _)| (it, lag.formula(it.name()))).collect()
+    let reader = lag.readers.values().find(|reader| reader.kind == kind);
+    let all = reader.into_iter().flat_map(|reader| &reader.formulas);
+    all.map(|(formula, _)| (formula, lag.formula(formula.name())))
+        .collect()
 }
 
-/// Returns clauses for each kind of reader. They compare the recommended formula with the user's own, or else with the
-/// one that it improves.
+/// Returns the clauses for the verdict that judge the formulas of each kind of reader.
 pub(crate) fn answer(details: &Details) -> Vec<String> {
-    let of_kind = |run: &RunDetails, kind| {
-        let all = formulas(run, kind);
-        let recommended = all.iter().find(|it| it.0.is_recommended())?;
-        let mut others = all.iter().filter(|it| it.0.is_own()).collect_vec();
-        if others.is_empty() {
-            others.extend(all.iter().find(|it| !it.0.is_recommended()));
-        }
-        let readers = run.end_of_load().lag.readers.values();
-        let peaks = readers.filter(|it| it.kind == kind);
-        let peak = peaks.map(|it| it.backlog.records_max).max()?;
-        let (best, counts) = recommended;
-        let first = [
-            format!(
-                "the recommended formula is {}: {}",
-                best.name(),
-                best.text()
-            ),
-            format!(
-                "with a backlog of up to {}, {} {}",
-                human::counted(peak, "record"),
-                best.name(),
-                judged(counts)
-            ),
-        ];
-        let others = others
-            .into_iter()
-            .map(|(it, counts)| format!("the formula {} {}", it.name(), judged(counts)));
-        Some(chain!(first, others).collect_vec())
-    };
     details.clauses(|run| {
         let kinds = ReaderKind::ALL.into_iter();
         kinds
-            .filter_map(|kind| of_kind(run, kind))
+            .filter_map(|kind| compare_formulas(run, kind))
             .flatten()
             .collect()
     })
+}
+
+/// Compares the recommended formula with the user's own, or else with the one that it improves.
+/// Returns `None` if the run has no reader of this kind.
+fn compare_formulas(run: &RunDetails, kind: ReaderKind) -> Option<Vec<String>> {
+    let all = formulas(run, kind);
+    let (recommended, counts) = all.iter().find(|(formula, _)| formula.is_recommended())?;
+    let mut others = all
+        .iter()
+        .filter(|(formula, _)| formula.is_own())
+        .collect_vec();
+    if others.is_empty() {
+        others.extend(all.iter().find(|(formula, _)| !formula.is_recommended()));
+    }
+
+    let readers = run.end_of_load().lag.readers.values();
+    let peak = readers
+        .filter(|reader| reader.kind == kind)
+        .map(|reader| reader.backlog.records_max)
+        .max()?;
+    let peak = human::counted(peak, "record");
+
+    let name = recommended.name();
+    let mut clauses = vec![
+        format!("the recommended formula is {name}: {}", recommended.text()),
+        format!("with a backlog of up to {peak}, {name} {}", judged(counts)),
+    ];
+    for (formula, counts) in others {
+        clauses.push(format!("the formula {} {}", formula.name(), judged(counts)));
+    }
+    Some(clauses)
 }
 
 /// Returns a phrase such as `is off by up to 1,601 and does not reach 0`.
@@ -289,6 +362,7 @@ fn judged(counts: &LagCounts) -> String {
     if counts.max.is_none() {
         return "never has a value".into();
     }
+
     let error = match counts.below_max.max(counts.above_max) {
         0 => "is exact".to_owned(),
         records => format!("is off by up to {}", count(records)),
@@ -313,6 +387,7 @@ fn errors(counts: &LagCounts) -> String {
     }
 }
 
+/// Says whether the reported lag rose while no new records arrived.
 fn monotone(rises: QuietRises) -> &'static str {
     match rises {
         QuietRises { compared: 0, .. } => "not tested",
@@ -322,6 +397,7 @@ fn monotone(rises: QuietRises) -> &'static str {
     }
 }
 
+/// Says whether the reported lag was 0 after the backlog was gone.
 fn reaches_zero(drained: Drained) -> String {
     match drained {
         Drained::NotTested => "not tested".into(),
@@ -331,6 +407,7 @@ fn reaches_zero(drained: Drained) -> String {
     }
 }
 
+/// Returns the row of one formula in the table of [`comparison`].
 fn formula_row(formula: &Formula, counts: &LagCounts) -> [Cell; 5] {
     let text = match formula {
         Formula::Mirror(MirrorFormula::Flushed) => formula.text().replace("lro", "flushed lro"),
@@ -349,12 +426,7 @@ fn formula_row(formula: &Formula, counts: &LagCounts) -> [Cell; 5] {
 }
 
 /// Tabulates the formulas of each kind of reader, and defines the terms.
-/// If the report `is_introduced` by a summary, that defines the backlog and the inputs.
-pub(crate) fn comparison(details: &Details, is_introduced: bool) -> Vec<Block> {
-    let definition = |text| match is_introduced {
-        true => Block::verbose([Block::note(text)]),
-        false => Block::note(text),
-    };
+pub(crate) fn comparison(results: &Results, details: &Details) -> Vec<Block> {
     let titles = [
         "formula",
         "reported lag",
@@ -362,28 +434,34 @@ pub(crate) fn comparison(details: &Details, is_introduced: bool) -> Vec<Block> {
         "without new records",
         "reaches 0",
     ];
+
     let mut blocks = Vec::new();
     for kind in ReaderKind::ALL {
-        let table = |wants_main| {
+        let table = |is_wanted: fn(&Formula) -> bool| {
             details.table(titles, |run| {
-                let all = formulas(run, kind).into_iter();
-                let wanted = all.filter(|it| is_main(it.0) == wants_main);
-                wanted
-                    .map(|(it, counts)| formula_row(it, &counts))
+                formulas(run, kind)
+                    .into_iter()
+                    .filter(|(formula, _)| is_wanted(formula))
+                    .map(|(formula, counts)| formula_row(formula, &counts))
                     .collect()
             })
         };
-        let main = table(true);
+        let main = table(is_main);
         if !main[0].is_empty() {
             blocks.extend(main);
-            blocks.push(Block::collapsed("Other proposals", table(false)));
-            blocks.push(definition(kind.about_inputs()));
+            let others = table(|formula| !is_main(formula));
+            blocks.push(Block::collapsed("Other proposals", others));
+            blocks.push(definition(results, kind.about_inputs()));
         }
     }
+
     if !blocks.is_empty() {
         blocks.extend([
-            definition(BACKLOG),
-            Block::Note(format!("{ERROR} Even a correct formula has some error, because the backlog changes between two reports.")),
+            definition(results, BACKLOG),
+            Block::Note(format!(
+                "{ERROR} Even a correct formula has some error, \
+                 because the backlog changes between two reports."
+            )),
             Block::verbose([Block::note(MONOTONE)]),
         ]);
     }

@@ -2,6 +2,10 @@
 //!
 //! By default the terminal has the answer, one table, every failure, and the next command. `--verbose` and the
 //! page have the other tables. The table of [`HEADLINES`] chooses the metrics.
+//!
+//! [`Results`] has the statistics of each *cell*: one profile with one value of each varied key, over all seeds.
+//! Only a replay also has [`Details`], which hold one whole run of each profile. A *clause* is a sentence without its
+//! capital letter and full stop. Start reading at [`simulated`], which puts the sections together.
 
 mod capacity;
 mod checks;
@@ -46,6 +50,7 @@ const ALWAYS_SHOWN: [MetricId; 9] = [
 ];
 /// The number of properties and metrics in the table of results, without `--verbose`.
 const BRIEF_COLUMNS_MAX: usize = 6;
+/// A replay tabulates the metrics without a label only if there are at most this many. More would swamp the table.
 const UNLABELLED_MAX: usize = 2;
 /// More profiles than this are counted, not named.
 const NAMED_MAX: usize = 3;
@@ -83,12 +88,14 @@ pub fn sweep(results: &Results, figures: &[Figure], folder: Option<&Folder>) -> 
 
 /// Ends the terminal text with the next command, in one paragraph with the list of files.
 fn suggest(document: &mut Document, next: Option<Block>) {
+    // Only the list of files has no id.
     match document.sections.last_mut() {
         Some(files) if files.id.is_empty() => files.blocks.extend(next),
-        _ => document.sections.push(Section::new("", "", next)),
+        _ => document.sections.push(Section::terminal_only(next)),
     }
 }
 
+/// Suggests the same replay with `--verbose`, if it is complete.
 fn after_replay(results: &Results) -> Option<Block> {
     let command = format!("{} --verbose", results.plan.short_replay_command());
     results
@@ -96,8 +103,13 @@ fn after_replay(results: &Results) -> Option<Block> {
         .then(|| Block::brief(Block::next("see the details", &command)))
 }
 
+/// Suggests a replay of the worst run of a complete sweep. If none failed, it prefers a run with a custom rule.
 fn after_sweep(results: &Results) -> Option<Block> {
-    let worst = results.worst_cell().filter(|_| results.is_complete())?;
+    if !results.is_complete() {
+        return None;
+    }
+
+    let worst = results.worst_cell()?;
     let has_rule = |cell: &CellResult| results.plan.profile(cell.cell).custom_rule().is_some();
     let (purpose, cell) = match worst.runs_failed {
         0 => (
@@ -110,15 +122,37 @@ fn after_sweep(results: &Results) -> Option<Block> {
     Some(Block::next(purpose, &format!("{command} --verbose")))
 }
 
-/// Builds a document about a written scenario.
+/// Builds the document of a replay or a sweep. `metrics` is the section with the table of results, or with the grids.
 fn simulated(
     grid: &Grid<'_>,
-    first: Section,
+    metrics: Section,
     details: &Details,
     figures: &[Figure],
     folder: Option<&Folder>,
 ) -> Document {
-    let (results, plan) = (grid.results, &grid.results.plan);
+    let results = grid.results;
+    let subject = Subject::of(&results.plan, details);
+
+    let figures = figure_section(figures, details);
+    let mut sections = arranged(results, metrics, figures, details, subject);
+    // The differences follow the main table.
+    sections.insert(1, differences::section(grid));
+    sections.extend([
+        check_section(results),
+        story::section(results, details).verbose(),
+        Section::new("metrics", "All metrics", all_metrics(grid)),
+        reproduce(results, &same_bytes()),
+    ]);
+    if let Some(introduction) = introduction(results) {
+        sections.insert(0, introduction);
+    }
+
+    let verdict = verdict(grid, details, subject);
+    document(results, scope(grid), verdict, sections, folder)
+}
+
+/// Orders the figures. The general ones come last, but the timeline stays in front if the run is about one ISR.
+fn figure_section(figures: &[Figure], details: &Details) -> Section {
     let is_about_one_isr = details.runs.iter().any(|run| {
         let value = |metric| run.record.value(metric).unwrap_or(0.0);
         run.log.layout.partitions.len() == 1
@@ -126,6 +160,7 @@ fn simulated(
             && value(MetricId::IsrShrinks) > 0.0
             && value(MetricId::LeaderChanges) == 0.0
     });
+
     let figures = figures
         .iter()
         .sorted_by_key(|figure| match figure.name.as_str() {
@@ -134,38 +169,52 @@ fn simulated(
             "overview" => 1,
             _ => 0,
         });
-    let figures = Section::new("figures", "Figures", figures.map(Block::from));
-    let (problems, is_brief) = (checks::problems(results), checks::is_brief(results));
-    let subject = Subject::of(plan, details);
-    let mut sections = arranged(results, [first, figures], details, subject);
-    sections.insert(1, differences::section(grid));
-    let mut list = checks::list(results, &problems, checks::quote);
-    if is_brief {
+    Section::new("figures", "Figures", figures.map(Block::from))
+}
+
+/// Lists the checks that did not pass, counts the others, and adds the caveats.
+fn check_section(results: &Results) -> Section {
+    let mut list = checks::list(results, &checks::problems(results), checks::quote);
+    if checks::is_brief(results) {
         list = Block::verbose([list]);
     }
     let tally = checks::tally(results, Some(checks::HOW_TO_RESUME), checks::quote);
-    let blocks = chain!([list], tally, caveats(results));
-    sections.extend([
-        checks::section(blocks),
-        story::section(results, details).verbose(),
-        Section::new("metrics", "All metrics", all_metrics(grid)),
-        reproduce(results, &same_bytes()),
-    ]);
+    checks::section(chain!([list], tally, caveats(results)))
+}
+
+/// Returns the scenario's summary if it describes these runs, or else the title of an unchanged built-in scenario.
+fn introduction(results: &Results) -> Option<Section> {
+    let plan = &results.plan;
     if checks::has_true_summary(results) {
         let summary = plan.scenario.file().summary().lines().map(Block::note);
-        sections.insert(
-            0,
-            Section::new(INTRODUCTION, "Question", summary).titled(false),
-        );
+        Some(Section::new(INTRODUCTION, "Question", summary).without_title_in_text())
     } else if plan.scenario.is_built_in() && plan.axes.is_empty() && plan.overrides().is_empty() {
         let title = Block::brief(Block::Note(format!("Scenario: {}", plan.scenario.title())));
-        sections.insert(0, Section::new(INTRODUCTION, "", [title]));
+        Some(Section::new(INTRODUCTION, "", [title]))
+    } else {
+        None
     }
+}
+
+/// Returns a note that defines terms. If the scenario's summary introduces them, the note needs `--verbose`.
+fn definition(results: &Results, text: &str) -> Block {
+    let note = Block::note(text);
+    if checks::has_true_summary(results) {
+        Block::verbose([note])
+    } else {
+        note
+    }
+}
+
+/// Builds the verdict. The *answers* are clauses about lag formulas and timestamps.
+/// They are the headline of a [brief](checks::is_brief) report, and otherwise only remarks.
+fn verdict(grid: &Grid<'_>, details: &Details, subject: Subject) -> Verdict {
     let mut answers = timestamps::answer(details);
     if subject == Subject::Formulas {
         answers.splice(..0, lag::answer(details));
     }
-    let verdict = if is_brief && !answers.is_empty() {
+
+    if checks::is_brief(grid.results) && !answers.is_empty() {
         headline::from_answers(grid, answers)
     } else {
         let reasons = chain!(
@@ -175,22 +224,16 @@ fn simulated(
         );
         answers.splice(..0, reasons);
         headline::verdict(grid, &answers)
-    };
-    document(results, scope(grid), verdict, sections, folder)
+    }
 }
 
+/// Names the written files in the terminal.
 fn files(folder: &Folder) -> Section {
-    let (path, names) = (folder.path().display(), &folder.manifest.files);
+    let path = folder.path().display();
     let line = |names: String| Block::Note(format!("Files in {path}: {names}"));
     let brief = line(format!("{REPORT_FILE} and more"));
-    Section::new(
-        "",
-        "",
-        [
-            Block::brief(brief),
-            Block::verbose([line(names.join(", "))]),
-        ],
-    )
+    let verbose = line(folder.manifest.files.join(", "));
+    Section::terminal_only([Block::brief(brief), Block::verbose([verbose])])
 }
 
 /// The subject of the one table that the terminal shows by default.
@@ -203,7 +246,8 @@ enum Subject {
 }
 
 impl Subject {
-    /// The other tables are about one seed, and matter less than a change of an ISR or a leader.
+    /// Chooses the subject. All tables but that of metrics are about one seed. They also matter less than a change of
+    /// an ISR or a leader, unless the scenario has its own formulas.
     fn of(plan: &Plan, details: &Details) -> Self {
         let has_changes = details.runs.iter().any(|run| {
             [MetricId::IsrShrinks, MetricId::LeaderChanges]
@@ -214,6 +258,7 @@ impl Subject {
         let readers = runs
             .flat_map(|run| run.end_of_load().lag.readers.values())
             .collect_vec();
+
         if plan.seeds.count > 1 || details.runs.is_empty() {
             Subject::Metrics
         } else if !readers.is_empty() && !plan.scenario.formulas().is_empty() {
@@ -222,7 +267,7 @@ impl Subject {
             Subject::Metrics
         } else if readers
             .iter()
-            .any(|it| it.backlog.progress().is_behind() || it.unprocessed() > 0)
+            .any(|reader| reader.backlog.progress().is_behind() || reader.unprocessed() > 0)
         {
             Subject::Backlogs
         } else if !readers.is_empty() {
@@ -238,12 +283,14 @@ impl Subject {
 /// Returns the table about `subject`, the figures, and then the details for `--verbose`.
 fn arranged(
     results: &Results,
-    [mut metrics, figures]: [Section; 2],
+    mut metrics: Section,
+    figures: Section,
     details: &Details,
     subject: Subject,
 ) -> Vec<Section> {
-    let has_several_seeds = results.plan.seeds.count > 1;
-    if let Some(run) = details.runs.first().filter(|_| has_several_seeds) {
+    if results.plan.seeds.count > 1
+        && let Some(run) = details.runs.first()
+    {
         let reason = if results.outcome() >= Outcome::Failed {
             "which failed"
         } else {
@@ -254,44 +301,45 @@ fn arranged(
             "The figures and details show seed {seed}, {reason}."
         )));
     }
-    let is_introduced = checks::has_true_summary(results);
-    let formulas = lag::comparison(details, is_introduced);
-    let timestamps = timestamps::blocks(details, has_several_seeds, is_introduced);
-    let mut sections = vec![figures];
-    for (about, section) in [
+
+    let backlogs = Section::new("backlog", "Backlog", lag::backlogs(details));
+    let formulas = Section::new("lag", "Reported lag", lag::comparison(results, details));
+    let timestamps = Section::new(
+        "timestamps",
+        "Timestamps",
+        timestamps::blocks(results, details),
+    );
+    let tables = [
         (Subject::Metrics, metrics),
-        (
-            Subject::Backlogs,
-            Section::new("backlog", "Backlog", lag::backlogs(details)),
-        ),
-        (
-            Subject::Formulas,
-            Section::new("lag", "Reported lag", formulas),
-        ),
-        (
-            Subject::Timestamps,
-            Section::new("timestamps", "Timestamps", timestamps),
-        ),
-    ] {
+        (Subject::Backlogs, backlogs),
+        (Subject::Formulas, formulas),
+        (Subject::Timestamps, timestamps),
+    ];
+
+    let mut sections = vec![figures];
+    for (about, section) in tables {
         if about == subject {
-            sections.insert(0, section.titled(false));
+            sections.insert(0, section.without_title_in_text());
         } else {
-            sections.push(section.titled(false).verbose());
+            sections.push(section.without_title_in_text().verbose());
         }
     }
+
     sections.extend([
         Section::new(
             "bottlenecks",
             "Capacity and maintenance",
             capacity::blocks(details),
         )
-        .titled(false),
-        Section::new("incidents", "Incidents", incidents::blocks(details)).titled(false),
+        .without_title_in_text(),
+        Section::new("incidents", "Incidents", incidents::blocks(details)).without_title_in_text(),
     ]);
     sections
 }
 
-/// Adds the list of files. `data` has only the findings, so the caller adds the serialised `results` if it prints JSON.
+/// Completes a document about runs, and adds the list of files.
+///
+/// The document's `data` has only the findings, so the caller adds the serialised `results` if it prints JSON.
 fn document(
     results: &Results,
     scope: String,
@@ -301,6 +349,7 @@ fn document(
 ) -> Document {
     let plan = &results.plan;
     sections.extend(folder.map(files));
+
     let findings = checks::findings(results)
         .into_iter()
         .map(|(finding, totals)| {
@@ -308,6 +357,7 @@ fn document(
             entry["outcome"] = json!(totals[0].outcome);
             entry
         });
+
     Document {
         kind: plan.kind.into(),
         name: plan.scenario.name().to_owned(),
@@ -319,6 +369,7 @@ fn document(
     }
 }
 
+/// Describes the size of the plan, such as `3 values of KEY × 2 profiles × 5 seeds = 30 runs`.
 fn scope(grid: &Grid<'_>) -> String {
     let plan = &grid.results.plan;
     if plan.axes.is_empty() {
@@ -326,6 +377,7 @@ fn scope(grid: &Grid<'_>) -> String {
         let seeds = human::seeds(plan.seeds.first, plan.seeds.count);
         return format!("{length} of virtual time, {seeds}");
     }
+
     let profiles = match &plan.profiles[..] {
         [only] => only.name().to_owned(),
         all => counted(all.len(), "profile"),
@@ -337,6 +389,8 @@ fn scope(grid: &Grid<'_>) -> String {
     let mut factors = keys.chain([profiles, counted(plan.seeds.count, "seed")]);
     let product = factors.join(" × ");
     let runs = counted(plan.runs(), "run");
+
+    // The product is too high if a key cannot affect some profile.
     if plan.combinations() < plan.cells() {
         let ignored = plan.profiles.iter().filter_map(|profile| {
             let axes = plan.axes.iter().filter(|axis| !plan.affects(axis, profile));
@@ -355,53 +409,34 @@ fn scope(grid: &Grid<'_>) -> String {
 }
 
 /// Tabulates the metrics of a plan without varied keys.
+///
+/// The brief table has the most important metrics. `--verbose` has all that are not always 0, and names the others.
 fn metrics(grid: &Grid<'_>, unlabelled_max: usize) -> Section {
     let Results { plan, cells, .. } = grid.results;
-    // Many metrics without a label would swamp the table. checks.csv and the page have their values.
-    let (mut asked, unlabelled): (Vec<_>, Vec<_>) = (plan.asked_metrics().into_iter().unique())
-        .partition(|it| it.metric().is_some_and(|it| it.label.is_some()));
-    if unlabelled.len() <= unlabelled_max {
-        asked.extend(unlabelled);
-    }
-    if !plan.scenario.file().faults.is_empty() {
-        asked.push(MetricId::RecordsLost.into());
-    }
-    let is_harm = |metric| grid.results.about(CheckId::Harm(metric)).next().is_some();
-    // The time without a leader takes the place of the first shrink, which is usually the end of that time.
-    let replaced = is_harm(MetricId::LeaderlessMsMax).then_some(MetricId::IsrShrinkFirstMs);
-    let shown = HEADLINES.iter().filter(|row| {
-        (ALWAYS_SHOWN.contains(&row.metric) && replaced != Some(row.metric))
-            || (is_harm(row.metric)
-                && row
-                    .harm
-                    .as_ref()
-                    .is_some_and(|harm| harm.clause.contains("{}")))
-    });
-    let flapped = (plan.seeds.count > 1).then_some(Statistic::FLAPPED);
-    let all = shown
-        .map(|row| row.metric.into())
-        .chain(flapped)
-        .chain(asked.iter().copied())
-        .chain([MetricId::IsrShrinksByLeader.into()])
-        .unique();
-    let extremes = |metric| {
+    let extremes = |metric: Statistic| {
         cells
             .iter()
             .flat_map(move |cell| [cell.metric(metric).min(), cell.metric(metric).max()])
             .flatten()
     };
     let is_zero = |metric: &Statistic| extremes(*metric).all(|value| value == 0.0);
-    let all = all
-        .filter(|&metric| extremes(metric).count() > 0)
-        .collect_vec();
+
+    let asked = asked_metrics(plan, unlabelled_max);
+    let mut all = candidate_metrics(grid.results, &asked);
+    all.retain(|&metric| extremes(metric).count() > 0);
     let (zeros, others): (Vec<_>, Vec<_>) = all.iter().copied().partition(is_zero);
+
+    // The asked metrics get their columns first, but the chosen ones keep the order of `all`.
     let room = BRIEF_COLUMNS_MAX.saturating_sub(checks::named_properties(plan).count());
-    let main = (all.iter().copied().enumerate())
-        .filter(|(_, it)| asked.contains(it) || !is_zero(it))
-        .sorted_by_key(|(_, it)| !asked.contains(it))
+    let chosen = all
+        .iter()
+        .copied()
+        .filter(|metric| asked.contains(metric) || !is_zero(metric))
+        .sorted_by_key(|metric| !asked.contains(metric))
         .take(room.max(1))
-        .sorted()
-        .map(|(_, metric)| metric);
+        .collect_vec();
+    let main = all.into_iter().filter(|metric| chosen.contains(metric));
+
     // Without a network between producers and brokers there is no latency to measure.
     let zeros = zeros
         .into_iter()
@@ -409,6 +444,7 @@ fn metrics(grid: &Grid<'_>, unlabelled_max: usize) -> Section {
         .map(wording::label)
         .join(", ");
     let note = (!zeros.is_empty()).then(|| Block::Note(format!("Always 0: {zeros}.")));
+
     let table = |metrics: Vec<Statistic>| {
         let subjects = subjects_note(plan, &metrics);
         chain!([metric_table(grid, metrics)], subjects)
@@ -420,25 +456,72 @@ fn metrics(grid: &Grid<'_>, unlabelled_max: usize) -> Section {
     Section::new("results", "Results", blocks)
 }
 
-/// Returns a note for a table of `metrics`, if an expectation limits one of them only for the subject in its `of`.
+/// Returns the metrics that matter even if they are 0: those of `--plot` and of the expectations, and with faults the
+/// lost records.
+fn asked_metrics(plan: &Plan, unlabelled_max: usize) -> Vec<Statistic> {
+    let has_label = |statistic: &Statistic| {
+        statistic
+            .metric()
+            .is_some_and(|metric| metric.label.is_some())
+    };
+    let (mut asked, unlabelled): (Vec<_>, Vec<_>) = plan
+        .asked_metrics()
+        .into_iter()
+        .unique()
+        .partition(has_label);
+
+    // Many metrics without a label would swamp the table. checks.csv and the page have their values.
+    if unlabelled.len() <= unlabelled_max {
+        asked.extend(unlabelled);
+    }
+    if !plan.scenario.file().faults.is_empty() {
+        asked.push(MetricId::RecordsLost.into());
+    }
+    asked
+}
+
+/// Returns each metric that the table of results may show, in the order of the table.
+fn candidate_metrics(results: &Results, asked: &[Statistic]) -> Vec<Statistic> {
+    let is_harm = |metric| results.about(CheckId::Harm(metric)).next().is_some();
+    // The time without a leader takes the place of the first shrink, which is usually the end of that time.
+    let replaced = is_harm(MetricId::LeaderlessMsMax).then_some(MetricId::IsrShrinkFirstMs);
+    let headlines = HEADLINES.iter().filter(|row| {
+        let is_standard = ALWAYS_SHOWN.contains(&row.metric) && replaced != Some(row.metric);
+        let quotes_value = row
+            .harm
+            .as_ref()
+            .is_some_and(|harm| harm.clause.contains("{}"));
+        is_standard || (is_harm(row.metric) && quotes_value)
+    });
+
+    let mut metrics = headlines
+        .map(|row| Statistic::from(row.metric))
+        .collect_vec();
+    if results.plan.seeds.count > 1 {
+        metrics.push(Statistic::FLAPPED);
+    }
+    metrics.extend_from_slice(asked);
+    metrics.push(MetricId::IsrShrinksByLeader.into());
+    metrics.into_iter().unique().collect()
+}
+
+/// Warns that a table of `metrics` covers all producers, if an expectation limits one of the metrics only for a part.
+/// The expectation's key `of` names that part.
 fn subjects_note(plan: &Plan, metrics: &[Statistic]) -> Option<Block> {
-    let limits = plan
-        .scenario
-        .expectations()
-        .iter()
-        .filter_map(|expectation| {
-            let subject = expectation.subject()?;
-            let limited = expectation
-                .metrics()
-                .into_iter()
-                .map(|metric| Statistic::from(metric.id));
-            Some(
-                limited
-                    .filter(|metric| metrics.contains(metric))
-                    .map(move |metric| (metric, subject)),
-            )
-        });
-    let sentences = grouped(limits.flatten().unique())
+    let mut limits = Vec::new();
+    for expectation in plan.scenario.expectations() {
+        let Some(subject) = expectation.subject() else {
+            continue;
+        };
+        for limited in expectation.metrics() {
+            let metric = Statistic::from(limited.id);
+            if metrics.contains(&metric) {
+                limits.push((metric, subject));
+            }
+        }
+    }
+
+    let sentences = grouped(limits.into_iter().unique())
         .into_iter()
         .map(|(metric, subjects)| {
             format!(
@@ -454,107 +537,133 @@ fn subjects_note(plan: &Plan, metrics: &[Statistic]) -> Option<Block> {
     )))
 }
 
-/// With one seed each profile has a row. With several, each metric has one for each profile.
+/// Tabulates `metrics` in the layout that suits the number of seeds.
 fn metric_table(grid: &Grid<'_>, metrics: Vec<Statistic>) -> Block {
-    let Results { plan, cells, .. } = grid.results;
-    let number =
-        |metric: Statistic, value| Cell::number(value, |value| wording::value(metric, value));
-    if plan.seeds.count == 1 {
-        let mut table = TableBuilder::new("Results", cells);
-        table.text("profile", |cell| cell.profile.clone());
-        for name in checks::named_properties(plan) {
-            table.text(name, |cell| {
-                checks::result_in(grid.results, cell.cell, name)
-            });
-        }
-        for metric in metrics {
-            table
-                .number(wording::label(metric), |cell| {
-                    number(metric, cell.metric(metric).max())
-                })
-                .help(&wording::doc(metric));
-        }
-        table.build()
+    if grid.results.plan.seeds.count == 1 {
+        one_seed_table(grid, metrics)
     } else {
-        let extreme = |metric: Statistic, value: Option<f64>| {
-            number(metric, value.filter(|_| !metric.is_share()))
-        };
-        TableBuilder::new("Results", metrics.into_iter().cartesian_product(cells))
-            .text("metric", |&(metric, _)| wording::label(metric))
-            .text("profile", |(_, cell)| cell.profile.clone())
-            .number("runs", |&(metric, cell)| {
-                Cell::count(cell.metric(metric).count())
-            })
-            .help("Runs in which the metric has a value")
-            .number("mean (95 % interval)", |&(metric, cell)| {
-                if wording::is_maximum(metric) {
-                    "–".into()
-                } else {
-                    Estimate::of(cell, metric).text(metric).into()
-                }
-            })
-            .number("min", |&(metric, cell)| {
-                extreme(metric, cell.metric(metric).min())
-            })
-            .number("max", |&(metric, cell)| {
-                extreme(metric, cell.metric(metric).max())
-            })
-            .build()
+        statistics_table(&grid.results.cells, metrics)
     }
+}
+
+/// Shows a value in the unit of its metric, or a dash for `None`.
+fn value_cell(metric: Statistic, value: Option<f64>) -> Cell {
+    Cell::number(value, |value| wording::value(metric, value))
+}
+
+/// Returns a table with a row for each profile, and a column for each named property and each metric.
+fn one_seed_table(grid: &Grid<'_>, metrics: Vec<Statistic>) -> Block {
+    let Results { plan, cells, .. } = grid.results;
+    let mut table = TableBuilder::new("Results", cells);
+    table.text("profile", |cell| cell.profile.clone());
+
+    for name in checks::named_properties(plan) {
+        table.text(name, |cell| {
+            checks::result_in(grid.results, cell.cell, name)
+        });
+    }
+    for metric in metrics {
+        table
+            .number(wording::label(metric), |cell| {
+                value_cell(metric, cell.metric(metric).max())
+            })
+            .help(&wording::doc(metric));
+    }
+    table.build()
+}
+
+/// Returns a table of statistics over the seeds, with a row for each metric under each profile.
+fn statistics_table(cells: &[CellResult], metrics: Vec<Statistic>) -> Block {
+    // A share of runs has no meaningful minimum or maximum.
+    let extreme = |metric: Statistic, value: Option<f64>| {
+        value_cell(metric, if metric.is_share() { None } else { value })
+    };
+
+    TableBuilder::new("Results", metrics.into_iter().cartesian_product(cells))
+        .text("metric", |&(metric, _)| wording::label(metric))
+        .text("profile", |(_, cell)| cell.profile.clone())
+        .number("runs", |&(metric, cell)| {
+            Cell::count(cell.metric(metric).count())
+        })
+        .help("Runs in which the metric has a value")
+        .number("mean (95 % interval)", |&(metric, cell)| {
+            if wording::is_maximum(metric) {
+                "–".into()
+            } else {
+                Estimate::of(cell, metric).text(metric).into()
+            }
+        })
+        .number("min", |&(metric, cell)| {
+            extreme(metric, cell.metric(metric).min())
+        })
+        .number("max", |&(metric, cell)| {
+            extreme(metric, cell.metric(metric).max())
+        })
+        .build()
 }
 
 /// Tabulates every metric that is not 0, unless keys are varied.
 fn all_metrics(grid: &Grid<'_>) -> Option<Block> {
+    if !grid.keys.is_empty() {
+        return None;
+    }
+
     let cells = &grid.results.cells;
     let is_set = |cell: &CellResult, metric| {
         Estimate::of(cell, metric)
             .value
             .is_some_and(|value| value != 0.0)
     };
-    grid.keys.is_empty().then(|| {
-        let mut table = TableBuilder::new(
-            "All metrics",
-            METRICS
-                .iter()
-                .map(|it| Statistic::from(it.id))
-                .filter(|&metric| cells.iter().any(|cell| is_set(cell, metric))),
-        );
-        table.text("metric", |&metric| Cell {
-            subtext: format!("{}: {}", metric.name(), wording::doc(metric)),
-            ..grid.title(metric).into()
+    let metrics = METRICS
+        .iter()
+        .map(|metric| Statistic::from(metric.id))
+        .filter(|&metric| cells.iter().any(|cell| is_set(cell, metric)));
+
+    let mut table = TableBuilder::new("All metrics", metrics);
+    table.text("metric", |&metric| Cell {
+        subtext: format!("{}: {}", metric.name(), wording::doc(metric)),
+        ..grid.title(metric).into()
+    });
+    for cell in cells {
+        table.number(&cell.profile, |&metric| {
+            Estimate::of(cell, metric).text(metric).into()
         });
-        for cell in cells {
-            table.number(&cell.profile, |&metric| {
-                Estimate::of(cell, metric).text(metric).into()
-            });
-        }
-        Block::collapsed("Every metric that is not 0", [table.build()])
-    })
+    }
+    Some(Block::collapsed(
+        "Every metric that is not 0",
+        [table.build()],
+    ))
 }
 
 /// Returns the sentences about the simulator, the load and the clients without which the results could mislead.
 fn caveats(results: &Results) -> impl Iterator<Item = Block> {
     let plan = &results.plan;
     let missing = results.not_simulated.iter();
-    let missing = missing.map(|it| format!("Not simulated: {it}"));
+    let missing = missing.map(|feature| format!("Not simulated: {feature}"));
     let parts = results.not_validated.iter().join(", ");
     let parts = (!parts.is_empty()).then(|| format!("Not validated against real Kafka: {parts}."));
+
     let cells = plan.corner_cells();
     let rates = cells
         .iter()
         .flat_map(|cell| cell.scenario.file().clone_rates())
         .unique()
         .collect_vec();
-    let specs = cells.iter().take(plan.profiles.len()).map(|it| &it.spec);
+    let specs = cells
+        .iter()
+        .take(plan.profiles.len())
+        .map(|cell| &cell.spec);
     chain!(missing, parts, rates, clients::differences(specs)).map(Block::Note)
 }
 
+/// States that simulated runs are deterministic.
 fn same_bytes() -> String {
     format!(
         "Version {VERSION} of isrlab writes the same bytes on every machine and with any number of threads."
     )
 }
 
+/// Builds the page's section with the command and the input files. `repeatability` says how exact a repetition is.
 fn reproduce(results: &Results, repeatability: &str) -> Section {
     let plan = &results.plan;
     let files = plan
@@ -568,6 +677,7 @@ fn reproduce(results: &Results, repeatability: &str) -> Section {
             .map(|(option, file)| format!("{option} {file}:"));
         Block::command(&label.unwrap_or_default(), layer.text())
     });
+
     // The report's reader may lack the files of `--properties`.
     let layers = plan.scenario.layers().iter();
     let settings = Vec::from_iter(
@@ -590,7 +700,9 @@ fn reproduce(results: &Results, repeatability: &str) -> Section {
 }
 
 impl Details {
-    /// Returns the values of all runs. Equal values are merged, and have the names of their profiles; none if all have them.
+    /// Returns the values of all runs, and merges equal ones.
+    ///
+    /// Each value comes with the names of the profiles that have it. That text is empty if all profiles have it.
     fn merged<'a, T: PartialEq>(
         &'a self,
         of_run: impl Fn(&'a RunDetails) -> Vec<T>,
@@ -614,6 +726,8 @@ impl Details {
     }
 
     /// Tabulates the first rows of each run. A column whose cells are all empty is left out.
+    ///
+    /// The first block is always the table, even without rows. A note follows if rows were cut off.
     fn table<const N: usize>(
         &self,
         titles: [&str; N],
@@ -630,6 +744,7 @@ impl Details {
                 }
             });
         }
+
         for (index, title) in titles.into_iter().enumerate() {
             if merged.iter().any(|(cells, _)| cells[index].value.is_some()) {
                 table.number(title, |(cells, _)| cells[index].clone());
@@ -640,6 +755,7 @@ impl Details {
                 table.text(title, |(cells, _)| cells[index].clone());
             }
         }
+
         let most = self
             .runs
             .iter()

@@ -1,11 +1,15 @@
 //! The document of runs on real brokers, with the simulation beside the results.
+//!
+//! `isrlab reproduce` can repeat a scenario several times. The first run with the worst outcome is compared with
+//! simulations. Each [`Row`] of that comparison has one real value, and the range of the simulated ones.
 
 use isrlab_runner::folder::{Folder, RUN_PREFIX};
 use isrlab_runner::{CheckTotal, HEADLINES, Outcome, Reproduction, Results, Row, Statistic};
 use isrlab_sim::history::Violation;
 use itertools::{Itertools, chain};
 
-use super::{checks, headline};
+use super::checks::{self, Quotation};
+use super::headline;
 use crate::document::{Block, Document, Section, TableBuilder};
 use crate::figure::Figure;
 use crate::grid::Grid;
@@ -17,7 +21,7 @@ const REPEATABILITY: &str =
 /// The rows that fit on a screen below the checks.
 const ROWS_MAX: usize = 12;
 
-/// The rows that are not in [`HEADLINES`], and whose name is not plain English.
+/// Labels by row name, for the rows that are not in [`HEADLINES`] and whose name is not plain English.
 const LABELS: &[(&str, &str)] = &[
     ("ack_gap_ms_worst", "longest ack gap"),
     ("ack_gap_ms_best", "ack gap, best partition"),
@@ -42,10 +46,11 @@ pub fn reproduction(
     figures: &[Figure],
     folder: Option<&Folder>,
 ) -> Document {
-    let (plan, grid) = (&results.plan, Grid::new(results));
+    let grid = Grid::new(results);
     let problems = checks::problems(results);
     let list = checks::list(results, &problems, quote);
     let tally = checks::tally(results, None, quote);
+
     let mut sections = vec![checks::section(chain!([list], tally))];
     if !real.comparison.is_empty() {
         sections.push(comparison(&real.comparison));
@@ -55,31 +60,48 @@ pub fn reproduction(
         Section::new("metrics", "All metrics", super::all_metrics(&grid)),
         super::reproduce(results, REPEATABILITY),
     ]);
+
     let mut remarks = Vec::new();
     if real.outcomes.len() > 1 {
         remarks.push(frequency(results, real));
     }
     remarks.extend(real.late_faults.iter().cloned());
-    remarks.extend(real.simulated.map(|it| simulated(results, real, it)));
-    let length = human::length(plan.scenario.duration());
-    let seed = plan.seeds.first;
-    let patched = real.is_patched.then_some(" with patched classes");
-    let mut build = real.kafka.clone() + patched.unwrap_or_default();
+    remarks.extend(
+        real.simulated
+            .map(|violation| simulated(results, real, violation)),
+    );
+    let verdict = headline::from_clauses(results.outcome(), &clauses(&grid), remarks);
+
+    super::document(results, scope(results, real), verdict, sections, folder)
+}
+
+/// Describes the runs: their length, the build of Kafka and the seed.
+fn scope(results: &Results, real: &Reproduction) -> String {
+    let mut build = real.kafka.clone();
+    if real.is_patched {
+        build += " with patched classes";
+    }
     if !real.fixed.is_empty() {
         build += &format!(" (fixed: {})", real.fixed.join(", "));
     }
-    let scope = format!("{length} on real Kafka {build}, seed {seed}");
-    let verdict = headline::from_clauses(results.outcome(), &clauses(&grid), remarks);
-    super::document(results, scope, verdict, sections, folder)
+
+    let length = human::length(results.plan.scenario.duration());
+    let seed = results.plan.seeds.first;
+    format!("{length} on real Kafka {build}, seed {seed}")
 }
 
-/// The headline of a pass claims only the facts that real runs observe.
+/// Returns the clauses of the headline. A pass claims only the facts that real runs observe.
 fn clauses(grid: &Grid<'_>) -> Vec<String> {
     let results = grid.results;
     if results.outcome() > Outcome::Skipped {
         return headline::clauses(grid, headline::worst_check(results));
     }
-    let first = if results.checks.iter().any(|it| it.check.violation.is_some()) {
+
+    let first = if results
+        .checks
+        .iter()
+        .any(|total| total.check.violation.is_some())
+    {
         "the settings allow each violation"
     } else {
         "no tested guarantee is violated"
@@ -88,30 +110,37 @@ fn clauses(grid: &Grid<'_>) -> Vec<String> {
     chain!([first.to_owned()], headline::clauses(grid, None), last).collect()
 }
 
-/// All runs have the same seed and profile, so it names neither.
-fn quote(results: &Results, total: &CheckTotal) -> (String, String) {
+/// Words the evidence of a check. All real runs have the same seed and profile, so it names neither.
+fn quote(results: &Results, total: &CheckTotal) -> Quotation {
     let mut text = wording::evidence(&total.check);
     if total.seed.is_some() && results.plan.seeds.count > 1 {
         let share = format!("in {} of {} runs", total.runs, results.runs_finished);
         text = human::joined(&share, "; ", &text);
     }
-    (text, String::new())
+    Quotation {
+        evidence: text,
+        cell_name: String::new(),
+    }
 }
 
+/// Says how many of several runs had a violation, and which run the table shows.
 fn frequency(results: &Results, real: &Reproduction) -> String {
     let runs = real.outcomes.len();
-    let count = |outcome| real.outcomes.iter().filter(|it| **it == outcome).count();
+    let count = |outcome| {
+        real.outcomes
+            .iter()
+            .filter(|other| **other == outcome)
+            .count()
+    };
     let failed = count(Outcome::Failed);
     let incomplete = count(Outcome::Incomplete);
     let mut text = format!("A violation occurred in {failed} of {runs} runs");
     if incomplete > 0 {
         text += &format!("; {incomplete} had no verdict");
     }
-    let flapped = results.cells[0]
-        .metric(Statistic::FLAPPED)
-        .mean()
-        .unwrap_or(0.0)
-        * runs as f64;
+
+    let flapped_share = results.cells[0].metric(Statistic::FLAPPED).mean();
+    let flapped = flapped_share.unwrap_or(0.0) * runs as f64;
     // Flapping violates no guarantee that real runs test, but can be the reason for the runs.
     if failed == 0 && flapped > 0.0 {
         text += &format!(". Replicas left the ISR and came back in {flapped:.0} of {runs}");
@@ -119,6 +148,7 @@ fn frequency(results: &Results, real: &Reproduction) -> String {
     format!("{text}. The table shows {RUN_PREFIX}{}.", real.compared_run)
 }
 
+/// Says whether a real run had the `violation` that the simulation predicts.
 fn simulated(results: &Results, real: &Reproduction, violation: Violation) -> String {
     let property = violation.property.name();
     let cause = violation.cause.name();
@@ -126,7 +156,8 @@ fn simulated(results: &Results, real: &Reproduction, violation: Violation) -> St
     if !real.fixed.is_empty() {
         subject += " without fixes";
     }
-    let mut checks = results.checks.iter().map(|it| &it.check);
+
+    let mut checks = results.checks.iter().map(|total| &total.check);
     if checks.any(|check| check.is(violation.property) && check.violation.is_some()) {
         format!("{subject} also violates {property}. There the cause is {cause}.")
     } else {
@@ -134,16 +165,17 @@ fn simulated(results: &Results, real: &Reproduction, violation: Violation) -> St
     }
 }
 
-/// The rows that differ come first, and then the most serious ones.
+/// Builds the section "Real and simulated". The rows that differ come first, and then the most serious ones.
 fn comparison(rows: &[Row]) -> Section {
     let rank = |row: &Row| {
         HEADLINES
             .iter()
-            .position(|it| it.metric.metric().name == row.name)
+            .position(|headline| headline.metric.metric().name == row.name)
     };
     let mut rows = rows.iter().filter(|row| !row.is_trivial).collect_vec();
     rows.sort_by_key(|row| (row.agrees, rank(row).unwrap_or(usize::MAX)));
     let (first, more) = rows.split_at(rows.len().min(ROWS_MAX));
+
     let agreeing = rows.iter().filter(|row| row.agrees).count();
     let mut tally = format!(
         "{agreeing} of {} rows agree within 15 % (times: at least 1 s).",
@@ -152,6 +184,7 @@ fn comparison(rows: &[Row]) -> Section {
     if !more.is_empty() {
         tally += " report.html has all of them.";
     }
+
     let more = Block::collapsed("More rows", [table(more)]);
     let blocks = [table(first), more, Block::Note(tally)];
     Section::new("results", "Real and simulated", blocks)
@@ -169,15 +202,20 @@ fn table(rows: &[&Row]) -> Block {
         .build()
 }
 
+/// Returns the label for a row's name. `NAME after EVENT` is a time that counts from that event.
 fn label(name: &str) -> String {
     if let Some((name, origin)) = name.split_once(" after ") {
         return format!("{}, from {origin}", label(name));
     }
-    let own = LABELS.iter().find(|it| it.0 == name).map(|it| it.1);
-    own.unwrap_or(name.parse().map_or(name, |it| wording::label(it)))
-        .replace('_', " ")
+
+    let label = match LABELS.iter().find(|(row_name, _)| *row_name == name) {
+        Some(&(_, label)) => label,
+        None => name.parse().map_or(name, |metric| wording::label(metric)),
+    };
+    label.replace('_', " ")
 }
 
+/// Formats each number in `value` as a duration, if the row is in milliseconds.
 fn with_units(row: &Row, value: &str) -> String {
     let word = |word: &str| match word.parse() {
         Ok(ms) if row.name.contains("_ms") => human::duration(ms),

@@ -1,4 +1,7 @@
 //! The document of `isrlab fuzz`: its findings and its coverage.
+//!
+//! A *finding* is one way to fail: a violated property with its cause. An *example* is a scenario that shows a finding.
+//! Besides random faults, a search tries the *classics*, which are fixed sequences of faults such as "kill the leader".
 
 use isrlab_runner::folder::Folder;
 use isrlab_runner::fuzz::{ClassicResult, Example};
@@ -11,9 +14,10 @@ use isrlab_sim::properties::Property;
 use itertools::{Itertools, chain};
 use maud::html;
 
-use super::checks::{self, findings};
+use super::checks::{self, Quotation, findings};
 use super::{NAMED_MAX, headline};
 use crate::document::{Block, Document, Item, Section, TableBuilder, play_command};
+use crate::group::grouped;
 use crate::human::{self, count, counted};
 use crate::wording::evidence;
 
@@ -32,8 +36,9 @@ pub fn search(results: &Results, folder: Option<&Folder>) -> Document {
     // Unfinished classic sequences start again.
     let advice = (results.runs_finished > 0).then_some(checks::HOW_TO_RESUME);
     let tally = checks::tally(results, advice, quote);
+
     let findings = findings(results);
-    let items = Block::items(findings.iter().map(|it| describe(results, it)));
+    let items = Block::items(findings.iter().map(|found| describe(results, found)));
     let notes = notes(results, &findings).into_iter().map(Block::Note);
     let steps = examples(results).flat_map(steps);
     let sections = vec![
@@ -45,61 +50,77 @@ pub fn search(results: &Results, folder: Option<&Folder>) -> Document {
         Section::new("", "Next", commands(results, &findings, folder)),
         super::reproduce(results, &super::same_bytes()),
     ];
+
     let outcome = results.outcome();
-    let gap = headline::worst_check(results)
-        .filter(|_| outcome < Outcome::Failed && outcome > Outcome::Tolerated)
-        .map(|it| human::capitalized(&it) + ".");
-    let verdict = headline::from_clauses(outcome, &[summary(results)], Vec::from_iter(gap));
+    let mut remarks = Vec::new();
+    // If nothing failed but something was not tested, the worst check says what is missing.
+    let has_gap = outcome > Outcome::Tolerated && outcome < Outcome::Failed;
+    if has_gap && let Some(gap) = headline::worst_check(results) {
+        remarks.push(human::capitalized(&gap) + ".");
+    }
+    let verdict = headline::from_clauses(outcome, &[summary(results)], remarks);
+
     super::document(results, scope(results), verdict, sections, folder)
 }
 
+/// Describes the size of the search: its runs, profiles and seeds.
 fn scope(results: &Results) -> String {
     let plan = &results.plan;
     let profiles = match plan.profiles.len() {
-        ..=NAMED_MAX => human::listed(plan.profiles.iter().map(|it| it.name())),
+        ..=NAMED_MAX => human::listed(plan.profiles.iter().map(|profile| profile.name())),
         many => counted(many, "profile"),
     };
     let runs = counted(results.runs_finished, "run");
-    if results.search.as_ref().is_some_and(|it| it.has_budget_left) {
+    if results
+        .search
+        .as_ref()
+        .is_some_and(|search| search.has_budget_left)
+    {
         return format!("{runs} under {profiles}");
     }
     let seeds = human::seeds(plan.seeds.first, plan.seeds.count);
     format!("{runs} under {profiles}, {seeds}")
 }
 
-/// Each seed has another scenario, so the share of runs that left a check untested says nothing.
-fn quote(results: &Results, total: &CheckTotal) -> (String, String) {
+/// Words the evidence of a check.
+/// Each seed has another scenario, so the share of runs that left a check untested says nothing, and is omitted.
+fn quote(results: &Results, total: &CheckTotal) -> Quotation {
     match total.check.status {
-        Status::NotTested => (evidence(&total.check), total.profile.clone()),
+        Status::NotTested => Quotation {
+            evidence: evidence(&total.check),
+            cell_name: total.profile.clone(),
+        },
         _ => checks::quote(results, total),
     }
 }
 
+/// Returns the clause of the headline, such as `2 findings in 400 runs`.
 fn summary(results: &Results) -> String {
     let findings = findings(results);
     let mut runs = counted(results.runs_finished, "run");
-    let classics = results.search.iter().flat_map(|it| &it.classics);
-    if let classic_runs @ 1.. = classics.map(|it| it.runs).sum::<u64>() {
+    let classics = results.search.iter().flat_map(|search| &search.classics);
+    let classic_runs: u64 = classics.map(|classic| classic.runs).sum();
+    if classic_runs > 0 {
         runs += &format!(
             " with random faults, and {} with classic ones",
             count(classic_runs)
         );
     }
-    let new = if findings
+
+    let has_allowed = findings
         .iter()
-        .any(|(_, totals)| totals[0].check.status == Status::Allowed)
-    {
-        "new "
-    } else {
-        ""
-    };
+        .any(|(_, totals)| totals[0].check.status == Status::Allowed);
+    let new = if has_allowed { "new " } else { "" };
     let worst = findings.iter().map(|(_, totals)| totals[0]);
-    let failures = worst.filter(|it| it.outcome >= Outcome::Failed).count();
+    let failures = worst
+        .filter(|total| total.outcome >= Outcome::Failed)
+        .count();
     if failures > 0 {
         return format!("{} in {runs}", counted(failures, &format!("{new}finding")));
     }
+
     let totals = findings.iter().flat_map(|(_, totals)| totals);
-    let losses = totals.filter(|it| it.check.kind == CheckKind::AllowedLoss);
+    let losses = totals.filter(|total| total.check.kind == CheckKind::AllowedLoss);
     let causes = losses
         .filter_map(|total| total.check.cause)
         .map(Cause::name)
@@ -117,31 +138,35 @@ fn summary(results: &Results) -> String {
 
 /// Says which classic fault sequences the cluster survives. Profiles with the same result share a row.
 fn classics(results: &Results) -> Block {
-    let all = Vec::from_iter(results.search.iter().flat_map(|it| &it.classics));
+    let all = results.search.iter().flat_map(|search| &search.classics);
     let mut rows = Vec::new();
-    for name in all.iter().map(|it| &it.name).unique() {
-        let own = || all.iter().filter(|it| it.name == *name);
-        let verdicts = Vec::from_iter(own().map(|it| survival(it)).unique());
-        for verdict in &verdicts {
-            let profiles = own().filter(|it| survival(it) == *verdict);
-            let prefix = match verdicts.len() {
-                1 => String::new(),
-                _ => human::listed(profiles.map(|it| &it.profile)) + ": ",
+    for (name, classics) in grouped(all.map(|classic| (&classic.name, classic))) {
+        let by_verdict = grouped(
+            classics
+                .into_iter()
+                .map(|classic| (survival(classic), &classic.profile)),
+        );
+        for (verdict, profiles) in &by_verdict {
+            let result = if by_verdict.len() == 1 {
+                verdict.clone()
+            } else {
+                format!("{}: {verdict}", human::listed(profiles))
             };
-            rows.push((name.clone(), prefix + verdict));
+            rows.push((name.clone(), result));
         }
     }
-    let mut table = TableBuilder::new(CLASSICS, rows);
-    table
-        .text("classic faults", |row| row.0.clone())
-        .text("result", |row| row.1.clone());
-    table.build()
+
+    TableBuilder::new(CLASSICS, rows)
+        .text("classic faults", |(name, _)| name.clone())
+        .text("result", |(_, result)| result.clone())
+        .build()
 }
 
+/// Describes the result of one classic sequence under one profile.
 fn survival(result: &ClassicResult) -> String {
-    let names = result.findings.iter().map(|it| match it.kind {
-        CheckKind::Expectation => format!("\"{}\"", it.detail),
-        _ => it.property.clone(),
+    let names = result.findings.iter().map(|finding| match finding.kind {
+        CheckKind::Expectation => format!("\"{}\"", finding.detail),
+        _ => finding.property.clone(),
     });
     match &result.gap {
         _ if !result.findings.is_empty() => format!("violates {}", human::listed(names.unique())),
@@ -157,13 +182,13 @@ type Found<'a> = (Finding, Vec<&'a CheckTotal>);
 /// Iterates over the examples that were saved.
 fn examples(results: &Results) -> impl Iterator<Item = &Example> {
     let all = results.search.iter().flat_map(|search| &search.examples);
-    all.filter(|it| !it.files.is_empty())
+    all.filter(|example| !example.files.is_empty())
 }
 
 /// Says what is violated, how often and why.
 fn describe(results: &Results, (finding, totals): &Found<'_>) -> Item {
     let check = &totals[0].check;
-    let runs = counted(totals.iter().map(|it| it.runs).sum::<u64>(), "run");
+    let runs = counted(totals.iter().map(|total| total.runs).sum::<u64>(), "run");
     let name = &check.name;
     let sentence = match (finding.kind, check.sentence()) {
         (CheckKind::Expectation, _) => format!("The expectation \"{name}\" fails in {runs}."),
@@ -173,6 +198,7 @@ fn describe(results: &Results, (finding, totals): &Found<'_>) -> Item {
             format!("{name} is violated in {runs}{cause}.")
         }
     };
+
     let mut details = Vec::new();
     if finding.kind != CheckKind::Expectation && !check.sentence().is_empty() {
         details.push(format!("What should hold: {}.", check.sentence()));
@@ -186,17 +212,21 @@ fn describe(results: &Results, (finding, totals): &Found<'_>) -> Item {
     if !check.explanation().is_empty() {
         details.push(format!("Why it fails: {}", check.explanation()));
     }
-    let violations = totals.iter().filter_map(|it| it.check.violation.as_ref());
-    let settings = violations.filter_map(|it| it.allowed_by.as_deref());
+
+    let violations = totals
+        .iter()
+        .filter_map(|total| total.check.violation.as_ref());
+    let settings = violations.filter_map(|violation| violation.allowed_by.as_deref());
     let settings = human::listed(settings.unique());
     if !settings.is_empty() {
         details.push(format!("What allows it: {settings}."));
     }
-    let mut examples = results.search.iter().flat_map(|it| &it.examples);
-    let example = examples.find(|it| it.finding == *finding);
-    details.extend(example.map(|it| match it.files.first() {
-        Some(file) => format!("Example: {file}, from {}", it.origin()),
-        None => format!("First found with {}.", it.origin()),
+
+    let mut examples = results.search.iter().flat_map(|search| &search.examples);
+    let example = examples.find(|example| example.finding == *finding);
+    details.extend(example.map(|example| match example.files.first() {
+        Some(file) => format!("Example: {file}, from {}", example.origin()),
+        None => format!("First found with {}.", example.origin()),
     }));
     Item::new(totals[0].outcome.into(), sentence, details)
 }
@@ -217,6 +247,7 @@ fn steps(example: &Example) -> [Block; 2] {
             (label) ": " a href=(file) { (file) } ". "
         } }
     };
+
     let play = play_command(example.files[0].as_ref());
     [
         Block::Rendered(String::new(), markup),
@@ -226,18 +257,18 @@ fn steps(example: &Example) -> [Block; 2] {
 
 /// Returns the remarks below the list of findings.
 fn notes(results: &Results, findings: &[Found<'_>]) -> Vec<String> {
-    let plan = &results.plan;
     let mut notes = Vec::new();
     let tolerated = findings
         .iter()
         .map(|(_, totals)| totals[0])
-        .filter(|it| it.outcome < Outcome::Failed);
-    match tolerated.map(|it| it.check.status).max() {
+        .filter(|total| total.outcome < Outcome::Failed);
+    match tolerated.map(|total| total.check.status).max() {
         Some(Status::Violated) => notes.push(LOSS_NOTE.to_owned()),
         Some(_) => notes.push("You allowed the findings marked !.".to_owned()),
         None => {}
     }
-    for example in examples(results).unique_by(|it| &it.files[0]) {
+
+    for example in examples(results).unique_by(|example| &example.files[0]) {
         let file = &example.files[0];
         if example.fails_without_faults {
             notes.push(format!("{file} also fails without faults."));
@@ -248,69 +279,46 @@ fn notes(results: &Results, findings: &[Found<'_>]) -> Vec<String> {
             ));
         }
     }
-    let gate = plan.gate.with_scenario(&plan.scenario);
-    let unused = gate
-        .allow
-        .iter()
-        .filter(|name| *name != ALLOW_ALL)
-        .filter(|&name| {
-            results
-                .about(CheckId::Setting(name.clone()))
-                .next()
-                .is_none()
-        })
-        .filter(|name| !findings.iter().any(|(it, _)| it.is_named(name)))
-        .unique()
-        .join(", ");
+
+    let unused = unused_allowances(results, findings);
     if !unused.is_empty() {
         notes.push(format!("Allowed, but never found: {unused}."));
     }
     notes
 }
 
+/// Lists the names that the user allowed, but that match no finding and no check of a setting.
+fn unused_allowances(results: &Results, findings: &[Found<'_>]) -> String {
+    let is_setting = |name: &str| {
+        let id = CheckId::Setting(name.to_owned());
+        results.about(id).next().is_some()
+    };
+    let is_found = |name: &str| findings.iter().any(|(finding, _)| finding.is_named(name));
+
+    let gate = results.plan.gate.with_scenario(&results.plan.scenario);
+    gate.allow
+        .iter()
+        .filter(|name| *name != ALLOW_ALL && !is_setting(name) && !is_found(name))
+        .unique()
+        .join(", ")
+}
+
 /// Returns the commands to run next.
 fn commands(results: &Results, findings: &[Found<'_>], folder: Option<&Folder>) -> Vec<Block> {
-    let plan = &results.plan;
-    let gate = plan.gate.with_scenario(&plan.scenario);
     let mut commands = Vec::new();
-    if let Some((example, folder)) = findings
+    let first_example = findings
         .iter()
-        .find_map(|(finding, _)| examples(results).find(|it| it.finding == *finding))
-        .zip(folder)
+        .find_map(|(finding, _)| examples(results).find(|example| example.finding == *finding));
+    if let Some(example) = first_example
+        && let Some(folder) = folder
     {
-        let Finding { kind, property, .. } = &example.finding;
-        let option = if gate.requires(property) || example.finding.is_risk() {
-            format!(" --require {}", quoted(property))
-        } else if *kind == CheckKind::AllowedLoss && plan.strict {
-            " --strict".to_owned()
-        } else {
-            String::new()
-        };
-        let replay = |file: &String| {
-            format!(
-                "isrlab replay {}{option}",
-                quoted(&folder.file(file).to_string_lossy())
-            )
-        };
-        let smallest = &example.files[0];
-        commands.push(Block::command(
-            "report.html tells each finding step by step. Replay the first:",
-            &replay(smallest),
-        ));
-        let original = example.files.get(1).map(|file| {
-            Block::command(
-                "Replay it as it was before it was minimised:",
-                &replay(file),
-            )
-        });
-        let play = play_command(&folder.file(smallest));
-        let play = Block::command("Watch it in the browser:", &play);
-        commands.push(Block::verbose(chain!(original, [play])));
+        commands.extend(example_commands(results, example, folder));
     }
     if results.is_complete() {
         let repeat = Block::command("Repeat this search:", &results.command);
         commands.push(Block::verbose([repeat]));
     }
+
     let failures = findings.iter().filter(|(_, totals)| {
         totals[0].outcome == Outcome::Failed && !totals[0].check.is_required()
     });
@@ -326,14 +334,57 @@ fn commands(results: &Results, findings: &[Found<'_>], folder: Option<&Folder>) 
     commands
 }
 
+/// Returns the commands that replay a saved example, and that open it in the playground.
+fn example_commands(results: &Results, example: &Example, folder: &Folder) -> [Block; 2] {
+    // Some findings fail a replay only with an option.
+    let plan = &results.plan;
+    let gate = plan.gate.with_scenario(&plan.scenario);
+    let Finding { kind, property, .. } = &example.finding;
+    let option = if gate.requires(property) || example.finding.is_risk() {
+        format!(" --require {}", quoted(property))
+    } else if *kind == CheckKind::AllowedLoss && plan.strict {
+        " --strict".to_owned()
+    } else {
+        String::new()
+    };
+    let replay = |file: &String| {
+        format!(
+            "isrlab replay {}{option}",
+            quoted(&folder.file(file).to_string_lossy())
+        )
+    };
+
+    let smallest = &example.files[0];
+    let main = Block::command(
+        "report.html tells each finding step by step. Replay the first:",
+        &replay(smallest),
+    );
+    let original = example.files.get(1).map(|file| {
+        Block::command(
+            "Replay it as it was before it was minimised:",
+            &replay(file),
+        )
+    });
+    let play = play_command(&folder.file(smallest));
+    let play = Block::command("Watch it in the browser:", &play);
+    [main, Block::verbose(chain!(original, [play]))]
+}
+
+/// Says how much the search has tested, and which faults it left out.
 fn coverage(results: &Results) -> Vec<Block> {
+    let mut blocks = vec![Block::verbose([coverage_counts(results)])];
+    blocks.extend(omitted_faults(results));
+    blocks
+}
+
+/// Counts the events, situations and runs, and names the situations and faults that never occurred.
+fn coverage_counts(results: &Results) -> Block {
     let search = results.search.clone().unwrap_or_default();
-    let file = results.plan.scenario.file();
     let runs_with = |id: CheckId| -> u64 {
         results
             .about(id)
-            .filter(|it| it.check.status > Status::NotTested)
-            .map(|it| it.runs)
+            .filter(|total| total.check.status > Status::NotTested)
+            .map(|total| total.runs)
             .sum()
     };
     let idle_kinds = results
@@ -347,6 +398,7 @@ fn coverage(results: &Results) -> Vec<Block> {
             names.join(", ")
         }
     };
+
     let mut pairs = vec![
         ("simulated events", count(search.events)),
         ("combinations of situations reached", count(search.states)),
@@ -359,6 +411,7 @@ fn coverage(results: &Results) -> Vec<Block> {
             or_none(idle_kinds.unique().collect()),
         ),
     ];
+
     let recovers = CheckId::Property(Property::Recovers);
     if findings(results)
         .iter()
@@ -366,10 +419,18 @@ fn coverage(results: &Results) -> Vec<Block> {
     {
         pairs.push(("runs that tested recovery", count(runs_with(recovers))));
     }
-    if let runs @ 1.. = runs_with(Fact::RunsCutShort.into()) {
-        pairs.push(("runs that were cut short", count(runs)));
+    let cut_short = runs_with(Fact::RunsCutShort.into());
+    if cut_short > 0 {
+        pairs.push(("runs that were cut short", count(cut_short)));
     }
-    let mut blocks = vec![Block::verbose([Block::definitions(pairs)])];
+    Block::definitions(pairs)
+}
+
+/// Describes the faults that the search did not use: unsafe ones, and the scenario's own.
+fn omitted_faults(results: &Results) -> Vec<Block> {
+    let file = results.plan.scenario.file();
+    let mut blocks = Vec::new();
+
     let limits = file.fuzz.clone().unwrap_or_default();
     if limits.safe != Some(false) {
         let is_random = limits.random_cluster == Some(true);
@@ -387,6 +448,7 @@ fn coverage(results: &Results) -> Vec<Block> {
              min.insync.replicas{floor} brokers stop uncleanly, and no reassignment is cancelled."
         ))]));
     }
+
     if !file.faults.is_empty() {
         let faults = counted(file.faults.len(), "fault");
         blocks.push(Block::Text(format!(

@@ -1,4 +1,4 @@
-//! The stories of the violations in a replay.
+//! The stories of the violations in a replay. A *story* tells the steps that led to a violation, in sentences.
 
 use std::cmp::Reverse;
 
@@ -8,41 +8,35 @@ use itertools::Itertools;
 
 use crate::document::{Block, Item, Mark, Section};
 use crate::human::{ms, time};
-use crate::run_log::Details;
+use crate::run_log::{Details, RunDetails};
 use crate::story::{short_story, steps_to};
 
+/// Builds the section of stories.
+///
 /// The page has a whole story for each profile and cause. The terminal has the main steps of the worst violation,
-/// unless it is ordinary.
+/// unless that [is ordinary](is_ordinary).
 pub(crate) fn section(results: &Results, details: &Details) -> Section {
-    let plan = &results.plan;
-    let compared = Vec::from_iter(details.runs.iter().flat_map(|run| {
-        let checks = run.record.checks.iter();
-        checks.map(move |check| (run, results.compared_with_base(run.record.cell, check)))
-    }));
-    let checks = compared
-        .iter()
-        .filter_map(|(run, check)| Some((*run, check, check.violation.as_deref()?)));
-    let checks = checks
-        // No event of the cluster explains a mistake in a formula.
-        .filter(|(_, check, _)| check.cause != Some(Cause::OwnFormula))
-        .sorted_by_key(|(_, check, _)| (is_ordinary(check), Reverse(check.status)))
-        .unique_by(|(run, check, _)| (run.spec.profile.name(), check.cause.map(Cause::name)));
     let mut blocks = Vec::new();
-    for (run, check, violation) in checks {
-        let steps = steps_to(run.logged(plan), check, &violation.partition);
+    for (run, check) in violated_checks(results, details) {
+        let Some(violation) = check.violation.as_deref() else {
+            continue;
+        };
+        let steps = steps_to(run.logged(&results.plan), &check, &violation.partition);
         if steps.is_empty() {
             continue;
         }
+
         let title = format!(
             "How {} violates {} under {}",
             violation.partition,
             check.name,
             run.spec.profile.name()
         );
-        if blocks.is_empty() && !is_ordinary(check) {
+        if blocks.is_empty() && !is_ordinary(&check) {
             blocks.push(Block::Note(format!("{title}: the main steps")));
             blocks.extend(short_story(&steps).map(Block::Text));
         }
+
         let items = steps.into_iter().map(|step| {
             let text = format!("{}: {}", time(ms(step.at.as_nanos())), step.text);
             Item::new(Mark::Unmarked, text, step.causes)
@@ -52,7 +46,27 @@ pub(crate) fn section(results: &Results, details: &Details) -> Section {
             [Block::items(items)],
         ));
     }
-    Section::new("stories", "What happened, step by step", blocks).titled(false)
+    Section::new("stories", "What happened, step by step", blocks).without_title_in_text()
+}
+
+/// Returns one violated check for each profile and cause, with its run. The worst comes first.
+fn violated_checks<'a>(results: &Results, details: &'a Details) -> Vec<(&'a RunDetails, Check)> {
+    let mut violated = Vec::new();
+    for run in &details.runs {
+        for check in &run.record.checks {
+            let check = results.compared_with_base(run.record.cell, check);
+            // No event of the cluster explains a mistake in a formula.
+            if check.violation.is_some() && check.cause != Some(Cause::OwnFormula) {
+                violated.push((run, check));
+            }
+        }
+    }
+
+    violated
+        .into_iter()
+        .sorted_by_key(|(_, check)| (is_ordinary(check), Reverse(check.status)))
+        .unique_by(|(run, check)| (run.spec.profile.name(), check.cause.map(Cause::name)))
+        .collect()
 }
 
 /// Returns whether the settings allow a violation, and no defect of Kafka causes it.

@@ -1,15 +1,19 @@
 //! The timestamps that each producer sent, and what its topic did with them.
+//!
+//! A topic's *policy* is its timestamp type and limits. The leader applies it, and accepts, overwrites or rejects each
+//! timestamp. A *wrapper* holds a compressed batch, and has a timestamp of its own.
 
 use std::cmp::Reverse;
+use std::ops::Range;
 
+use isrlab_runner::Results;
 use isrlab_sim::engine::{SimTime, Streams};
-use isrlab_sim::protocol::TimeMs;
 use isrlab_sim::protocol::node::CLOCK_AT_START_MS;
 use isrlab_sim::spec::clock::ClockSpec;
 use isrlab_sim::summary::TimestampStats;
 use itertools::Itertools;
 
-use super::ROWS_MAX;
+use super::{ROWS_MAX, definition};
 use crate::document::{Block, Cell};
 use crate::group::grouped;
 use crate::human;
@@ -22,12 +26,16 @@ const UNITS: [(&str, f64); 3] = [
     ("microseconds", 1e3),
     ("nanoseconds", 1e6),
 ];
+/// A unit explains a timestamp if the ratio of the sent to the predicted value is in this range.
+/// The range can be wide, because the units differ by factors of at least 1,000.
+const MATCHING_RATIOS: Range<f64> = 0.5..2.0;
 
 /// Returns a clause for each policy, which says what it did to the records of its topics.
 pub(crate) fn answer(details: &Details) -> Vec<String> {
     details.clauses(describe_policies)
 }
 
+/// Returns the clauses of [`answer`] for one run. Topics with the same policy share a clause.
 fn describe_policies(run: &RunDetails) -> Vec<String> {
     let topics = run.spec.topics.iter().zip(&run.summary.topic_timestamps);
     let topics = topics
@@ -35,10 +43,13 @@ fn describe_policies(run: &RunDetails) -> Vec<String> {
         .filter_map(|(topic, stats)| {
             Some((timestamp_policy(&topic.timestamps?), (&topic.name, stats)))
         });
+
     let clauses = grouped(topics).into_iter().map(|(policy, topics)| {
         let mut total = TimestampStats::default();
-        topics.iter().for_each(|(_, stats)| total.add(stats));
-        let names = human::listed(topics.iter().map(|it| it.0));
+        for (_, stats) in &topics {
+            total.add(stats);
+        }
+        let names = human::listed(topics.iter().map(|(name, _)| name));
         let noun = if topics.len() == 1 { "topic" } else { "topics" };
         format!("{noun} {names}: {policy} {}", describe_effect(&total))
     });
@@ -49,6 +60,7 @@ fn has_records(stats: &TimestampStats) -> bool {
     stats.records_accepted + stats.records_rejected > 0
 }
 
+/// Describes the strongest effect of a policy: a rejection, an overwrite, or the acceptance of wrong timestamps.
 fn describe_effect(stats: &TimestampStats) -> String {
     let all = human::counted(stats.records_accepted + stats.records_rejected, "record");
     let error = stats.ahead_max_ms.max(stats.behind_max_ms).as_millis();
@@ -69,13 +81,8 @@ fn describe_effect(stats: &TimestampStats) -> String {
     }
 }
 
-/// With several seeds the headline has no [`answer`], so the policies follow the table.
-/// If the report `is_introduced` by a summary, that explains the columns.
-pub(crate) fn blocks(
-    details: &Details,
-    has_several_seeds: bool,
-    is_introduced: bool,
-) -> Vec<Block> {
+/// Returns the table of producers and its notes. Only `--verbose` and the page have the column about wrappers.
+pub(crate) fn blocks(results: &Results, details: &Details) -> Vec<Block> {
     let titles = [
         "topic",
         "producer",
@@ -86,73 +93,89 @@ pub(crate) fn blocks(
         "stored time",
         "wrapper's time",
     ];
+
+    // A table leaves out a column whose cells are all empty.
     let without_wrappers = details.table(titles, |run| {
         let mut rows = rows(run);
-        rows.iter_mut()
-            .for_each(|[.., wrapper]| *wrapper = Cell::default());
+        for [.., wrapper] in &mut rows {
+            *wrapper = Cell::default();
+        }
         rows
     });
     let mut blocks = without_wrappers.into_iter().map(Block::brief).collect_vec();
-    if !blocks[0].is_empty() {
-        blocks.push(Block::verbose(details.table(titles, rows)));
-        let legend = Block::note(
-            "The sent time is the largest distance from the leader's clock. A record is out of order if an earlier \
-             record in the log has a later timestamp.",
-        );
-        blocks.push(if is_introduced {
-            Block::verbose([legend])
-        } else {
-            legend
-        });
-        if details
-            .runs
-            .iter()
-            .any(|run| run.summary.timestamps.wrappers > 0)
-        {
-            blocks.push(Block::verbose([Block::note(
-                "A wrapper holds a compressed batch, and has a timestamp of its own. −1 means that it is not set.",
-            )]));
-        }
-        if has_several_seeds {
-            blocks.extend(details.notes(describe_policies));
-        }
-        blocks.extend(details.notes(describe_batches));
-        blocks.extend(details.notes(describe_clocks));
-        blocks.extend(details.notes(describe_retention));
+    if blocks[0].is_empty() {
+        return blocks;
     }
+    blocks.push(Block::verbose(details.table(titles, rows)));
+
+    blocks.push(definition(
+        results,
+        "The sent time is the largest distance from the leader's clock. \
+         A record is out of order if an earlier record in the log has a later timestamp.",
+    ));
+    let has_wrappers = details
+        .runs
+        .iter()
+        .any(|run| run.summary.timestamps.wrappers > 0);
+    if has_wrappers {
+        blocks.push(Block::verbose([Block::note(
+            "A wrapper holds a compressed batch, and has a timestamp of its own. −1 means that it is not set.",
+        )]));
+    }
+
+    // With several seeds the verdict has no `answer`, so the policies follow the table.
+    if results.plan.seeds.count > 1 {
+        blocks.extend(details.notes(describe_policies));
+    }
+    blocks.extend(details.notes(describe_batches));
+    blocks.extend(details.notes(describe_clocks));
+    blocks.extend(details.notes(describe_retention));
     blocks
 }
 
 /// Returns a row for each producer, by topic. If not all of them fit, those with rejected records come first.
 fn rows(run: &RunDetails) -> Vec<[Cell; 8]> {
-    let all = run
-        .spec
-        .producers
+    let producers = &run.spec.producers;
+    let stats_by_index = run
+        .summary
+        .producer_timestamps
         .iter()
-        .zip(0..)
-        .zip(&run.summary.producer_timestamps);
-    let mut all = all.filter(|(_, stats)| has_records(stats)).collect_vec();
-    all.sort_by_key(|((producer, _), _)| producer.topic);
-    if all.len() > ROWS_MAX {
-        all.sort_by_key(|(_, stats)| Reverse(stats.records_rejected));
+        .take(producers.len())
+        .enumerate();
+    let mut shown = stats_by_index
+        .filter(|(_, stats)| has_records(stats))
+        .collect_vec();
+
+    shown.sort_by_key(|&(index, _)| producers[index].topic);
+    if shown.len() > ROWS_MAX {
+        shown.sort_by_key(|(_, stats)| Reverse(stats.records_rejected));
     }
-    let rows = all.into_iter().map(|((producer, id), stats)| {
-        let targets = run.spec.lag.copied_by(id).map(|(_, target)| target.0);
-        let topics = targets.chain([producer.topic]).unique();
-        let topic = topics.map(|it| &run.spec.topics[it].name).join(", ");
-        let [stored, wrapper] = describe_stored(stats);
-        [
-            topic.into(),
-            (&producer.name).into(),
-            describe_sent(stats).into(),
-            Cell::count(stats.records_accepted),
-            Cell::count(stats.records_rejected),
-            Cell::count(stats.records_back),
-            stored.into(),
-            wrapper.into(),
-        ]
-    });
-    rows.collect()
+    shown
+        .into_iter()
+        .map(|(index, stats)| row(run, index, stats))
+        .collect()
+}
+
+/// Returns the row of the producer with this index.
+fn row(run: &RunDetails, index: usize, stats: &TimestampStats) -> [Cell; 8] {
+    let producer = &run.spec.producers[index];
+    // The producer of a mirror's task can write to several topics.
+    let copies = run.spec.lag.copied_by(index as u32);
+    let target_topics = copies.map(|&(_source, (topic, _partition))| topic);
+    let topics = target_topics.chain([producer.topic]).unique();
+    let topic_names = topics.map(|topic| &run.spec.topics[topic].name).join(", ");
+
+    let [stored, wrapper] = describe_stored(stats);
+    [
+        topic_names.into(),
+        (&producer.name).into(),
+        describe_sent(stats).into(),
+        Cell::count(stats.records_accepted),
+        Cell::count(stats.records_rejected),
+        Cell::count(stats.records_back),
+        stored.into(),
+        wrapper.into(),
+    ]
 }
 
 /// Names the timestamps of the stored records, and those of their wrappers. The guarantees
@@ -173,6 +196,7 @@ fn describe_stored(stats: &TimestampStats) -> [&'static str; 2] {
     [stored, wrapper]
 }
 
+/// Counts the valid records that were rejected with their batch, if there are any.
 fn describe_batches(run: &RunDetails) -> Vec<String> {
     let valid = run.summary.timestamps.records_rejected_valid;
     Vec::from_iter((valid > 0).then(|| {
@@ -199,25 +223,30 @@ fn describe_clocks(run: &RunDetails) -> Vec<String> {
     Vec::from_iter((!clocks.is_empty()).then(|| format!("at the end, the clock is {clocks}")))
 }
 
+/// Says for each topic how wrong timestamps affected retention, or why the run was too short to show that.
 fn describe_retention(run: &RunDetails) -> Vec<String> {
     let streams = Streams::new(run.record.seed);
     let end = SimTime::from_nanos(run.summary.duration_ns);
     let topics = run.spec.topics.iter().zip(&run.summary.topic_timestamps);
+
     let clauses = topics.filter_map(|(topic, stats)| {
         let name = &topic.name;
         let early = stats.deleted_early;
         let late = stats.kept_late;
         if early + late > 0 {
-            let [early, late] = [early, late].map(human::count);
+            let early = human::count(early);
+            let late = human::count(late);
             return Some(format!(
                 "of the records in {name}, retention deleted {early} early and kept {late} late"
             ));
         }
+
+        // An error larger than the retention time has no effect until a leader checks retention.
         let is_skewed = stats.behind_max_ms.max(stats.ahead_max_ms) > topic.storage.retention?.time;
         let partitions = run.log.layout.partitions.iter().zip(&run.partitions);
         let unchecked = partitions
-            .filter(|(it, _)| it.topic == *name)
-            .filter_map(|(_, history)| history.leaders.last()?.1)
+            .filter(|(partition, _)| partition.topic == *name)
+            .filter_map(|(_, history)| history.leaders.last().and_then(|&(_since, leader)| leader))
             .find(|&leader| run.spec.first_retention_check(&streams, leader) > end)?;
         is_skewed.then(|| {
             format!(
@@ -231,8 +260,8 @@ fn describe_retention(run: &RunDetails) -> Vec<String> {
 
 /// Describes how far the timestamps of a producer were from the leader's clock.
 fn describe_sent(stats: &TimestampStats) -> String {
-    let [ahead, behind] =
-        [stats.sent_ahead_max_ms, stats.sent_behind_max_ms].map(TimeMs::as_millis);
+    let ahead = stats.sent_ahead_max_ms.as_millis();
+    let behind = stats.sent_behind_max_ms.as_millis();
     match likely_unit(ahead, behind) {
         Some(unit) => format!("{} ({unit}?)", distances(ahead, behind)),
         None if (ahead, behind) == (0, 0) => "–".to_owned(),
@@ -248,7 +277,7 @@ fn likely_unit(ahead_ms: i64, behind_ms: i64) -> Option<&'static str> {
     let fits = |factor: f64| {
         factors
             .iter()
-            .any(|found| (0.5..2.0).contains(&(found / factor)))
+            .any(|found| MATCHING_RATIOS.contains(&(found / factor)))
     };
     UNITS
         .into_iter()

@@ -1,4 +1,7 @@
 //! An *episode* is a period in which one partition affected clients or changed its leader.
+//!
+//! Its [`Impact`] has the waits, errors and losses of that period, and the [`Reason`]s for them.
+//! `incidents.rs` builds the episodes of a run, and `reasons.rs` explains them.
 
 mod reason;
 
@@ -24,6 +27,7 @@ pub(crate) struct BrokerEvent {
 /// A period in which one partition had waits, errors, losses, duplicates, outages or elections. A
 /// gap of more than one second ends it.
 pub(crate) struct Episode {
+    /// The name of the partition, such as `orders-0`.
     pub partition: String,
     /// The leader at the start, then each new one; `None` for no leader.
     pub leaders: Vec<Option<i32>>,
@@ -55,6 +59,7 @@ pub(crate) struct Impact {
 }
 
 impl Impact {
+    /// Creates an impact without any harm.
     pub(super) fn during(from: SimTime, until: SimTime) -> Self {
         Impact {
             time: from.as_nanos()..until.as_nanos(),
@@ -62,11 +67,13 @@ impl Impact {
         }
     }
 
+    /// Merges another impact into this one. The time covers both, counts add up, and of each length the longer stays.
     pub(super) fn add(&mut self, other: &Impact) {
         self.time = self.time.start.min(other.time.start)..self.time.end.max(other.time.end);
         self.unavailable_ns = self.unavailable_ns.max(other.unavailable_ns);
         self.explained_ns = self.explained_ns.max(other.explained_ns);
         self.wait_ns = self.wait_ns.max(other.wait_ns);
+
         for reason in &other.reasons {
             self.add_reason(reason.clone());
         }
@@ -74,6 +81,7 @@ impl Impact {
             let longest = self.reason_ns.entry(reason.clone()).or_default();
             *longest = ns.max(*longest);
         }
+
         for (name, count) in &other.errors {
             *self.errors.entry(name).or_default() += count;
         }
@@ -110,7 +118,7 @@ impl Impact {
             sum.add(impact);
         }
 
-        // "Only" is false if other producers waited in another episode.
+        // A `Reason::Only` names the only producers that waited. It is false if others waited in another episode.
         let outages = impacts.iter().filter(|impact| impact.unavailable_ns > 0);
         sum.reasons.retain(|reason| {
             reason.role() != Role::Clients
@@ -125,18 +133,20 @@ impl Impact {
 }
 
 impl Episode {
+    /// Creates an episode of the partition `name`, with the leaders that it had during the impact.
     pub(super) fn new(name: &str, history: &PartitionHistory, impact: Impact) -> Self {
-        let first = history
+        // The last leader from before the episode still leads at its start.
+        let earlier = history
             .leaders
-            .partition_point(|(at, _)| *at < impact.time.start)
-            .max(1)
-            - 1;
+            .partition_point(|(at, _)| *at < impact.time.start);
+        let first = earlier.saturating_sub(1);
         let leaders = history.leaders[first..]
             .iter()
             .take_while(|(at, _)| *at <= impact.time.end);
+
         Episode {
             partition: name.into(),
-            leaders: leaders.map(|it| it.1).collect(),
+            leaders: leaders.map(|&(_, leader)| leader).collect(),
             impact,
         }
     }

@@ -1,4 +1,7 @@
-//! The reasons for an episode, with all their wordings.
+//! The reasons for an episode, a period in which a partition affected clients, with all their wordings.
+//!
+//! Each reason has a short *label* for tables, such as "leader stopped", and a *clause* for sentences, such as
+//! "the leader had stopped". The rules in `reasons.rs` decide which reasons an episode has.
 
 use std::fmt;
 
@@ -9,26 +12,47 @@ use super::BrokerEvent;
 /// Why clients were affected.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Reason {
+    /// A state of the brokers blocked commits.
     Obstacle(Unavailability),
+    /// The fault with this name overlapped the episode.
     DuringFault(String),
+    /// The fault with this name affected a mirror that writes to the partition.
     AfterFault(String),
+    /// A resource was at its limit. The text is a clause that names it.
     Full(String),
+    /// A resource was at its limit, but for much less time than the episode took.
     BrieflyFull(String),
+    /// The producer had used up its `buffer.memory`.
     BufferFull,
+    /// The producer waited for metadata.
     NoMetadata,
+    /// The follower with this id fetched too slowly, until its leader removed it.
     SlowFollower(i32),
+    /// The broker with this id was throttled as a follower. This reason is a guess.
     Throttle(i32),
+    /// The topic has records that no follower can fetch.
     RecordTooLarge,
+    /// The producer's timeout with this name expired.
     Timeout(&'static str),
+    /// The voters had lost their active controller.
     ControllerLost,
+    /// The voters had no majority to elect a controller.
     NoMajority,
+    /// A replica from outside the ISR was elected.
     UncleanElection,
+    /// The run's log was cut, so reasons may be missing.
     EventLimit,
+    /// A producer kept waiting for a leader that had been replaced.
     OldLeader,
+    /// Another partition of the same leader blocked the producer's connection.
     OtherPartition,
+    /// The leader refused batches above `max.message.bytes`.
     BatchTooLarge,
+    /// The producer waited for a connection.
     SlowConnect,
+    /// A consumer got no records.
     ConsumerWaits,
+    /// No rule explains a long wait.
     Unknown,
     /// The high watermark waited for the follower with this id, although it was not in the ISR.
     OutsideIsr(i32),
@@ -43,15 +67,15 @@ pub(crate) enum Reason {
 /// The place of a reason in an explanation, from first to last.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Role {
-    /// It names a fault of the scenario.
+    /// A fault of the scenario.
     Fault,
-    /// Clients waited for it.
+    /// Something that clients waited for.
     Wait,
-    /// It happened at one moment, or is a remark.
+    /// An event at one moment, or a remark.
     Incidental,
-    /// It ended the outage.
+    /// The setting or rule that ended the outage.
     End,
-    /// It says who waited.
+    /// The producers that waited.
     Clients,
 }
 
@@ -70,7 +94,7 @@ impl Reason {
     fn wordings(&self) -> [String; 2] {
         let texts: [&str; 2] = match self {
             Self::Obstacle(obstacle) => {
-                let [label, past, _] = obstacle_wordings(*obstacle);
+                let ObstacleWordings { label, past, .. } = obstacle_wordings(*obstacle);
                 return [label, past];
             }
             Self::DuringFault(name) => [
@@ -161,6 +185,7 @@ impl Reason {
             ],
             Self::Unknown => ["reason unknown", "not all reasons are known"],
         };
+
         texts.map(str::to_owned)
     }
 
@@ -181,14 +206,14 @@ impl Reason {
             .iter()
             .find(|event| Some(event.broker) == self.follower());
 
-        clause
-            + match first.map(|event| event.kind) {
-                Some(BrokerChangeKind::Stopped | BrokerChangeKind::ShutdownTimedOut) => {
-                    ", which had stopped"
-                }
-                Some(BrokerChangeKind::Paused) => ", which was paused",
-                _ => "",
+        let state_of_follower = match first.map(|event| event.kind) {
+            Some(BrokerChangeKind::Stopped | BrokerChangeKind::ShutdownTimedOut) => {
+                ", which had stopped"
             }
+            Some(BrokerChangeKind::Paused) => ", which was paused",
+            _ => "",
+        };
+        clause + state_of_follower
     }
 }
 
@@ -199,9 +224,15 @@ impl fmt::Display for Reason {
     }
 }
 
-/// Returns the label for tables, a clause in the past tense, and one in the present tense.
-fn obstacle_wordings(obstacle: Unavailability) -> [String; 3] {
-    let texts: [&str; 3] = match obstacle {
+/// The label of an obstacle, and its clause in two tenses.
+struct ObstacleWordings {
+    label: String,
+    past: String,
+    present: String,
+}
+
+fn obstacle_wordings(obstacle: Unavailability) -> ObstacleWordings {
+    let [label, past, present]: [&str; 3] = match obstacle {
         Unavailability::NoLeader => [
             "no leader",
             "no replica could become the leader",
@@ -249,13 +280,18 @@ fn obstacle_wordings(obstacle: Unavailability) -> [String; 3] {
             &format!("the leader waits for broker {id}"),
         ],
     };
-    texts.map(str::to_owned)
+
+    ObstacleWordings {
+        label: label.to_owned(),
+        past: past.to_owned(),
+        present: present.to_owned(),
+    }
 }
 
 /// Describes one phase of an outage, as a clause in lower case and in the present tense.
 pub fn describe_outage(obstacle: Option<Unavailability>) -> String {
-    match obstacle.map(obstacle_wordings) {
-        Some([_, _, present]) => present,
+    match obstacle {
+        Some(obstacle) => obstacle_wordings(obstacle).present,
         None => "records are late".to_owned(),
     }
 }

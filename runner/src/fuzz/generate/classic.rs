@@ -1,4 +1,8 @@
 //! Classic fault sequences, such as killing a leader. A random search can miss them, so they run first.
+//!
+//! `classic.toml` defines each sequence as *steps*. A step is a kind of fault and a *role*, such as "crash the leader".
+//! An *aim* is a producer, one of its partitions and a rack, and turns the roles into brokers. A sequence gets one
+//! scenario for each aim, but aims that lead to the same faults share a scenario.
 
 use isrlab_scenarios::file::{
     BrokerRef, Duration, Fault, FaultKind, ListedBroker, Node, NonZeroDuration,
@@ -46,12 +50,14 @@ impl Obstacle {
     }
 }
 
+/// The content of `classic.toml`.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct List {
     sequence: Vec<Definition>,
 }
 
+/// A sequence as `classic.toml` describes it, for any cluster.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Definition {
@@ -66,7 +72,8 @@ struct Definition {
 struct Step {
     kind: FaultKind,
     role: Role,
-    /// `fuzz.length.max` is the default and the maximum. A step with its own length also ends within the previous one, if there is room.
+    /// The length of the fault. `fuzz.length.max` is the default and the maximum.
+    /// A step with its own length also ends within the previous one, if there is room.
     #[serde(rename = "for")]
     length: Option<NonZeroDuration>,
     /// The sequence needs a controller during this cut. If the cut would take the majority of the voters, it only
@@ -99,9 +106,10 @@ struct Aim<'a> {
 /// A classic fault sequence in one cluster.
 pub(crate) struct Sequence {
     pub name: String,
-    /// One for each different set of nodes with its roles.
+    /// One scenario for each different set of nodes with the sequence's roles.
     pub scenarios: Vec<Scenario>,
-    /// For each aim, the index of its scenario, and the partitions of which one must get a record during the first step.
+    /// For each aim: the index of its scenario, and its partitions.
+    /// One of those must get a record during the first step.
     pub partitions: Vec<(usize, Vec<PartitionIndex>)>,
     pub obstacle: Option<Obstacle>,
 }
@@ -116,87 +124,128 @@ impl Generator {
         if self.has_random_cluster() {
             return Ok(Vec::new());
         }
+
         let list: List = toml::from_str(include_str!("classic.toml")).expect("the list is valid");
         let spec = self.base.cluster_spec(&self.profile)?;
+        // TOML has only signed integers.
         let seed = seed & i64::MAX as u64;
         let aims = aims(&spec, &LastSends::of(&spec, seed, keep_going));
         let target = self.target(&spec, None);
-        let mut sequences = Vec::new();
-        for Definition { name, steps } in list.sequence {
-            let mut scenarios: Vec<Scenario> = Vec::new();
-            let mut partitions = Vec::new();
-            let mut obstacle = aims.is_empty().then_some(Obstacle::NoProducer);
-            for aim in &aims {
-                match self.faults_of(&steps, aim, &target) {
-                    Ok(faults) if faults.is_empty() && !steps.is_empty() => {}
-                    Ok(faults) => {
-                        let same = scenarios.iter().position(|it| it.file().faults == faults);
-                        partitions.push((same.unwrap_or(scenarios.len()), aim.partitions(&spec)));
-                        if same.is_none() {
-                            let mut file = self.template.clone();
-                            file.seed = Some(seed);
-                            file.duration =
-                                self.duration(&faults, file.partition_packets, &spec).into();
-                            file.faults = faults;
-                            scenarios.push(self.base.with_file(file)?);
-                        }
-                    }
-                    Err(reason) if obstacle.is_none() || reason.is_inconclusive() => {
-                        obstacle = Some(reason)
-                    }
-                    Err(_) => {}
-                }
-            }
-            if scenarios.is_empty() {
-                obstacle.get_or_insert(Obstacle::NoNodes);
-            }
-            sequences.push(Sequence {
-                name,
-                scenarios,
-                partitions,
-                obstacle,
-            });
-        }
-        Ok(sequences)
+
+        list.sequence
+            .into_iter()
+            .map(|definition| self.sequence(definition, &aims, &target, seed))
+            .collect()
     }
 
-    /// The error names the limit of the search that forbids the steps.
+    /// Builds the scenarios of one sequence for all `aims`.
+    fn sequence(
+        &self,
+        definition: Definition,
+        aims: &[Aim<'_>],
+        target: &Target<'_>,
+        seed: u64,
+    ) -> Result<Sequence, LoadError> {
+        let Definition { name, steps } = definition;
+        let spec = target.spec;
+        let mut scenarios: Vec<Scenario> = Vec::new();
+        let mut partitions = Vec::new();
+        let mut obstacle = aims.is_empty().then_some(Obstacle::NoProducer);
+
+        for aim in aims {
+            let faults = match self.faults_of(&steps, aim, target) {
+                // No node has the roles of the steps.
+                Ok(faults) if faults.is_empty() && !steps.is_empty() => continue,
+                Ok(faults) => faults,
+                Err(reason) => {
+                    if obstacle.is_none() || reason.is_inconclusive() {
+                        obstacle = Some(reason);
+                    }
+                    continue;
+                }
+            };
+
+            let same = scenarios
+                .iter()
+                .position(|scenario| scenario.file().faults == faults);
+            partitions.push((same.unwrap_or(scenarios.len()), aim.partitions(spec)));
+            if same.is_none() {
+                let mut file = self.template.clone();
+                file.seed = Some(seed);
+                file.duration = self.duration(&faults, file.partition_packets, spec).into();
+                file.faults = faults;
+                scenarios.push(self.base.with_file(file)?);
+            }
+        }
+
+        if scenarios.is_empty() {
+            obstacle.get_or_insert(Obstacle::NoNodes);
+        }
+        Ok(Sequence {
+            name,
+            scenarios,
+            partitions,
+            obstacle,
+        })
+    }
+
+    /// Returns the timed faults of the steps for one aim. The error names the limit of the search that forbids them.
     fn faults_of(
         &self,
         steps: &[Step],
         aim: &Aim<'_>,
         target: &Target<'_>,
     ) -> Result<Vec<Fault>, Obstacle> {
-        let (spec, window) = (target.spec, self.template.duration.0);
+        let spec = target.spec;
+        let window = self.template.duration.0;
         let longest = SimDuration::from_millis(target.length_max_ms);
         let mut at = first_step(aim.producer, spec);
-        let (mut faults, mut count) = (Vec::<Fault>::new(), 0);
+        let mut faults: Vec<Fault> = Vec::new();
+        // The number of random faults that would have the same effect.
+        let mut count = 0;
+
         for step in steps {
             let ids = aim.brokers(step.role, spec);
             if ids.is_empty() {
                 continue;
             }
-            let length = step.length.map_or(longest, |it| it.0.min(longest));
-            if let Some((kind, end)) = faults.last().and_then(|it| Some((it.kind, it.end()?))) {
-                let latest =
-                    (step.length).map_or(end, |_| end - length - detection_time(step.kind, spec));
-                at = (window.min(latest) - MARGIN).max(at + detection_time(kind, spec) + MARGIN);
+
+            // A step starts as late as possible within the previous fault, but only after Kafka has noticed that one.
+            let length = step.length.map_or(longest, |length| length.0.min(longest));
+            if let Some(previous) = faults.last()
+                && let Some(previous_end) = previous.end()
+            {
+                let latest = match step.length {
+                    Some(_) => previous_end - length - detection_time(step.kind, spec),
+                    None => previous_end,
+                };
+                let earliest = at + detection_time(previous.kind, spec) + MARGIN;
+                at = (window.min(latest) - MARGIN).max(earliest);
             }
+
             // A random fault stops only one broker, and a rolling restart is a series of shutdowns.
             let added = aim.faults(step, &ids, at, length.into(), spec);
-            let (kind, single) = match added[0].kind {
-                kind @ FaultKind::RollingRestart => (kind, FaultKind::Shutdown),
-                kind => (kind, kind),
+            let kind = added[0].kind;
+            let basic_kind = match kind {
+                FaultKind::RollingRestart => FaultKind::Shutdown,
+                _ => kind,
             };
             count += if kind.accepts("from") { 1 } else { ids.len() };
-            if !self.kinds().iter().any(|it| [kind, single].contains(it)) {
-                return Err(Obstacle::MissingKind(single));
-            } else if self.limits.faults_max.is_some_and(|it| count > it) {
+
+            let allowed_kinds = self.kinds();
+            if !allowed_kinds.contains(&kind) && !allowed_kinds.contains(&basic_kind) {
+                return Err(Obstacle::MissingKind(basic_kind));
+            }
+            if self.limits.faults_max.is_some_and(|max| count > max) {
                 return Err(Obstacle::FaultsMax);
-            } else if faults.iter().any(|it| it.end() <= Some(at)) {
-                let chosen = self.limits.length_max.map(|_| Obstacle::LengthMax);
-                return Err(chosen.unwrap_or(Obstacle::DefaultLengthMax));
-            } else if !added.iter().all(|it| target.allows(it, &faults)) {
+            }
+            if faults.iter().any(|earlier| earlier.end() <= Some(at)) {
+                return Err(match self.limits.length_max {
+                    Some(_) => Obstacle::LengthMax,
+                    None => Obstacle::DefaultLengthMax,
+                });
+            }
+            if !added.iter().all(|fault| target.allows(fault, &faults)) {
                 return Err(Obstacle::Unsafe);
             }
             faults.extend(added);
@@ -212,6 +261,7 @@ fn detection_time(kind: FaultKind, spec: &ClusterSpec) -> SimDuration {
         // Heartbeats continue, so only the leader notices. It checks twice in each lag time.
         return settings.replica_lag_time_max * 3 / 2;
     }
+
     let by_session =
         (settings.session_timeout(&spec.profile)).min(settings.replica_lag_time_max * 2);
     if spec.quorum.voters.is_empty() {
@@ -227,17 +277,34 @@ fn first_step(producer: &ProducerSpec, spec: &ClusterSpec) -> SimDuration {
     SimDuration::from_secs(producer.arrivals.start().as_secs()) + WRITE_TIME.min(spec.duration / 4)
 }
 
-/// For each producer, the time by which it has sent again after its first step, and the partition of its last send until then.
+/// Finds the partition that each producer writes to when its faults begin.
 /// A sticky or slow producer leaves its other partitions idle.
-struct LastSends(Vec<(SimDuration, Option<PartitionIndex>)>);
+struct LastSends {
+    by_producer: Vec<LastSend>,
+}
+
+struct LastSend {
+    /// The time by which the producer has sent again after its first step.
+    until: SimDuration,
+    /// The partition of the last send up to `until`.
+    partition: Option<PartitionIndex>,
+}
 
 impl LastSends {
+    /// Simulates the beginning of a run without faults.
     fn of(spec: &ClusterSpec, seed: u64, keep_going: &dyn Fn() -> bool) -> Self {
         let times = spec.producers.iter().map(|producer| {
             let interval = SimDuration::from_nanos((1e9 / producer.arrivals.rate()) as u64);
             first_step(producer, spec) + interval.min(LENGTH_MAX)
         });
-        let mut sends = LastSends(times.clone().map(|at| (at, None)).collect());
+        let unsent = times.clone().map(|until| LastSend {
+            until,
+            partition: None,
+        });
+        let mut sends = LastSends {
+            by_producer: unsent.collect(),
+        };
+
         let beginning = ClusterSpec {
             duration: times.max().unwrap_or_default().min(spec.duration),
             faults: Vec::new(),
@@ -261,10 +328,10 @@ impl Observer for LastSends {
 
     fn event(&mut self, at: SimTime, event: &Event<'_>) {
         if let Event::Record(RecordEvent::Sent { stream, .. }) = event
-            && let Some((until, partition)) = self.0.get_mut(stream.producer as usize)
-            && at <= SimTime::ZERO + *until
+            && let Some(last_send) = self.by_producer.get_mut(stream.producer as usize)
+            && at <= SimTime::ZERO + last_send.until
         {
-            *partition = Some(stream.partition);
+            last_send.partition = Some(stream.partition);
         }
     }
 }
@@ -272,32 +339,39 @@ impl Observer for LastSends {
 /// Returns one partition of each topic for each way in which it is written and replicated, with each rack.
 /// Of equal producers, the fastest is chosen.
 fn aims<'a>(spec: &'a ClusterSpec, sends: &LastSends) -> Vec<Aim<'a>> {
-    let written = spec
-        .producers
-        .iter()
-        .zip(&sends.0)
-        .sorted_by(|(a, _), (b, _)| b.arrivals.rate().total_cmp(&a.arrivals.rate()))
-        .flat_map(|(producer, (_, current))| {
-            let current = current.and_then(|it| spec.partitions().nth(it.index()));
-            let all = &spec.topics[producer.topic].partitions;
-            let partitions = match producer.partitioner {
-                Partitioner::Partition(number) => &all[number..=number],
-                _ => &all[..],
-            };
-            current
-                .into_iter()
-                .chain(partitions)
-                .map(move |it| (producer, &it.replicas))
-        });
-    let written = written.unique_by(|(it, replicas)| {
+    let producers = spec.producers.iter().zip(&sends.by_producer);
+    let fastest_first = producers
+        .sorted_by(|(left, _), (right, _)| right.arrivals.rate().total_cmp(&left.arrivals.rate()));
+
+    // `unique_by` keeps the first of equal partitions, so the one that is being written comes first.
+    let written = fastest_first.flat_map(|(producer, last_send)| {
+        let current = last_send
+            .partition
+            .and_then(|partition| spec.partitions().nth(partition.index()));
+        let all = &spec.topics[producer.topic].partitions;
+        let partitions = match producer.partitioner {
+            Partitioner::Partition(number) => &all[number..=number],
+            _ => &all[..],
+        };
+        current
+            .into_iter()
+            .chain(partitions)
+            .map(move |partition| (producer, &partition.replicas))
+    });
+    let written = written.unique_by(|(producer, replicas)| {
         (
-            it.topic,
-            it.settings.acks,
-            it.arrivals.start().as_secs(),
+            producer.topic,
+            producer.settings.acks,
+            producer.arrivals.start().as_secs(),
             replicas.len(),
         )
     });
-    let racks = spec.brokers.iter().map(|it| it.rack.as_ref()).unique();
+
+    let racks = spec
+        .brokers
+        .iter()
+        .map(|broker| broker.rack.as_ref())
+        .unique();
     iproduct!(written, racks)
         .map(|((producer, replicas), rack)| Aim {
             producer,
@@ -312,11 +386,12 @@ impl Aim<'_> {
     fn partitions(&self, spec: &ClusterSpec) -> Vec<PartitionIndex> {
         let topic = self.producer.topic;
         (spec.topics[topic].partitions.iter())
-            .positions(|it| it.replicas[0] == self.replicas[0])
+            .positions(|partition| partition.replicas[0] == self.replicas[0])
             .map(|number| spec.partition_index((topic, number)))
             .collect()
     }
 
+    /// Returns the ids of the brokers that have a role. There may be none.
     fn brokers(&self, role: Role, spec: &ClusterSpec) -> Vec<i32> {
         match role {
             Role::Leader | Role::LeaderAndProducer => self.replicas[..1].to_vec(),
@@ -325,8 +400,8 @@ impl Aim<'_> {
             Role::AllButLastFollower => self.replicas[..self.replicas.len() - 1].to_vec(),
             Role::Replicas => self.replicas.to_vec(),
             Role::Rack => (spec.brokers.iter())
-                .filter(|it| it.rack.is_some() && it.rack.as_ref() == self.rack)
-                .map(|it| it.id)
+                .filter(|broker| broker.rack.is_some() && broker.rack.as_ref() == self.rack)
+                .map(|broker| broker.id)
                 .collect(),
         }
     }
@@ -348,10 +423,13 @@ impl Aim<'_> {
             restart_after: kind.accepts("restart.after").then_some(length),
             ..Fault::default()
         };
+
         let is_spared =
             |_, node: &spec::Node| !ids.iter().any(|&id| *node == spec::Node::Broker(id));
         let quorum = &spec.quorum;
-        if step.keeps_controller && !quorum.voters.is_empty() && !quorum.has_majority(is_spared) {
+        let loses_needed_controller =
+            step.keeps_controller && !quorum.voters.is_empty() && !quorum.has_majority(is_spared);
+        if loses_needed_controller {
             let stall = |&id| Fault {
                 name: format!("link-stall-{id}"),
                 client_broker: Some(id),
@@ -360,7 +438,9 @@ impl Aim<'_> {
             };
             return ids.iter().map(stall).collect();
         }
-        let (mut fault, ids) = (of_kind(step.kind), ids.iter().copied());
+
+        let mut fault = of_kind(step.kind);
+        let ids = ids.iter().copied();
         if step.kind.accepts("from") {
             let producer = Node::Client(self.producer.name.clone());
             let producer = (step.role == Role::LeaderAndProducer).then_some(producer);

@@ -2,6 +2,9 @@
 //!
 //! The clusters are small and have little load, because protocol bugs need few replicas and few
 //! records. Most have short timeouts, so that more happens in each virtual second.
+//!
+//! The lists of values are the distributions: `pick(&[2, 3, 3])` gives 3 twice as often as 2, and `maybe(8, ..)` sets
+//! a key in one of 8 clusters. The order of the draws decides which cluster a seed gets.
 
 use isrlab_scenarios::file::*;
 use isrlab_sim::engine::{Distribution, SimDuration};
@@ -13,8 +16,23 @@ use super::Random;
 
 /// The time between two samples of a lag. The default would take most of the time of a run.
 const LAG_SAMPLE_MS: u64 = 2_000;
+/// The highest replication factor, even if `min.insync.replicas` is higher.
+const REPLICATION_FACTOR_MAX: usize = 8;
+const SETUP_TIMEOUT: &str = "socket.connection.setup.timeout.ms";
 
-/// Replaces the cluster of `file`. Its settings stay.
+/// The facts about a cluster that its producers must fit.
+#[derive(Clone, Copy)]
+struct ProducerLimits {
+    /// `fuzz.safe` is set, so producers use `acks=all`.
+    is_safe: bool,
+    has_short_timeouts: bool,
+    /// Fetches wait for `replica.fetch.min.bytes`, which delays commits.
+    has_slow_commits: bool,
+}
+
+/// Replaces the cluster of `file`, but keeps the settings that it has.
+///
+/// `is_safe` is `fuzz.safe`: with it, neither unclean elections nor weak `acks` are drawn.
 pub(crate) fn draw(file: &mut ScenarioFile, profile: &Profile, is_safe: bool, random: &mut Random) {
     let has_short_timeouts = !random.one_in(4);
     let settings = file.settings.get_or_insert_default();
@@ -22,10 +40,22 @@ pub(crate) fn draw(file: &mut ScenarioFile, profile: &Profile, is_safe: bool, ra
     if has_short_timeouts {
         shorten_timeouts(settings, profile, random);
     }
-    let has_slow_commits = settings.has("replica.fetch.min.bytes");
+    let limits = ProducerLimits {
+        is_safe,
+        has_short_timeouts,
+        has_slow_commits: settings.has("replica.fetch.min.bytes"),
+    };
+    let has_fetch_limit =
+        settings.has("replica.fetch.max.bytes") || settings.has("replica.fetch.response.max.bytes");
+
+    // The first partition is on the first brokers. Any others are placed at random.
     let min_isr = settings.get::<usize>("min.insync.replicas").unwrap_or(1);
-    let replicas = random.pick(&[2, 3, 3, 3, 4]).clamp(min_isr.min(8), 8);
-    let ids: Vec<i32> = (1..=(replicas + random.pick(&[0, 0, 1, 1, 2])) as i32).collect();
+    let replicas_min = min_isr.min(REPLICATION_FACTOR_MAX);
+    let replicas = random
+        .pick(&[2, 3, 3, 3, 4])
+        .clamp(replicas_min, REPLICATION_FACTOR_MAX);
+    let spare_brokers: usize = random.pick(&[0, 0, 1, 1, 2]);
+    let ids: Vec<i32> = (1..=(replicas + spare_brokers) as i32).collect();
     let mut assignments = vec![ids[..replicas].to_vec()];
     for _ in 0..random.pick(&[0, 0, 1, 1, 2]) {
         assignments.push(random.subset(&ids, replicas));
@@ -33,35 +63,39 @@ pub(crate) fn draw(file: &mut ScenarioFile, profile: &Profile, is_safe: bool, ra
     if min_isr == 1 && random.one_in(12) {
         assignments.push(random.subset(&ids, 1));
     }
-    let has_fetch_limit =
-        settings.has("replica.fetch.max.bytes") || settings.has("replica.fetch.response.max.bytes");
+
     file.broker_count = Some(ids.len() as i32);
     file.brokers = Vec::from_iter(random.one_in(6).then(|| busy_broker(random)));
     file.topics = vec![Topic {
         start: random.maybe(8, &[TopicStart::Elected]),
         ..topic("a", assignments)
     }];
-    (file.voters, file.active_voter) = Default::default();
+    file.voters.clear();
+    file.active_voter = None;
+
     file.links.clear();
     for name in ["follower", "producer", "controller"] {
         if random.one_in(3) {
             file.links.insert(name.to_owned(), link(random));
         }
     }
+
     file.producers = (0..random.pick(&[1, 1, 1, 2]))
-        .map(|index| producer(index, has_short_timeouts, is_safe, has_slow_commits, random))
+        .map(|index| producer(index, limits, random))
         .collect();
     // Small fetches could not keep up with large records.
     if !has_fetch_limit && !file.producers[0].settings.has("batch.size") {
         file.producers[0].record_bytes = random.maybe(8, &[Bytes(2_000)]);
     }
+
     file.consumers = Vec::from_iter(random.one_in(4).then(|| Consumer {
         name: "c".into(),
         topic: Some("a".into()),
         client_version: client_version(random),
         ..Consumer::default()
     }));
-    (file.mirrors, file.share_groups) = Default::default();
+    file.mirrors.clear();
+    file.share_groups.clear();
 }
 
 /// Gives a few clusters stored records, and half of those a retention limit.
@@ -69,26 +103,31 @@ pub(crate) fn draw_storage(file: &mut ScenarioFile, random: &mut Random) {
     if !random.one_in(16) {
         return;
     }
+
     let topic = &mut file.topics[0];
     // Few small records, so that the smallest fetches still copy them in time.
     topic.size = Some(Bytes(100));
     topic.record_bytes = Some(Bytes(1));
+
     if random.one_in(2) {
         topic.retention_ms = Some(Millis(20_000));
         topic.segment_bytes = Some(Bytes(500));
         topic.retention_bytes = random.maybe(2, &[Bytes(2_000)]);
         topic.segment_ms = random.maybe(2, &[Millis(2_000)]);
-        file.producers[0].clock_offset = (random.maybe(2, &[-60, 60])).map(|s| SignedDuration {
-            nanos: s * 1_000_000_000,
+        let offset_seconds = random.maybe(2, &[-60, 60]);
+        file.producers[0].clock_offset = offset_seconds.map(|seconds| SignedDuration {
+            nanos: seconds * 1_000_000_000,
         });
         let settings = file.settings.get_or_insert_default();
         set(settings, "log.retention.check.interval.ms", "3s");
     } else if random.one_in(2) {
         topic.max_message_bytes = Some(Bytes(1_000));
         // An older producer would repeat a large batch thousands of times.
-        (file.producers.iter_mut())
-            .for_each(|it| it.client_version = Some(ClientVersion(ClientProfile::NEWEST)));
+        for producer in &mut file.producers {
+            producer.client_version = Some(ClientVersion(ClientProfile::NEWEST));
+        }
     }
+
     for consumer in &mut file.consumers {
         consumer.start = random.maybe(2, &[Duration::from_millis(5_000)]);
     }
@@ -102,12 +141,14 @@ pub(crate) fn draw_busy_partition(file: &mut ScenarioFile, random: &mut Random) 
     let has_small_fetches = file
         .settings
         .as_ref()
-        .is_some_and(|it| it.has("replica.fetch.max.bytes"));
+        .is_some_and(|settings| settings.has("replica.fetch.max.bytes"));
     if has_small_fetches || !random.one_in(16) {
         return;
     }
+
     let latency = Distribution::Constant(SimDuration::from_millis(50));
     file.links.entry("follower".to_owned()).or_default().latency = Some(Delay(latency));
+
     // The longest timeout decides the length of a run.
     let timeout = file.producers[0]
         .settings
@@ -152,6 +193,7 @@ fn topic(name: &str, replicas: Vec<Vec<i32>>) -> Topic {
     }
 }
 
+/// Draws the brokers' settings for durability, fetches and elections.
 fn draw_settings(settings: &mut Settings, profile: &Profile, is_safe: bool, random: &mut Random) {
     set(
         settings,
@@ -165,6 +207,7 @@ fn draw_settings(settings: &mut Settings, profile: &Profile, is_safe: bool, rand
         "unclean.leader.election.enable",
         (!is_default).then_some(is_unclean),
     );
+
     set(settings, "num.replica.fetchers", random.maybe(8, &[2]));
     set(
         settings,
@@ -176,6 +219,7 @@ fn draw_settings(settings: &mut Settings, profile: &Profile, is_safe: bool, rand
         "replica.fetch.response.max.bytes",
         random.maybe(12, &[5_000]),
     );
+
     // A fetch that can never reach its minimum always waits, and so cannot keep up.
     let max_bytes = settings.get::<Bytes<0>>("replica.fetch.max.bytes");
     let min_bytes = random.maybe(8, &[300, 3_000]);
@@ -189,6 +233,7 @@ fn draw_settings(settings: &mut Settings, profile: &Profile, is_safe: bool, rand
         "replica.fetch.wait.max.ms",
         random.maybe(16, &["250ms"]),
     );
+
     set(
         settings,
         "leader.imbalance.check.interval.seconds",
@@ -203,8 +248,7 @@ fn draw_settings(settings: &mut Settings, profile: &Profile, is_safe: bool, rand
     }
 }
 
-const SETUP_TIMEOUT: &str = "socket.connection.setup.timeout.ms";
-
+/// Lowers the timeouts after which brokers and the controller notice a fault.
 fn shorten_timeouts(settings: &mut Settings, profile: &Profile, random: &mut Random) {
     let lag = random.pick(&["1s", "2s", "5s", "10s"]);
     set(settings, "replica.lag.time.max.ms", lag);
@@ -213,6 +257,7 @@ fn shorten_timeouts(settings: &mut Settings, profile: &Profile, random: &mut Ran
     if profile.has_setup_timeout {
         set(settings, SETUP_TIMEOUT, request);
     }
+
     if profile.controller.has_zookeeper() {
         set(settings, "zookeeper.session.timeout.ms", "6s");
     } else if random.one_in(2) {
@@ -228,6 +273,7 @@ fn set(settings: &mut Settings, name: &str, value: impl serde::Serialize) {
     }
 }
 
+/// Draws a distribution of delays with a typical value of 1 to 50 ms.
 fn delay(random: &mut Random) -> Delay {
     let typical = SimDuration::from_millis(random.pick(&[1, 2, 5, 20, 50]));
     Delay(random.pick(&[
@@ -253,6 +299,7 @@ fn link(random: &mut Random) -> Link {
     }
 }
 
+/// Returns a broker with few I/O threads, which take time for each request.
 fn busy_broker(random: &mut Random) -> Broker {
     Broker {
         id: 1,
@@ -266,18 +313,19 @@ fn client_version(random: &mut Random) -> Option<ClientVersion> {
     random.maybe(8, &ClientProfile::VERSIONS).map(ClientVersion)
 }
 
-fn producer(
-    index: usize,
-    has_short_timeouts: bool,
-    is_safe: bool,
-    has_slow_commits: bool,
-    random: &mut Random,
-) -> Producer {
+/// Draws a producer with a low rate. `index` gives it its name.
+fn producer(index: usize, limits: ProducerLimits, random: &mut Random) -> Producer {
+    let ProducerLimits {
+        is_safe,
+        has_short_timeouts,
+        has_slow_commits,
+    } = limits;
     let acks = if is_safe {
         Acks::All
     } else {
         random.pick(&[Acks::None, Acks::Leader, Acks::All])
     };
+
     let per_second = random.pick(&[1.0, 1.0, 2.0, 2.0, 5.0, 10.0]);
     let rate = Some(Rate::Events(per_second));
     let arrivals = match random.between(0, 3) {
@@ -291,10 +339,11 @@ fn producer(
         }),
         _ => None,
     };
+
     let mut producer = Producer {
         name: format!("p{index}"),
         topic: Some("a".into()),
-        rate: rate.filter(|_| arrivals.is_none()),
+        rate: if arrivals.is_none() { rate } else { None },
         arrivals,
         // At these rates a sticky producer would leave most partitions idle.
         partition: Some(Partitioner::RoundRobin),
@@ -308,6 +357,8 @@ fn producer(
             .with(SETUP_TIMEOUT, has_short_timeouts.then_some("2s")),
         ..Producer::default()
     };
+
+    // Each producer gets at most one unusual way to batch, retry or choose partitions.
     match random.between(0, 9) {
         0 => producer.settings.set("linger.ms", "300ms"),
         // Small batches cannot keep up if each waits for a delayed fetch.
@@ -320,7 +371,6 @@ fn producer(
         3 => {
             producer.settings.set("buffer.memory", 1_000);
             producer.settings.set("batch.size", 300);
-
             producer.settings.set("max.block.ms", "3s");
         }
         4 => producer
@@ -340,12 +390,14 @@ fn producer(
     producer
 }
 
+/// Adds a mirror from the first topic to a new one, which has the same replicas in reverse order.
 pub(crate) fn add_mirror(file: &mut ScenarioFile, random: &mut Random) {
     let mut replicas = file.topics[0].replicas.clone();
     replicas.iter_mut().for_each(|ids| ids.reverse());
     file.topics.push(topic("b", replicas));
     file.sample_every
         .get_or_insert(Duration::from_millis(LAG_SAMPLE_MS));
+
     // With several requests on their way to a distant target, a later batch can overtake a retry.
     let may_reorder = random.one_in(2);
     file.mirrors.push(Mirror {
@@ -366,19 +418,23 @@ pub(crate) fn add_mirror(file: &mut ScenarioFile, random: &mut Random) {
     });
 }
 
+/// Adds a share group that reads the first topic.
 pub(crate) fn add_share_group(file: &mut ScenarioFile, profile: &Profile, random: &mut Random) {
     file.sample_every
         .get_or_insert(Duration::from_millis(LAG_SAMPLE_MS));
+
     let has_modes = profile
         .share
-        .is_some_and(|it| it.has_setting("share.acquire.mode"));
+        .is_some_and(|rules| rules.has_setting("share.acquire.mode"));
     let mode = random.maybe(2, &["record_limit"]).filter(|_| has_modes);
+
     // The low offsets mostly rewind the group. The others can skip records, or pass the log's end.
     let resets = (1..=random.pick(&[0, 0, 1, 3])).map(|number| {
         let at = Duration::from_millis(number * 7_000 + random.magnitude(1, 4_000));
         (at, random.pick(&[0, 1, 3, 10, 30]))
     });
     let (alter_at, alter_to) = resets.unzip();
+
     let release_every = random.pick(&[None, Some(2), Some(3)]);
     file.share_groups.push(ShareGroup {
         settings: Settings::default().with("share.acquire.mode", mode),
@@ -406,6 +462,7 @@ pub(crate) fn add_timestamps(file: &mut ScenarioFile, profile: &Profile, random:
     let Some(rules) = profile.timestamp_rules else {
         return;
     };
+
     let limit_ms = random.pick(&[5_000, 20_000]);
     let settings = file.settings.get_or_insert_default();
     let limit = <Duration>::from_millis(limit_ms);
@@ -420,7 +477,10 @@ pub(crate) fn add_timestamps(file: &mut ScenarioFile, profile: &Profile, random:
         "log.message.timestamp.type",
         random.maybe(6, &[TimestampType::LogAppendTime]),
     );
-    let offset_ms = random.pick(&[-1, -1, 1]) * limit_ms as i64 + random.pick(&[500, 1_500, 1_500]);
+
+    // The producer's clock is close to the limit in the past or in the future.
+    let direction: i64 = random.pick(&[-1, -1, 1]);
+    let offset_ms = direction * limit_ms as i64 + random.pick(&[500, 1_500, 1_500]);
     file.producers.push(Producer {
         name: "skewed".into(),
         topic: Some("a".into()),

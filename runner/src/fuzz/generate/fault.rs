@@ -1,8 +1,14 @@
 //! Draws single faults for a cluster.
+//!
+//! The caller chooses the kind and the time. [`Target::draw`] then draws a *victim*, which is a partition and one of
+//! its brokers, and the keys that the kind needs. With `fuzz.safe`, it rejects a fault after which Kafka would no
+//! longer promise to keep every record.
+//!
+//! The order of the draws decides which scenario a seed gets. That includes draws whose value is not used.
 
 use isrlab_scenarios::file::*;
 use isrlab_sim::engine::SimDuration;
-use isrlab_sim::spec::{ClusterSpec, FaultTrigger, MessageKind, REPLICAS_MAX};
+use isrlab_sim::spec::{ClusterSpec, FaultTrigger, MessageKind, REPLICAS_MAX, TopicSpec};
 use itertools::Itertools;
 
 use super::Random;
@@ -43,13 +49,28 @@ pub(crate) struct Target<'a> {
     pub spec: &'a ClusterSpec,
     /// The visit that a mutation continues from. Most new faults aim at its partition, and many at its replica.
     pub focus: Option<Visit>,
+    /// `fuzz.safe`: only faults that the settings should survive are allowed.
     pub is_safe: bool,
     /// One broker may lose data even if the settings do not protect against that.
     pub is_strict: bool,
     /// The version protects against a lost disk by default, but the settings switch that off.
     pub has_elr_disabled: bool,
     pub length_max_ms: u64,
+    /// `fuzz.triggers`: a fault may wait for an event.
     pub has_triggers: bool,
+}
+
+/// The partition and the broker that a fault aims at.
+struct Victim<'a> {
+    topic: &'a TopicSpec,
+    /// The number of the partition within its topic.
+    partition: usize,
+    /// The ids of the partition's first replicas, and then of those that reassignments add.
+    replicas: Vec<i32>,
+    /// The id of one of `replicas`.
+    id: i32,
+    /// Either `id`, or the role of the partition's leader.
+    broker: BrokerRef,
 }
 
 impl Target<'_> {
@@ -62,9 +83,37 @@ impl Target<'_> {
         others: &[Fault],
         random: &mut Random,
     ) -> Option<Fault> {
-        use FaultKind::*;
+        let victim = self.draw_victim(others, random);
+        let length = self.length(random);
+        let extra = Duration::from_millis(random.magnitude(10, 2_500));
+
+        let mut fault = Fault {
+            kind,
+            at: Duration::from_millis(at_ms),
+            broker: if kind.loses_data() {
+                Some(BrokerRef::Id(victim.id))
+            } else {
+                kind.requires("broker").then(|| victim.broker.clone())
+            },
+            topic: kind.accepts("topic").then(|| victim.topic.name.clone()),
+            partition: kind.accepts("partition").then_some(victim.partition),
+            length: kind.accepts("for").then_some(length),
+            restart_after: kind.accepts("restart.after").then_some(length),
+            extra: kind.accepts("extra").then_some(extra),
+            ..Fault::default()
+        };
+        self.draw_further_keys(&mut fault, victim, random)?;
+        self.draw_timing(&mut fault, random);
+
+        self.allows(&fault, others).then_some(fault)
+    }
+
+    /// Draws a partition and one of its brokers, preferably those of the focus.
+    fn draw_victim(&self, others: &[Fault], random: &mut Random) -> Victim<'_> {
         let spec = self.spec;
-        let focus = self.focus.filter(|_| !random.one_in(5));
+        let ignores_focus = self.focus.is_some() && random.one_in(5);
+        let focus = if ignores_focus { None } else { self.focus };
+
         let mut partitions = (spec.topics.iter())
             .flat_map(|topic| (0..topic.partitions.len()).map(move |number| (topic, number)));
         let focused = focus.and_then(|visit| partitions.nth(visit.partition));
@@ -74,6 +123,7 @@ impl Target<'_> {
             let number = random.between(0, topic.partitions.len() - 1) * random.between(0, 1);
             (topic, number)
         });
+
         let first = &topic.partitions[partition].replicas;
         let is_about_partition = |fault: &&Fault| {
             fault.topic.as_ref() == Some(&topic.name) && fault.partition == Some(partition)
@@ -81,6 +131,7 @@ impl Target<'_> {
         let assigned = others.iter().filter(is_about_partition);
         let later = assigned.flat_map(|fault| fault.replicas.iter().flatten());
         let replicas = first.iter().chain(later).copied().unique().collect_vec();
+
         let id = match focus.and_then(|visit| replicas.get(visit.slot)) {
             Some(&id) if random.one_in(2) => id,
             _ => random.pick(&replicas),
@@ -93,23 +144,34 @@ impl Target<'_> {
         } else {
             BrokerRef::Id(id)
         };
-        let length = self.length(random);
-        let extra = Duration::from_millis(random.magnitude(10, 2_500));
-        let mut fault = Fault {
-            kind,
-            at: Duration::from_millis(at_ms),
-            broker: if kind.loses_data() {
-                Some(BrokerRef::Id(id))
-            } else {
-                kind.requires("broker").then(|| broker.clone())
-            },
-            topic: kind.accepts("topic").then(|| topic.name.clone()),
-            partition: kind.accepts("partition").then_some(partition),
-            length: kind.accepts("for").then_some(length),
-            restart_after: kind.accepts("restart.after").then_some(length),
-            extra: kind.accepts("extra").then_some(extra),
-            ..Fault::default()
-        };
+        Victim {
+            topic,
+            partition,
+            replicas,
+            id,
+            broker,
+        }
+    }
+
+    /// Draws the keys that are special to the fault's kind.
+    /// Returns `None` if the kind needs a mirror, a share group or throttles, and the cluster has none.
+    fn draw_further_keys(
+        &self,
+        fault: &mut Fault,
+        victim: Victim<'_>,
+        random: &mut Random,
+    ) -> Option<()> {
+        use FaultKind::*;
+        let Victim {
+            topic,
+            partition,
+            replicas,
+            id,
+            broker,
+        } = victim;
+        let spec = self.spec;
+        let kind = fault.kind;
+        let first_replicas = &topic.partitions[partition].replicas;
 
         // Only the kinds with further keys need an arm.
         match kind {
@@ -143,10 +205,13 @@ impl Target<'_> {
             _ if kind.needs_share_group() => {
                 fault.share_group = Some(random.subset(&spec.lag.share_groups, 1).pop()?.name)
             }
-            Election => fault.leader = Some(random.pick(first)),
-            Reassignment => fault.replicas = Some(self.assignment(first, &replicas, random)),
+            Election => fault.leader = Some(random.pick(first_replicas)),
+            Reassignment => {
+                fault.replicas = Some(self.assignment(first_replicas, &replicas, random))
+            }
             MinIsrChange => {
-                fault.min_insync_replicas = Some(random.between(1, first.len().min(3)) as u32)
+                fault.min_insync_replicas =
+                    Some(random.between(1, first_replicas.len().min(3)) as u32)
             }
             ThrottleChange => {
                 spec.profile.throttle?;
@@ -154,7 +219,7 @@ impl Target<'_> {
                 fault.leader_throttled_rate = rate();
                 fault.follower_throttled_rate = rate();
             }
-            FetcherStall => fault.broker = Some(BrokerRef::Id(random.pick(first))),
+            FetcherStall => fault.broker = Some(BrokerRef::Id(random.pick(first_replicas))),
             Hold => {
                 fault.message = Some(random.pick(&MessageKind::ALL));
                 fault.broker = random.maybe(2, &[broker]);
@@ -162,8 +227,7 @@ impl Target<'_> {
             LagTimeout => fault.follower = Some(random.pick(&replicas)),
             _ => {}
         }
-        self.draw_timing(&mut fault, random);
-        self.allows(&fault, others).then_some(fault)
+        Some(())
     }
 
     /// Whether `fuzz.safe` allows a fault beside the `others`.
@@ -175,6 +239,7 @@ impl Target<'_> {
     fn draw_timing(&self, fault: &mut Fault, random: &mut Random) {
         use FaultKind::*;
         let until = fault.at.0 + SimDuration::from_millis(random.magnitude(8_000, 40_000));
+
         if self.has_triggers && random.one_in(4) {
             fault.after = Some(random.pick(&FaultTrigger::ALL));
             fault.delay = random
@@ -190,8 +255,9 @@ impl Target<'_> {
             let pause = SimDuration::from_millis(random.magnitude(2_000, 16_000));
             fault.every = Some((length.unwrap_or_default() + pause).into());
         }
-        let is_open = fault.after.is_some() || fault.every.is_some() || fault.kind == Hold;
-        fault.until = is_open.then_some(until.into());
+
+        let needs_end = fault.after.is_some() || fault.every.is_some() || fault.kind == Hold;
+        fault.until = needs_end.then_some(until.into());
     }
 
     /// Draws the length of a fault. Most last long enough for a timeout to pass.
@@ -200,13 +266,21 @@ impl Target<'_> {
         Duration::from_millis(random.magnitude(shortest, self.length_max_ms))
     }
 
+    /// Draws the name of a producer or a share group; `None` if the cluster has neither.
     fn client(&self, random: &mut Random) -> Option<String> {
-        let groups = self.spec.lag.share_groups.iter().map(|it| &it.name);
-        let names = Vec::from_iter(self.spec.producers.iter().map(|it| &it.name).chain(groups));
+        let groups = self.spec.lag.share_groups.iter().map(|group| &group.name);
+        let names = Vec::from_iter(
+            self.spec
+                .producers
+                .iter()
+                .map(|producer| &producer.name)
+                .chain(groups),
+        );
         (!names.is_empty()).then(|| random.pick(&names).clone())
     }
 
-    /// Draws the sides of a network partition that affects broker `id`.
+    /// Draws the sides `from` and `to` of a network partition, most of which affect broker `id`.
+    /// An empty `to` stands for all other nodes.
     fn sides(&self, id: i32, replicas: &[i32], random: &mut Random) -> (Vec<Node>, Vec<Node>) {
         let broker = vec![Node::Broker(id)];
         let peers = replicas.iter().filter(|&&other| other != id);
@@ -233,6 +307,7 @@ impl Target<'_> {
         if !ever.contains(&new) && ever.len() < REPLICAS_MAX {
             candidates.push(new);
         }
+
         let fewest = if self.is_safe {
             self.spec
                 .effective_min_isrs()
@@ -262,11 +337,13 @@ impl Target<'_> {
         if !faults().any(|fault| fault.kind.loses_data()) {
             return true;
         }
+
         // A cancellation deletes the added replicas, although they counted towards
         // `min.insync.replicas`. That can leave one copy (`PartitionReassignmentRevert`).
         if faults().any(|fault| fault.kind == CancelReassignment) {
             return false;
         }
+
         let mut stopped = Vec::new();
         for fault in faults().filter(|fault| fault.kind == Crash || fault.kind.loses_data()) {
             // A role can stand for another broker each time.
@@ -278,12 +355,14 @@ impl Target<'_> {
                 stopped.push(&fault.broker);
             }
         }
+
+        // Every minimum that a partition has during the run must exceed the number of stopped brokers.
         let changed = faults().filter_map(|fault| Some(fault.min_insync_replicas? as usize));
         let lowest = if self.is_strict { 2 } else { 1 };
         let mut minimums = self
             .spec
             .effective_min_isrs()
-            .map(|it| it.max(lowest))
+            .map(|min_isr| min_isr.max(lowest))
             .chain(changed);
         (self.is_strict || !self.has_elr_disabled)
             && minimums.all(|minimum| stopped.len() < minimum)

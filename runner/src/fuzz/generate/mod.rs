@@ -1,4 +1,10 @@
 //! Draws scenarios, and mutates those of a corpus.
+//!
+//! A new scenario is the user's cluster, or a random one, with random faults. A *mutation* takes a scenario of the
+//! corpus, its *parent*, up to the time at which that reached a certain state, and draws other faults from there.
+//!
+//! Faults start within the *window*, which is the duration of the user's scenario. A *quiet phase* without faults
+//! follows them, in which the cluster can recover. The order of the draws decides which scenario a seed gets.
 
 mod classic;
 mod cluster;
@@ -19,8 +25,13 @@ use random::Random;
 
 use super::{Corpus, Visit};
 
+/// The default of `fuzz.faults.max`, the most faults in one scenario.
 const FAULTS_MAX: usize = 16;
+/// The default of `fuzz.length.max`, the length of the longest fault.
 const LENGTH_MAX: SimDuration = SimDuration::from_secs(60);
+
+/// One in this many seeds draws a new scenario although it could mutate one. This trades depth for variety.
+const NEW_SCENARIO_ONE_IN: u64 = 5;
 
 /// One in this many random clusters gets a mirror. The same holds for a share group, and for timestamp limits.
 const EXTRAS_ONE_IN: u64 = 16;
@@ -66,6 +77,7 @@ impl Generator {
             ..template.expectations[kept.index()].clone()
         });
         template.expectations = tables.collect();
+
         let limits = template.fuzz.take().unwrap_or_default();
         template.faults.clear();
         // The search applies it, so that an example still fails when it is replayed.
@@ -74,12 +86,14 @@ impl Generator {
         template.about = None;
         template.sweep = None;
         template.compare_only(profile);
+
         let invariants = base.invariants_under(profile);
         template.retain_invariants(|name| {
             invariants
                 .iter()
-                .any(|it| it.name == name && !it.names_a_fault())
+                .any(|invariant| invariant.name == name && !invariant.names_a_fault())
         });
+
         Generator {
             base: base.clone(),
             template,
@@ -102,14 +116,15 @@ impl Generator {
         if !self.limits.kinds.is_empty() {
             return self.limits.kinds.clone();
         }
-        let (has_mirror, has_group) = if self.has_random_cluster() {
-            (true, self.profile.share.is_some())
+
+        // A random cluster gets the mirror or share group that its faults need.
+        let has_mirror = self.has_random_cluster() || !self.template.mirrors.is_empty();
+        let has_group = if self.has_random_cluster() {
+            self.profile.share.is_some()
         } else {
-            (
-                !self.template.mirrors.is_empty(),
-                !self.template.share_groups.is_empty(),
-            )
+            !self.template.share_groups.is_empty()
         };
+
         let can_happen = |kind: &FaultKind| {
             weight(*kind) > 0
                 && !(*kind == FaultKind::UncleanElection && self.is_safe())
@@ -138,21 +153,29 @@ impl Generator {
     pub(super) fn file(&self, seed: u64, corpus: &Corpus) -> Result<ScenarioFile, LoadError> {
         let random = &mut Random(Streams::new(seed).stream("fuzz", "scenario"));
         let mut kinds = self.swarm(random);
-        let parent = corpus.choose(&mut random.0).filter(|_| !random.one_in(5));
-        let mut file = parent
-            .map_or(&self.template, |parent| &parent.0.file)
-            .clone();
+        let mut parent = corpus.choose(&mut random.0);
+        if parent.is_some() && random.one_in(NEW_SCENARIO_ONE_IN) {
+            parent = None;
+        }
+
+        let mut file = match parent {
+            Some((parent, _)) => parent.file.clone(),
+            None => self.template.clone(),
+        };
         let mut faults = std::mem::take(&mut file.faults);
         // The kinds that led to a rare state can often go further.
         if random.one_in(2) {
             kinds.extend(faults.iter().map(|fault| fault.kind));
         }
+
         if parent.is_none() {
+            // TOML has only signed integers.
             file.seed = Some(seed & i64::MAX as u64);
             if self.has_random_cluster() {
                 self.draw_cluster(&mut file, &mut kinds, seed, random);
             }
         }
+
         let load = || {
             self.base
                 .with_file(file.clone())?
@@ -163,9 +186,10 @@ impl Generator {
             Some((parent, _)) => parent.cluster.get_or_init(load).clone(),
             None => load(),
         }?;
-        let target = self.target(&spec, parent.map(|parent| parent.1));
+        let target = self.target(&spec, parent.map(|(_, visit)| visit));
+
         let faults_max = self.limits.faults_max.unwrap_or(FAULTS_MAX);
-        let (start_ms, count) = match parent {
+        let (start_ms, new_faults) = match parent {
             Some((_, visit)) => {
                 let at = SimTime::from_nanos(visit.at_ns);
                 rewind(&mut faults, at, &target, random);
@@ -180,16 +204,19 @@ impl Generator {
                 (first_ms.min(latest_ms), random.between(1, faults_max))
             }
         };
-        let count = faults_max.min(faults.len() + count);
+
+        let count = faults_max.min(faults.len() + new_faults);
         self.add_faults(&mut faults, count, start_ms, &kinds, &target, random);
         for (number, fault) in (1..).zip(&mut faults) {
             fault.name = format!("{}-{number}", fault.kind.name());
         }
+
         file.duration = self.duration(&faults, file.partition_packets, &spec).into();
         file.faults = faults;
         Ok(file)
     }
 
+    /// Combines a cluster with the limits of its faults. `focus` is the visit that a mutation continues from.
     fn target<'a>(&self, spec: &'a ClusterSpec, focus: Option<Visit>) -> Target<'a> {
         let length_max = self.limits.length_max.map_or(LENGTH_MAX, Into::into);
         Target {
@@ -211,6 +238,7 @@ impl Generator {
         seed: u64,
         random: &mut Random,
     ) {
+        // Each feature has its own stream, so that its draws do not shift those of the others.
         let stream = |purpose| Random(Streams::new(seed).stream("fuzz", purpose));
         cluster::draw(file, &self.profile, self.is_safe(), random);
         cluster::draw_storage(file, &mut stream("storage"));
@@ -220,10 +248,12 @@ impl Generator {
             &mut stream("races"),
         );
         cluster::draw_busy_partition(file, &mut stream("busy"));
+
         // A cut that holds its messages ends at an exact time, and can block one direction alone.
         // Most known races need that.
         let packets = stream("packets").pick(&[Packets::Held, Packets::Held, Packets::Dropped]);
         file.partition_packets.get_or_insert(packets);
+
         let random = &mut stream("extras");
         let mut mirrors_timestamps = false;
         if self.draws_extras() {
@@ -240,6 +270,7 @@ impl Generator {
                 mirrors_timestamps = random.one_in(4);
             }
         }
+
         if mirrors_timestamps || kinds.iter().any(|kind| kind.needs_mirror()) {
             cluster::add_mirror(file, random);
         }
@@ -289,15 +320,18 @@ impl Generator {
     ) {
         let window_ms = self.template.duration.0.as_millis();
         let gap_max_ms = random.pick(&[2_000, 10_000, 30_000]).min(window_ms / 4 + 1);
+
         let mut at_ms = start_ms;
         for _ in faults.len()..count {
             let kind = random.pick(kinds);
-            if let Some(fault) = target
-                .draw(kind, at_ms, faults, random)
-                .filter(|_| at_ms < window_ms)
+            let drawn = target.draw(kind, at_ms, faults, random);
+            if let Some(fault) = drawn
+                && at_ms < window_ms
             {
                 faults.push(fault);
             }
+
+            // Subtracting 1 allows a gap of 0, so that two faults can start together.
             let shortest = random.pick(&[1, 500]);
             at_ms += random.magnitude(shortest, gap_max_ms) - 1;
         }
@@ -314,6 +348,7 @@ impl Generator {
         let starts = (spec.brokers.iter())
             .map(|broker| broker.startup_time.likely_max() + broker.recovery_time.likely_max());
         let restart = RESTART_TIME + starts.max().unwrap_or_default();
+
         let ends = faults.iter().map(|fault| {
             let start = fault.at.0.max(or_zero(fault.until)) + fault.delay.unwrap_or_default().0;
             let length = or_zero(fault.length.or(fault.restart_after));
@@ -323,10 +358,16 @@ impl Generator {
             };
             start + (length + restart * 2) * earlier_turns + length + or_zero(fault.extra) * 2
         });
+
         let written = (!self.has_random_cluster()).then_some(self.template.duration.0);
         let end = ends.chain(written).max().unwrap_or_default();
+
+        // After a cut that drops packets, the nodes also need time to connect again.
         let mut quiet_time = spec.quiet_time();
-        if packets != Some(Packets::Held) && faults.iter().any(|it| it.kind == FaultKind::Partition)
+        if packets != Some(Packets::Held)
+            && faults
+                .iter()
+                .any(|fault| fault.kind == FaultKind::Partition)
         {
             quiet_time = quiet_time.max(spec.reconnect_time() * 2);
         }
@@ -334,6 +375,7 @@ impl Generator {
     }
 }
 
+/// Whether the controller keeps eligible leader replicas (ELR, KIP-966).
 fn has_elr(profile: &Profile) -> bool {
     matches!(profile.controller, ControllerRules::Kraft(rules) if rules.eligible_leader_replicas)
 }
@@ -345,6 +387,7 @@ fn rewind(faults: &mut Vec<Fault>, time: SimTime, target: &Target<'_>, random: &
     if !faults.is_empty() && random.one_in(3) {
         faults.remove(random.between(0, faults.len() - 1));
     }
+
     for fault in faults.iter_mut().filter(|fault| fault.every.is_none()) {
         let length = fault.length.as_mut().or(fault.restart_after.as_mut());
         let elapsed = SimDuration::from_millis((time - fault.at.time()).as_millis());

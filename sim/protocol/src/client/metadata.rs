@@ -2,6 +2,9 @@
 //!
 //! A version is a number that identifies the leaders of all partitions at one time. A higher one is
 //! newer. It is not Kafka's `metadata.version` feature level.
+//!
+//! Only the changes are stored. For example, a partition gets leader A in version 1 and leader B in
+//! version 4. A lookup for version 3 starts at the latest change, skips B as too new, and returns A.
 
 use std::collections::BTreeMap;
 
@@ -20,7 +23,7 @@ pub struct Leader {
 #[derive(Clone, Copy, Debug)]
 struct Change {
     leader: Leader,
-    /// The first metadata version that has it.
+    /// The first metadata version that has this leader.
     version: u32,
     /// Index of the partition's previous change in `VersionedLeaders::previous`, or [`NONE`].
     previous: u32,
@@ -30,12 +33,13 @@ struct Change {
 /// version number, so no table of leaders is ever copied.
 #[derive(Clone, Debug, Default)]
 pub struct VersionedLeaders {
+    /// The newest version.
     version: u32,
     /// The latest change of each partition, indexed by partition.
     current: Vec<Change>,
     /// The superseded changes of all partitions.
     previous: Vec<Change>,
-    /// By broker and version: whether the broker is fenced from that version on.
+    /// Maps a broker and a version to whether the broker is fenced from that version on.
     fenced: BTreeMap<(usize, u32), bool>,
 }
 
@@ -70,10 +74,12 @@ impl VersionedLeaders {
             self.version
         );
         self.version = version;
+
         let current = &mut self.current[partition as usize];
         if current.leader == leader {
             return;
         }
+
         let previous = self.previous.len() as u32;
         self.previous.push(*current);
         *current = Change {
@@ -95,7 +101,10 @@ impl VersionedLeaders {
         changes.next_back().is_none_or(|(_, is_fenced)| !is_fenced)
     }
 
-    /// Returns the leader of a partition in a metadata version.
+    /// Returns the leader of a partition in a metadata version; `None` if it has no leader there.
+    ///
+    /// # Panics
+    /// If the partition is unknown, or `version` is older than the one passed to [`Self::new`].
     #[inline]
     pub fn leader(&self, version: u32, partition: u32) -> Option<Leader> {
         let mut change = &self.current[partition as usize];

@@ -9,6 +9,15 @@ use crate::time::{SimDuration, millis};
 use crate::timestamp::Compression;
 use crate::value::{As, Bytes, LONG_MAX, Millis, SocketBuffer};
 
+/// The most requests in flight that idempotence allows, because a leader remembers only this many batches.
+const MAX_IDEMPOTENT_IN_FLIGHT: u32 = 5;
+
+/// The time after which Linux gives up an attempt to connect.
+const LINUX_CONNECT_TIMEOUT: SimDuration = millis(127_000);
+
+/// The most times that a backoff doubles. The limit keeps the shift within 64 bits.
+const MAX_DOUBLINGS: u32 = 32;
+
 /// Differences between versions of Kafka's producer that are not a matter of settings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
 pub struct ClientRules {
@@ -19,7 +28,7 @@ pub struct ClientRules {
     pub exponential_backoff: bool,
     /// A lost connection delays a metadata refresh that is due (`handleServerDisconnect`, 2.4 on).
     pub(crate) disconnect_delays_refresh: bool,
-    /// It has `socket.connection.setup.timeout.ms` (KIP-601, 2.7 on).
+    /// The client has `socket.connection.setup.timeout.ms` (KIP-601, 2.7 on).
     pub(crate) has_setup_timeout: bool,
     /// A retry has no backoff once the producer knows a newer leader (KAFKA-15415, 3.6.1 on).
     pub(crate) new_leader_ends_backoff: bool,
@@ -28,17 +37,17 @@ pub struct ClientRules {
     /// A producer that can reach no broker drops its metadata, and starts again with its bootstrap
     /// servers (KIP-1102, 4.0 on).
     pub rebootstrap: bool,
-    /// After that it accepts a leader of an older epoch (the defect `rebootstrap-duplicates`).
+    /// After a rebootstrap, the producer accepts a leader of an older epoch (the defect `rebootstrap-duplicates`).
     pub(crate) forgets_leader_epochs: bool,
     /// A new producer epoch also takes over batches that may be in the log (the defect
     /// `renumbered-duplicates`). Otherwise they fail.
     pub(crate) renumbers_stored_batches: bool,
     /// A batch of several records that is too large for the leader is split (KIP-126, 0.11 on).
     pub(crate) splits_batches: bool,
-    /// A second split halves it (4.2 on). Otherwise the parts have up to `batch.size` bytes again.
+    /// A second split halves a batch (4.2 on). Otherwise the parts have up to `batch.size` bytes again.
     pub(crate) halves_batches: bool,
-    /// A request has one partition, and a batch takes only the memory of its records. It also has
-    /// its own [timeouts](ProducerSettings::response_timeout).
+    /// The client is librdkafka. A request has one partition, and a batch takes only the memory of its records.
+    /// This client also has its own [timeouts](ProducerSettings::response_timeout).
     pub is_librdkafka: bool,
 }
 
@@ -230,6 +239,7 @@ impl ProducerSettings {
     /// The first rule that they break.
     pub fn check(&self) -> Result<(), ProducerSettingsError> {
         use ProducerSettingsError::*;
+
         let positive = [
             (
                 "max.in.flight.requests.per.connection",
@@ -239,24 +249,28 @@ impl ProducerSettings {
             ("retry.backoff.ms", self.retry_backoff.as_nanos()),
             ("reconnect.backoff.ms", self.reconnect_backoff.as_nanos()),
         ];
+        if let Some(&(key, _)) = positive.iter().find(|(_, value)| *value == 0) {
+            return Err(Zero { key });
+        }
+
         // librdkafka only requires `message.timeout.ms` to be greater than `linger.ms`.
         let min = if self.rules.is_librdkafka {
             self.linger + SimDuration::from_millis(1)
         } else {
             (self.linger + self.request_timeout).min(millis(i32::MAX as u64))
         };
-        if let Some(&(key, _)) = positive.iter().find(|(_, value)| *value == 0) {
-            Err(Zero { key })
-        } else if self.rules.delivery_timeout && self.delivery_timeout < min {
-            Err(DeliveryTimeoutTooShort {
+        if self.rules.delivery_timeout && self.delivery_timeout < min {
+            return Err(DeliveryTimeoutTooShort {
                 timeout: self.delivery_timeout,
                 min,
-            })
-        } else if !self.enable_idempotence {
+            });
+        }
+
+        if !self.enable_idempotence {
             Ok(())
         } else if self.acks != Acks::All {
             Err(IdempotenceWithoutAcksAll(self.acks))
-        } else if self.max_in_flight > 5 {
+        } else if self.max_in_flight > MAX_IDEMPOTENT_IN_FLIGHT {
             Err(IdempotenceWithTooManyInFlight(self.max_in_flight))
         } else if self.retries == 0 {
             Err(IdempotenceWithoutRetries)
@@ -288,8 +302,7 @@ impl ProducerSettings {
     /// Returns the timeout of an attempt to connect, after this many have failed in a row.
     pub fn connect_timeout(&self, failures: u16) -> SimDuration {
         if !self.rules.has_setup_timeout {
-            // Linux gives up after this time.
-            millis(127_000)
+            LINUX_CONNECT_TIMEOUT
         } else if self.rules.is_librdkafka {
             self.setup_timeout
         } else {
@@ -297,11 +310,13 @@ impl ProducerSettings {
         }
     }
 
+    /// Returns the wait before the next attempt to connect, after this many have failed in a row. Has no jitter.
     pub(crate) fn reconnect_backoff(&self, attempts: u32) -> SimDuration {
         exponential(self.reconnect_backoff, self.reconnect_backoff_max, attempts)
     }
 }
 
+/// Returns the connection setup timeout, which starts at `first` and doubles with each failure, up to `max`.
 /// Follows `ClusterConnectionStates`, without its jitter of 20 %.
 pub(crate) fn setup_timeout(first: SimDuration, max: SimDuration, failures: u16) -> SimDuration {
     exponential(first, max, u32::from(failures) + 1).min(max)
@@ -309,7 +324,9 @@ pub(crate) fn setup_timeout(first: SimDuration, max: SimDuration, failures: u16)
 
 /// Returns `first` × 2^(`attempts` − 1), capped at `max` but never below `first`.
 fn exponential(first: SimDuration, max: SimDuration, attempts: u32) -> SimDuration {
-    (first * (1 << attempts.saturating_sub(1).min(32))).min(max.max(first))
+    let doublings = attempts.saturating_sub(1).min(MAX_DOUBLINGS);
+    let limit = max.max(first);
+    (first * (1 << doublings)).min(limit)
 }
 
 named_enum! {
@@ -415,27 +432,32 @@ mod tests {
     #[test]
     fn the_delivery_timeout_covers_linger_and_one_request() {
         let delivery = |millis| {
-            move |s: &mut ProducerSettings| s.delivery_timeout = SimDuration::from_millis(millis)
+            move |settings: &mut ProducerSettings| {
+                settings.delivery_timeout = SimDuration::from_millis(millis)
+            }
         };
         assert_eq!(check(delivery(30_005)), "");
         assert_eq!(
             check(delivery(30_004)),
             "delivery.timeout.ms is 30.004s; it must be at least linger.ms + request.timeout.ms, which is 30.005s"
         );
-        let old = |s: &mut ProducerSettings| {
-            s.delivery_timeout = SimDuration::ZERO;
-            s.rules.delivery_timeout = false;
+        let old = |settings: &mut ProducerSettings| {
+            settings.delivery_timeout = SimDuration::ZERO;
+            settings.rules.delivery_timeout = false;
         };
         assert_eq!(check(old), "", "the setting does not exist before 2.1");
     }
 
     #[test]
     fn idempotence_restricts_other_settings() {
-        assert!(check(|s| s.acks = Acks::Leader).contains("acks"));
-        assert!(check(|s| s.max_in_flight = 6).contains("at most 5"));
-        assert!(check(|s| s.retries = 0).contains("retries"));
-        let without = |s: &mut ProducerSettings| {
-            (s.enable_idempotence, s.acks, s.max_in_flight, s.retries) = (false, Acks::None, 9, 0);
+        assert!(check(|settings| settings.acks = Acks::Leader).contains("acks"));
+        assert!(check(|settings| settings.max_in_flight = 6).contains("at most 5"));
+        assert!(check(|settings| settings.retries = 0).contains("retries"));
+        let without = |settings: &mut ProducerSettings| {
+            settings.enable_idempotence = false;
+            settings.acks = Acks::None;
+            settings.max_in_flight = 9;
+            settings.retries = 0;
         };
         assert_eq!(check(without), "");
     }

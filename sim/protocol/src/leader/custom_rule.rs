@@ -1,4 +1,9 @@
 //! Applies a user's [`IsrRule`] to fetches, including the idle fetches that a broker skips.
+//!
+//! A rule never sees the leader itself. It gets a [`FollowerView`], which this file builds.
+//!
+//! An *idle fetch* asks for the end of a log that is fully committed, so it returns no records.
+//! A broker may skip a series of them, and apply only the last one, if the rule cannot notice the difference.
 
 use super::{LeaderSettings, PartitionLeader};
 use crate::follower_state::{FetchObservation, FollowerState, FollowerTimers};
@@ -22,6 +27,7 @@ impl<const R: usize> PartitionLeader<R> {
         self.view_of(settings, slot, &self.followers[slot], now)
     }
 
+    /// Builds the view from `follower`, which may differ from the state that is stored for `slot`.
     #[inline]
     fn view_of(
         &self,
@@ -30,7 +36,12 @@ impl<const R: usize> PartitionLeader<R> {
         follower: &FollowerState,
         now: TimeMs,
     ) -> FollowerView {
-        let (replicas, min_isr) = (self.replicas.len(), settings.min_insync_replicas as usize);
+        let replicas = self.replicas.len();
+        let mut min_isr = settings.min_insync_replicas as usize;
+        if settings.min_isr_capped_by_replicas {
+            min_isr = min_isr.min(replicas);
+        }
+
         FollowerView {
             offset: follower.log_end_offset,
             previous_offset: follower.log_end_offset,
@@ -46,11 +57,7 @@ impl<const R: usize> PartitionLeader<R> {
             caught_up: false,
             in_isr: self.maximal_isr().contains(slot),
             isr_size: self.isr.len(),
-            min_isr: if settings.min_isr_capped_by_replicas {
-                min_isr.min(replicas)
-            } else {
-                min_isr
-            },
+            min_isr,
             replicas,
             limits: settings.lag,
             state: match &self.rule_states {
@@ -60,7 +67,7 @@ impl<const R: usize> PartitionLeader<R> {
         }
     }
 
-    /// Updates a follower by a custom rule. Returns whether it may join.
+    /// Updates a follower with a fetch, by a custom rule. Returns whether the follower may join the ISR.
     #[inline(never)]
     pub(super) fn observe_by_rule(
         &mut self,
@@ -73,6 +80,7 @@ impl<const R: usize> PartitionLeader<R> {
         let mut view = self.record_by_rule(rule, settings, slot, &mut follower, fetch);
         self.followers[slot] = follower;
 
+        // Both decisions see the timer and the state from before the fetch.
         let state = rule.next_state(&view);
         if rule.restarts_timer(&view) {
             self.timers[slot].restarted = fetch.now;
@@ -86,9 +94,13 @@ impl<const R: usize> PartitionLeader<R> {
             view.state = state;
         }
 
+        // Only the decision to join sees the new values.
         view.since_caught_up = follower.caught_up_age(fetch.now);
-        !self.isr.contains(slot)
-            && rule.joins(&view, self.admits(settings, fetch.offset, view.caught_up))
+        if self.isr.contains(slot) {
+            return false;
+        }
+        let built_in = self.admits(settings, fetch.offset, view.caught_up);
+        rule.joins(&view, built_in)
     }
 
     /// Records a fetch in `follower`, and returns what the rule saw.
@@ -103,8 +115,10 @@ impl<const R: usize> PartitionLeader<R> {
     ) -> FollowerView {
         let mut view = self.view_of(settings, slot, follower, fetch.now);
         view.offset = fetch.offset;
-        let caught_up = rule.caught_up(&view, settings.rules.caught_up.test(follower, fetch));
-        // This built-in rule records all fields.
+        let built_in = settings.rules.caught_up.test(follower, fetch);
+        let caught_up = rule.caught_up(&view, built_in);
+
+        // A custom rule may read any field of the follower, and only this built-in rule records them all.
         view.caught_up = CaughtUpRule::AtPreviousLogEnd.record(follower, fetch, caught_up);
         view
     }
@@ -137,11 +151,17 @@ impl<const R: usize> PartitionLeader<R> {
         settings: &LeaderSettings,
         slot: ReplicaSlot,
     ) -> bool {
-        settings.rules.custom.is_none_or(|rule| {
-            let follower = self.followers[slot];
-            let later = follower.last_fetch_time.max(follower.last_caught_up) + TimeMs(1);
-            let after = || self.after_idle_fetch(settings, slot, follower, later);
-            rule.fetch_ignores_time() && after().last_caught_up == later
-        })
+        let Some(rule) = settings.rules.custom else {
+            return true;
+        };
+        if !rule.fetch_ignores_time() {
+            return false;
+        }
+
+        // Try one idle fetch. If it counts as caught up at its own time, it overwrites the times of earlier ones.
+        let follower = self.followers[slot];
+        let later = follower.last_fetch_time.max(follower.last_caught_up) + TimeMs(1);
+        let after_fetch = self.after_idle_fetch(settings, slot, follower, later);
+        after_fetch.last_caught_up == later
     }
 }

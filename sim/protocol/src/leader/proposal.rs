@@ -1,11 +1,15 @@
 //! ISR changes that need the approval of the controller (KIP-497).
+//!
+//! A *proposal* is a change that the leader has requested, and the controller has not approved yet. At most one is
+//! pending. Meanwhile the high watermark waits for the members of both the old and the proposed ISR, because the
+//! leader does not know which of them the controller has.
 
 use super::{LeaderSettings, PartitionLeader};
 use crate::replica_set::ReplicaSet;
 use crate::types::{ReplicaSlot, TimeMs};
 
 impl<const R: usize> PartitionLeader<R> {
-    /// Proposes to add a replica if it is eligible and no proposal is pending.
+    /// Proposes to add a replica if it is eligible and no proposal is pending. Returns whether it made a proposal.
     #[cold]
     pub(super) fn propose_join(
         &mut self,
@@ -13,12 +17,14 @@ impl<const R: usize> PartitionLeader<R> {
         slot: ReplicaSlot,
         now: TimeMs,
     ) -> bool {
+        // With KAFKA-19996 fixed, only a caught-up follower may join an ISR below `min.insync.replicas`.
         let follower = &self.followers[slot];
         let is_caught_up = follower.log_end_offset >= self.log_end_offset
             || follower.caught_up_age(now) <= settings.lag.time_max;
         let lag_allows_join = is_caught_up
             || !settings.joins_caught_up_below_min_isr
             || !self.is_under_min_isr(settings);
+
         let proposes =
             self.proposed_isr().is_none() && self.eligible.contains(slot) && lag_allows_join;
         if proposes {
@@ -69,9 +75,10 @@ impl<const R: usize> PartitionLeader<R> {
 
     /// Returns the proposed ISR, if a proposal is pending.
     pub fn proposed_isr(&self) -> Option<ReplicaSet> {
-        let (joining, leaving) = (self.joining, self.leaving);
-        let pending = !joining.is_empty() || !leaving.is_empty();
-        pending.then(|| self.isr.union(joining).without(leaving))
+        if self.joining.is_empty() && self.leaving.is_empty() {
+            return None;
+        }
+        Some(self.isr.union(self.joining).without(self.leaving))
     }
 
     /// Returns the committed ISR plus the members that a pending proposal adds (KIP-497).

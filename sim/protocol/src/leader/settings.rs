@@ -1,4 +1,7 @@
 //! The rules of a leader under one Kafka version.
+//!
+//! A [`Profile`] describes a whole version, with its known bugs (*defects*). [`LeaderSettings`] holds the part that
+//! a partition leader needs, as plain values. Each step of the leader takes them as an argument.
 
 use crate::membership::{
     HighWatermarkRule, IsrRule, IsrRules, JoinRule, LagLimits, NewLeaderReset,
@@ -8,13 +11,13 @@ use crate::profile::{Defect, HighWatermarkOnFetch, Profile};
 /// The rules and settings of a partition leader. They borrow a custom rule, so each step can copy them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LeaderSettings<'a> {
-    /// Decide which followers are in the ISR.
+    /// The rules that decide which followers are in the ISR.
     pub rules: IsrRules<'a>,
     /// `replica.lag.time.max.ms` and `replica.lag.max.messages`.
     pub lag: LagLimits,
     /// `min.insync.replicas`.
     pub min_insync_replicas: u32,
-    /// What it assumes about its followers at the start of an epoch.
+    /// How the leader resets the state of its followers at the start of an epoch.
     pub new_leader_reset: NewLeaderReset,
     /// Which fetches make the leader recompute the high watermark.
     pub high_watermark_on_fetch: HighWatermarkOnFetch,
@@ -70,7 +73,9 @@ impl<'a> LeaderSettings<'a> {
     /// Returns the built-in rules, defaults and defects of a profile, for a leader in a cluster with a
     /// controller. [`Self::with_rule`] adds a custom rule.
     pub fn with_controller(profile: &Profile) -> Self {
-        let (controller, defects) = (&profile.controller, profile.defects);
+        let controller = &profile.controller;
+        let defects = profile.defects;
+
         let mut rules = profile.isr_profile.rules();
         if !defects.contains(Defect::ProduceStall) {
             rules.high_watermark = HighWatermarkRule::Isr;
@@ -80,6 +85,7 @@ impl<'a> LeaderSettings<'a> {
         } else if defects.contains(Defect::NoEpochStartCheck) {
             rules.join = JoinRule::AtHighWatermark;
         }
+
         LeaderSettings {
             rules,
             high_watermark_frozen_below_min_isr: profile.high_watermark_frozen_below_min_isr

@@ -1,4 +1,6 @@
-//! Creates, reads and sets the state of a leader.
+//! The constructors, getters and setters of [`PartitionLeader`]. Its protocol steps are in the parent module.
+//!
+//! A *slot* is the index of a replica within its partition.
 
 use super::{LeaderSettings, PartitionLeader};
 use crate::follower_state::{FollowerState, FollowerTimers};
@@ -33,13 +35,13 @@ impl<const R: usize> PartitionLeader<R> {
         }
     }
 
-    /// Next offset to be written.
+    /// Returns the next offset to be written.
     #[inline]
     pub fn log_end_offset(&self) -> Offset {
         self.log_end_offset
     }
 
-    /// First offset that is not committed.
+    /// Returns the first offset that is not committed.
     #[inline]
     pub fn high_watermark(&self) -> Offset {
         self.high_watermark
@@ -72,7 +74,7 @@ impl<const R: usize> PartitionLeader<R> {
         self.slot.into()
     }
 
-    /// Whether it acts as the leader. The controller may have elected another one since.
+    /// Whether this broker acts as the leader. The controller may have elected another one since.
     #[inline]
     pub fn is_leading(&self) -> bool {
         self.leading
@@ -100,7 +102,7 @@ impl<const R: usize> PartitionLeader<R> {
     /// The slots of all other replicas.
     #[inline]
     pub fn follower_slots(&self) -> impl Iterator<Item = ReplicaSlot> + use<R> {
-        self.replicas.without(ReplicaSet::only(self.slot())).iter()
+        self.followers_in(self.replicas).iter()
     }
 
     /// The slots of the followers that are in the ISR.
@@ -140,7 +142,7 @@ impl<const R: usize> PartitionLeader<R> {
         self.high_watermark = log.high_watermark;
     }
 
-    /// Returns its own log end offset and high watermark.
+    /// Returns this replica's own log end offset and high watermark.
     pub fn log(&self) -> LogOffsets {
         LogOffsets {
             log_end_offset: self.log_end_offset,
@@ -161,6 +163,7 @@ impl<const R: usize> PartitionLeader<R> {
         self.is_below_minimum(self.maximal_isr(), settings)
     }
 
+    /// Whether `members` are fewer than `min.insync.replicas`, which some versions cap at the number of replicas.
     #[inline]
     fn is_below_minimum(&self, members: ReplicaSet, settings: &LeaderSettings) -> bool {
         (members.len() as u32) < settings.min_insync_replicas

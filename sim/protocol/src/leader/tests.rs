@@ -1,5 +1,8 @@
+//! Tests of a leader with three replicas. Unless a test says otherwise, the leader is in slot 0.
+
 use super::*;
 use crate::IsrProfile;
+use crate::membership::IsrRule;
 use crate::profile::Defect;
 use crate::{LogOffsets, Profile};
 
@@ -12,18 +15,23 @@ fn settings(isr_profile: IsrProfile, min_insync_replicas: u32) -> LeaderSettings
     }
 }
 
-fn leader(settings: &LeaderSettings, isr: usize) -> PartitionLeader<3> {
+/// Returns a new leader whose ISR consists of the first `isr_size` slots.
+fn leader(settings: &LeaderSettings, isr_size: usize) -> PartitionLeader<3> {
     let mut leader = PartitionLeader::new(3, 0, NOW);
-    leader.become_leader(settings, ReplicaSet::first(isr), NOW);
+    leader.become_leader(settings, ReplicaSet::first(isr_size), NOW);
     leader
 }
 
 #[test]
 fn under_min_isr_is_strictly_fewer() {
     let settings = settings(IsrProfile::Post4485, 2);
-    for (isr, under) in [(1, true), (2, false), (3, false)] {
-        let mut leader = leader(&settings, isr);
-        assert_eq!(leader.is_under_min_isr(&settings), under, "{isr} in sync");
+    for (isr_size, under) in [(1, true), (2, false), (3, false)] {
+        let mut leader = leader(&settings, isr_size);
+        assert_eq!(
+            leader.is_under_min_isr(&settings),
+            under,
+            "{isr_size} in sync"
+        );
         let refused = leader.append(&settings, 1, Acks::All, NOW).is_err();
         assert_eq!(refused, under);
         assert_eq!(leader.log_end_offset(), i64::from(!under));
@@ -39,6 +47,7 @@ fn a_term_begins_and_ends() {
     assert_eq!(leader.epoch_start_offset(), UNKNOWN_OFFSET);
     let refused = leader.append(&settings, 1, Acks::Leader, NOW);
     assert_eq!(refused, Err(ProduceError::NotLeaderOrFollower));
+
     leader.set_log(LogOffsets {
         log_end_offset: 7,
         high_watermark: 4,
@@ -47,6 +56,7 @@ fn a_term_begins_and_ends() {
     assert!(leader.is_leading());
     assert_eq!((leader.epoch_start_offset(), leader.slot()), (7, 1));
     assert_eq!(leader.follower_slots().collect::<Vec<_>>(), [0, 2]);
+
     leader.become_follower();
     assert!(!leader.is_leading() && leader.isr().is_empty());
     assert_eq!(
@@ -79,6 +89,7 @@ fn only_old_versions_update_the_high_watermark_at_every_fetch() {
         let mut leader = leader(&settings, 2);
         leader.append(&settings, 3, Acks::Leader, NOW).unwrap();
         leader.fetch(&settings, 1, 3, NOW);
+
         let outsider = FollowerState {
             log_end_offset: 0,
             last_caught_up: NOW,
@@ -88,6 +99,7 @@ fn only_old_versions_update_the_high_watermark_at_every_fetch() {
         leader.append(&settings, 1, Acks::Leader, NOW).unwrap();
         leader.fetch(&settings, 1, 4, NOW);
         assert_eq!(leader.high_watermark(), 3);
+
         let later = NOW + settings.lag.time_max + TimeMs(1);
         let effect = leader.fetch(&settings, 1, 4, later);
         assert_eq!(
@@ -145,6 +157,7 @@ fn with_kafka_19996_fixed_only_a_caught_up_follower_joins_below_min_isr() {
                 ..FollowerState::UNKNOWN
             },
         );
+
         assert_eq!(
             leader.fetch(&settings, 2, 4, NOW + TimeMs(lag_ms)).proposed,
             joins,
@@ -155,11 +168,14 @@ fn with_kafka_19996_fixed_only_a_caught_up_follower_joins_below_min_isr() {
 
 #[test]
 fn the_maximal_isr_counts_joining_and_leaving_members() {
-    for (proposed, under) in [(1, [false, true]), (3, [false, false])] {
+    for (proposed_size, under) in [(1, [false, true]), (3, [false, false])] {
         let mut leader = leader(&kraft(1, &[], &[]), 2);
-        leader.joining = ReplicaSet::first(proposed).without(leader.isr);
-        leader.leaving = leader.isr.without(ReplicaSet::first(proposed));
-        assert_eq!(leader.proposed_isr(), Some(ReplicaSet::first(proposed)));
+        leader.joining = ReplicaSet::first(proposed_size).without(leader.isr);
+        leader.leaving = leader.isr.without(ReplicaSet::first(proposed_size));
+        assert_eq!(
+            leader.proposed_isr(),
+            Some(ReplicaSet::first(proposed_size))
+        );
         assert_eq!(
             [2, 3].map(|min_isr| leader.is_maximal_isr_under_min(&kraft(min_isr, &[], &[]))),
             under

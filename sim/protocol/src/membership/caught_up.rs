@@ -32,11 +32,11 @@ pub enum CaughtUpRule {
 /// The time at which a fetch shows its follower to have been caught up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum CaughtUp {
-    /// Its last caught-up time stays as it is.
+    /// The follower's last caught-up time stays as it is.
     No,
-    /// It was caught up at the time of its previous fetch.
+    /// The follower was caught up at the time of its previous fetch.
     AtPreviousFetch,
-    /// It is caught up at the time of this fetch.
+    /// The follower is caught up at the time of this fetch.
     Now,
 }
 
@@ -51,12 +51,14 @@ impl CaughtUpRule {
     /// Applies the rule to a fetch. `follower` has the state from before that fetch.
     #[inline]
     pub(crate) fn test(self, follower: &FollowerState, fetch: FetchObservation) -> CaughtUp {
-        let (offset, previous_leo) = (fetch.offset, follower.last_fetch_leader_leo);
+        let offset = fetch.offset;
+        let previous_leo = follower.last_fetch_leader_leo;
         let is_caught_up = match self {
             CaughtUpRule::AnyFetch => true,
             CaughtUpRule::AtLogEnd | CaughtUpRule::AtPreviousLogEnd => offset >= fetch.leader_leo,
             CaughtUpRule::Proposed4485 => offset >= fetch.high_watermark.max(previous_leo),
         };
+
         if is_caught_up {
             CaughtUp::Now
         } else if self == CaughtUpRule::AtPreviousLogEnd && offset >= previous_leo {
@@ -79,6 +81,8 @@ impl CaughtUpRule {
             CaughtUp::AtPreviousFetch => follower.last_fetch_time,
             CaughtUp::Now => fetch.now,
         };
+
+        // A rule stores only the fields that it reads, so that equivalent states of a model are equal.
         match self {
             CaughtUpRule::AnyFetch | CaughtUpRule::AtLogEnd => {}
             CaughtUpRule::Proposed4485 => follower.last_fetch_leader_leo = fetch.leader_leo,
@@ -88,6 +92,7 @@ impl CaughtUpRule {
                 time = time.max(follower.last_caught_up);
             }
         }
+
         follower.last_caught_up = time;
         follower.log_end_offset = fetch.offset;
         caught_up != CaughtUp::No

@@ -1,4 +1,8 @@
-//! ISR rules that are not part of isrlab.
+//! The interface for *custom rules*, with which a user changes how a leader manages its ISR.
+//!
+//! A custom rule implements [`IsrRule`]. For each decision, the leader passes a [`FollowerView`] and the result of
+//! its built-in rule, and uses the returned value. At a fetch it calls `caught_up`, `next_state`, `restarts_timer`
+//! and, for a follower outside the ISR, `joins`. At the periodic ISR check it calls `leaves`.
 
 use std::any::Any;
 use std::fmt::Debug;
@@ -16,7 +20,7 @@ pub type RuleState = [f64; 4];
 /// `since_caught_up`, `timer` and `state`.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct FollowerView {
-    /// The offset of its latest fetch, which is its log end offset; −1 before its first fetch.
+    /// The offset of the follower's latest fetch, which is its log end offset; −1 before its first fetch.
     pub offset: Offset,
     /// At a fetch, the offset of the fetch before it. Otherwise the same as `offset`.
     pub previous_offset: Offset,
@@ -30,17 +34,17 @@ pub struct FollowerView {
     pub high_watermark: Offset,
     /// The leader's log end offset when its epoch began.
     pub epoch_start: Offset,
-    /// Very long if it has never been caught up.
+    /// The time since the follower was last caught up; very long if it never was.
     pub since_caught_up: TimeMs,
-    /// The time since its previous fetch; very long if there was none.
+    /// The time since the follower's previous fetch; very long if there was none.
     pub since_fetch: TimeMs,
-    /// The time since it joined or left the ISR, at most since this broker became the leader.
+    /// The time since the follower joined or left the ISR, at most since this broker became the leader.
     pub since_isr_change: TimeMs,
     /// The time since [`IsrRule::restarts_timer`] was true, at most since this broker became the leader.
     pub timer: TimeMs,
-    /// Whether the current fetch showed that it is or was caught up.
+    /// Whether the current fetch showed that the follower is or was caught up.
     pub caught_up: bool,
-    /// Whether it is in the ISR, or the leader has proposed to add it.
+    /// Whether the follower is in the ISR, or the leader has proposed to add it.
     pub in_isr: bool,
     /// The size of the committed ISR, including the leader. In [`IsrRule::leaves`] it falls with each removal.
     pub isr_size: usize,
@@ -55,7 +59,7 @@ pub struct FollowerView {
 }
 
 impl FollowerView {
-    /// Returns the number of records that it lacks. An unknown offset counts as 0.
+    /// Returns the number of records that the follower lacks. An unknown offset counts as 0.
     pub fn lag(&self) -> Offset {
         self.leo - self.offset.max(0)
     }

@@ -1,4 +1,9 @@
 //! An ISR rule that consists of expressions, as in a rule file.
+//!
+//! Take the line `leaves = "lag > 100 && since_caught_up > lag_time_max"`. Its key is a *clause* ([`Clause`]): one
+//! decision of the leader. The names in its expression are *quantities* ([`RuleQuantity`]).
+//!
+//! A rule lies on top of a built-in rule, its *base*. The base decides each clause that the file leaves out.
 
 use std::any::Any;
 use std::fmt::Debug;
@@ -82,21 +87,25 @@ impl Clause {
 pub struct ExpressionRule {
     name: String,
     base: IsrProfile,
+    /// The expression of each clause, in the order of [`Clause::ALL`]; `None` if the base decides.
     clauses: [Option<Expression<RuleQuantity>>; Clause::ALL.len()],
+    /// The result of [`IsrRule::fetch_ignores_time`], computed once.
     fetch_ignores_time: bool,
 }
 
 impl ExpressionRule {
-    /// `base` is the rule below this one if no Kafka version is. `clauses` is in the order of [`Clause::ALL`].
+    /// Creates a rule from `clauses`, in the order of [`Clause::ALL`]. `base` is explained at [`Self::base`].
     pub fn new(
         name: String,
         base: IsrProfile,
         clauses: [Option<Expression<RuleQuantity>>; Clause::ALL.len()],
     ) -> Self {
         let [now, at_previous_fetch, timer_restarts, ..] = &clauses;
-        let reads_time = (now.iter().chain(at_previous_fetch))
+        let caught_up_clauses = now.iter().chain(at_previous_fetch);
+        let reads_time = caught_up_clauses
             .flat_map(Expression::quantities)
             .any(|quantity| quantity.unit() == Unit::Time);
+
         ExpressionRule {
             name,
             base,
@@ -105,19 +114,19 @@ impl ExpressionRule {
         }
     }
 
-    /// Returns the rule below this one if no Kafka version is.
+    /// Returns the built-in rule to use as the base, unless this rule is combined with a Kafka version.
     pub fn base(&self) -> IsrProfile {
         self.base
     }
 
-    /// Returns `None` if the base decides.
+    /// Returns the expression of a clause; `None` if the base decides.
     pub fn clause(&self, clause: Clause) -> Option<&Expression<RuleQuantity>> {
         self.clauses[clause as usize].as_ref()
     }
 }
 
 impl RuleQuantity {
-    /// Returns its value in an expression. `base` is the decision of the built-in rule.
+    /// Returns the quantity's value in an expression. `base` is the decision of the built-in rule.
     #[inline]
     pub fn value(self, follower: &FollowerView, base: bool) -> i64 {
         match self {
@@ -156,8 +165,10 @@ fn fixed_time(time: &Expression<RuleQuantity>, lag_time_max: TimeMs) -> TimeMs {
 /// Rules from files are compared by value. Any other rule is only equal to itself.
 impl PartialEq for dyn IsrRule {
     fn eq(&self, other: &Self) -> bool {
-        match [self, other].map(|rule| (rule as &dyn Any).downcast_ref::<ExpressionRule>()) {
-            [Some(one), Some(other)] => one == other,
+        let left = (self as &dyn Any).downcast_ref::<ExpressionRule>();
+        let right = (other as &dyn Any).downcast_ref::<ExpressionRule>();
+        match (left, right) {
+            (Some(left), Some(right)) => left == right,
             _ => std::ptr::addr_eq(self, other) && self.name() == other.name(),
         }
     }
@@ -217,18 +228,22 @@ impl<T: ClauseRule> IsrRule for T {
     }
 
     fn check_period(&self, lag_time_max: TimeMs, base: TimeMs) -> TimeMs {
-        (self.rule().clause(Clause::CheckPeriod))
-            .map_or(base, |period| fixed_time(period, lag_time_max))
+        match self.rule().clause(Clause::CheckPeriod) {
+            Some(period) => fixed_time(period, lag_time_max),
+            None => base,
+        }
     }
 
     /// Returns the longest duration in `joins`.
     fn join_delay(&self, lag_time_max: TimeMs) -> TimeMs {
-        let parts = self.rule().clause(Clause::Joins).into_iter();
-        let parts = parts.flat_map(Expression::parts);
-        let times = parts.filter(|part| part.unit() == Some(Unit::Time));
-        times.fold(TimeMs::ZERO, |longest, time| {
-            longest.max(fixed_time(time, lag_time_max))
-        })
+        let Some(joins) = self.rule().clause(Clause::Joins) else {
+            return TimeMs::ZERO;
+        };
+        joins
+            .parts()
+            .filter(|part| part.unit() == Some(Unit::Time))
+            .map(|time| fixed_time(time, lag_time_max))
+            .fold(TimeMs::ZERO, TimeMs::max)
     }
 
     fn fetch_ignores_time(&self) -> bool {

@@ -1,5 +1,8 @@
 //! The rules for which followers the high watermark waits for.
 //!
+//! The *high watermark* is the first offset that is not committed. It *waits for* a follower if it may not pass that
+//! follower's log end offset.
+//!
 //! The "lag time" is `replica.lag.time.max.ms`.
 
 use crate::follower_state::FollowerState;

@@ -1,4 +1,8 @@
 //! The rules for joining the ISR.
+//!
+//! The leader applies its rule at each fetch of a follower outside the ISR. A member can be elected, so it must have
+//! every committed record. A new leader's high watermark can be behind that of the previous leader. So from Kafka
+//! 2.0.1 on, the follower must also reach the offset at which the leader's epoch began.
 
 use crate::types::Offset;
 
@@ -32,6 +36,7 @@ pub enum JoinRule {
 }
 
 impl JoinRule {
+    /// Whether the fetch in `view` lets its follower join the ISR.
     #[inline]
     pub(crate) fn admits(self, view: JoinView) -> bool {
         match self {

@@ -22,6 +22,7 @@ pub use join::JoinRule;
 pub(crate) use join::JoinView;
 pub use out_of_sync::LagLimits;
 pub(crate) use out_of_sync::OutOfSyncRule;
+pub(crate) use reset::Election;
 pub use reset::NewLeaderReset;
 
 use super::types::TimeMs;
@@ -51,9 +52,11 @@ named_enum! {
 pub struct IsrRules<'a> {
     /// How a fetch updates a follower's last caught-up time.
     pub caught_up: CaughtUpRule,
+    /// When the ISR check removes a member.
     pub(crate) out_of_sync: OutOfSyncRule,
     /// When a fetch adds its follower to the ISR.
     pub join: JoinRule,
+    /// Which followers the high watermark waits for.
     pub(crate) high_watermark: HighWatermarkRule,
     /// The check period is `replica.lag.time.max.ms` divided by this.
     pub check_period_divisor: i64,
@@ -61,6 +64,7 @@ pub struct IsrRules<'a> {
     pub custom: Option<&'a dyn IsrRule>,
 }
 
+// One constant for each ISR profile. Each later one lists only its changes to the profile that it builds on.
 const MAX_MESSAGES: IsrRules = IsrRules {
     caught_up: CaughtUpRule::AnyFetch,
     out_of_sync: OutOfSyncRule::StuckOrSlow,
@@ -69,34 +73,39 @@ const MAX_MESSAGES: IsrRules = IsrRules {
     check_period_divisor: 1,
     custom: None,
 };
+
 const PRE_4485: IsrRules = IsrRules {
     caught_up: CaughtUpRule::AtLogEnd,
     out_of_sync: OutOfSyncRule::NotCaughtUp,
     ..MAX_MESSAGES
 };
+
 const PROPOSED_4485: IsrRules = IsrRules {
     caught_up: CaughtUpRule::Proposed4485,
     join: JoinRule::CaughtUp,
     check_period_divisor: 2,
     ..PRE_4485
 };
+
 const POST_4485: IsrRules = IsrRules {
     caught_up: CaughtUpRule::AtPreviousLogEnd,
     high_watermark: HighWatermarkRule::IsrAndCaughtUp,
     check_period_divisor: 2,
     ..PRE_4485
 };
+
 const EPOCH_START: IsrRules = IsrRules {
     join: JoinRule::AtHighWatermarkAndEpochStart,
     ..POST_4485
 };
+
 const EQUAL_LEO: IsrRules = IsrRules {
     out_of_sync: OutOfSyncRule::NotCaughtUpAndBehind,
     ..EPOCH_START
 };
 
 impl IsrProfile {
-    /// The Kafka versions that had it.
+    /// Names the Kafka versions that have this ISR profile, for reports.
     pub fn versions(self) -> &'static str {
         match self {
             IsrProfile::MaxMessages => "0.8.2 and earlier",
@@ -108,7 +117,7 @@ impl IsrProfile {
         }
     }
 
-    /// Returns its built-in rules, without a custom one.
+    /// Returns the built-in rules of this ISR profile, without a custom one.
     pub const fn rules(self) -> IsrRules<'static> {
         match self {
             IsrProfile::MaxMessages => MAX_MESSAGES,
@@ -139,11 +148,12 @@ impl IsrRules<'_> {
     /// Returns the period of the ISR check (`isr-expiration`), in the unit of `lag_time_max`; at
     /// least 1.
     pub fn check_period(&self, lag_time_max: TimeMs) -> TimeMs {
-        let base = lag_time_max / self.check_period_divisor;
-        let period = self
-            .custom
-            .map(|rule| rule.check_period(lag_time_max, base));
-        period.unwrap_or(base).max(TimeMs(1))
+        let built_in = lag_time_max / self.check_period_divisor;
+        let period = match self.custom {
+            Some(rule) => rule.check_period(lag_time_max, built_in),
+            None => built_in,
+        };
+        period.max(TimeMs(1))
     }
 }
 

@@ -1,5 +1,8 @@
 //! The rules for leaving the ISR.
 //!
+//! The leader's periodic ISR check removes each member that is *out of sync*. That mostly depends on the member's
+//! last caught-up time, which [`CaughtUpRule`](super::CaughtUpRule) updates at each fetch.
+//!
 //! The "lag time" is `replica.lag.time.max.ms`.
 
 use crate::follower_state::FollowerState;

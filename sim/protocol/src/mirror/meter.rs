@@ -1,4 +1,10 @@
-//! Computes a mirror's `replication-offset-lag`. LRO is the last replicated source offset.
+//! Computes a mirror's `replication-offset-lag`: roughly the source's end offset minus the LRO.
+//!
+//! The *LRO* is the last replicated source offset. From time to time, a mirror's task *flushes* its progress to the
+//! *offset store*, from which it continues after a restart.
+//!
+//! A [`LagMeter`] gets every event of the task, and keeps the readings that its [`MirrorFormula`] uses. The end offset
+//! comes from polls or from periodic samples. The LRO comes from acknowledgements or from flushes.
 
 use crate::formula::{LagInputs, MirrorFormula, OwnFormula};
 use crate::{Offset, TimeMs};
@@ -32,8 +38,8 @@ impl MeterState {
 
     fn inputs(&self) -> LagInputs {
         LagInputs {
-            end_offset: self.leo.map(|it| it.offset),
-            lro: self.lro.map(|it| it.offset),
+            end_offset: self.leo.map(|reading| reading.offset),
+            lro: self.lro.map(|reading| reading.offset),
             ..LagInputs::default()
         }
     }
@@ -67,7 +73,7 @@ impl LagMeter {
         }
     }
 
-    /// Returns the formula that it applies.
+    /// Returns the formula that this meter applies.
     pub fn formula(&self) -> MirrorFormula {
         self.formula
     }
@@ -80,7 +86,7 @@ impl LagMeter {
     /// Returns its latest readings as the inputs of its formula.
     pub fn inputs(&self) -> LagInputs {
         let mut inputs = self.state.inputs();
-        // It stores the offset of the last record, which is one below the end.
+        // This formula stores the offset of the last polled record, which is one below the end.
         if self.formula == MirrorFormula::LastPolled {
             inputs.end_offset = inputs.end_offset.map(|last| last + 1);
         }
@@ -93,6 +99,7 @@ impl LagMeter {
         if self.formula == MirrorFormula::Flushed {
             return;
         }
+
         let lro = stored.map(|offset| Reading { offset, at: now });
         self.state = MeterState {
             lro,
@@ -107,8 +114,9 @@ impl LagMeter {
             MirrorFormula::Proposed14112 => self.update_lag(log_end),
             MirrorFormula::Corrected14112 => {
                 // A replicated offset was polled again, so the topic was recreated.
-                if records
-                    .is_some_and(|(first, _)| self.state.lro.is_some_and(|lro| first <= lro.offset))
+                if let Some((first, _)) = records
+                    && let Some(lro) = self.state.lro
+                    && first <= lro.offset
                 {
                     self.state.lro = None;
                 }
@@ -145,9 +153,11 @@ impl LagMeter {
         if !self.formula.is_sampled() {
             return false;
         }
-        if let (Some(lro), Some(limit)) = (self.state.lro, self.lro_time_to_live)
-            && self.formula == MirrorFormula::EndOffsets
-            && now - lro.at > limit
+
+        if self.formula == MirrorFormula::EndOffsets
+            && let Some(lro) = self.state.lro
+            && let Some(time_to_live) = self.lro_time_to_live
+            && now - lro.at > time_to_live
         {
             self.state.lro = None;
         }
@@ -158,6 +168,7 @@ impl LagMeter {
     /// Stores a new end offset and recomputes the lag. A new LRO alone does not change the lag.
     fn update_lag(&mut self, leo: Reading) {
         self.state.leo = Some(leo);
+
         let lro = self.state.lro.map(|lro| lro.offset);
         self.state.reported = match self.formula {
             MirrorFormula::Proposed14112 | MirrorFormula::Flushed => {
@@ -167,6 +178,7 @@ impl LagMeter {
                 lro.map(|lro| leo.offset - lro - 1).filter(|&lag| lag >= 0)
             }
             MirrorFormula::LastPolled => {
+                // Here `leo` is the last polled record, so the end offset is one more.
                 let lag = leo.offset - lro.unwrap_or(0) + 1;
                 if lag >= 0 {
                     Some(lag)
@@ -191,7 +203,7 @@ mod tests {
     }
 
     /// Runs `act` on one meter per formula. Returns the lags in the order of `MirrorFormula::ALL`.
-    fn all(stored: Option<Offset>, act: impl Fn(&mut LagMeter)) -> Vec<Option<i64>> {
+    fn lags_after(stored: Option<Offset>, act: impl Fn(&mut LagMeter)) -> Vec<Option<i64>> {
         let mut meters =
             MirrorFormula::ALL.map(|formula| LagMeter::new(formula, Some(TimeMs(1000))));
         for meter in &mut meters {
@@ -217,7 +229,7 @@ mod tests {
 
     #[test]
     fn ten_records_polled_and_four_replicated_of_a_log_of_twelve() {
-        let reported = all(None, |meter| {
+        let reported = lags_after(None, |meter| {
             meter.polled(read(12), Some((0, 3)));
             meter.replicated(3, TimeMs(5));
             meter.polled(read(12), Some((4, 9)));
@@ -229,7 +241,7 @@ mod tests {
 
     #[test]
     fn only_last_polled_reports_a_lag_before_the_first_acknowledgement() {
-        let reported = all(None, |meter| {
+        let reported = lags_after(None, |meter| {
             meter.polled(read(112), Some((100, 109)));
             meter.sampled(read(112), TimeMs(9));
         });
@@ -238,13 +250,13 @@ mod tests {
 
     #[test]
     fn a_recreated_source_gives_a_negative_or_unknown_lag() {
-        let reported = all(Some(50), |meter| {
+        let reported = lags_after(Some(50), |meter| {
             meter.polled(read(51), None);
             meter.polled(read(2), Some((0, 1)));
             meter.sampled(read(2), TimeMs(9));
         });
         assert_eq!(reported, [Some(-48), None, None, Some(-49), None]);
-        let corrected = all(Some(50), |meter| {
+        let corrected = lags_after(Some(50), |meter| {
             meter.polled(read(80), Some((0, 1)));
         });
         assert_eq!(
@@ -256,7 +268,7 @@ mod tests {
     #[test]
     fn end_offsets_expires_an_old_lro() {
         let at = |now| {
-            all(Some(5), |meter| {
+            lags_after(Some(5), |meter| {
                 meter.replicated(5, TimeMs(200));
                 meter.sampled(read(8), now);
             })[3]

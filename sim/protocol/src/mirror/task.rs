@@ -1,16 +1,29 @@
 //! The source task, which copies records from the source partition to the target's producer.
+//!
+//! The target can acknowledge records in any order. An offset is *committable* once all records up to it are
+//! acknowledged. For example, the task sends 3, 4 and 5, and the target acknowledges 3 and 5. Then 3 is committable,
+//! and both 4 and 5 stay *in flight*. A *flush* saves the committable offset in the *offset store*, and a restarted
+//! task continues after that offset.
 
 use std::collections::VecDeque;
 
 use crate::Offset;
 
+/// A record that the task has passed to its producer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+struct InFlightRecord {
+    offset: Offset,
+    is_acknowledged: bool,
+}
+
 /// A source task's progress on one partition. Offsets are the source's.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Default)]
 pub struct SourceTask {
+    /// The next offset to be polled.
     position: Offset,
-    /// The records sent to the producer, from the first unacknowledged one on, and whether each is
-    /// acknowledged.
-    in_flight: VecDeque<(Offset, bool)>,
+    /// The records sent to the producer, from the first unacknowledged one on.
+    in_flight: VecDeque<InFlightRecord>,
+    /// The last offset up to which all records are acknowledged.
     committable: Option<Offset>,
 }
 
@@ -37,7 +50,9 @@ impl SourceTask {
 
     /// Returns the in-flight records in poll order, and whether each is acknowledged.
     pub fn in_flight_records(&self) -> impl Iterator<Item = (Offset, bool)> {
-        self.in_flight.iter().copied()
+        self.in_flight
+            .iter()
+            .map(|record| (record.offset, record.is_acknowledged))
     }
 
     /// Returns the offset of the record at `index` of [`Self::in_flight_records`].
@@ -45,7 +60,7 @@ impl SourceTask {
     /// # Panics
     /// If `index` is not below [`Self::in_flight`].
     pub fn in_flight_offset(&self, index: usize) -> Offset {
-        self.in_flight[index].0
+        self.in_flight[index].offset
     }
 
     /// Returns the last offset up to which all records are acknowledged. A flush stores it.
@@ -56,8 +71,11 @@ impl SourceTask {
     /// Sends polled `records` to the producer. Their offsets ascend and may have gaps. The consumer
     /// continues at `position`.
     pub fn polled(&mut self, records: impl IntoIterator<Item = Offset>, position: Offset) {
-        self.in_flight
-            .extend(records.into_iter().map(|offset| (offset, false)));
+        let sent = records.into_iter().map(|offset| InFlightRecord {
+            offset,
+            is_acknowledged: false,
+        });
+        self.in_flight.extend(sent);
         self.position = position;
     }
 
@@ -66,8 +84,9 @@ impl SourceTask {
     pub fn acknowledged(&mut self, offset: Offset) {
         // Mark the oldest unacknowledged record with this offset. It is usually at the front.
         let index = self
-            .in_flight_records()
-            .position(|it| it == (offset, false));
+            .in_flight
+            .iter()
+            .position(|record| record.offset == offset && !record.is_acknowledged);
         if let Some(index) = index {
             self.acknowledged_at(index);
         }
@@ -79,13 +98,16 @@ impl SourceTask {
     /// # Panics
     /// If `index` is not below [`Self::in_flight`].
     pub fn acknowledged_at(&mut self, index: usize) {
-        self.in_flight[index].1 = true;
+        self.in_flight[index].is_acknowledged = true;
         self.advance_committable();
     }
 
+    /// Drops the acknowledged records at the front, and makes the last of them committable.
     fn advance_committable(&mut self) {
-        while let Some(&(offset, true)) = self.in_flight.front() {
-            self.committable = Some(offset);
+        while let Some(&oldest) = self.in_flight.front()
+            && oldest.is_acknowledged
+        {
+            self.committable = Some(oldest.offset);
             self.in_flight.pop_front();
         }
     }

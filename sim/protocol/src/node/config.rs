@@ -11,18 +11,23 @@ use crate::settings::ReplicationSettings;
 use crate::time::{SimDuration, SimTime};
 use crate::{FollowerTruncation, LeaderSettings, Offset, Profile, ReplicaSet, ReplicaSlot};
 
+/// The number of pings that a ZooKeeper client sends within one session timeout.
+const PINGS_PER_SESSION_TIMEOUT: u64 = 3;
+/// The factor in Java's `String.hashCode`. Kafka also uses it to mix in the partition.
+const JAVA_HASH_FACTOR: i32 = 31;
+
 /// The layout and settings of a cluster. No node can change them.
 #[derive(Clone, Debug)]
 pub struct Config {
     /// The Kafka version of all brokers and the controller.
     pub profile: Profile,
-    /// The same for all brokers.
+    /// The settings that all brokers share.
     pub settings: ReplicationSettings,
-    /// The same for all partitions. [`Self::leader_settings`] adds the rest.
+    /// The settings that the leaders of all partitions share. [`Self::leader_settings`] adds the rest.
     pub leader: LeaderSettings<'static>,
     /// The number of brokers.
     pub brokers: usize,
-    /// Indexed by [`PartitionIndex`].
+    /// The partitions of all topics, indexed by [`PartitionIndex`].
     pub partitions: Vec<PartitionConfig>,
     /// The scripted limits of each follower, in the order of their times. Usually empty.
     pub read_limits: Vec<ReadLimit>,
@@ -74,18 +79,19 @@ pub struct PartitionConfig {
 /// The location of a replica.
 #[derive(Clone, Copy, Debug)]
 pub struct Host {
-    /// The broker that stores it.
+    /// The broker that stores the replica.
     pub broker: BrokerIndex,
-    /// Its index among the replicas of that broker.
+    /// The replica's index among those of its broker.
     pub replica: ReplicaIndex,
 }
 
 impl PartitionConfig {
-    /// Returns `None` if the broker never hosts this partition.
+    /// Returns the slot of a broker's replica; `None` if the broker never hosts this partition.
     pub fn slot_of(&self, broker: BrokerIndex) -> Option<ReplicaSlot> {
         self.hosts.iter().position(|host| host.broker == broker)
     }
 
+    /// Returns the index of this partition's replica on a broker; `None` if the broker never hosts it.
     #[inline]
     pub(super) fn replica_on(&self, broker: BrokerIndex) -> Option<ReplicaIndex> {
         let host = self.hosts.iter().find(|host| host.broker == broker)?;
@@ -127,10 +133,10 @@ impl Config {
         self.settings.session_timeout(&self.profile)
     }
 
-    /// Returns the time between two heartbeats. A ZooKeeper client pings three times per session timeout.
+    /// Returns the time between two heartbeats, or between two pings to ZooKeeper.
     pub fn heartbeat_interval(&self) -> SimDuration {
         if self.profile.controller.has_zookeeper() {
-            self.settings.zookeeper_session_timeout / 3
+            self.settings.zookeeper_session_timeout / PINGS_PER_SESSION_TIMEOUT
         } else {
             self.settings.broker_heartbeat_interval
         }
@@ -147,9 +153,12 @@ impl Config {
 /// (`AbstractFetcherManager.getFetcherId`).
 pub fn fetcher_number(topic: &str, partition: u32, fetchers: u32) -> u32 {
     let hash = topic.encode_utf16().fold(0i32, |hash, unit| {
-        hash.wrapping_mul(31).wrapping_add(unit.into())
+        hash.wrapping_mul(JAVA_HASH_FACTOR)
+            .wrapping_add(unit.into())
     });
-    let mixed = hash.wrapping_mul(31).wrapping_add(partition as i32);
+    let mixed = hash
+        .wrapping_mul(JAVA_HASH_FACTOR)
+        .wrapping_add(partition as i32);
     // Kafka's Utils.abs turns the smallest integer into 0.
     mixed.checked_abs().unwrap_or(0) as u32 % fetchers
 }

@@ -1,6 +1,11 @@
 //! A consumer. It reads its partitions up to the high watermark, from the leaders in its
 //! metadata.
 //!
+//! The consumer has a *position* (the next offset to read) in each partition, and one connection to each
+//! broker. A connection has a fetch *session*: the broker remembers its partitions, so a fetch lists only
+//! the positions that have changed. After an error or a lost connection, the consumer refreshes its
+//! metadata, and moves partitions to the sessions of their new leaders.
+//!
 //! A *term* is the run of records that one leader appended in one epoch (see [`crate::log`]).
 //! A *link* is the path between two nodes that a `ConnectionId` names. Each new connection on a
 //! link has a new `Generation`.
@@ -32,9 +37,9 @@ pub enum ConsumerTimer {
 /// Decides when a consumer sends its next fetch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Pace {
-    /// It processes each record for this long, and then fetches again.
+    /// The consumer processes each record for this long, and then fetches again.
     PerRecord(SimDuration),
-    /// It fetches once from each leader for each [`Consumer::poll`].
+    /// The consumer fetches once from each leader for each [`Consumer::poll`].
     Polled,
 }
 
@@ -48,19 +53,19 @@ pub struct PollResult {
     pub offsets: Range<Offset>,
     /// The term of the last record.
     pub term: TermId,
-    /// The leader's, at the time of its response.
+    /// The leader's high watermark at the time of its response.
     pub high_watermark: Offset,
 }
 
 /// The state of a consumer's connection to one broker.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum ConnectionState {
-    /// It was never needed, or it has failed and no new attempt has begun.
+    /// The connection was never needed, or it has failed and no new attempt has begun.
     #[default]
     Closed,
-    /// The broker has not accepted it yet.
+    /// The broker has not accepted the connection yet.
     Connecting,
-    /// It can take a fetch.
+    /// The connection is open, and can take a fetch.
     Idle,
     /// A fetch is in flight.
     Fetching,
@@ -93,12 +98,13 @@ struct Connection {
     responded_at: SimTime,
 }
 
+/// The consumer's progress in one partition.
 #[derive(Clone, Copy, Debug)]
 struct Position {
     partition: PartitionIndex,
-    /// The value of `Consumer::responses` when one last included the partition.
+    /// The value of `Consumer::responses` at the last response that included the partition.
     read_in: u64,
-    /// [`UNKNOWN_OFFSET`] until a leader has reset it, if the consumer starts after time 0.
+    /// The next offset to read. If the consumer starts after time 0, it is [`UNKNOWN_OFFSET`] until a reset.
     offset: Offset,
     /// The term of the record before `offset`; [`TermId::EMPTY`] if it is unknown.
     term: TermId,
@@ -121,11 +127,12 @@ impl Position {
             .is_some_and(|leader| leader.broker == u32::from(broker.0))
     }
 
+    /// Returns when the position was last up to date. Responses that omitted the partition count too.
     fn up_to_date(&self, connections: &[Connection]) -> SimTime {
-        let confirmed = self.session.filter(|_| self.is_at_end);
-        confirmed.map_or(self.up_to_date, |broker| {
-            connections[broker.index()].responded_at
-        })
+        match self.session {
+            Some(broker) if self.is_at_end => connections[broker.index()].responded_at,
+            _ => self.up_to_date,
+        }
     }
 }
 
@@ -137,10 +144,11 @@ pub struct Consumer {
     pace: Pace,
     /// When it will have processed all records so far. The responses of all brokers share its pace.
     busy_until: SimTime,
-    /// It sends no fetch before this time.
+    /// The earliest time for a fetch.
     start: SimTime,
-    /// It sends no fetch until the next [`Consumer::poll`].
+    /// Whether fetches wait for the next [`Consumer::poll`].
     is_paused: bool,
+    /// One position for each assigned partition, in ascending order of the partitions.
     positions: Vec<Position>,
     /// The number of fetch responses so far.
     responses: u64,
@@ -151,6 +159,7 @@ pub struct Consumer {
     metadata: u32,
     /// The broker with a metadata request in flight, and when that times out.
     metadata_request: Option<(BrokerIndex, SimTime)>,
+    /// The end of the backoff between two metadata requests.
     refresh_not_before: SimTime,
     /// Consecutive metadata responses without a change.
     unchanged_responses: u32,
@@ -188,6 +197,7 @@ impl Consumer {
                 caught_up_at: (offset == high_watermark).then_some(SimTime::ZERO),
             }
         };
+
         let mut consumer = Consumer {
             id,
             client,
@@ -206,6 +216,7 @@ impl Consumer {
             metadata_waits: false,
             refresh: Deadline::NONE,
         };
+
         for (index, &(partition, ..)) in logs.iter().enumerate() {
             consumer.mark_changed(index);
             consumer.start_connected(partition, cx);
@@ -237,7 +248,11 @@ impl Consumer {
     /// Delays the first fetch. `auto.offset.reset` then applies to the logs at that time.
     pub fn starting_at(mut self, start: SimTime) -> Self {
         self.start = start;
-        for position in self.positions.iter_mut().filter(|_| start > SimTime::ZERO) {
+        if start == SimTime::ZERO {
+            return self;
+        }
+
+        for position in &mut self.positions {
             position.offset = UNKNOWN_OFFSET;
             position.term = TermId::EMPTY;
             position.up_to_date = start;
@@ -249,20 +264,18 @@ impl Consumer {
     /// Returns the time from its start until it had reached the high watermark of each partition
     /// once; `None` if it has not yet.
     pub fn caught_up_after(&self) -> Option<SimDuration> {
-        let mut times = self.positions.iter().map(|position| position.caught_up_at);
-        let last = times.try_fold(self.start, |last, at| Some(last.max(at?)))?;
+        let mut last = self.start;
+        for position in &self.positions {
+            last = last.max(position.caught_up_at?);
+        }
         Some(last - self.start)
     }
 
-    /// For each partition: the next offset to read, and when the consumer was last up to date.
+    /// Returns each partition with the next offset to read, and when the consumer was last up to date.
     pub fn positions(&self) -> impl Iterator<Item = (PartitionIndex, Offset, SimTime)> {
-        let all = self.positions.iter();
-        all.map(|it| {
-            (
-                it.partition,
-                it.offset.max(0),
-                it.up_to_date(&self.connections),
-            )
+        self.positions.iter().map(|position| {
+            let up_to_date = position.up_to_date(&self.connections);
+            (position.partition, position.offset.max(0), up_to_date)
         })
     }
 
@@ -310,6 +323,7 @@ impl Consumer {
         cx: &mut Context<'_>,
     ) -> Option<Vec<PollResult>> {
         let connection = &mut self.connections[broker];
+
         match message.body {
             _ if message.generation != connection.generation => {}
             Body::Connected => {
@@ -366,13 +380,17 @@ impl Consumer {
     /// Returns the indices of the partitions that the latest response, from `broker`, omitted. They
     /// have no more records.
     pub fn omitted_by(&self, broker: BrokerIndex) -> impl Iterator<Item = usize> {
-        (0..).zip(&self.positions).filter_map(move |(index, it)| {
-            (it.session == Some(broker) && it.read_in != self.responses).then_some(index)
+        let positions = self.positions.iter().enumerate();
+        positions.filter_map(move |(index, position)| {
+            let is_omitted = position.session == Some(broker) && position.read_in != self.responses;
+            is_omitted.then_some(index)
         })
     }
 
+    /// Returns the index in `positions` of one of the consumer's partitions.
     fn index_of(&self, partition: PartitionIndex) -> usize {
-        (self.positions).partition_point(|it| it.partition.0 < partition.0)
+        self.positions
+            .partition_point(|position| position.partition < partition)
     }
 
     /// Returns the leader of any partition in its metadata. Without one, it refreshes the metadata.
@@ -385,7 +403,7 @@ impl Consumer {
         if leader.is_none() {
             self.refresh_metadata(cx);
         }
-        leader.map(|it| BrokerIndex(it.broker as u16))
+        leader.map(|leader| BrokerIndex(leader.broker as u16))
     }
 
     /// Opens a closed connection, now or after its backoff. Returns its state.
@@ -423,6 +441,7 @@ impl Consumer {
         }
     }
 
+    /// Sets a timer, unless the same one is pending for that time or earlier.
     fn set_timer(
         &mut self,
         broker: BrokerIndex,
@@ -435,6 +454,7 @@ impl Consumer {
         }
     }
 
+    /// Schedules a metadata refresh. That timer ignores its broker.
     fn refresh_at(&mut self, at: SimTime, cx: &mut Context<'_>) {
         self.set_timer(BrokerIndex(0), ConsumerTimer::Metadata, at, cx);
     }
@@ -456,14 +476,17 @@ impl Consumer {
         let leader = position
             .leader
             .map(|leader| BrokerIndex(leader.broker as u16));
-        for broker in leader
-            .into_iter()
-            .chain(position.session.filter(|&session| Some(session) != leader))
+        if let Some(leader) = leader {
+            self.connections[leader].changed.push(index);
+        }
+        if let Some(session) = position.session
+            && Some(session) != leader
         {
-            self.connections[broker].changed.push(index);
+            self.connections[session].changed.push(index);
         }
     }
 
+    /// Removes a position from its fetch session, if it is in one. The broker learns that from the next fetch.
     fn leave_session(&mut self, index: usize) {
         let position = &mut self.positions[index];
         position.up_to_date = position.up_to_date(&self.connections);
@@ -501,6 +524,7 @@ impl Consumer {
         }
     }
 
+    /// Sends a fetch with the changed positions. If the session is empty, waits for the first backoff to end.
     fn fetch(&mut self, broker: BrokerIndex, cx: &mut Context<'_>) {
         let settings = &self.client.consumer;
         let mut request = cx.arena.new_fetch(FetchClient::Consumer {
@@ -510,6 +534,9 @@ impl Consumer {
             partition_max: settings.max_partition_fetch_bytes,
             checks_epochs: settings.checks_epochs,
         });
+
+        // Each changed position joins the session, stays in it or leaves it. One that is backing off
+        // remains in `changed` for a later fetch.
         let mut retry_at = SimTime::MAX;
         let mut indices = std::mem::take(&mut self.connections[broker].changed);
         indices.sort_unstable();
@@ -522,10 +549,13 @@ impl Consumer {
             if is_wanted != is_member {
                 self.leave_session(index);
             }
+
             let position = &mut self.positions[index];
-            if let Some(leader) = position.leader.filter(|_| is_wanted) {
+            if is_wanted && let Some(leader) = position.leader {
                 position.session = Some(broker);
-                self.connections[broker].partitions += usize::from(!is_member);
+                if !is_member {
+                    self.connections[broker].partitions += 1;
+                }
                 request.changed.push(FetchPosition {
                     partition: position.partition,
                     leader_epoch: leader.epoch,
@@ -537,6 +567,7 @@ impl Consumer {
             }
             is_led && !is_wanted
         });
+
         let connection = &mut self.connections[broker];
         connection.changed = indices;
         if connection.partitions == 0 {
@@ -548,13 +579,16 @@ impl Consumer {
         self.send_fetch(broker, Body::Fetch(request), cx);
     }
 
+    /// Advances the positions, and continues at the consumer's [`Pace`]. Returns the results if a poll is complete.
     fn on_fetch_response(
         &mut self,
         broker: BrokerIndex,
         results: Vec<FetchResult>,
         cx: &mut Context<'_>,
     ) -> Option<Vec<PollResult>> {
-        let (mut records, mut errors, mut polled) = (0, 0, Vec::new());
+        let mut records = 0;
+        let mut errors = 0;
+        let mut polled = Vec::new();
         self.responses += 1;
         for result in &results {
             let index = self.index_of(result.partition);
@@ -563,7 +597,8 @@ impl Consumer {
             }
             self.positions[index].read_in = self.responses;
             records += result.records();
-            if !self.read(index, result, cx) {
+            let has_succeeded = self.read(index, result, cx);
+            if !has_succeeded {
                 errors += 1;
             } else if self.pace == Pace::Polled {
                 let Position { offset, term, .. } = self.positions[index];
@@ -575,6 +610,7 @@ impl Consumer {
                 });
             }
         }
+
         cx.arena.results.put(results);
         let connection = &mut self.connections[broker];
         connection.state = ConnectionState::Idle;
@@ -582,7 +618,9 @@ impl Consumer {
         if errors > 0 {
             self.refresh_metadata(cx);
         }
+
         match self.pace {
+            // At least one partition had no error.
             Pace::Polled if self.connections[broker].partitions > errors => {
                 self.is_paused = true;
                 return Some(polled);
@@ -601,6 +639,7 @@ impl Consumer {
         let position = &mut self.positions[index];
         position.up_to_date = position.up_to_date(&self.connections);
         position.is_at_end = false;
+
         let from = position.offset;
         let to = match result.outcome {
             FetchOutcome::Records(records) => {
@@ -610,18 +649,15 @@ impl Consumer {
                         position.up_to_date,
                     ));
                 }
-                for span in cx
-                    .arena
-                    .records
-                    .history
-                    .spans(result.term, from..from + records)
-                {
+                let history = &cx.arena.records.history;
+                for span in history.spans(result.term, from..from + records) {
                     cx.emit(NodeEvent::Read {
                         consumer: self.id,
                         partition: result.partition,
                         span,
                     });
                 }
+
                 position.is_at_end = records == 0 && result.log_end_offset == from;
                 if records > 0 || position.is_at_end {
                     position.up_to_date = cx.now;
@@ -638,6 +674,7 @@ impl Consumer {
                 return false;
             }
         };
+
         if to >= result.high_watermark {
             position.caught_up_at.get_or_insert(cx.now);
         }
@@ -663,23 +700,23 @@ impl Consumer {
                 self.mark_changed(index);
             }
         }
+
         cx.notify(self.socket(broker), Body::Closed);
         let connection = &mut self.connections[broker];
         connection.state = ConnectionState::Closed;
         connection.generation.advance();
         connection.forgotten.clear();
         connection.failures = connection.failures.saturating_add(1);
-        connection.retry_at = cx.now
-            + self
-                .client
-                .producer
-                .reconnect_backoff(connection.failures.into());
+        let failures = connection.failures.into();
+        connection.retry_at = cx.now + self.client.producer.reconnect_backoff(failures);
+
         self.metadata_request
             .take_if(|(target, _)| *target == broker);
         self.fetch_if_leader(broker, cx);
         self.refresh_metadata(cx);
     }
 
+    /// Fetches from a broker if it leads one of the consumer's partitions.
     fn fetch_if_leader(&mut self, broker: BrokerIndex, cx: &mut Context<'_>) {
         if self
             .positions
@@ -690,18 +727,18 @@ impl Consumer {
         }
     }
 
+    /// Closes a connection whose earliest timeout has passed, or else sets the timer for that timeout.
     fn check_timeout(&mut self, broker: BrokerIndex, cx: &mut Context<'_>) {
         let connection = &self.connections[broker];
-        let fetch = matches!(
-            connection.state,
-            ConnectionState::Connecting | ConnectionState::Fetching
-        )
-        .then_some(connection.timeout_at);
-        let metadata = self
+        let fetch_timeout = match connection.state {
+            ConnectionState::Connecting | ConnectionState::Fetching => Some(connection.timeout_at),
+            ConnectionState::Closed | ConnectionState::Idle => None,
+        };
+        let metadata_timeout = self
             .metadata_request
             .filter(|&(target, _)| target == broker)
             .map(|(_, at)| at);
-        match fetch.into_iter().chain(metadata).min() {
+        match fetch_timeout.into_iter().chain(metadata_timeout).min() {
             None => {}
             Some(at) if at > cx.now => self.set_timer(broker, ConsumerTimer::Timeout, at, cx),
             Some(_) => self.close(broker, cx),
@@ -717,9 +754,11 @@ impl Consumer {
         if self.refresh_not_before > cx.now {
             return self.refresh_at(self.refresh_not_before, cx);
         }
+
         let count = self.connections.len();
         let first = cx.effects.race(count);
-        let (connections, metadata) = (&self.connections, &cx.arena.metadata);
+        let connections = &self.connections;
+        let metadata = &cx.arena.metadata;
         let is_listed = |index| metadata.lists(self.metadata, index);
         // If all brokers in its metadata have failed, it tries its bootstrap servers.
         let is_lost = (0..count).all(|index| !is_listed(index) || connections[index].failures > 0);
@@ -732,26 +771,30 @@ impl Consumer {
                 .clone()
                 .filter(move |&broker| connections[broker].state == state)
         };
-        if let Some(broker) = in_state(ConnectionState::Idle)
+
+        // An idle connection is less loaded than one with a fetch in flight.
+        let open = in_state(ConnectionState::Idle)
             .chain(in_state(ConnectionState::Fetching))
-            .next()
-        {
+            .next();
+        if let Some(broker) = open {
             let timeout_at = cx.now + self.client.consumer.request_timeout;
             self.metadata_waits = false;
             self.metadata_request = Some((broker, timeout_at));
             return self.send(broker, Body::Metadata, timeout_at, cx);
         }
+
+        // Without an open connection, it tries one broker at a time, and checks again later.
         let closed =
             in_state(ConnectionState::Closed).min_by_key(|&broker| connections[broker].retry_at);
-        if let Some(broker) =
-            closed.filter(|_| in_state(ConnectionState::Connecting).next().is_none())
-        {
+        let is_connecting = in_state(ConnectionState::Connecting).next().is_some();
+        if !is_connecting && let Some(broker) = closed {
             self.fetch_or_connect(broker, cx);
         }
         self.metadata_waits = true;
         self.refresh_at(cx.now + self.client.producer.reconnect_backoff, cx);
     }
 
+    /// Takes the leaders from a metadata response if that is newer, and schedules the next refresh.
     fn on_metadata(&mut self, version: u32, cx: &mut Context<'_>) {
         let is_new = version > self.metadata;
         self.metadata_request = None;
@@ -761,11 +804,13 @@ impl Consumer {
         } else {
             self.unchanged_responses + 1
         };
+
         let settings = ProducerSettings {
             retry_backoff: self.client.consumer.retry_backoff,
             ..self.client.producer
         };
         self.refresh_not_before = cx.now + settings.backoff(self.unchanged_responses);
+
         if is_new {
             self.metadata = version;
             for index in 0..self.positions.len() {
@@ -781,6 +826,7 @@ impl Consumer {
                 self.fetch_if_leader(broker, cx);
             }
         }
+
         if self
             .positions
             .iter()
@@ -793,7 +839,7 @@ impl Consumer {
     }
 }
 
-/// The offset that `auto.offset.reset` chooses, from the log start offset to the high watermark.
+/// Returns the offset that `auto.offset.reset` chooses. `readable` is from the log start offset to the high watermark.
 fn reset_offset(client: &ClientProfile, readable: Range<Offset>) -> Offset {
     match client.consumer.auto_offset_reset {
         OffsetReset::Latest => readable.end.max(readable.start),

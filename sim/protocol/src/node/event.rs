@@ -43,7 +43,7 @@ pub enum NodeEvent<'a> {
         replica: &'a Replica,
         /// The number of new records, which end at the log end offset.
         records: Offset,
-        /// Their total size.
+        /// The total size of the new records.
         bytes: u64,
         /// The batch as its producer sent it.
         batch: &'a ProduceBatch,
@@ -141,16 +141,16 @@ pub enum NodeEvent<'a> {
     FollowerLog {
         /// The follower.
         replica: &'a Replica,
-        /// Its previous offsets.
+        /// The follower's offsets before the event.
         before: LogOffsets,
     },
     /// A log has lost records at its end.
     Truncated {
         /// The replica with the shorter log.
         replica: &'a Replica,
-        /// Its previous offsets.
+        /// The replica's offsets before the truncation.
         before: LogOffsets,
-        /// Tells a step of the protocol from a fault of the disk.
+        /// The step of the protocol, or the fault of the disk, that removed the records.
         reason: Removal,
     },
     /// A leader deletes these records because of its retention settings.
@@ -165,7 +165,8 @@ pub enum NodeEvent<'a> {
         late: u64,
         /// The number of records that have become due, kept or not.
         due: u64,
-        /// Whether it has checked a log with records. Otherwise a new leader reports earlier deletions, or the log is empty.
+        /// Whether the leader has checked a log with records. Otherwise a new leader reports earlier
+        /// deletions, or the log is empty.
         has_checked: bool,
     },
     /// A log was emptied without a truncation.
@@ -217,7 +218,7 @@ pub enum NodeEvent<'a> {
     ConsumerMoved {
         /// The partition of the position.
         partition: PartitionIndex,
-        /// It continues at an earlier offset.
+        /// Whether the consumer continues at an earlier offset.
         is_rewind: bool,
     },
 
@@ -284,21 +285,21 @@ named_enum! {
     pub enum BrokerChangeKind: "broker change" {
         /// The process ended.
         Stopped = "stopped",
-        /// It stopped itself and stays down (KAFKA-3410). Follows [`BrokerChangeKind::Stopped`].
+        /// The broker stopped itself and stays down (KAFKA-3410). Follows [`BrokerChangeKind::Stopped`].
         Halted = "halted",
         /// A new process started.
         Started = "started",
-        /// The controller refused it, because the previous process still has a session.
+        /// The controller refused the process, because the previous one still has a session.
         RegistrationRefused = "registration-refused",
-        /// It could not register in time, and exits. Precedes [`BrokerChangeKind::Stopped`].
+        /// The process could not register in time, and exits. Precedes [`BrokerChangeKind::Stopped`].
         RegistrationTimedOut = "registration-timed-out",
         /// The controller or ZooKeeper accepted the process.
         Registered = "registered",
-        /// It may not lead or be in an ISR.
+        /// The broker may not lead or be in an ISR.
         Fenced = "fenced",
-        /// It may lead and join ISRs.
+        /// The broker may lead and join ISRs.
         Unfenced = "unfenced",
-        /// It began a controlled shutdown.
+        /// The broker began a controlled shutdown.
         ShuttingDown = "shutting-down",
         /// The controller did not approve its shutdown in time. Precedes [`BrokerChangeKind::Stopped`].
         ShutdownTimedOut = "shutdown-timed-out",

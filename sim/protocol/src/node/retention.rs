@@ -1,7 +1,16 @@
 //! Log segments: when they roll (`LogSegment.shouldRoll`), and when retention deletes them
 //! (`UnifiedLog.deleteOldSegments`).
 //!
-//! A *term* is the run of records that one leader appended in one epoch (see [`crate::log`]).
+//! A log appends to its last, *active* segment. It *rolls* (starts a new segment) when that is too
+//! large or too old. Retention deletes whole segments, oldest first.
+//!
+//! A truncation can cut a segment, which then needs its earlier timestamps. So we keep several *states*
+//! of it. For example, two appends of ten records leave the states `0..10` and `0..20`. A log that is
+//! truncated to offset 10 uses the first. Old states are thinned out to save memory.
+//!
+//! - A *term* is the run of records that one leader appended in one epoch (see [`crate::log`]).
+//! - *Stored* records exist before the run starts. Their segments are computed on demand.
+//! - The *true time* (`now`) is what a correct clock reads. A broker's `clock` and timestamps can be wrong.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -13,6 +22,12 @@ use crate::{Offset, TermId, TimeMs};
 const WEEK: TimeMs = TimeMs(168 * 3_600_000);
 /// The stored records of a partition form about this many segments at most.
 const STORED_SEGMENTS_MAX: Offset = 1 << 16;
+/// A thinned state must be followed by this many times as many records as it stands for.
+/// A higher value makes truncations more exact, and needs more memory.
+const THINNING_RATIO: Offset = 4;
+/// Timestamps that gain this much on the true time have jumped. Thinning keeps the state before a jump.
+/// A lower value keeps more states.
+const TIMESTAMP_JUMP: TimeMs = TimeMs(60_000);
 
 /// The retention settings of a topic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -41,7 +56,7 @@ impl Retention {
 
     /// Returns the timestamp of the record at `offset`, in a partition with `stored` records at time 0.
     pub fn stored_timestamp(&self, offset: Offset, stored: Offset) -> TimeMs {
-        let age = self.stored_age.0 as u128 * (stored - offset).max(0) as u128;
+        let age = self.stored_age.as_millis() as u128 * (stored - offset).max(0) as u128;
         CLOCK_AT_START_MS - TimeMs(age.div_ceil(stored.max(1) as u128) as i64)
     }
 }
@@ -52,15 +67,18 @@ struct Segment {
     start: Offset,
     end: Offset,
     bytes: u64,
-    /// The largest timestamp of its first batch, and of all batches. Negative if they have none.
+    /// The largest timestamp of the first batch. Negative if that has none.
     first: TimeMs,
+    /// The largest timestamp of all batches. Negative if they have none.
     largest: TimeMs,
-    /// The true times of its first and its last append.
+    /// The true time of the first append.
     created: TimeMs,
+    /// The true time of the last append.
     modified: TimeMs,
 }
 
 impl Segment {
+    /// Returns a segment with a single batch.
     fn of(offsets: Range<Offset>, bytes: u64, timestamp: TimeMs, now: TimeMs) -> Self {
         Segment {
             start: offsets.start,
@@ -75,12 +93,17 @@ impl Segment {
 
     /// Appends a batch. Returns `None` if the log must roll first.
     fn with(self, batch: Segment, limits: &Retention) -> Option<Self> {
-        let waited = match self.first.0 {
-            0.. => batch.largest.saturating_sub(self.first),
-            _ => batch.created.saturating_sub(self.created),
+        let waited = if self.first >= TimeMs::ZERO {
+            batch.largest.saturating_sub(self.first)
+        } else {
+            batch.created.saturating_sub(self.created)
         };
         let bytes = self.bytes + batch.bytes;
-        (waited <= limits.segment_time && bytes <= limits.segment_bytes).then_some(Segment {
+        if waited > limits.segment_time || bytes > limits.segment_bytes {
+            return None;
+        }
+
+        Some(Segment {
             end: batch.end,
             bytes,
             largest: self.largest.max(batch.largest),
@@ -89,41 +112,50 @@ impl Segment {
         })
     }
 
-    /// The broker's `clock` also dates its files, so their age does not depend on its offset.
+    /// Returns the age of the largest timestamp by the broker's `clock`, or else the age of the file.
     fn age(self, clock: TimeMs, now: TimeMs) -> TimeMs {
-        match self.largest.0 {
-            0.. => clock.saturating_sub(self.largest),
-            _ => now.saturating_sub(self.modified),
+        if self.largest >= TimeMs::ZERO {
+            clock.saturating_sub(self.largest)
+        } else {
+            // The broker's clock also dates its files, so an offset of that clock cancels out.
+            now.saturating_sub(self.modified)
         }
+    }
+
+    /// Returns how far the largest timestamp is ahead of the true time of the last append.
+    fn skew(&self) -> TimeMs {
+        // Timestamps in a wrong unit would jump with every append, so they are capped.
+        self.largest.clamp(TimeMs::ZERO, CLOCK_AT_START_MS * 2) - self.modified
     }
 }
 
 /// The segments of one term, with some of their earlier states, to which a truncation returns.
 #[derive(Clone, Debug, Default)]
 struct States {
+    /// The states, in ascending order of their end offsets.
     by_end: Vec<Segment>,
+    /// The length of `by_end` at which it is thinned next.
     thin_at: usize,
 }
 
 impl States {
+    /// Adds the state after an append. Thins out the states whenever their number has doubled.
     fn push(&mut self, latest: Segment) {
         self.by_end.push(latest);
         if self.by_end.len() < self.thin_at {
             return;
         }
-        // A state may stand for a quarter as many records as follow it, but not hide a jump in time.
-        // Timestamps in a wrong unit always jump, so they are capped.
-        let skew =
-            |it: &Segment| it.largest.clamp(TimeMs::ZERO, CLOCK_AT_START_MS * 2) - it.modified;
-        let mut from = self.by_end[0].start;
-        self.by_end.dedup_by(|next, state| {
-            let merges = next.start == state.start
-                && next.end - from <= (latest.end - next.end) / 4
-                && skew(next) - skew(state) < TimeMs(60_000);
+
+        // `kept` stands for the records from `kept_from` on. A merge replaces it with the next state.
+        let mut kept_from = self.by_end[0].start;
+        self.by_end.dedup_by(|next, kept| {
+            let is_same_segment = next.start == kept.start;
+            let is_short = next.end - kept_from <= (latest.end - next.end) / THINNING_RATIO;
+            let merges = is_same_segment && is_short && next.skew() - kept.skew() < TIMESTAMP_JUMP;
             if merges {
-                *state = *next;
+                *kept = *next;
             } else {
-                from = state.end;
+                kept_from = kept.end;
             }
             merges
         });
@@ -134,8 +166,9 @@ impl States {
 /// The segments of a partition with retention.
 #[derive(Clone, Debug)]
 pub struct PartitionSegments {
+    /// The segments that decide what retention deletes.
     pub(super) actual: Segments,
-    /// Those that it would have with correct clocks and units. Only metrics depend on them.
+    /// The segments that it would have with correct clocks and units. Only metrics depend on them.
     pub(super) ideal: Option<Segments>,
     /// The offset of the last DeleteRecords. Retention does not count the records below it.
     pub(super) requested_start: Offset,
@@ -148,7 +181,8 @@ impl PartitionSegments {
             limits,
             stored,
             terms: BTreeMap::new(),
-            deleted: (TermId::EMPTY, 0),
+            deleted_log: TermId::EMPTY,
+            deleted_until: 0,
         };
         PartitionSegments {
             ideal: has_clocks.then(|| actual.clone()),
@@ -165,8 +199,10 @@ pub(super) struct Segments {
     /// The number of records at time 0.
     stored: Offset,
     terms: BTreeMap<TermId, States>,
-    /// The log that a leader deleted from last, and its start offset afterwards.
-    deleted: (TermId, Offset),
+    /// The last term of the log that a leader deleted from last.
+    deleted_log: TermId,
+    /// The start offset of `deleted_log` after that deletion.
+    deleted_until: Offset,
 }
 
 impl Segments {
@@ -174,10 +210,16 @@ impl Segments {
     fn at(&self, replica: &Replica, offset: Offset, records: &Records) -> Segment {
         let mut runs = (records.history).runs(replica.term, replica.state.log_end_offset());
         let run = (runs.find(|run| run.start <= offset)).expect("the log has the record");
-        let states = self.terms.get(&run.term).map_or(&[][..], |it| &it.by_end);
-        let found = states.get(states.partition_point(|it| it.end <= offset));
-        let stored = || self.stored_at(offset, run.end, records.batch_at(run.term, 0, run.end));
-        let state = found.copied().unwrap_or_else(stored);
+        let states = self
+            .terms
+            .get(&run.term)
+            .map_or(&[][..], |states| &states.by_end);
+
+        let position = states.partition_point(|state| state.end <= offset);
+        let state = match states.get(position) {
+            Some(&state) => state,
+            None => self.stored_at(offset, run.end, records.batch_at(run.term, 0, run.end)),
+        };
         let end = state.end.min(run.end);
         Segment { end, ..state }
     }
@@ -185,15 +227,19 @@ impl Segments {
     /// Returns the segment of a record from before the run, in a log that ends at `end`.
     fn stored_at(&self, offset: Offset, end: Offset, batch: BatchSize) -> Segment {
         let Segments { limits, stored, .. } = *self;
-        let by_time = (stored as u128 * limits.segment_time.0 as u128)
-            .checked_div(limits.stored_age.0 as u128)
+
+        // All such segments have the same number of records: as many as both limits allow, in whole batches.
+        let by_time = (stored as u128 * limits.segment_time.as_millis() as u128)
+            .checked_div(limits.stored_age.as_millis() as u128)
             .map_or(end, |count| count.min(end as u128) as Offset);
-        let count = batch.fit(by_time, limits.segment_bytes);
-        let count = count.max(stored / STORED_SEGMENTS_MAX + 1) as u64;
-        let count = count.next_multiple_of(batch.records.into()) as Offset;
-        let start = offset - offset % count;
-        let end = end.min(start + count);
-        let [first, last] = [start, end - 1].map(|it| limits.stored_timestamp(it, stored));
+        let by_time_and_size = batch.fit(by_time, limits.segment_bytes);
+        let unrounded = by_time_and_size.max(stored / STORED_SEGMENTS_MAX + 1) as u64;
+        let per_segment = unrounded.next_multiple_of(batch.records.into()) as Offset;
+
+        let start = offset - offset % per_segment;
+        let end = end.min(start + per_segment);
+        let first = limits.stored_timestamp(start, stored);
+        let last = limits.stored_timestamp(end - 1, stored);
         Segment {
             first,
             created: first,
@@ -203,8 +249,10 @@ impl Segments {
 
     /// Returns the offset below which leaders have deleted the records of this log.
     fn start(&self, replica: &Replica, records: &Records) -> Offset {
-        let end = self.deleted.1.min(replica.state.log_end_offset());
-        let differing = (records.history).difference(self.deleted.0, replica.term, end);
+        let end = self.deleted_until.min(replica.state.log_end_offset());
+        let differing = records
+            .history
+            .difference(self.deleted_log, replica.term, end);
         differing.map_or(end, |offsets| offsets.start)
     }
 
@@ -237,18 +285,27 @@ impl Segments {
         now: TimeMs,
         records: &Records,
     ) {
-        let (term, base) = (leader.term, leader.state.log_end_offset());
+        let term = leader.term;
+        let base = leader.state.log_end_offset();
         let end = base + Offset::from(batch.records);
         let batch = Segment::of(base..end, batch.bytes.into(), timestamp, now);
-        let active = match self.terms.get(&term).and_then(|it| it.by_end.last()) {
+
+        let active = match self
+            .terms
+            .get(&term)
+            .and_then(|states| states.by_end.last())
+        {
             Some(&active) => Some(active),
+            // The log is empty.
             None if self.start(leader, records) == base => None,
+            // The first batch of a term continues the last segment of the earlier records.
             None => {
                 let last = self.at(leader, base - 1, records);
                 let (_, bytes) = records.fit(term, last.start.min(base - 1)..base, u64::MAX);
                 Some(Segment { bytes, ..last })
             }
         };
+
         let extended = active.and_then(|active| active.with(batch, &self.limits));
         (self.terms.entry(term).or_default()).push(extended.unwrap_or(batch));
     }
@@ -263,24 +320,35 @@ impl Segments {
         now: TimeMs,
         records: &Records,
     ) -> Offset {
-        let (end, committed) = (replica.log().log_end_offset, replica.log().high_watermark);
+        let end = replica.log().log_end_offset;
+        let committed = replica.log().high_watermark;
         let start = start.max(self.start(replica, records).min(committed));
         let at = |offset| self.at(replica, offset, records);
         // The active segment can be deleted too.
         let segment_start = |offset| if offset < end { at(offset).start } else { end };
+
+        // Skip the records that exceed `retention.bytes`.
         let mut offset = start;
-        if let Some(limit) = self.limits.bytes.filter(|_| start < end) {
-            let fit = |bytes| records.fit(replica.term, start..end, bytes);
-            offset += fit(fit(u64::MAX).1.saturating_sub(limit)).0;
+        if let Some(limit) = self.limits.bytes
+            && start < end
+        {
+            let (_, log_bytes) = records.fit(replica.term, start..end, u64::MAX);
+            let excess_bytes = log_bytes.saturating_sub(limit);
+            let (excess_records, _) = records.fit(replica.term, start..end, excess_bytes);
+            offset += excess_records;
         }
+
+        // Skip the segments that are older than `retention.ms`. Only a segment's last state has its age.
         while offset < committed {
             let state = at(offset);
-            if segment_start(state.end) != state.start && state.age(clock, now) <= self.limits.time
-            {
+            let is_last_state = segment_start(state.end) != state.start;
+            if is_last_state && state.age(clock, now) <= self.limits.time {
                 break;
             }
             offset = state.end;
         }
+
+        // Only whole segments of committed records are deleted.
         segment_start(offset.min(committed))
             .min(committed)
             .max(start)
@@ -295,10 +363,11 @@ impl Segments {
     ) -> Range<Offset> {
         offsets.start = offsets.start.max(self.start(leader, records));
         if !offsets.is_empty() {
-            self.deleted = (leader.term, offsets.end);
+            self.deleted_log = leader.term;
+            self.deleted_until = offsets.end;
             for run in records.history.runs(leader.term, offsets.end) {
                 if let Some(states) = self.terms.get_mut(&run.term) {
-                    states.by_end.retain(|it| it.end > run.end);
+                    states.by_end.retain(|state| state.end > run.end);
                 }
             }
         }
@@ -319,6 +388,6 @@ mod tests {
             states.push(Segment::of(0..end, 0, timestamp, now));
         }
         assert!(states.by_end.len() < 200, "{}", states.by_end.len());
-        assert!(states.by_end.iter().any(|it| it.end == 777));
+        assert!(states.by_end.iter().any(|state| state.end == 777));
     }
 }

@@ -1,4 +1,8 @@
 //! The healthy cluster with which simulations and searches start.
+//!
+//! [`controller`] registers the brokers and creates the partitions, without any messages.
+//! [`replicas`] builds the matching logs. The *hosts* of a partition are all brokers that have a replica
+//! at some time. The first hosts have one from the start; a reassignment can add the others.
 
 use super::{CLOCK_AT_START_MS, Config, PartitionConfig, REPLICAS_MAX};
 use crate::controller::kraft::{
@@ -25,6 +29,7 @@ pub fn controller(
     };
     let mut controller = Controller::new(config.profile.controller, settings);
     let epochs = add_brokers(&mut controller, config.brokers);
+
     // The controller treats each partition as its own topic, so that partitions of one topic can
     // have different settings.
     for ((partition, index), count) in config.partitions.iter().zip(0..).zip(replica_counts) {
@@ -36,14 +41,17 @@ pub fn controller(
         controller
             .create_partition(&replicas, settings)
             .expect("a valid assignment");
-        if let (Controller::Kraft(kraft), Some(by)) = (&mut controller, partition.min_isr_capped_by)
+
+        if let Controller::Kraft(kraft) = &mut controller
+            && let Some(capped_by) = partition.min_isr_capped_by
         {
-            kraft.cap_min_isr(PartitionIndex(index), by);
+            kraft.cap_min_isr(PartitionIndex(index), capped_by);
         }
     }
     (controller, epochs)
 }
 
+/// Registers and unfences `count` brokers. Returns their broker epochs.
 fn add_brokers(controller: &mut Controller, count: usize) -> Vec<BrokerEpoch> {
     let brokers = (0..count as u16).map(BrokerIndex);
     let epochs = Vec::from_iter(brokers.clone().map(|broker| {
@@ -56,6 +64,8 @@ fn add_brokers(controller: &mut Controller, count: usize) -> Vec<BrokerEpoch> {
             .register_broker(TimeMs::ZERO, &registration)
             .expect("a first registration")
     }));
+
+    // A heartbeat from a broker that has the whole metadata log unfences it.
     for (broker, &epoch) in brokers.zip(&epochs) {
         let heartbeat = BrokerHeartbeat {
             broker,

@@ -1,4 +1,9 @@
 //! Known defects of Kafka, as switches.
+//!
+//! A *defect* is a bug that the protocol code can run with or without. Each [`Profile`] has the defects of its
+//! version, and a scenario can add or fix some. To see what a defect does, search for the name of its variant.
+//!
+//! Each row below has a variant, its name in scenarios, and its description in reports.
 
 use super::{ControllerRules, FollowerTruncation, Profile};
 use crate::controller::kraft::{ReassignmentRule, SessionRule};
@@ -161,7 +166,8 @@ described_enum! {
 }
 
 impl Defect {
-    /// Whether the simulator can reproduce it under a profile.
+    /// Whether the simulator can reproduce this defect under a profile, because that has the affected mechanism.
+    /// `profile.defects` says whether the defect is switched on.
     pub fn occurs_in(self, profile: &Profile) -> bool {
         match self {
             Defect::Kafka1211
@@ -178,6 +184,7 @@ impl Defect {
             | Defect::DeletedInFlight
             | Defect::RebootstrapDuplicates
             | Defect::RenumberedDuplicates => true,
+
             Defect::StaleFetchOffset => profile.new_leader_reset != NewLeaderReset::FetchTimeNow,
             Defect::StaleMinIsr | Defect::ClearedElr => {
                 matches!(profile.controller, ControllerRules::Kraft(rules) if rules.min_isr_change_clears_elr)
@@ -215,6 +222,7 @@ impl Defect {
             Defect::Kafka12996 | Defect::Kafka13141 | Defect::Kafka14704 | Defect::Kafka15510 => {
                 matches!(profile.follower_truncation, FollowerTruncation::InFetch)
             }
+
             Defect::Kafka13173
             | Defect::Kafka19522
             | Defect::ForgottenProposal
@@ -243,19 +251,28 @@ impl Defects {
     pub(crate) const NONE: Defects = Defects(0);
 
     /// Whether the defect is switched on.
+    #[inline]
     pub const fn contains(self, defect: Defect) -> bool {
-        self.0 & 1 << defect as u8 != 0
+        self.0 & Self::bit(defect) != 0
     }
 
+    #[inline]
+    const fn bit(defect: Defect) -> u64 {
+        1 << defect as u8
+    }
+
+    /// Returns this set plus the defects `added`.
     pub(crate) const fn with(mut self, added: &[Defect]) -> Defects {
+        // A `const fn` cannot have a `for` loop.
         let mut index = 0;
         while index < added.len() {
-            self.0 |= 1 << added[index] as u8;
+            self.0 |= Self::bit(added[index]);
             index += 1;
         }
         self
     }
 
+    /// Returns this set minus the defects `fixed`.
     pub(crate) const fn without(self, fixed: &[Defect]) -> Defects {
         Defects(self.0 & !Defects::NONE.with(fixed).0)
     }

@@ -1,5 +1,10 @@
 //! Kafka versions as sets of rules, defaults and defects.
 //!
+//! The protocol code reads the fields of a [`Profile`] to decide how a version behaves. `versions.rs` has the
+//! table of all profiles. This file looks them up by name, and derives variants of them.
+//!
+//! A *defect* is a known bug that can be switched on or off. A *series* is the releases that differ only in their
+//! last number, such as 3.9.0 to 3.9.2.
 //! An *ISR profile* is a set of rules for which followers count as in sync; see [`IsrProfile`].
 
 mod client;
@@ -91,7 +96,9 @@ pub struct Profile {
     pub custom: Option<CustomRule>,
     /// KRaft or ZooKeeper, with the rules of this version.
     pub controller: ControllerRules,
+    /// How a leader resets the state of its followers at the start of an epoch.
     pub(crate) new_leader_reset: NewLeaderReset,
+    /// Which fetches make the leader recompute the high watermark.
     pub(crate) high_watermark_on_fetch: HighWatermarkOnFetch,
     /// A fetch that finds no data completes immediately if the high watermark is new to the
     /// follower (Kafka 2.4 and 2.5 only).
@@ -109,11 +116,11 @@ pub struct Profile {
     pub has_setup_timeout: bool,
     /// Kafka recognises retries of an idempotent producer's last five batches (KAFKA-5494, 1.0 and later).
     pub keeps_five_batches: bool,
-    /// `None` before replication throttles (KIP-73, 0.10.1).
+    /// The rules of replication throttles; `None` before they existed (KIP-73, 0.10.1).
     pub throttle: Option<ThrottleRules>,
     /// Segments roll and expire by their timestamps, not by the times of their files (KIP-33, 0.10.1).
     pub(crate) has_time_index: bool,
-    /// `None` before 0.10.0, whose records have no timestamps.
+    /// The rules for record timestamps; `None` before 0.10.0, whose records have none.
     pub timestamp_rules: Option<TimestampRules>,
     /// The high watermark does not move while the ISR is smaller than the minimum
     /// (KAFKA-15583, 3.7 and later).
@@ -121,8 +128,8 @@ pub struct Profile {
     /// The minimum is `min.insync.replicas` or the number of replicas, whichever is smaller
     /// (3.7 and later), for acks=all and for the high watermark.
     pub(crate) min_isr_capped_by_replicas: bool,
-    /// It promises that retention stops at the high watermark (KAFKA-5634, from 0.11.0.1 on). The simulated retention
-    /// of older versions stops there too.
+    /// The version promises that retention stops at the high watermark (KAFKA-5634, from 0.11.0.1 on).
+    /// The simulated retention of older versions stops there too.
     pub(crate) retention_keeps_uncommitted: bool,
     /// A starting broker accepts no connection before it is unfenced (3.5 and later); earlier
     /// KRaft brokers serve as soon as they have caught up with the metadata.
@@ -134,11 +141,11 @@ pub struct Profile {
     /// A broker that refuses a request as NOT_LEADER_OR_FOLLOWER names the new leader (KIP-951, 3.7 and
     /// later). Clients from 3.7 on understand it.
     pub(crate) sends_leader_hints: bool,
-    /// Change them with [`Profile::with_defects`], which also adjusts the rules.
+    /// The defects that are switched on. Change them with [`Profile::with_defects`], which also adjusts the rules.
     pub defects: Defects,
     /// The values of the broker settings that a scenario leaves out.
     pub defaults: ReplicationSettings,
-    /// `None` before share groups (KIP-932, 4.0).
+    /// The rules of share groups; `None` before they existed (KIP-932, 4.0).
     pub share: Option<ShareRules>,
 }
 
@@ -146,6 +153,7 @@ pub struct Profile {
 #[derive(Clone, Debug, Eq)]
 pub struct CustomRule {
     rule: Arc<dyn IsrRule>,
+    /// The name of the profile with this rule, such as `kafka-4.4+hybrid`.
     profile_name: Arc<str>,
 }
 
@@ -177,7 +185,7 @@ impl Profile {
     pub fn name(&self) -> &str {
         self.custom
             .as_ref()
-            .map_or(self.name, |it| &it.profile_name)
+            .map_or(self.name, |custom| &custom.profile_name)
     }
 
     /// Returns the rule from [`Profile::with_rule`]; `None` for a built-in profile.
@@ -225,6 +233,7 @@ impl Profile {
         }
     }
 
+    /// Returns the entry of [`Self::VERSIONS`] with this name. Panics if there is none.
     fn version(name: &str) -> Profile {
         Profile::VERSIONS
             .into_iter()
@@ -244,38 +253,56 @@ impl Profile {
     /// controller. If none is that old, it returns the oldest. `None` allows any value, and prefers KRaft.
     pub fn latest(limit: Option<&[u32]>, has_zookeeper: Option<bool>) -> Profile {
         let mut profiles = [&Profile::ZOOKEEPER_VERSIONS[..], &Profile::VERSIONS].concat();
-        profiles.retain(|it| has_zookeeper.is_none_or(|has| has == it.controller.has_zookeeper()));
-        let number = |it: &Profile| broker_version(it.name).unwrap_or_default();
-        profiles.sort_by_key(number);
-        let is_old_enough = |it: &&Profile| limit.is_none_or(|limit| number(it)[..] <= *limit);
-        profiles
-            .iter()
-            .rfind(is_old_enough)
-            .unwrap_or(&profiles[0])
-            .clone()
+        if let Some(has_zookeeper) = has_zookeeper {
+            profiles.retain(|profile| profile.controller.has_zookeeper() == has_zookeeper);
+        }
+
+        // The sort is stable, so a KRaft profile stays after the ZooKeeper profile of the same version.
+        let version_of = |profile: &Profile| broker_version(profile.name).unwrap_or_default();
+        profiles.sort_by_key(version_of);
+
+        let is_old_enough =
+            |profile: &&Profile| limit.is_none_or(|limit| version_of(profile)[..] <= *limit);
+        let latest = profiles.iter().rfind(is_old_enough);
+        latest.unwrap_or(&profiles[0]).clone()
     }
 
     /// Returns the last profile of a version's series that is not newer than the version, such as
     /// `kafka-3.9-zk` for `3.9.1-zk`. The patch release need not exist.
     pub fn covering(version: &str) -> Option<Profile> {
         let wanted = broker_version(version)?;
-        let profile = Profile::latest(Some(&wanted), version.ends_with("-zk").then_some(true));
+        let has_zookeeper = version.ends_with("-zk").then_some(true);
+        let profile = Profile::latest(Some(&wanted), has_zookeeper);
+
         // Before 1.0 a series had three numbers, as in 0.10.2.1.
-        let length = if wanted[0] == 0 { 3 } else { 2 };
-        let is_in_series = broker_version(profile.name)?.starts_with(wanted.get(..length)?);
-        (is_in_series && wanted.len() <= length + 1).then_some(profile)
+        let series_length = if wanted[0] == 0 { 3 } else { 2 };
+        let series = wanted.get(..series_length)?;
+        let is_in_series = broker_version(profile.name)?.starts_with(series);
+        let has_extra_numbers = wanted.len() > series_length + 1;
+        (is_in_series && !has_extra_numbers).then_some(profile)
     }
 
     /// Returns the profile with the defects `added` and without the defects `fixed`.
     pub fn with_defects(&self, added: &[Defect], fixed: &[Defect]) -> Profile {
         let defects = self.defects.with(added).without(fixed);
-        let mut controller = self.controller;
+        Profile {
+            defects,
+            controller: self.controller_with(defects),
+            follower_truncation: self.truncation_with(defects),
+            ..self.clone()
+        }
+    }
+
+    /// Returns the rules of this version's controller, adjusted to have these defects.
+    fn controller_with(&self, defects: Defects) -> ControllerRules {
+        // Version 3 of AlterPartition adds the broker epochs that fix KAFKA-14139 (KIP-903).
         let alter_partition_version = if defects.contains(Defect::Kafka14139) {
             2
         } else {
             3
         };
-        let sends_epochs = controller.checks_members();
+
+        let mut controller = self.controller;
         match &mut controller {
             ControllerRules::Kraft(rules) => {
                 rules.shrink = if defects.contains(Defect::Kafka15021) {
@@ -285,14 +312,17 @@ impl Profile {
                 };
                 rules.alter_partition_version = alter_partition_version;
                 rules.elects_dead_last_known_leader = defects.contains(Defect::Kafka19522);
+
                 rules.removed_replicas_stay_eligible =
                     defects.contains(Defect::RemovedReplicaElected);
                 rules.keeps_replaced_lists = defects.contains(Defect::StuckReassignment);
                 rules.reassignment_awaits_min_isr = Defect::ReassignedBelowMinIsr.occurs_in(self)
                     && !defects.contains(Defect::ReassignedBelowMinIsr);
+
                 rules.clears_elr_below_min_isr = defects.contains(Defect::ClearedElr);
                 rules.min_isr_change_fences_leaders =
                     rules.min_isr_change_clears_elr && !defects.contains(Defect::StaleMinIsr);
+
                 rules.fences_by_old_state = defects.contains(Defect::Kafka13173);
                 rules.failover_drops_sessions = defects.contains(Defect::Kafka18138);
                 if defects.contains(Defect::NoUncleanCheck) {
@@ -302,17 +332,12 @@ impl Profile {
             ControllerRules::ZooKeeper(rules) => {
                 rules.refuses_repeated_changes = defects.contains(Defect::Kafka14144);
                 rules.removes_added_leader = defects.contains(Defect::Kafka14424);
-                if sends_epochs {
+                if self.controller.checks_members() {
                     rules.alter_partition_version = Some(alter_partition_version);
                 }
             }
         }
-        Profile {
-            defects,
-            controller,
-            follower_truncation: self.truncation_with(defects),
-            ..self.clone()
-        }
+        controller
     }
 
     /// Returns a producer's settings with the client defects of this profile.
@@ -323,7 +348,7 @@ impl Profile {
         settings
     }
 
-    /// Returns the truncation rule that has these defects.
+    /// Returns the truncation rule that has these defects. The first match in the list decides.
     fn truncation_with(&self, defects: Defects) -> FollowerTruncation {
         let rule_by_defect = [
             (Defect::Kip320FirstTry, FollowerTruncation::InFetch),
@@ -331,21 +356,25 @@ impl Profile {
             (Defect::Kafka6361, FollowerTruncation::EpochEnd),
             (Defect::Kafka7395, FollowerTruncation::SharedEpochEnd),
         ];
-        let oldest = rule_by_defect
-            .into_iter()
-            .find(|&(defect, _)| defects.contains(defect));
-        let fixed = self
-            .follower_truncation
-            .max(FollowerTruncation::SharedEpochEndFenced);
-        oldest.map_or(fixed, |(_, rule)| rule)
+        for (defect, rule) in rule_by_defect {
+            if defects.contains(defect) {
+                return rule;
+            }
+        }
+
+        // An old version with all these defects fixed gets the first rule that has none of them.
+        self.follower_truncation
+            .max(FollowerTruncation::SharedEpochEndFenced)
     }
 
-    /// The profile with eligible leader replicas switched on or off; `None` if it cannot have them.
+    /// Returns the profile with eligible leader replicas (KIP-966) switched on or off.
+    /// Returns `None` if they are to be on, and the version is neither 4.0 or later nor the preview in 3.9.
     pub fn with_elr(&self, on: bool) -> Option<Profile> {
         let is_preview = self.base_name() == "kafka-3.9";
         if on && !is_preview && version_number(self.base_name()) < version_number("4.0") {
             return None;
         }
+
         let mut controller = self.controller;
         if let ControllerRules::Kraft(rules) = &mut controller {
             rules.eligible_leader_replicas = on;
@@ -377,17 +406,19 @@ impl FromStr for Profile {
     type Err = UnknownProfile;
 
     fn from_str(name: &str) -> Result<Self, UnknownProfile> {
-        Profile::all()
-            .find(|profile| profile.name == name)
-            .or_else(|| {
-                let is_release = name.starts_with("kafka-") && last_release_before(name).is_none();
-                Profile::covering(name).filter(|_| is_release)
-            })
-            .ok_or_else(|| UnknownProfile { name: name.into() })
+        if let Some(profile) = Profile::all().find(|profile| profile.name == name) {
+            return Ok(profile);
+        }
+
+        let is_release = name.starts_with("kafka-") && last_release_before(name).is_none();
+        match Profile::covering(name) {
+            Some(profile) if is_release => Ok(profile),
+            _ => Err(UnknownProfile { name: name.into() }),
+        }
     }
 }
 
-/// The version in a name such as `kafka-2.5` or `2.5.1`.
+/// Returns the numbers in a name such as `kafka-2.5` or `2.5.1`; `None` if the name is not a version.
 fn version_number(name: &str) -> Option<Vec<u32>> {
     let digits = name
         .strip_prefix("kafka-")
@@ -406,8 +437,9 @@ fn last_release_before(name: &str) -> Option<&'static str> {
     let mut series = broker_version(name)?;
     let patch = series.pop()?;
     versions::LAST_RELEASES.iter().copied().find(|last| {
-        let mut numbers = version_number(last).unwrap_or_default();
-        numbers.pop() < Some(patch) && numbers == series
+        let mut last_series = version_number(last).unwrap_or_default();
+        let last_patch = last_series.pop();
+        last_series == series && last_patch < Some(patch)
     })
 }
 

@@ -1,4 +1,10 @@
 //! The table of Kafka versions. Each entry holds its changes to the one before it.
+//!
+//! [`OLDEST`] sets every field of a [`Profile`]. Each row of [`Profile::VERSIONS`] then has a name, release notes for
+//! users, and assignments to the fields that changed. Within a row, `profile` has the values so far. So
+//! `defects = profile.defects.without(&[Kafka1211])` means that this version fixed KAFKA-1211.
+//!
+//! A *series* is the releases that differ only in their last number, such as 3.9.0 to 3.9.2.
 
 use super::Defect::*;
 use super::{Defects, FetchSizeRule, FollowerTruncation, HighWatermarkOnFetch, Profile, table};
@@ -18,7 +24,7 @@ pub(super) const LAST_RELEASES: &[&str] = &[
     "4.1.2", "4.2.2", "4.3.2", "4.4.0",
 ];
 
-/// The rules of the KRaft controller of a version.
+/// Returns the rules of the KRaft controller of a version.
 const fn kraft(major: u8, minor: u8) -> ControllerRules {
     match kraft::ControllerRules::of(major, minor) {
         Some(rules) => ControllerRules::Kraft(rules),
@@ -26,10 +32,12 @@ const fn kraft(major: u8, minor: u8) -> ControllerRules {
     }
 }
 
+/// Returns the rules of the ZooKeeper controller of a version.
 const fn zookeeper(major: u8, minor: u8) -> ControllerRules {
     ControllerRules::ZooKeeper(zookeeper::ControllerRules::of(major, minor))
 }
 
+/// Returns the throttle rules of a version before 3.8.
 const fn throttle(lag_without_records: LagWithoutRecords) -> Option<ThrottleRules> {
     Some(ThrottleRules {
         expires_by_last_record: false,
@@ -37,6 +45,7 @@ const fn throttle(lag_without_records: LagWithoutRecords) -> Option<ThrottleRule
     })
 }
 
+/// The first entry of [`Profile::VERSIONS`].
 const OLDEST: Profile = Profile {
     name: "kafka-0.8.2",
     changes: "The oldest version that isrlab knows. A follower that is more than replica.lag.max.messages \
@@ -75,6 +84,7 @@ impl Profile {
     pub const VERSIONS: [Profile; 33] = {
         let mut profile = OLDEST;
         table! {
+            // A constant cannot call `clone`. This copy works because only `custom` is not `Copy`.
             profile, Profile { custom: None, ..profile };
             "kafka-0.9.0", "The number of messages no longer matters: a follower leaves the ISR when it has not \
                             reached the log end for replica.lag.time.max.ms.", {
@@ -201,7 +211,8 @@ impl Profile {
                           (KIP-841).", {
                 controller = kraft(3, 3);
                 new_leader_reset = NewLeaderReset::IsrNowOthersNever;
-                defects = profile.defects.with(&[Kafka14139, Kafka15021, ForgottenProposal, LateProposal, StuckReassignment])
+                defects = profile.defects
+                    .with(&[Kafka14139, Kafka15021, ForgottenProposal, LateProposal, StuckReassignment])
                     .without(&[Kafka14424, UnassignedIsrMember]);
             }
             "kafka-3.4", "A follower truncates before it takes over the high watermark (KAFKA-14704, since \
@@ -298,12 +309,15 @@ impl Profile {
 /// Returns the ZooKeeper variant of Kafka 3.`minor`.
 const fn with_zookeeper(name: &'static str, minor: u8) -> Profile {
     const VERSIONS: &[Profile] = &Profile::VERSIONS;
-    // Kafka 3.3 is the first version with KRaft.
-    let mut first = 0;
-    while VERSIONS[first].controller.has_zookeeper() {
-        first += 1;
+    /// Kafka 3.3 is the first entry with KRaft. Each later minor version has one entry.
+    const FIRST_KRAFT_MINOR: usize = 3;
+
+    let mut first_kraft_index = 0;
+    while VERSIONS[first_kraft_index].controller.has_zookeeper() {
+        first_kraft_index += 1;
     }
-    let with_kraft = &VERSIONS[first + minor as usize - 3];
+    let with_kraft = &VERSIONS[first_kraft_index + minor as usize - FIRST_KRAFT_MINOR];
+
     Profile {
         name,
         changes: "With ZooKeeper instead of KRaft.",

@@ -3,6 +3,10 @@
 //! Runs and models share these definitions. A *reader* is a mirror or a share group. Lags and
 //! backlogs are numbers of records.
 //!
+//! The *backlog* is the true number of records left to process, and the *lag* is what a formula reports. For example,
+//! a log has the offsets 0 to 7, and the reader has finished 0, 1, 2 and 5. The backlog is 4, and a lag of 3
+//! understates it.
+//!
 //! The [error](ERROR) of a lag includes the records that arrived since it was computed. The
 //! guarantees exclude them: they compare a new lag with the backlog below its own end offset.
 
@@ -35,8 +39,12 @@ pub trait ReaderProgress {
 
     /// Counts the records at `offsets` that the reader has to process, or to process again.
     fn backlog_in(&self, offsets: Range<Offset>) -> i64 {
-        let overlap = |it: Range<Offset>| it.start.max(offsets.start)..it.end.min(offsets.end);
-        let finished: i64 = self.finished().map(|it| self.records(overlap(it))).sum();
+        let overlap =
+            |range: Range<Offset>| range.start.max(offsets.start)..range.end.min(offsets.end);
+        let finished: i64 = self
+            .finished()
+            .map(|range| self.records(overlap(range)))
+            .sum();
         self.records(offsets) - finished
     }
 
@@ -74,17 +82,20 @@ impl SharePartition {
     pub fn finished_after_write(&self, number: u64) -> impl Iterator<Item = Range<Offset>> {
         let start = self.start_offset();
         let settled = self.runs().filter(move |(_, record)| {
-            record.state.is_terminal() && record.pending.is_none_or(|(write, _)| write <= number)
+            let is_written = record.pending.is_none_or(|(write, _)| write <= number);
+            record.state.is_terminal() && is_written
         });
-        std::iter::once(0..start)
-            .chain(settled.map(move |(run, _)| run.first.max(start)..run.last + 1))
+
+        // Deleted records can lie below the start offset. They are cut off, so that the ranges stay disjoint.
+        let from_start = settled.map(move |(run, _)| run.first.max(start)..run.last + 1);
+        std::iter::once(0..start).chain(from_start)
     }
 }
 
 /// A reported lag.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct LagReport {
-    /// In records. Some formulas can make it negative.
+    /// The lag in records. Some formulas can make it negative.
     pub lag: i64,
     /// The log's end offset when the formula read it.
     pub end: Offset,
@@ -118,11 +129,11 @@ mod tests {
     #[test]
     fn an_overtaken_record_stays_in_the_backlog() {
         assert_eq!(
-            [0..8, 4..6, 0..3].map(|it| Reordered.backlog_in(it)),
+            [0..8, 4..6, 0..3].map(|offsets| Reordered.backlog_in(offsets)),
             [4, 1, 0]
         );
         assert_eq!(
-            [2, 3, 5].map(|it| Reordered.may_commit(it)),
+            [2, 3, 5].map(|offset| Reordered.may_commit(offset)),
             [true, false, false]
         );
         let is_understated = |lag| Reordered.is_understated(LagReport { lag, end: 8 });
@@ -132,7 +143,7 @@ mod tests {
     #[test]
     fn only_an_old_flush_explains_a_lag_above_the_backlog() {
         assert_eq!(
-            [None, Some(1)].map(|it| Reordered.explained_lag(8, it)),
+            [None, Some(1)].map(|flushed| Reordered.explained_lag(8, flushed)),
             [4, 6]
         );
     }
@@ -150,7 +161,8 @@ mod tests {
             let batch = AcknowledgeBatch::all(offset, offset, kind);
             leader.acknowledge(1, &[batch]).unwrap().unwrap().number
         });
-        let finished = writes.map(|it| Vec::from_iter(leader.finished_after_write(it).flatten()));
+        let finished =
+            writes.map(|write| Vec::from_iter(leader.finished_after_write(write).flatten()));
         assert_eq!(finished, [vec![0], vec![0], vec![0, 2]]);
         assert_eq!(leader.backlog_in(0..3), 3);
     }

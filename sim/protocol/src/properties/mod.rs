@@ -39,14 +39,19 @@ impl InvariantState {
 }
 
 /// Checks a leader's offsets after a step, and updates `previous` for the next one.
+///
+/// Each `if` is the premise of a property. A property whose premise is false counts as not tested by this step.
 #[inline(always)]
 pub fn check_step<const R: usize>(
     leader: &PartitionLeader<R>,
     previous: &mut InvariantState,
 ) -> Checked {
     use Property::*;
-    let (log_end_offset, high_watermark) = (leader.log_end_offset(), leader.high_watermark());
+
+    let log_end_offset = leader.log_end_offset();
+    let high_watermark = leader.high_watermark();
     let joined = leader.maximal_isr().without(previous.members);
+
     let mut checked = Checked::default();
     checked.record(IsrContainsLeader, leader.isr().contains(leader.slot()));
     if previous.high_watermark > 0 {
@@ -55,6 +60,8 @@ pub fn check_step<const R: usize>(
             high_watermark >= previous.high_watermark,
         );
     }
+
+    // A rise must not pass any member. Without a rise, only new members are checked; see `InvariantState::members`.
     if high_watermark > previous.high_watermark {
         checked.record(
             HighWatermarkWithinIsr,
@@ -66,6 +73,7 @@ pub fn check_step<const R: usize>(
             high_watermark_within(leader, joined),
         );
     }
+
     if !joined.is_empty() {
         checked.record(IsrWithinReplicas, joined.is_subset_of(leader.replicas()));
     }
@@ -78,6 +86,7 @@ pub fn check_step<const R: usize>(
             previous.acknowledged_end <= high_watermark,
         );
     }
+
     previous.log_end_offset = log_end_offset;
     previous.high_watermark = high_watermark;
     previous.members = leader.maximal_isr();
@@ -103,6 +112,7 @@ pub fn high_watermark_advances<const R: usize>(
     if is_frozen || leader.log_end_offset() == 0 {
         return None;
     }
+
     let members = leader.maximal_isr();
     let holds_back = |slot| {
         let follower = leader.follower(slot);
@@ -112,7 +122,10 @@ pub fn high_watermark_advances<const R: usize>(
     let followers = members
         .union(leader.replicas())
         .without(ReplicaSet::only(leader.slot()));
-    Some(leader.high_watermark() >= leader.log_end_offset() || followers.iter().any(holds_back))
+
+    // A high watermark below the log end needs a follower that justifies it.
+    let is_all_committed = leader.high_watermark() >= leader.log_end_offset();
+    Some(is_all_committed || followers.iter().any(holds_back))
 }
 
 /// Checks `append-needs-min-isr` for an append with acks=all (`Partition.appendRecordsToLeader`).
@@ -126,7 +139,7 @@ pub(crate) fn has_min_isr<const R: usize>(
 ) -> bool {
     let members = leader.isr().len();
     members >= settings.min_insync_replicas as usize
-        || settings.min_isr_capped_by_replicas && members >= leader.replicas().len()
+        || (settings.min_isr_capped_by_replicas && members >= leader.replicas().len())
 }
 
 /// Whether the high watermark is at most the log end offsets of the leader and of `members`.
@@ -137,6 +150,7 @@ fn high_watermark_within<const R: usize>(leader: &PartitionLeader<R>, members: R
     let followers = members
         .intersection(leader.replicas())
         .without(ReplicaSet::only(leader.slot()));
+    // An unknown offset is −1, which is outside this range.
     let is_behind = |slot| (0..high_watermark).contains(&leader.follower(slot).log_end_offset);
     high_watermark <= leader.log_end_offset() && !followers.iter().any(is_behind)
 }
@@ -146,6 +160,7 @@ mod tests {
     use super::*;
     use crate::{FollowerState, LogOffsets, ReplicaSet};
 
+    /// Returns a leader in slot 0. Follower 1 is at offset 5, and follower 2 has not fetched. `isr` is a bit mask.
     fn leader(log_end_offset: i64, high_watermark: i64, isr: u32) -> PartitionLeader<3> {
         let log = LogOffsets {
             log_end_offset,

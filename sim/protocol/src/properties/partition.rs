@@ -1,6 +1,9 @@
 //! The properties that compare the replicas of a partition at one moment.
 //!
 //! `check cluster` evaluates them after each handler, and the simulator at each sampling time.
+//!
+//! A replica is *serving* if its broker accepts connections. A *candidate* is a replica that the controller can
+//! elect without an unclean election. A *slot* is the index of a replica within its partition.
 
 use smallvec::SmallVec;
 
@@ -15,7 +18,7 @@ pub struct ReplicaView {
     /// The last term of its log.
     pub(crate) term: TermId,
     pub(crate) log: LogOffsets,
-    /// Its broker accepts connections.
+    /// The replica's broker accepts connections.
     pub(crate) is_serving: bool,
     /// The epoch in which it acts as the leader; `None` if it does not.
     pub(crate) leads_in: Option<i32>,
@@ -26,7 +29,7 @@ pub struct ReplicaView {
 pub struct PartitionView<'a> {
     /// Resolves the terms of the replicas' logs.
     pub history: &'a History,
-    /// Indexed by slot.
+    /// All replicas, indexed by slot.
     pub replicas: SmallVec<[ReplicaView; 4]>,
     /// The controller's leader epoch.
     pub leader_epoch: i32,
@@ -42,20 +45,22 @@ impl PartitionView<'_> {
             .contains(replica.term, replica.log.log_end_offset, term, offset)
     }
 
-    /// Returns the records that consumers can read now, with repetitions: for each serving leader,
-    /// its last term and its high watermark.
+    /// Returns the last term and the high watermark of each serving leader. Consumers can read the records below
+    /// that offset now. There can be several leaders, because a replaced one may not know that yet.
     pub fn readable(&self) -> impl Iterator<Item = (TermId, Offset)> {
         self.replicas
             .iter()
-            .filter(|it| it.is_serving && it.leads_in.is_some())
-            .map(|it| (it.term, it.log.high_watermark))
+            .filter(|replica| replica.is_serving && replica.leads_in.is_some())
+            .map(|replica| (replica.term, replica.log.high_watermark))
     }
 
     /// Whether no replica has a record, or the leader of the latest epoch serves without it.
     ///
     /// That violates `committed-is-kept` if it was acknowledged, and `read-consistent` if it was readable.
     pub fn is_lost(&self, record: RecordId) -> bool {
-        let leads = |it: &ReplicaView| it.is_serving && it.leads_in == Some(self.leader_epoch);
+        let leads = |replica: &ReplicaView| {
+            replica.is_serving && replica.leads_in == Some(self.leader_epoch)
+        };
         match self.replicas.iter().position(leads) {
             Some(leader) => !self.has(leader, record),
             None => !(0..self.replicas.len()).any(|slot| self.has(slot, record)),
@@ -69,7 +74,7 @@ impl PartitionView<'_> {
             .find(|&slot| self.replicas[slot].is_serving && !self.has(slot, record))
     }
 
-    /// Whether `no-divergence` is violated.
+    /// Whether two replicas have different records below both high watermarks. That violates `no-divergence`.
     pub fn logs_diverge(&self) -> bool {
         self.any_pair(|one, other| {
             let end = one.log.high_watermark.min(other.log.high_watermark);
@@ -77,11 +82,12 @@ impl PartitionView<'_> {
         })
     }
 
-    /// Whether `one-leader-per-epoch` is violated.
+    /// Whether two replicas lead in the same epoch. That violates `one-leader-per-epoch`.
     pub fn leaders_share_epoch(&self) -> bool {
         self.any_pair(|one, other| one.leads_in.is_some() && one.leads_in == other.leads_in)
     }
 
+    /// Whether `test` holds for any two different replicas. Each pair is tested in only one order.
     fn any_pair(&self, test: impl Fn(&ReplicaView, &ReplicaView) -> bool) -> bool {
         let mut replicas = self.replicas.iter().enumerate();
         replicas.any(|(slot, one)| self.replicas[..slot].iter().any(|other| test(one, other)))

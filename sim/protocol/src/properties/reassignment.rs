@@ -1,4 +1,5 @@
-//! Checks `reassigned-to-target` (KIP-455).
+//! Checks `reassigned-to-target`: a reassignment ends with the replicas that were last requested, its *target*.
+//! A cancellation makes the original replicas the target (KIP-455).
 //!
 //! The expected replicas come from the operator's requests alone. The controller's lists of added and removed replicas
 //! only say when a reassignment has ended.
@@ -13,7 +14,9 @@ use crate::controller::{BrokerIndex, PartitionIndex};
 struct Unfinished {
     /// The replicas before the first request.
     original: BrokerList,
+    /// The replicas that the partition must have at the end.
     target: BrokerList,
+    /// A request arrived before an earlier one had ended.
     was_replaced: bool,
 }
 
@@ -21,6 +24,7 @@ struct Unfinished {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Ended {
     pub partition: PartitionIndex,
+    /// The partition ended with exactly the requested replicas, so the property holds.
     pub has_target: bool,
     /// One of its requests replaced another. This only serves to name a cause.
     pub was_replaced: bool,
@@ -58,6 +62,7 @@ impl RequestedReplicas {
         }
     }
 
+    /// Whether the partition has an accepted request that has not ended yet.
     pub(crate) fn is_unfinished(&self, partition: PartitionIndex) -> bool {
         self.unfinished.contains_key(&partition)
     }
@@ -87,7 +92,7 @@ impl RequestedReplicas {
         std::mem::take(&mut self.ended)
     }
 
-    /// Forgets the evidence for causes, which would multiply the states of a search.
+    /// Clears `was_replaced`. It only names a cause, and would multiply the states of a search.
     pub(crate) fn normalise(&mut self) {
         for request in self.unfinished.values_mut() {
             request.was_replaced = false;

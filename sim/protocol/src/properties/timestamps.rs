@@ -1,4 +1,8 @@
 //! The properties of stored timestamps.
+//!
+//! [`Append`] compares the batch that a producer sent with what the log gained. A topic stores either the producer's
+//! time (*CreateTime*), which must be close enough to the leader's clock, or the leader's time (*LogAppendTime*).
+//! [`crate::timestamp`] has the code under test.
 
 use crate::property::{Checked, Property};
 use crate::timestamp::{
@@ -18,7 +22,7 @@ pub struct Append<'a> {
     pub base_offset: Offset,
     /// The leader's clock, in milliseconds.
     pub clock: TimeMs,
-    /// `None` if the batch was rejected.
+    /// The batch as the leader stored it; `None` if it was rejected.
     pub stored: Option<&'a StoredBatch>,
     /// The records that the log has gained.
     pub added: &'a [StoredRecord],
@@ -31,18 +35,20 @@ impl Append<'_> {
         if self.sent_times().all(|time| self.is_valid(time)) {
             checked.record(Property::ValidIsAccepted, self.stored.is_some());
         }
+
         if let Some(stored) = self.stored {
             checked.record(Property::WholeBatch, self.is_whole());
             checked.record(Property::RecordTime, self.has_right_record_times());
-            checked.record(Property::BatchTime, self.has_right_time(stored));
+            checked.record(Property::BatchTime, self.has_right_batch_time(stored));
         } else {
             checked.record(Property::RejectedLeavesLog, self.added.is_empty());
         }
+
         if self.is_create_time() && !self.added.is_empty() {
             let holds = self
                 .added
                 .iter()
-                .all(|it| self.is_within_limits(it.timestamp));
+                .all(|record| self.is_within_limits(record.timestamp));
             checked.record(Property::CreateTimeWithinLimits, holds);
         }
         checked
@@ -57,7 +63,7 @@ impl Append<'_> {
     }
 
     fn sent_times(&self) -> impl Iterator<Item = TimeMs> {
-        self.batch.records.iter().map(|it| it.timestamp)
+        self.batch.records.iter().map(|record| record.timestamp)
     }
 
     /// Whether the policy allows a record with this timestamp. A time below −1 is never valid:
@@ -66,26 +72,34 @@ impl Append<'_> {
         time >= NO_TIMESTAMP && (!self.is_create_time() || self.is_within_limits(time))
     }
 
+    /// Whether the log gained every sent record, in order and at consecutive offsets.
     fn is_whole(&self) -> bool {
         let expected = (self.base_offset..).zip(0..self.batch.records.len());
         self.added
             .iter()
-            .map(|it| (it.offset, it.index))
+            .map(|record| (record.offset, record.index))
             .eq(expected)
     }
 
+    /// Whether each added record has its time from the clock that the topic selects.
     fn has_right_record_times(&self) -> bool {
         self.added
             .iter()
-            .all(|it| match self.policy.timestamp_type {
-                TimestampType::CreateTime => it.timestamp == self.batch.records[it.index].timestamp,
-                TimestampType::LogAppendTime => it.timestamp == self.clock,
+            .all(|record| match self.policy.timestamp_type {
+                TimestampType::CreateTime => {
+                    record.timestamp == self.batch.records[record.index].timestamp
+                }
+                TimestampType::LogAppendTime => record.timestamp == self.clock,
             })
     }
 
-    fn has_right_time(&self, stored: &StoredBatch) -> bool {
-        let (largest, header) = batch_times(self.policy, self.sent_times(), self.clock);
-        stored.max_timestamp == largest && stored.header.is_none_or(|it| it.max_timestamp == header)
+    /// Whether the batch has the times that [`batch_times`] expects.
+    fn has_right_batch_time(&self, stored: &StoredBatch) -> bool {
+        let (index_time, header_time) = batch_times(self.policy, self.sent_times(), self.clock);
+        stored.max_timestamp == index_time
+            && stored
+                .header
+                .is_none_or(|header| header.max_timestamp == header_time)
     }
 }
 
@@ -114,6 +128,7 @@ pub fn create_time_within_limits(policy: &TimestampPolicy, timestamp: TimeMs, no
     if policy.rules.exempts_no_timestamp() && timestamp == NO_TIMESTAMP {
         return true;
     }
+
     let wide = |time: TimeMs| i128::from(time.as_millis());
     let before = wide(now) - wide(timestamp);
     before <= wide(policy.limits.before_max) && -before <= wide(policy.limits.after_max)
@@ -132,9 +147,11 @@ mod tests {
     #[test]
     fn each_wrong_append_violates_its_property() {
         use Property::*;
-        let (policy, clock) = (&TimestampPolicy::new(TimestampRules::V4_0), TimeMs(8));
+        let policy = &TimestampPolicy::new(TimestampRules::V4_0);
+        let clock = TimeMs(8);
         let records = [SentRecord::at(0, TimeMs(9)), SentRecord::at(1, TimeMs(7))];
-        let (batch, mut log) = (&SentBatch::new(Compression::None, &records), Vec::new());
+        let batch = &SentBatch::new(Compression::None, &records);
+        let mut log = Vec::new();
         let right = append(policy, batch, 5, clock, &mut log).unwrap();
         let violated = |stored: Option<&StoredBatch>, added: &[StoredRecord]| {
             let append = Append {
@@ -147,16 +164,19 @@ mod tests {
             };
             Vec::from_iter(append.check().violated.iter())
         };
+
         assert_eq!(violated(Some(&right), &log), []);
         assert_eq!(violated(Some(&right), &log[..1]), [WholeBatch]);
         assert_eq!(violated(Some(&right), &[log[1], log[0]]), [WholeBatch]);
         assert_eq!(violated(None, &[]), [ValidIsAccepted]);
         assert_eq!(violated(None, &log), [ValidIsAccepted, RejectedLeavesLog]);
+
         let overwritten = StoredRecord {
             timestamp: clock,
             ..log[1]
         };
         assert_eq!(violated(Some(&right), &[log[0], overwritten]), [RecordTime]);
+
         let mut wrong = [right; 2];
         wrong[0].max_timestamp = TimeMs(7);
         wrong[1].header.as_mut().unwrap().max_timestamp = TimeMs(7);

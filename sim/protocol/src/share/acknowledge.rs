@@ -1,17 +1,35 @@
 //! The ways in which an acquisition ends: acknowledgement, release and lock expiry.
 //!
+//! A member *holds* the records that it has acquired. Acknowledging or releasing them takes two steps. First they get
+//! their new state as *pending*, and the leader returns a write. Then [`SharePartition::complete_write`] makes that
+//! state final, or rolls it back. An expired lock changes the state in one step.
+//!
 //! A *run* is a range of offsets that share one stored state: a whole batch, or one offset of a
 //! batch that was split. A *write* sends new states to the share coordinator.
+//! The *key* of a batch is its first offset. Unfinished records below the start offset were deleted from the log.
 
 use super::partition::{ShareError, SharePartition};
 use super::persister::{StateBatch, StateWrite};
 use super::record::{Lock, MemberId, OffsetRange, Record, RecordState};
 use crate::{Offset, TimeMs};
 
+// Kafka's acknowledge types.
+const GAP: i8 = 0;
+const ACCEPT: i8 = 1;
+const RELEASE: i8 = 2;
+const REJECT: i8 = 3;
+
+/// The fate of the states that wait for a write.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Resolution {
+    Commit,
+    RollBack,
+}
+
 /// A member's acknowledgement of offsets.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AcknowledgeBatch {
-    /// The member must hold those of them that are not below the start offset.
+    /// The acknowledged offsets. The member must hold all that are not below the start offset.
     pub range: OffsetRange,
     /// Kafka's types (0 gap, 1 accept, 2 release, 3 reject): one for all offsets, or one for each.
     pub types: Vec<i8>,
@@ -32,10 +50,11 @@ impl AcknowledgeBatch {
         if count != 1 && count as Offset != self.range.len() {
             return Err(ShareError::InvalidRequest);
         }
-        let target = |id: &i8| match id {
-            1 => Ok(RecordState::Acknowledged),
-            2 => Ok(RecordState::Available),
-            0 | 3 => Ok(RecordState::Archived),
+
+        let target = |id: &i8| match *id {
+            ACCEPT => Ok(RecordState::Acknowledged),
+            RELEASE => Ok(RecordState::Available),
+            GAP | REJECT => Ok(RecordState::Archived),
             _ => Err(ShareError::InvalidRequest),
         };
         self.types.iter().map(target).collect()
@@ -68,13 +87,14 @@ impl SharePartition {
         let mut entries = Vec::new();
         for batch in acknowledged {
             if let Err(error) = self.acknowledge_batch(member, batch, write_number, &mut entries) {
-                self.end_pending(write_number, false);
+                self.end_pending(write_number, Resolution::RollBack);
                 return Err(error);
             }
         }
         Ok(self.write(write_number, entries))
     }
 
+    /// Applies one batch of a request, and adds the new states to `entries`. After an error, the caller must roll back.
     fn acknowledge_batch(
         &mut self,
         member: MemberId,
@@ -93,25 +113,35 @@ impl SharePartition {
     }
 
     /// Returns the keys of the in-flight batches that overlap `range`.
+    /// Fails if the range begins before the stored batches, or ends after them.
     fn batches_of(&self, range: OffsetRange) -> Result<Vec<Offset>, ShareError> {
-        let begins_before_start = range.first < self.start_offset;
-        let past_end = begins_before_start && range.last >= self.end_offset;
+        // Kafka stores no batch for a gap, so the lookups skip gaps.
         let stored = |keys| {
             self.batches
                 .range(keys)
                 .filter(|(_, batch)| !batch.is_gap())
         };
-        let floor = |offset| stored(Offset::MIN..=offset).next_back();
-        let from = floor(range.first)
-            .or_else(|| floor(self.start_offset).filter(|_| begins_before_start))
-            .ok_or(if past_end {
-                ShareError::InvalidRequest
-            } else {
-                ShareError::InvalidRecordState
-            })?;
-        let overlapping = stored(*from.0..=range.last);
-        let (_, last) = overlapping.clone().next_back().unwrap_or(from);
-        if range.last > last.range.last {
+        let last_starting_by = |offset| stored(Offset::MIN..=offset).next_back();
+
+        // The start offset may have passed the beginning of the range.
+        let begins_before_start = range.first < self.start_offset;
+        let mut first = last_starting_by(range.first);
+        if first.is_none() && begins_before_start {
+            first = last_starting_by(self.start_offset);
+        }
+        let Some((&first_key, first_batch)) = first else {
+            if begins_before_start && range.last >= self.end_offset {
+                return Err(ShareError::InvalidRequest);
+            }
+            return Err(ShareError::InvalidRecordState);
+        };
+
+        let overlapping = stored(first_key..=range.last);
+        let last_batch = overlapping
+            .clone()
+            .next_back()
+            .map_or(first_batch, |(_, batch)| batch);
+        if range.last > last_batch.range.last {
             return Err(ShareError::InvalidRequest);
         }
         Ok(overlapping.map(|(&key, _)| key).collect())
@@ -130,26 +160,31 @@ impl SharePartition {
         write_number: u64,
         entries: &mut Vec<StateBatch>,
     ) -> Result<(), ShareError> {
-        let (start, limit) = (self.start_offset, self.settings.delivery_count_limit);
+        let start = self.start_offset;
+        let limit = self.settings.delivery_count_limit;
         let lock_count = &mut self.lock_count;
         let batch = self.batches.get_mut(&key).expect("its key was just read");
         if batch.range.last < start {
             return Ok(());
         }
-        let whole = range.contains(batch.range.first) && range.contains(batch.range.last);
+
+        let covers_batch = range.contains(batch.range.first) && range.contains(batch.range.last);
+        let has_target_per_offset = targets.len() > 1;
         if let Some(record) = batch.shared() {
             check_held(record, member)?;
-            if !whole || targets.len() > 1 || batch.range.first < start {
+            if !covers_batch || has_target_per_offset || batch.range.first < start {
                 batch.split(lock_count);
             }
         }
-        let shared = batch.shared().is_some();
+
+        let is_split = batch.shared().is_none();
         for (run, record) in batch.runs_mut() {
-            if !shared && (!range.contains(run.first) || run.first < start) {
+            let is_affected = range.contains(run.first) && run.first >= start;
+            if is_split && !is_affected {
                 continue;
             }
             check_held(record, member)?;
-            let target = if targets.len() > 1 {
+            let target = if has_target_per_offset {
                 targets[(run.first - range.first) as usize]
             } else {
                 targets[0]
@@ -165,15 +200,15 @@ impl SharePartition {
     /// archived.
     pub fn release_member(&mut self, member: MemberId) -> Option<StateWrite> {
         let write_number = self.next_write_number();
-        let (start, limit) = (self.start_offset, self.settings.delivery_count_limit);
+        let start = self.start_offset;
+        let limit = self.settings.delivery_count_limit;
         let lock_count = &mut self.lock_count;
+
         let mut entries = Vec::new();
         for batch in self.batches.values_mut() {
             let held = |record: &Record| check_held(record, member).is_ok();
-            if batch.range.first < start
-                && batch.range.last >= start
-                && batch.shared().is_some_and(held)
-            {
+            // The records on the two sides of the start offset get different states.
+            if batch.straddles(start) && batch.shared().is_some_and(held) {
                 batch.split(lock_count);
             }
             for (run, record) in batch.runs_mut().filter(|(_, record)| held(record)) {
@@ -185,12 +220,12 @@ impl SharePartition {
         self.write(write_number, entries)
     }
 
-    /// When the next lock expires, if one will.
+    /// Returns the time at which the next lock expires; `None` if no lock is running.
     pub fn next_expiry(&self) -> Option<TimeMs> {
         self.next_lock().map(|(lock, _)| lock.deadline)
     }
 
-    /// The lock that expires first, whether its record is Acquired or waits for a write.
+    /// Returns the lock that expires first, and the first offset of its run. That run may be waiting for a write.
     fn next_lock(&self) -> Option<(Lock, Offset)> {
         self.runs()
             .filter_map(|(run, record)| record.lock.map(|lock| (lock, run.first)))
@@ -215,13 +250,17 @@ impl SharePartition {
     /// write if the record already waits for one.
     pub fn expire_at(&mut self, offset: Offset) -> Option<StateWrite> {
         let write_number = self.next_write_number();
-        let (start, limit) = (self.start_offset, self.settings.delivery_count_limit);
+        let start = self.start_offset;
+        let limit = self.settings.delivery_count_limit;
         let lock_count = &mut self.lock_count;
-        let batch = self.batches.range_mut(..=offset).next_back()?.1;
+        let (_, batch) = self.batches.range_mut(..=offset).next_back()?;
+
+        // The lock of an unsplit batch covers all its records, even if the start offset forces a split now.
         let was_shared = batch.shared().is_some();
-        if was_shared && batch.range.first < start && batch.range.last >= start {
+        if was_shared && batch.straddles(start) {
             batch.split(lock_count);
         }
+
         let mut entries = Vec::new();
         for (run, record) in batch
             .runs_mut()
@@ -230,7 +269,7 @@ impl SharePartition {
             record.lock = None;
             if record.state == RecordState::Acquired {
                 record.leave_acquired(released_to(run, start), limit);
-                self.books.overlooks_available &= !record.is_available();
+                self.books.notice_if_available(record);
                 entries.push(entry(run, record));
             }
         }
@@ -240,36 +279,54 @@ impl SharePartition {
     /// Completes a write: its states become final if `written`, or else are rolled back. The start
     /// offset then advances over terminal records.
     pub fn complete_write(&mut self, write_number: u64, written: bool) {
-        let changed = self.end_pending(write_number, written);
-        if written || !changed {
+        let resolution = if written {
+            Resolution::Commit
+        } else {
+            Resolution::RollBack
+        };
+        let had_pending = self.end_pending(write_number, resolution);
+
+        // No record waits for the write of an expired lock, so its states are final even if it fails.
+        if written || !had_pending {
             self.advance_start();
         }
     }
 
     /// Commits or rolls back the records that wait for this write. Returns whether there were any.
-    fn end_pending(&mut self, write_number: u64, written: bool) -> bool {
-        let (start, limit) = (self.start_offset, self.settings.delivery_count_limit);
-        let releases_expired_locks = !self.settings.defects.keeps_expired_locks;
-        let mut any = false;
-        for (run, record) in self.batches.values_mut().flat_map(|batch| batch.runs_mut()) {
-            if record
-                .pending
-                .is_some_and(|(write, _)| write == write_number)
-            {
-                let is_at_limit = record.delivery_count >= limit;
-                let released = if is_at_limit {
-                    RecordState::Archived
-                } else if self.settings.defects.keeps_deleted_records {
-                    RecordState::Available
-                } else {
-                    released_to(run, start)
-                };
-                record.end_write(written, releases_expired_locks.then_some(released));
-                self.books.overlooks_available &= !record.is_available();
-                any = true;
+    fn end_pending(&mut self, write_number: u64, resolution: Resolution) -> bool {
+        let start = self.start_offset;
+        let limit = self.settings.delivery_count_limit;
+        let defects = self.settings.defects;
+
+        // A rollback releases a record whose lock has expired meanwhile, except with KAFKA-19476.
+        let state_if_expired = |run: OffsetRange, delivery_count: u16| {
+            if defects.keeps_expired_locks {
+                None
+            } else if delivery_count >= limit {
+                Some(RecordState::Archived)
+            } else if defects.keeps_deleted_records {
+                Some(RecordState::Available)
+            } else {
+                Some(released_to(run, start))
             }
+        };
+
+        let mut had_pending = false;
+        for (run, record) in self.batches.values_mut().flat_map(|batch| batch.runs_mut()) {
+            if !record.waits_for(write_number) {
+                continue;
+            }
+            match resolution {
+                Resolution::Commit => record.commit(),
+                Resolution::RollBack => {
+                    let if_expired = state_if_expired(run, record.delivery_count);
+                    record.roll_back(if_expired);
+                }
+            }
+            self.books.notice_if_available(record);
+            had_pending = true;
         }
-        any
+        had_pending
     }
 }
 
@@ -282,7 +339,11 @@ fn released_to(run: OffsetRange, start_offset: Offset) -> RecordState {
     }
 }
 
+/// Fails unless `member` has acquired the record and still holds it.
 fn check_held(record: &Record, member: MemberId) -> Result<(), ShareError> {
-    let held = record.state == RecordState::Acquired && record.member == member;
-    held.then_some(()).ok_or(ShareError::InvalidRecordState)
+    if record.state == RecordState::Acquired && record.member == member {
+        Ok(())
+    } else {
+        Err(ShareError::InvalidRecordState)
+    }
 }

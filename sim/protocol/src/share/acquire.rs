@@ -1,18 +1,36 @@
 //! Acquisition of records by a member, under a lock.
 //!
 //! *In-flight* records are those from the share partition's start offset up to its end offset.
+//! A fetch first takes the available ones among them, and then new records, which raises the end offset.
+//!
+//! From Kafka 4.2 on, records near the delivery limit are *throttled*: a fetch gets only a *portion* of their batch.
+//! For example, with a limit of 5, a batch of 8 records is delivered whole three times. The fourth delivery has 4
+//! records at a time, and the fifth has each record alone.
+//!
+//! The *key* of an in-flight batch is its first offset. A *run* is a range of offsets that share one stored state.
+//! A *gap* is a range of in-flight offsets for which a new leader found no persisted state.
 
 use super::partition::{SharePartition, ShareStatus};
 use super::record::{Lock, MemberId, OffsetRange, Record, RecordState};
 use super::rules::{AcquireMode, ShareSettings};
 use crate::{Offset, TimeMs};
 
+/// Kafka never throttles a record's first two deliveries, whatever the delivery limit is.
+const UNTHROTTLED_DELIVERIES_MIN: u16 = 2;
+
+/// Whether a batch has records near the delivery limit, which are delivered in portions.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Delivery {
+    Normal,
+    Throttled,
+}
+
 /// Acquired records with the same delivery count.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct AcquiredRange {
-    /// Their offsets, which the member must acknowledge before the lock expires.
+    /// The acquired offsets, which the member must acknowledge before the lock expires.
     pub range: OffsetRange,
-    /// Their delivery count, this delivery included.
+    /// The number of deliveries of each record, this one included.
     pub delivery_count: u16,
 }
 
@@ -20,11 +38,11 @@ pub struct AcquiredRange {
 struct Fetch<'a> {
     member: MemberId,
     now: TimeMs,
-    /// The offsets that it may acquire.
+    /// The offsets that the fetch may acquire.
     span: OffsetRange,
     /// Returns the last offset of the log's batch that contains an offset.
     batch_last: &'a dyn Fn(Offset) -> Offset,
-    /// How many more records it wants. Whole batches can make this negative.
+    /// How many more records the fetch wants. Whole batches can make this negative.
     wanted: Offset,
     acquired: Vec<AcquiredRange>,
 }
@@ -41,25 +59,31 @@ impl Fetch<'_> {
         }
     }
 
-    /// Adds acquired records. With `may_merge`, they extend the last range if they continue it.
-    fn add(&mut self, range: OffsetRange, delivery_count: u16, may_merge: bool) {
+    /// Adds acquired records as a range of their own.
+    fn add(&mut self, range: OffsetRange, delivery_count: u16) {
         self.wanted -= range.len();
-        if may_merge
-            && let Some(last) = self.acquired.last_mut()
-            && (last.range.last + 1, last.delivery_count) == (range.first, delivery_count)
-        {
-            last.range.last = range.last;
-            return;
-        }
         self.acquired.push(AcquiredRange {
             range,
             delivery_count,
         });
     }
+
+    /// Adds acquired records to the previous range if they continue it, or else as a range of their own.
+    fn add_or_merge(&mut self, range: OffsetRange, delivery_count: u16) {
+        if let Some(previous) = self.acquired.last_mut()
+            && previous.range.last + 1 == range.first
+            && previous.delivery_count == delivery_count
+        {
+            previous.range.last = range.last;
+            self.wanted -= range.len();
+        } else {
+            self.add(range, delivery_count);
+        }
+    }
 }
 
 impl SharePartition {
-    /// As [`Self::acquire_within`], for `fetched`, the ascending batches read from the log.
+    /// Acquires records from `fetched`, the ascending batches read from the log. See [`Self::acquire_within`].
     pub fn acquire(
         &mut self,
         member: MemberId,
@@ -67,15 +91,16 @@ impl SharePartition {
         fetched: &[OffsetRange],
         now: TimeMs,
     ) -> Vec<AcquiredRange> {
-        let (Some(first), Some(last)) = (fetched.first(), fetched.last()) else {
+        let Some(last_batch) = fetched.last() else {
             return Vec::new();
         };
+        let span = OffsetRange::new(fetched[0].first, last_batch.last);
+
         let batch_last = |offset| {
             let batch = fetched.iter().find(|batch| batch.contains(offset));
             batch.map_or(offset, |batch| batch.last)
         };
-        let fetched = OffsetRange::new(first.first, last.last);
-        self.acquire_within(member, max_records, fetched, &batch_last, now)
+        self.acquire_within(member, max_records, span, &batch_last, now)
     }
 
     /// Acquires records for `member` from the whole batches `fetched` (`SharePartition.acquire`).
@@ -101,40 +126,60 @@ impl SharePartition {
             wanted: max_records.into(),
             acquired: Vec::new(),
         };
+
         // Kafka skips the deleted part of a batch only if it stores no earlier record.
         if !self.settings.defects.keeps_deleted_records || self.batches.is_empty() {
             fetch.span.first = fetched.first.max(self.start_offset);
         }
         if self.settings.rules.caps_fetch_by_locks() {
-            match self.free_locks() {
-                // Records in flight can still be delivered again.
-                ..=0 => fetch.span.last = fetch.span.last.min(self.end_offset - 1),
-                // Kafka counts one record in flight if it stores only deleted ones.
-                free @ 2.. if self.start_offset == self.end_offset && !self.batches.is_empty() => {
-                    fetch.wanted = fetch.wanted.min(free - 1);
-                }
-                free => fetch.wanted = fetch.wanted.min(free),
-            }
+            self.cap_by_free_locks(&mut fetch);
         }
-        if self.status() == ShareStatus::Active
-            && fetch.wanted > 0
-            && fetch.span.first.max(self.start_offset) <= fetch.span.last
-        {
-            let end_offset = self.end_offset;
-            self.archive_absent(fetch.span.first);
-            self.acquire_again(&mut fetch);
-            if self.start_offset == end_offset {
-                self.books.overlooks_available = self.first_available().is_some();
-            }
-            self.acquire_new(&mut fetch);
-            if let (Some(_), Some(last)) = (self.books.gap_search, fetch.acquired.last()) {
-                self.books.gap_search = Some(last.range.last + 1).filter(|&next| next < end_offset);
-            }
+
+        let has_offsets = fetch.span.first.max(self.start_offset) <= fetch.span.last;
+        if self.status() == ShareStatus::Active && fetch.wanted > 0 && has_offsets {
+            self.fill(&mut fetch);
         }
         fetch.acquired
     }
 
-    fn lock(&mut self, now: TimeMs) -> Lock {
+    /// Limits a fetch to the number of records that may still become in flight.
+    fn cap_by_free_locks(&self, fetch: &mut Fetch<'_>) {
+        let free = self.free_locks();
+        let stores_only_deleted = self.start_offset == self.end_offset && !self.batches.is_empty();
+        if free <= 0 {
+            // Records in flight can still be delivered again.
+            fetch.span.last = fetch.span.last.min(self.end_offset - 1);
+        } else if free > 1 && stores_only_deleted {
+            // Kafka counts one record in flight in this case.
+            fetch.wanted = fetch.wanted.min(free - 1);
+        } else {
+            fetch.wanted = fetch.wanted.min(free);
+        }
+    }
+
+    /// Acquires in-flight records and then new ones, and updates the [`Bookkeeping`](super::Bookkeeping).
+    fn fill(&mut self, fetch: &mut Fetch<'_>) {
+        let previous_end = self.end_offset;
+        self.archive_absent(fetch.span.first);
+        self.acquire_again(fetch);
+
+        // With nothing in flight, any available record is a deleted one. The fetch now passes it.
+        if self.start_offset == previous_end {
+            self.books.overlooks_available = self.first_available().is_some();
+        }
+        self.acquire_new(fetch);
+
+        // The search for gaps continues after the acquired records, until it has passed all that were in flight.
+        if self.books.gap_search.is_some()
+            && let Some(last) = fetch.acquired.last()
+        {
+            let next = last.range.last + 1;
+            self.books.gap_search = (next < previous_end).then_some(next);
+        }
+    }
+
+    /// Returns a lock that starts at `now`, with the partition's next lock number.
+    fn new_lock(&mut self, now: TimeMs) -> Lock {
         let deadline = now + self.settings.record_lock_duration_ms;
         Lock {
             deadline,
@@ -147,15 +192,13 @@ impl SharePartition {
         let start = self.start_offset;
         let mut has_archived = false;
         for (range, record) in self.batches.values_mut().flat_map(|batch| batch.runs_mut()) {
-            if range.first >= start
-                && range.last < first
-                && record.is_available()
-                && record.delivery_count == 0
-            {
+            let is_absent = range.first >= start && range.last < first;
+            if is_absent && record.is_available() && record.delivery_count == 0 {
                 record.state = RecordState::Archived;
                 has_archived = true;
             }
         }
+
         if has_archived {
             self.advance_start();
         }
@@ -163,6 +206,7 @@ impl SharePartition {
 
     /// Acquires available in-flight records.
     fn acquire_again(&mut self, fetch: &mut Fetch<'_>) {
+        // The span can begin within a batch. The keys are copied, because the loop changes the batches.
         let span = fetch.span;
         let preceding = self.batches.range(..=span.first).next_back();
         let from = preceding
@@ -173,6 +217,7 @@ impl SharePartition {
             .range(from..=span.last)
             .map(|(&key, _)| key)
             .collect();
+
         for key in keys {
             if fetch.wanted <= 0 {
                 break;
@@ -183,12 +228,15 @@ impl SharePartition {
                     && record.is_available()
                     && self.settings.halvings(record) > 0
             });
-            // A throttled batch never shares a fetch with other records.
-            if !is_throttled || fetch.acquired.is_empty() {
-                self.acquire_batch(key, is_throttled, fetch);
-            }
+
             if is_throttled {
+                // A throttled batch never shares a fetch with other records.
+                if fetch.acquired.is_empty() {
+                    self.acquire_batch(key, Delivery::Throttled, fetch);
+                }
                 fetch.wanted = 0;
+            } else {
+                self.acquire_batch(key, Delivery::Normal, fetch);
             }
         }
     }
@@ -197,10 +245,12 @@ impl SharePartition {
     /// does not acquire all of it. Applies only to a gap in the persisted state.
     fn cut_undelivered(&mut self, key: Offset, fetch: &Fetch<'_>) {
         let batch = &self.batches[&key];
-        let gap = batch.shared().filter(|_| batch.is_gap());
-        let (Some(&record), end) = (gap, batch.range.last) else {
+        if !batch.is_gap() {
             return;
-        };
+        }
+        let record = *batch.record(key);
+        let end = batch.range.last;
+
         let last = fetch.last_wanted(key.max(fetch.span.first), end.min(fetch.span.last));
         if last < end {
             self.insert(OffsetRange::new(key, last), record);
@@ -210,46 +260,59 @@ impl SharePartition {
 
     /// Acquires available records of the in-flight batch under `key`
     /// (`SharePartition.acquireSubsetBatchRecords`).
-    fn acquire_batch(&mut self, key: Offset, is_throttled: bool, fetch: &mut Fetch<'_>) {
-        let mut lock = self.lock(fetch.now);
-        let (settings, span, lock_count) = (self.settings, fetch.span, &mut self.lock_count);
+    fn acquire_batch(&mut self, key: Offset, delivery: Delivery, fetch: &mut Fetch<'_>) {
+        let mut lock = self.new_lock(fetch.now);
+        let settings = self.settings;
+        let span = fetch.span;
+        let lock_count = &mut self.lock_count;
         let batch = self.batches.get_mut(&key).expect("its key was just read");
-        if !batch.shared().is_none_or(Record::is_available) {
+        if batch.shared().is_some_and(|record| !record.is_available()) {
             return;
         }
+
+        // If the fetch may take only a part of the batch, each record needs its own state.
         let size = batch.range.len();
         let mut limit = match settings.acquire_mode {
             AcquireMode::BatchOptimized => size,
             AcquireMode::RecordLimit => fetch.wanted,
         };
-        let whole = span.contains(batch.range.first) && span.contains(batch.range.last);
-        if !whole || is_throttled || limit < size {
+        let covers_batch = span.contains(batch.range.first) && span.contains(batch.range.last);
+        if !covers_batch || delivery == Delivery::Throttled || limit < size {
             batch.split(lock_count);
         }
-        let (mut count, mut has_throttled) = (0, false);
+
+        let mut taken = 0;
+        let mut has_portion = false;
         let available = batch
             .runs_mut()
             .filter(|(run, record)| span.contains(run.first) && record.is_available());
         for (run, record) in available {
             let is_alone = settings.is_delivered_alone(record);
-            if is_alone && count > 0 {
+            if is_alone && taken > 0 {
                 break;
             }
+
             // The first throttled record sets the portion: the number of records to take from this
             // batch. Kafka ignores the portion if the fetch has already taken that many.
             let halvings = settings.halvings(record);
-            if halvings > 0 && !std::mem::replace(&mut has_throttled, true) {
+            if halvings > 0 && !has_portion {
+                has_portion = true;
                 let portion = size.checked_shr(halvings).unwrap_or(0).max(1);
-                if portion > count {
+                if portion > taken {
                     limit = limit.min(portion);
                 }
             }
+
             *record = Record::acquired(fetch.member, record.delivery_count + 1, lock);
-            let may_merge = count > 0 && settings.rules.merges_acquired_ranges();
-            fetch.add(run, record.delivery_count, may_merge);
+            if taken > 0 && settings.rules.merges_acquired_ranges() {
+                fetch.add_or_merge(run, record.delivery_count);
+            } else {
+                fetch.add(run, record.delivery_count);
+            }
             lock.number = Lock::next_number(lock_count);
-            count += run.len();
-            if is_alone || count >= limit {
+
+            taken += run.len();
+            if is_alone || taken >= limit {
                 break;
             }
         }
@@ -260,13 +323,12 @@ impl SharePartition {
     /// the member gets only a part of it.
     fn acquire_new(&mut self, fetch: &mut Fetch<'_>) {
         let preceding = self.batches.range(..=fetch.span.last).next_back();
-        let first = fetch
-            .span
-            .first
-            .max(preceding.map_or(self.start_offset, |(_, batch)| batch.range.last + 1));
+        let after_stored = preceding.map_or(self.start_offset, |(_, batch)| batch.range.last + 1);
+        let first = fetch.span.first.max(after_stored);
         if fetch.wanted <= 0 || first > fetch.span.last {
             return;
         }
+
         let last = fetch.last_wanted(first, fetch.span.last);
         if self.batches.is_empty() {
             self.start_offset = first;
@@ -276,8 +338,11 @@ impl SharePartition {
             Record::unowned(RecordState::Available, 0),
         );
         self.end_offset = self.end_offset.max(last + 1);
-        self.acquire_batch(first, false, fetch);
-        self.books.overlooks_available &= !self.batches[&first].record(last).is_available();
+
+        self.acquire_batch(first, Delivery::Normal, fetch);
+        // With a record limit, the end of the batch can stay available.
+        self.books
+            .notice_if_available(self.batches[&first].record(last));
     }
 }
 
@@ -289,16 +354,18 @@ impl ShareSettings {
         if !self.rules.throttles_redelivery() {
             return 0;
         }
-        let unthrottled = self.delivery_count_limit.div_ceil(2).max(2);
-        (record.delivery_count + 1)
-            .saturating_sub(unthrottled)
-            .into()
+        let unthrottled = self
+            .delivery_count_limit
+            .div_ceil(2)
+            .max(UNTHROTTLED_DELIVERIES_MIN);
+        let next_delivery = record.delivery_count + 1;
+        next_delivery.saturating_sub(unthrottled).into()
     }
 
     /// Whether this available record is delivered alone, because the next delivery is its last.
     fn is_delivered_alone(&self, record: &Record) -> bool {
         self.rules.throttles_redelivery()
-            && self.delivery_count_limit > 2
+            && self.delivery_count_limit > UNTHROTTLED_DELIVERIES_MIN
             && record.delivery_count + 1 == self.delivery_count_limit
     }
 }

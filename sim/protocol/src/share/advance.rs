@@ -2,6 +2,11 @@
 //!
 //! A record is *terminal* if it is Acknowledged or Archived, and *settled* if it also has no
 //! pending write to the share coordinator.
+//!
+//! For example, the records 5 to 9 are in flight, and 5, 6 and 8 are settled. The start offset moves to 7.
+//!
+//! A record is *deleted* if the log start offset has passed it. The partition may still store its state, and released
+//! versions mishandle that; see [`ShareDefects`](super::ShareDefects). [`Bookkeeping`] explains the search for *gaps*.
 
 use super::batch::Batch;
 use super::partition::{Bookkeeping, SharePartition};
@@ -19,19 +24,34 @@ impl SharePartition {
         if log_start <= self.start_offset {
             return;
         }
-        let (start, defects) = (self.start_offset, self.settings.defects);
+
         if log_start >= self.end_offset {
             self.batches.retain(|_, batch| !batch.is_gap());
             self.books.gap_search = None;
-        } else if !defects.keeps_deleted_records {
-            self.books.gap_search = self.books.gap_search.map(|at| at.max(log_start));
+        } else if !self.settings.defects.keeps_deleted_records {
+            self.books.gap_search = self.books.gap_search.map(|search| search.max(log_start));
         }
+
+        self.archive_deleted(log_start);
+        self.start_offset = log_start;
+        self.end_offset = self.end_offset.max(log_start);
+    }
+
+    /// Archives the available records from the start offset up to `log_start`.
+    fn archive_deleted(&mut self, log_start: Offset) {
+        let start = self.start_offset;
+        let defects = self.settings.defects;
+        let is_deleted = |run: OffsetRange| run.first >= start && run.last < log_start;
+
         for (_, batch) in self.batches.range_mut(..log_start) {
             if batch.is_gap() && defects.keeps_deleted_records {
                 continue;
             }
-            let is_deleted = |run: OffsetRange| run.first >= start && run.last < log_start;
-            if let Some(&record) = batch.shared().filter(|_| !is_deleted(batch.range)) {
+
+            // If only a part of a batch is deleted, its records can no longer share one state.
+            if !is_deleted(batch.range)
+                && let Some(&record) = batch.shared()
+            {
                 if record.state == RecordState::Available {
                     // The single records do not wait for a pending write of the batch.
                     *batch = Batch::new(
@@ -44,6 +64,7 @@ impl SharePartition {
                     batch.split(&mut self.lock_count);
                 }
             }
+
             for (run, record) in batch.runs_mut() {
                 if is_deleted(run) && record.state == RecordState::Available {
                     record.state = RecordState::Archived;
@@ -56,35 +77,49 @@ impl SharePartition {
                 }
             }
         }
-        self.start_offset = log_start;
-        self.end_offset = self.end_offset.max(log_start);
     }
 
-    /// Moves the start offset behind the oldest settled records, and drops their batches
+    /// Moves the start offset past the oldest settled records, and drops their batches
     /// (`SharePartition.maybeUpdateCachedStateAndOffsets`). If those are deleted records, a defect
     /// can move it back.
     pub(super) fn advance_start(&mut self) {
-        let Some(last) = self.last_settled().filter(|_| self.is_start_settled()) else {
+        let Some(last_settled) = self.last_settled() else {
             return;
         };
-        let (start, defects) = (self.start_offset, self.settings.defects);
-        self.batches.retain(|_, batch| batch.range.last > last);
-        let Some(&oldest) = self.batches.keys().next() else {
-            if last >= start || defects.keeps_deleted_records || defects.start_offset_moves_back {
-                self.start_offset = last + 1;
+        if !self.is_start_settled() {
+            return;
+        }
+
+        let old_start = self.start_offset;
+        let defects = self.settings.defects;
+        self.batches
+            .retain(|_, batch| batch.range.last > last_settled);
+
+        let Some(&first_stored) = self.batches.keys().next() else {
+            // Every record was settled, so nothing stays in flight.
+            let may_move_back = defects.keeps_deleted_records || defects.start_offset_moves_back;
+            if last_settled >= old_start || may_move_back {
+                self.start_offset = last_settled + 1;
             }
             self.end_offset = self.start_offset;
             self.books = Bookkeeping::default();
             return;
         };
-        let mut new_start = oldest.max(last + 1);
+
+        // The new start is within a partly settled batch, or at the beginning of the next one.
+        let mut new_start = first_stored.max(last_settled + 1);
         if !defects.start_offset_moves_back {
-            new_start = new_start.max(start);
+            new_start = new_start.max(old_start);
         }
-        if let Some(search) = self.books.gap_search.filter(|_| oldest > last) {
+        // A move to the next batch must not pass the search for gaps.
+        if first_stored > last_settled
+            && let Some(search) = self.books.gap_search
+        {
             new_start = new_start.min(search);
         }
-        self.books.uncounted += self.count_terminal(new_start..start);
+
+        // This range is empty unless the start offset moves back.
+        self.books.uncounted += self.count_terminal(new_start..old_start);
         self.start_offset = new_start;
     }
 
@@ -104,7 +139,11 @@ impl SharePartition {
     fn last_settled(&self) -> Option<Offset> {
         self.batches
             .values()
-            .take_while(|batch| self.books.gap_search.is_none_or(|at| batch.range.last < at))
+            .take_while(|batch| {
+                self.books
+                    .gap_search
+                    .is_none_or(|search| batch.range.last < search)
+            })
             .flat_map(|batch| batch.runs())
             .take_while(|(_, record)| record.is_settled())
             .map(|(run, _)| run.last)

@@ -1,5 +1,8 @@
 //! A batch of in-flight records (Kafka's `InFlightBatch`).
 //!
+//! The records of a batch share one state while they are treated alike. If a member acknowledges only some of them,
+//! for example, the batch is *split*: each offset gets its own state.
+//!
 //! A *run* is a range of offsets that share one stored state: a whole batch, or one offset of a
 //! batch that was split.
 
@@ -11,7 +14,7 @@ use crate::Offset;
 enum Records {
     /// All offsets share one state.
     Shared(Record),
-    /// One for each offset.
+    /// The batch is split, and has one state for each offset.
     Each(Vec<Record>),
 }
 
@@ -24,6 +27,7 @@ pub(super) struct Batch {
 }
 
 impl Batch {
+    /// Returns an unsplit batch whose offsets all have the state `record`.
     pub(super) fn new(range: OffsetRange, record: Record) -> Batch {
         Batch {
             range,
@@ -39,13 +43,19 @@ impl Batch {
         }
     }
 
-    /// Whether it stands for offsets that have no persisted state, and that this leader has not
+    /// Whether the batch stands for offsets that have no persisted state, and that this leader has not
     /// delivered. Kafka stores no batch for them.
     pub(super) fn is_gap(&self) -> bool {
         self.shared()
             .is_some_and(|record| record.is_available() && record.delivery_count == 0)
     }
 
+    /// Whether the batch has both `offset` and an offset below it.
+    pub(super) fn straddles(&self, offset: Offset) -> bool {
+        self.range.first < offset && self.range.last >= offset
+    }
+
+    /// Returns the state at `offset`, which must be within the batch.
     pub(super) fn record(&self, offset: Offset) -> &Record {
         match &self.records {
             Records::Shared(record) => record,
@@ -68,14 +78,15 @@ impl Batch {
         self.records = Records::Each(each.collect());
     }
 
-    /// Returns the offsets that each stored record stands for.
+    /// Returns the offsets that each stored record stands for. The iterator is endless, so zip it with the records.
     fn ranges(&self) -> impl Iterator<Item = OffsetRange> + use<> {
-        let (whole, is_shared) = (self.range, self.shared().is_some());
-        (whole.first..).map(move |at| {
+        let whole = self.range;
+        let is_shared = self.shared().is_some();
+        (whole.first..).map(move |offset| {
             if is_shared {
                 whole
             } else {
-                OffsetRange::new(at, at)
+                OffsetRange::new(offset, offset)
             }
         })
     }
@@ -88,6 +99,7 @@ impl Batch {
         })
     }
 
+    /// Returns each stored record with its offsets, so that the caller can change it.
     pub(super) fn runs_mut(&mut self) -> impl Iterator<Item = (OffsetRange, &mut Record)> {
         self.ranges().zip(match &mut self.records {
             Records::Shared(record) => std::slice::from_mut(record),

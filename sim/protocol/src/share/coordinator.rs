@@ -1,7 +1,9 @@
 //! The offsets and the lag that the group coordinator reports (KIP-1226).
 //!
 //! The *delivery complete count* is the number of Acknowledged or Archived records from the start
-//! offset on.
+//! offset on. For example, with the start offset 10, the end offset 20 and a count of 3, the lag is 7.
+//!
+//! The group coordinator makes two reads: first the *summary* of the persisted state, and then the end offset.
 
 use super::persister::{PersisterError, StateSummary, UNINITIALIZED_OFFSET, UNKNOWN_COUNT};
 use crate::Offset;
@@ -51,7 +53,8 @@ pub fn share_offset(
 impl LagInputs {
     /// Returns the inputs that the group coordinator has after its two reads. Kafka does not read the log start offset.
     pub fn of_share(summary: &StateSummary, end_offset: Offset) -> Self {
-        let (start, count) = (summary.start_offset, summary.delivery_complete_count);
+        let start = summary.start_offset;
+        let count = summary.delivery_complete_count;
         LagInputs {
             end_offset: Some(end_offset),
             lro: None,

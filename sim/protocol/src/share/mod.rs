@@ -1,5 +1,8 @@
 //! Share groups (KIP-932) and the lag of their partitions (KIP-1226).
 //!
+//! The members of a *share group* read a partition like a queue. A member *acquires* records under a lock, and then
+//! accepts, releases or rejects each of them. Released records are delivered again, up to a limit.
+//!
 //! - [`SharePartition`]: the state of each record, on the share-partition leader.
 //! - [`ShareState`]: the state that the share coordinator persists.
 //! - [`share_offset`]: the offsets and the lag that the group coordinator reports.

@@ -2,6 +2,10 @@
 //!
 //! A record is *terminal* if it is Acknowledged or Archived. The *state epoch* rises whenever the
 //! group's offset is altered or deleted.
+//! A request is *fenced*, or refused, if its leader epoch or state epoch is older than the stored one.
+//!
+//! A write has only the changed records, and is laid over the stored batches. For example, writing 3–4 as
+//! Acknowledged over the Available batch 0–9 leaves three batches: 0–2, 3–4 and 5–9.
 
 use std::ops::Range;
 
@@ -18,11 +22,11 @@ pub const UNKNOWN_COUNT: Offset = -1;
 /// Persisted records with the same state and delivery count.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct StateBatch {
-    /// Their offsets in the log.
+    /// The offsets of the records in the log.
     pub range: OffsetRange,
-    /// A leader never writes Acquired.
+    /// The state of all these records. A leader never writes Acquired.
     pub state: RecordState,
-    /// How often each was delivered.
+    /// How often each record was delivered.
     pub delivery_count: u16,
 }
 
@@ -62,7 +66,7 @@ pub enum PersisterError {
 }
 
 impl PersisterError {
-    /// Returns the leader's error for one of the share coordinator, by Kafka's name.
+    /// Converts Kafka's name of a share coordinator's error to the error that the leader sees.
     pub fn named(name: &str) -> Self {
         match name {
             "FENCED_STATE_EPOCH" => Self::FencedStateEpoch,
@@ -189,21 +193,30 @@ impl ShareState {
             return Err(PersisterError::FencedStateEpoch);
         }
         self.leader_epoch = write.leader_epoch;
-        let mut progress = (write.start_offset, write.delivery_complete_count);
-        if rules.keeps_persisted_progress() {
-            progress = progress.max((self.start_offset, self.delivery_complete_count));
+
+        // The start offset decides which is further. At equal start offsets the count does.
+        let written_progress = (write.start_offset, write.delivery_complete_count);
+        let stored_progress = (self.start_offset, self.delivery_complete_count);
+        if !rules.keeps_persisted_progress() || written_progress > stored_progress {
+            self.start_offset = write.start_offset;
+            self.delivery_complete_count = write.delivery_complete_count;
         }
-        (self.start_offset, self.delivery_complete_count) = progress;
+
         for batch in &write.batches {
             combine(&mut self.batches, *batch);
         }
+        self.drop_below_start();
+        merge_adjacent(&mut self.batches);
+        Ok(())
+    }
+
+    /// Drops the states of all offsets below the start offset.
+    fn drop_below_start(&mut self) {
         self.batches
             .retain(|batch| batch.range.last >= self.start_offset);
         if let Some(first) = self.batches.first_mut() {
             first.range.first = first.range.first.max(self.start_offset);
         }
-        merge_adjacent(&mut self.batches);
-        Ok(())
     }
 
     /// Makes the delivery complete count unknown until the next write (KAFKA-20034).
@@ -228,7 +241,10 @@ fn combine(batches: &mut Vec<StateBatch>, new: StateBatch) {
         .filter(|old| priority(old) > priority(&new))
         .copied()
         .collect();
-    for batch in [new].into_iter().chain(kept) {
+
+    // Overwrite the whole range, and then put back the old batches that win.
+    overlay(batches, new);
+    for batch in kept {
         overlay(batches, batch);
     }
 }
@@ -246,10 +262,15 @@ fn overlay(batches: &mut Vec<StateBatch>, new: StateBatch) {
         let range = OffsetRange::new(first, last);
         (first <= last).then_some(StateBatch { range, ..*old })
     };
+
+    // Only the first and the last overlapped batch can reach beyond `new`.
     let overlapped = &batches[start..end];
-    let before =
-        (overlapped.first()).and_then(|old| part(old, old.range.first, new.range.first - 1));
-    let after = (overlapped.last()).and_then(|old| part(old, new.range.last + 1, old.range.last));
+    let before = overlapped
+        .first()
+        .and_then(|old| part(old, old.range.first, new.range.first - 1));
+    let after = overlapped
+        .last()
+        .and_then(|old| part(old, new.range.last + 1, old.range.last));
     batches.splice(start..end, before.into_iter().chain([new]).chain(after));
 }
 
@@ -257,7 +278,8 @@ fn overlay(batches: &mut Vec<StateBatch>, new: StateBatch) {
 fn merge_adjacent(batches: &mut Vec<StateBatch>) {
     batches.dedup_by(|later, earlier| {
         let can_merge = earlier.range.last + 1 == later.range.first
-            && (earlier.state, earlier.delivery_count) == (later.state, later.delivery_count);
+            && earlier.state == later.state
+            && earlier.delivery_count == later.delivery_count;
         if can_merge {
             earlier.range.last = later.range.last;
         }

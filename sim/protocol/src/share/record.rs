@@ -1,4 +1,7 @@
-//! The state of an in-flight record.
+//! The state of an in-flight record: one that a share partition tracks until its delivery is complete.
+//!
+//! A record starts as Available, and is Acquired while a member holds it. From there it becomes Acknowledged,
+//! Archived, or Available for another delivery. Acknowledged and Archived are *terminal*.
 //!
 //! A *write* sends a record's new state to the share coordinator. It is *pending* until it has
 //! succeeded or failed.
@@ -14,19 +17,19 @@ pub const NO_MEMBER: MemberId = 0;
 named_enum! {
     /// The state of an in-flight record (KIP-932), with Kafka's name.
     pub enum RecordState: "record state" {
-        /// It waits for its first or next delivery.
+        /// The record waits for its first or next delivery.
         Available = "AVAILABLE",
         /// A member holds it under a lock.
         Acquired = "ACQUIRED",
-        /// It was accepted. Terminal.
+        /// A member has accepted the record. This state is terminal.
         Acknowledged = "ACKNOWLEDGED",
-        /// It was rejected, reached the delivery limit, or is gone from the log. Terminal.
+        /// The record was rejected, reached the delivery limit, or is gone from the log. This state is terminal.
         Archived = "ARCHIVED",
     }
 }
 
 impl RecordState {
-    /// Whether it can never be delivered again.
+    /// Whether a record in this state can never be delivered again.
     #[inline]
     pub fn is_terminal(self) -> bool {
         matches!(self, RecordState::Acknowledged | RecordState::Archived)
@@ -68,11 +71,11 @@ impl Lock {
 /// The state of one in-flight record, or of all records in a batch that is not split.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Record {
-    /// During a pending write, the new state.
+    /// The current state. During a pending write, this is already the new one.
     pub state: RecordState,
     /// Deliveries so far, this one included.
     pub delivery_count: u16,
-    /// [`NO_MEMBER`] unless the state is Acquired.
+    /// The member that holds the record; [`NO_MEMBER`] unless the state is Acquired.
     pub member: MemberId,
     /// The lock of its holder. It keeps running while a write is in flight, in case the write fails; `None`
     /// then means that it has expired.
@@ -94,6 +97,7 @@ impl Record {
         }
     }
 
+    /// Returns a record that `member` holds under `lock`.
     pub(crate) fn acquired(member: MemberId, delivery_count: u16, lock: Lock) -> Record {
         Record {
             state: RecordState::Acquired,
@@ -104,13 +108,13 @@ impl Record {
         }
     }
 
-    /// Whether it can be acquired. A released record cannot until its write completes.
+    /// Whether the record can be acquired. A released record cannot until its write completes.
     #[inline]
     pub fn is_available(&self) -> bool {
         self.state == RecordState::Available && self.pending.is_none()
     }
 
-    /// Whether it is terminal and has no pending write.
+    /// Whether the record is terminal and has no pending write.
     #[inline]
     pub fn is_settled(&self) -> bool {
         self.state.is_terminal() && self.pending.is_none()
@@ -139,16 +143,35 @@ impl Record {
         self.leave_acquired(target, deliveries_max);
     }
 
-    /// Completes the pending write. If it failed, the record is Acquired again. If its lock has
-    /// also expired, it gets the state `released` instead, unless that is `None`.
-    pub(super) fn end_write(&mut self, written: bool, released: Option<RecordState>) {
+    /// Whether the record's state is pending until the write with this number completes.
+    #[inline]
+    pub(super) fn waits_for(&self, write_number: u64) -> bool {
+        self.pending.is_some_and(|(write, _)| write == write_number)
+    }
+
+    /// Makes the pending state final, after its write has succeeded.
+    pub(super) fn commit(&mut self) {
+        self.pending = None;
+        self.lock = None;
+    }
+
+    /// Makes the record Acquired again, after its pending write has failed. If its lock has expired meanwhile, it gets
+    /// the state `if_expired` instead, unless that is `None`.
+    pub(super) fn roll_back(&mut self, if_expired: Option<RecordState>) {
         let Some((_, member)) = self.pending.take() else {
             return;
         };
-        match released {
-            _ if written || member == NO_MEMBER => self.lock = None,
-            Some(released) if self.lock.is_none() => self.state = released,
-            _ => (self.state, self.member) = (RecordState::Acquired, member),
+
+        if member == NO_MEMBER {
+            // No member can get the record back, so its state is final.
+            self.lock = None;
+        } else if self.lock.is_none()
+            && let Some(state) = if_expired
+        {
+            self.state = state;
+        } else {
+            self.state = RecordState::Acquired;
+            self.member = member;
         }
     }
 }
@@ -158,7 +181,7 @@ impl Record {
 pub struct OffsetRange {
     /// The lowest offset in the range.
     pub first: Offset,
-    /// Not below `first`.
+    /// The highest offset in the range. It must not be below `first`.
     pub last: Offset,
 }
 

@@ -1,6 +1,7 @@
 //! The settings of share partitions, and their rules by Kafka version.
 //!
-//! They follow the sources of 4.0.2, 4.1.2, 4.2.1 and 4.3.1, and recordings of 4.4.0.
+//! [`ShareRules`] stands for a version. Each of its methods describes one difference between versions.
+//! The rules follow the sources of 4.0.2, 4.1.2, 4.2.1 and 4.3.1, and recordings of 4.4.0.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

@@ -3,15 +3,18 @@
 //! Version 1 (KIP-1226) adds `Lag` after `LeaderEpoch`. Both versions are flexible: a length is
 //! written as an unsigned varint of the length plus one, and every structure ends with its tagged
 //! fields. These versions define none.
+//!
+//! A *varint* has seven bits of a number in each byte, lowest first. The top bit says that another byte follows.
+//! *Tagged fields* are optional, and carry their length, so that a reader can skip those that it does not know.
 
 use super::coordinator::{ShareOffset, UNKNOWN_LAG};
 
 /// One partition of the response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DescribedPartition {
-    /// Its number within the topic, from 0.
+    /// The partition's number within its topic, from 0.
     pub index: i32,
-    /// Version 0 has no lag, so it decodes as −1.
+    /// The start offset, the lag and the error code. Version 0 has no lag, so that decodes as −1.
     pub offset: ShareOffset,
     /// Explains the error code; `None` is null on the wire.
     pub error_message: Option<String>,
@@ -20,11 +23,11 @@ pub struct DescribedPartition {
 /// One topic of the response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DescribedTopic {
-    /// `TopicName`.
+    /// The topic's name (`TopicName`).
     pub name: String,
     /// The topic's UUID.
     pub id: [u8; 16],
-    /// In the order on the wire.
+    /// The topic's partitions, in the order on the wire.
     pub partitions: Vec<DescribedPartition>,
 }
 
@@ -33,7 +36,7 @@ pub struct DescribedTopic {
 pub struct DescribedGroup {
     /// `group.id`.
     pub id: String,
-    /// In the order on the wire.
+    /// The group's topics, in the order on the wire.
     pub topics: Vec<DescribedTopic>,
     /// Error code of the whole group; 0: none.
     pub error_code: i16,
@@ -46,7 +49,7 @@ pub struct DescribedGroup {
 pub struct DescribeShareGroupOffsets {
     /// How long a quota has delayed the request; 0 if none did.
     pub throttle_time_ms: i32,
-    /// In the order on the wire.
+    /// The described groups, in the order on the wire.
     pub groups: Vec<DescribedGroup>,
 }
 
@@ -69,6 +72,13 @@ pub enum WireError {
 
 /// The first version with the `Lag` field. It is also the newest version.
 const LAG_SINCE: i16 = 1;
+
+/// The number of value bits in each byte of a varint.
+const VARINT_BITS: u32 = 7;
+/// The bit that is set in every byte of a varint but the last.
+const VARINT_CONTINUES: u8 = 0x80;
+/// The length of the longest varint. A 32-bit number needs five bytes.
+const VARINT_BYTES_MAX: u32 = 5;
 
 impl DescribeShareGroupOffsets {
     /// Encodes the response without a header. Version 0 omits the lag, because the field is
@@ -93,11 +103,12 @@ impl DescribeShareGroupOffsets {
     /// If the bytes are not exactly one response of that version.
     pub fn decode(bytes: &[u8], version: i16) -> Result<Self, WireError> {
         check_version(version)?;
-        let mut input = Input(bytes);
+        let mut input = Input { rest: bytes };
         let throttle_time_ms = input.int32()?;
         let groups = input.array(|input| input.group(version))?;
         input.tags()?;
-        if input.0.is_empty() {
+
+        if input.rest.is_empty() {
             Ok(Self {
                 throttle_time_ms,
                 groups,
@@ -117,21 +128,22 @@ fn check_version(version: i16) -> Result<(), WireError> {
 }
 
 fn put_varint(out: &mut Vec<u8>, mut value: u32) {
-    while value >= 0x80 {
-        out.push(value as u8 | 0x80);
-        value >>= 7;
+    while value >= u32::from(VARINT_CONTINUES) {
+        out.push(value as u8 | VARINT_CONTINUES);
+        value >>= VARINT_BITS;
     }
     out.push(value as u8);
 }
 
+/// Ends a structure with an empty list of tagged fields.
 fn put_no_tags(out: &mut Vec<u8>) {
     out.push(0);
 }
 
-fn put_array<T>(out: &mut Vec<u8>, items: &[T], mut put: impl FnMut(&mut Vec<u8>, &T)) {
-    put_varint(out, items.len() as u32 + 1);
-    for item in items {
-        put(out, item);
+fn put_array<T>(out: &mut Vec<u8>, elements: &[T], mut put: impl FnMut(&mut Vec<u8>, &T)) {
+    put_varint(out, elements.len() as u32 + 1);
+    for element in elements {
+        put(out, element);
     }
 }
 
@@ -173,13 +185,19 @@ fn put_partition(out: &mut Vec<u8>, partition: &DescribedPartition, version: i16
     put_no_tags(out);
 }
 
-/// The bytes that have not been read yet.
-struct Input<'a>(&'a [u8]);
+/// A reader of a response. Each method consumes one value of the type that it is named after.
+struct Input<'a> {
+    /// The bytes that have not been read yet.
+    rest: &'a [u8],
+}
 
 impl Input<'_> {
     fn take(&mut self, count: usize) -> Result<&[u8], WireError> {
-        let (taken, rest) = self.0.split_at_checked(count).ok_or(WireError::TooShort)?;
-        self.0 = rest;
+        let (taken, rest) = self
+            .rest
+            .split_at_checked(count)
+            .ok_or(WireError::TooShort)?;
+        self.rest = rest;
         Ok(taken)
     }
 
@@ -204,16 +222,17 @@ impl Input<'_> {
 
     fn varint(&mut self) -> Result<usize, WireError> {
         let mut value = 0u64;
-        for shift in (0..35).step_by(7) {
+        for position in 0..VARINT_BYTES_MAX {
             let [byte] = self.fixed()?;
-            value |= u64::from(byte & 0x7f) << shift;
-            if byte < 0x80 {
+            value |= u64::from(byte & !VARINT_CONTINUES) << (position * VARINT_BITS);
+            if byte & VARINT_CONTINUES == 0 {
                 return Ok(value as usize);
             }
         }
         Err(WireError::Malformed)
     }
 
+    /// Reads a string; `None` if it is null.
     fn text(&mut self) -> Result<Option<String>, WireError> {
         let Some(length) = self.varint()?.checked_sub(1) else {
             return Ok(None);
@@ -224,15 +243,16 @@ impl Input<'_> {
 
     fn array<T>(
         &mut self,
-        mut item: impl FnMut(&mut Self) -> Result<T, WireError>,
+        mut read_element: impl FnMut(&mut Self) -> Result<T, WireError>,
     ) -> Result<Vec<T>, WireError> {
         let count = self.varint()?.checked_sub(1).ok_or(WireError::Malformed)?;
-        (0..count).map(|_| item(self)).collect()
+        (0..count).map(|_| read_element(self)).collect()
     }
 
+    /// Skips the tagged fields at the end of a structure.
     fn tags(&mut self) -> Result<(), WireError> {
         for _ in 0..self.varint()? {
-            self.varint()?;
+            let _tag = self.varint()?;
             let length = self.varint()?;
             self.take(length)?;
         }
@@ -277,6 +297,7 @@ impl Input<'_> {
         let error_code = self.int16()?;
         let error_message = self.text()?;
         self.tags()?;
+
         let offset = ShareOffset {
             start_offset,
             leader_epoch,

@@ -6,9 +6,9 @@ use crate::types::{Offset, TimeMs};
 /// A record in the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StoredRecord {
-    /// Its offset in the partition.
+    /// The record's offset in the partition.
     pub offset: Offset,
-    /// Its index in the batch that the producer sent.
+    /// The record's index in the batch that the producer sent.
     pub index: usize,
     /// The time that a consumer reads, in milliseconds.
     pub timestamp: TimeMs,

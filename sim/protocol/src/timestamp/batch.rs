@@ -1,4 +1,8 @@
 //! A batch of records as its producer sends it.
+//!
+//! Kafka has three *message formats*. Format 0 has no timestamps. In format 1 (Kafka 0.10) each message has one, and a
+//! *wrapper* message holds compressed messages. In format 2 (0.11 and later) every batch has a header.
+//! The *type bit* says which clock a timestamp comes from.
 
 use crate::types::{Offset, TimeMs};
 
@@ -40,10 +44,10 @@ impl Compression {
 /// One record of a batch, as sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct SentRecord {
-    /// Its offset within the batch. A producer counts from 0; some old ones did not, and Kafka
+    /// The record's offset within the batch. A producer counts from 0; some old ones did not, and Kafka
     /// rebuilds their compressed batches.
     pub inner_offset: Offset,
-    /// In milliseconds, or [`NO_TIMESTAMP`].
+    /// The record's time in milliseconds, or [`NO_TIMESTAMP`].
     pub timestamp: TimeMs,
     /// The record's own type bit in message format 1. Format 2 has it in the batch header.
     /// Producers must not set it to LogAppendTime.
@@ -95,7 +99,7 @@ pub struct SentBatch<'a> {
     pub has_timestamps: bool,
     /// The producer's codec.
     pub compression: Compression,
-    /// Ignored for uncompressed messages of format 1, which have none.
+    /// The header or wrapper. It is ignored for uncompressed messages of format 1, which have none.
     pub header: BatchHeader,
     /// The records, at least one.
     pub records: &'a [SentRecord],

@@ -1,4 +1,7 @@
 //! The errors of timestamp validation.
+//!
+//! One invalid record makes a leader reject the whole batch. A [`TimestampError`] lists such records, and maps them
+//! to the exception and the error code of its Kafka version.
 
 use super::policy::{AllowedTimes, TimestampRules};
 use crate::produce::ProduceError;
@@ -7,20 +10,20 @@ use crate::types::TimeMs;
 /// The reason why a record is invalid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum RecordFault {
-    /// Its time is too far from the broker's clock.
+    /// The record's time is too far from the broker's clock.
     OutOfRange,
-    /// It is marked LogAppendTime, which only a broker may do.
+    /// The record is marked LogAppendTime, which only a broker may do.
     MarkedLogAppendTime,
-    /// Its time is negative and not −1, and the batch has to be rebuilt (batch format 2).
+    /// The record's time is negative and not −1, and the batch has to be rebuilt (batch format 2).
     Negative,
 }
 
 /// An invalid record in a rejected batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct RejectedRecord {
-    /// Its index in the batch.
+    /// The record's index in the batch.
     pub index: usize,
-    /// Its time as the broker read it, milliseconds.
+    /// The record's time as the broker read it, in milliseconds.
     pub timestamp: TimeMs,
     /// The first check that it failed.
     pub fault: RecordFault,
@@ -67,11 +70,13 @@ impl TimestampError {
 impl std::fmt::Display for TimestampError {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "{}: ", self.exception())?;
+
         for (position, record) in self.records.iter().enumerate() {
             let separator = if position == 0 { "" } else { "; " };
             let RejectedRecord {
                 index, timestamp, ..
             } = record;
+
             match record.fault {
                 RecordFault::OutOfRange => write!(
                     f,

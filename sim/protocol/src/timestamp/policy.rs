@@ -1,7 +1,14 @@
 //! The timestamp settings of a topic.
+//!
+//! A topic stores the producer's time (*CreateTime*) or the leader's (*LogAppendTime*). *Limits* say how far a
+//! CreateTime may be from the leader's clock. The brokers and the topic each have a [`TimestampConfig`].
+//! [`TimestampPolicy::configured`] combines both with the defaults of a version ([`TimestampRules`]).
 
 use super::batch::{Compression, TimestampType};
 use crate::types::TimeMs;
+
+/// The default of `message.timestamp.after.max.ms` from Kafka 4.0 on: one hour.
+const AFTER_MAX_DEFAULT: TimeMs = TimeMs(3_600_000);
 
 named_enum! {
     /// A version of the timestamp rules (Kafka's `LogValidator`), oldest first.
@@ -66,6 +73,7 @@ impl TimestampRules {
     pub(super) fn distances(self, timestamp: TimeMs, now: TimeMs) -> (TimeMs, TimeMs) {
         match self {
             TimestampRules::Proposed3026 => {
+                // `TimeMs::MIN` could not be negated.
                 let before = now.saturating_sub(timestamp).max(-TimeMs::MAX);
                 (before, -before)
             }
@@ -92,7 +100,7 @@ pub struct TimestampLimits {
 }
 
 impl TimestampLimits {
-    /// The default of both until 4.0, where `message.timestamp.after.max.ms` became an hour.
+    /// No limit in either direction, which is the default before Kafka 4.0.
     const NONE: TimestampLimits = TimestampLimits {
         before_max: TimeMs::MAX,
         after_max: TimeMs::MAX,
@@ -102,10 +110,10 @@ impl TimestampLimits {
 /// The inclusive range of timestamps that a policy accepts at one time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct AllowedTimes {
-    /// The earliest, milliseconds.
+    /// The earliest accepted time, in milliseconds.
     pub from: TimeMs,
-    /// The latest, milliseconds. In Kafka's own rules both wrap around at 64 bits, so that it may
-    /// be below `from`.
+    /// The latest accepted time, in milliseconds. In Kafka's own rules both ends wrap around at 64 bits, so this
+    /// may be below `from`.
     pub to: TimeMs,
 }
 
@@ -142,12 +150,13 @@ pub struct TimestampPolicy {
 }
 
 impl TimestampPolicy {
-    /// A policy of these rules with their defaults: CreateTime, the producer's codec, and no limit
+    /// Returns the default policy of these rules: CreateTime, the producer's codec, and no limit
     /// except one hour ahead from 4.0 on.
     pub const fn new(rules: TimestampRules) -> Self {
         let mut limits = TimestampLimits::NONE;
+        // A `const fn` cannot call `PartialOrd`.
         if rules as u8 >= TimestampRules::V4_0 as u8 {
-            limits.after_max = TimeMs(3_600_000);
+            limits.after_max = AFTER_MAX_DEFAULT;
         }
         TimestampPolicy {
             rules,
@@ -169,29 +178,38 @@ impl TimestampPolicy {
         brokers: &TimestampConfig,
         topic: &TimestampConfig,
     ) -> Self {
-        let default = TimestampPolicy::new(rules);
-        let limit = |of: fn(&TimestampConfig) -> Option<TimeMs>, default: TimeMs| {
-            let or_difference = |limit, difference: Option<TimeMs>| match difference {
-                Some(difference) if limit == TimeMs::MAX && rules < TimestampRules::V4_0 => {
-                    difference
-                }
+        // A limit of `TimeMs::MAX` counts as unset.
+        let or_difference = |limit: TimeMs, difference: Option<TimeMs>| {
+            let falls_back = limit == TimeMs::MAX && rules < TimestampRules::V4_0;
+            match difference {
+                Some(difference) if falls_back => difference,
                 _ => limit,
-            };
+            }
+        };
+
+        // Resolves the limit for one direction: the past or the future.
+        let resolve = |of_topic: Option<TimeMs>, of_brokers: Option<TimeMs>, default: TimeMs| {
             let directional = if rules.has(TimestampKey::Before) {
                 let inherited =
-                    or_difference(of(brokers).unwrap_or(default), brokers.difference_max);
-                of(topic).unwrap_or(inherited)
+                    or_difference(of_brokers.unwrap_or(default), brokers.difference_max);
+                of_topic.unwrap_or(inherited)
             } else {
                 default
             };
             or_difference(directional, topic.difference_max.or(brokers.difference_max))
         };
+
+        let default = TimestampPolicy::new(rules);
+        let configured_type = topic.timestamp_type.or(brokers.timestamp_type);
         TimestampPolicy {
-            timestamp_type: (topic.timestamp_type.or(brokers.timestamp_type))
-                .unwrap_or(default.timestamp_type),
+            timestamp_type: configured_type.unwrap_or(default.timestamp_type),
             limits: TimestampLimits {
-                before_max: limit(|config| config.before_max, default.limits.before_max),
-                after_max: limit(|config| config.after_max, default.limits.after_max),
+                before_max: resolve(
+                    topic.before_max,
+                    brokers.before_max,
+                    default.limits.before_max,
+                ),
+                after_max: resolve(topic.after_max, brokers.after_max, default.limits.after_max),
             },
             ..default
         }
@@ -228,6 +246,7 @@ impl TimestampPolicy {
 impl std::fmt::Display for TimestampPolicy {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "{} {}", self.rules.name(), self.timestamp_type.name())?;
+
         let TimestampLimits {
             before_max,
             after_max,
@@ -238,9 +257,10 @@ impl std::fmt::Display for TimestampPolicy {
         if before_max == after_max && before_max < TimeMs::MAX {
             return write!(f, " difference {before_max} ms");
         }
-        for (what, limit) in [("before", before_max), ("after", after_max)] {
+
+        for (direction, limit) in [("before", before_max), ("after", after_max)] {
             if limit < TimeMs::MAX {
-                write!(f, " {what} {limit} ms")?;
+                write!(f, " {direction} {limit} ms")?;
             }
         }
         Ok(())

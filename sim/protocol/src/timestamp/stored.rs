@@ -1,6 +1,8 @@
 //! An accepted batch in the log, and the timestamps that consumers read from it.
 //!
 //! *Format* is Kafka's message format. In format 1, a *wrapper* message holds compressed messages.
+//! The *type bit* marks a timestamp as CreateTime or LogAppendTime. A record's *inner* time and type are those in the
+//! record itself. A consumer may read others, because the header or wrapper can override them.
 
 use super::batch::{BatchHeader, Compression, NO_TIMESTAMP, SentBatch, SentRecord, TimestampType};
 use crate::types::{Offset, TimeMs};
@@ -14,9 +16,9 @@ pub struct StoredBatch {
     pub end_offset: Offset,
     /// The codec that it is stored with.
     pub compression: Compression,
-    /// Its header or wrapper; none for uncompressed messages of format 1.
+    /// The batch's header or wrapper; `None` for uncompressed messages of format 1.
     pub header: Option<BatchHeader>,
-    /// Its largest time, which goes into the time index.
+    /// The batch's largest time, which goes into the time index.
     pub max_timestamp: TimeMs,
     /// The broker rebuilt the batch instead of changing it in place.
     pub rebuilt: bool,
@@ -24,11 +26,12 @@ pub struct StoredBatch {
     pub(super) times: Option<TimeMs>,
     /// The type bit that the broker wrote into every record; `None` if they keep their own.
     pub(super) types: Option<TimestampType>,
+    /// Whether the producer sent timestamps. Message format 0 has none.
     pub(super) has_timestamps: bool,
 }
 
 impl StoredBatch {
-    /// The time written into a record itself, milliseconds.
+    /// Returns the time that is written into a record itself, in milliseconds.
     #[inline]
     pub fn inner_timestamp(&self, record: &SentRecord) -> TimeMs {
         match self.times {
@@ -38,7 +41,7 @@ impl StoredBatch {
         }
     }
 
-    /// The type bit of a record itself (format 1).
+    /// Returns the type bit of a record itself (format 1).
     pub fn inner_type(&self, record: &SentRecord) -> TimestampType {
         self.types.unwrap_or(record.timestamp_type)
     }
@@ -55,14 +58,13 @@ impl StoredBatch {
         }
     }
 
-    /// The type of a record's time as a consumer reads it.
+    /// Returns the type of a record's time as a consumer reads it.
     pub fn timestamp_type(&self, record: &SentRecord) -> TimestampType {
         self.header
             .map_or_else(|| self.inner_type(record), |header| header.timestamp_type)
     }
 
-    /// Each record's offset and time as a consumer reads them. `batch` is the one that was
-    /// accepted.
+    /// Returns each record's offset and time as a consumer reads them. `batch` is the one that was accepted.
     pub fn read<'a>(
         &self,
         batch: &SentBatch<'a>,

@@ -1,4 +1,7 @@
 //! Lookup of offsets by time, in a log whose timestamps can decrease.
+//!
+//! For example, the offsets 0, 1 and 2 have the times 10, 7 and 12. The index stores "at most 10 below offset 2" and
+//! "at most 12 below offset 3". So a search for time 11 can begin at offset 2.
 
 use crate::types::{Offset, TimeMs};
 
@@ -45,9 +48,8 @@ impl TimeIndex {
         let earlier_entries = self
             .entries
             .partition_point(|entry| entry.max_timestamp < timestamp);
-        earlier_entries
-            .checked_sub(1)
-            .map_or(0, |index| self.entries[index].end_offset)
+        let last_earlier = self.entries[..earlier_entries].last();
+        last_earlier.map_or(0, |entry| entry.end_offset)
     }
 
     /// Returns the first offset with a time at or above `timestamp`, like ListOffsets. `records`
@@ -103,8 +105,8 @@ mod tests {
             let records = || (0i64..).zip(appended.iter().map(|(time, _)| TimeMs(*time)));
             let scanned = records().find(|(_, time)| *time >= TimeMs(asked)).map(|(offset, _)| offset);
             prop_assert_eq!(index.lookup(TimeMs(asked), records()), scanned);
-            let rises = |a: &IndexedTime, b: &IndexedTime| {
-                a.max_timestamp < b.max_timestamp && a.end_offset < b.end_offset
+            let rises = |earlier: &IndexedTime, later: &IndexedTime| {
+                earlier.max_timestamp < later.max_timestamp && earlier.end_offset < later.end_offset
             };
             prop_assert!(index.entries.is_sorted_by(rises), "{:?}", index.entries);
         }

@@ -1,5 +1,9 @@
 //! Validation and assignment of timestamps before an append (Kafka's `LogValidator`).
 //!
+//! [`validate`] has two steps, each with one function for each generation of rules. The `fault` functions look for
+//! invalid records. If there are none, a `store` function describes the batch in the log. A broker changes a batch
+//! in place if it can, and otherwise *rebuilds* it from its records.
+//!
 //! *Format* is Kafka's message format. In format 1, a *wrapper* message holds compressed messages.
 //! The *type bit* marks a timestamp as CreateTime or LogAppendTime. The suffixes `3026` and `0_10`
 //! name variants of [`TimestampRules`]; all later ones have format 2.
@@ -25,6 +29,7 @@ pub fn validate(
     now: TimeMs,
 ) -> Result<StoredBatch, TimestampError> {
     assert!(!batch.records.is_empty(), "a batch has at least one record");
+
     let rejected = match policy.rules {
         TimestampRules::Proposed3026 => {
             first_invalid(batch, |record| fault_3026(policy, record, now))
@@ -42,6 +47,7 @@ pub fn validate(
             allowed,
         });
     }
+
     let store = match policy.rules {
         TimestampRules::Proposed3026 => store_3026,
         TimestampRules::V0_10 => store_0_10,
@@ -62,37 +68,43 @@ fn effective_timestamp(batch: &SentBatch<'_>, record: &SentRecord) -> TimeMs {
     }
 }
 
+/// Returns the codec in the log: the topic's, or else the producer's.
 fn target_codec(policy: &TimestampPolicy, batch: &SentBatch<'_>) -> Compression {
     policy.compression.unwrap_or(batch.compression)
 }
 
-/// The timestamp and the fault of an invalid record.
-type Invalid = (TimeMs, RecordFault);
+/// The result of a failed check of one record.
+struct Invalid {
+    /// The record's time as the broker read it.
+    timestamp: TimeMs,
+    fault: RecordFault,
+}
 
-/// Returns the first invalid record, if any.
+/// Returns a list with the first record that fails `check`, or an empty list.
 fn first_invalid(
     batch: &SentBatch<'_>,
     check: impl Fn(&SentRecord) -> Option<Invalid>,
 ) -> Vec<RejectedRecord> {
-    let first_rejected = batch
-        .records
-        .iter()
-        .enumerate()
-        .find_map(|(index, record)| {
-            check(record).map(|(timestamp, fault)| RejectedRecord {
+    for (index, record) in batch.records.iter().enumerate() {
+        if let Some(Invalid { timestamp, fault }) = check(record) {
+            return vec![RejectedRecord {
                 index,
                 timestamp,
                 fault,
-            })
-        });
-    first_rejected.into_iter().collect()
+            }];
+        }
+    }
+    Vec::new()
 }
 
 /// KAFKA-3026 only checks each CreateTime against the limits.
 fn fault_3026(policy: &TimestampPolicy, record: &SentRecord, now: TimeMs) -> Option<Invalid> {
     let checks_limits = policy.timestamp_type == TimestampType::CreateTime;
-    let bad = checks_limits && !policy.is_within_limits(record.timestamp, now);
-    bad.then_some((record.timestamp, RecordFault::OutOfRange))
+    let is_out_of_range = checks_limits && !policy.is_within_limits(record.timestamp, now);
+    is_out_of_range.then_some(Invalid {
+        timestamp: record.timestamp,
+        fault: RecordFault::OutOfRange,
+    })
 }
 
 /// Kafka 0.10 checks each CreateTime, and then the type bit of the wrapper or of an uncompressed
@@ -108,6 +120,7 @@ fn fault_0_10(
     if involves_compression && !batch.has_timestamps {
         return None;
     }
+
     let (timestamp, type_bit) = if batch.compression.is_compressed() {
         (
             effective_timestamp(batch, record),
@@ -118,12 +131,16 @@ fn fault_0_10(
     } else {
         (NO_TIMESTAMP, TimestampType::CreateTime)
     };
+
     let checks_limits = policy.timestamp_type == TimestampType::CreateTime;
-    if checks_limits && !policy.is_within_limits(timestamp, now) {
-        return Some((timestamp, RecordFault::OutOfRange));
-    }
-    (type_bit == TimestampType::LogAppendTime)
-        .then_some((timestamp, RecordFault::MarkedLogAppendTime))
+    let fault = if checks_limits && !policy.is_within_limits(timestamp, now) {
+        RecordFault::OutOfRange
+    } else if type_bit == TimestampType::LogAppendTime {
+        RecordFault::MarkedLogAppendTime
+    } else {
+        return None;
+    };
+    Some(Invalid { timestamp, fault })
 }
 
 /// Returns the rejected records of a format 2 batch (Kafka 0.11 and later). Kafka checks the
@@ -137,29 +154,38 @@ fn faults_format_2(
 ) -> Vec<RejectedRecord> {
     let checks_limits = policy.timestamp_type == TimestampType::CreateTime;
     let is_marked_log_append_time = batch.header.timestamp_type == TimestampType::LogAppendTime;
+
     let mut rejected = Vec::new();
     for (index, record) in batch.records.iter().enumerate() {
         let timestamp = effective_timestamp(batch, record);
         let has_limits = checks_limits && timestamp != NO_TIMESTAMP;
         let checks_bit = !has_limits || policy.rules < TimestampRules::V3_6;
         let fault = if has_limits && !policy.is_within_limits(timestamp, now) {
-            Some(RecordFault::OutOfRange)
+            RecordFault::OutOfRange
+        } else if checks_bit && is_marked_log_append_time {
+            RecordFault::MarkedLogAppendTime
         } else {
-            (checks_bit && is_marked_log_append_time).then_some(RecordFault::MarkedLogAppendTime)
+            continue;
         };
-        rejected.extend(fault.map(|fault| RejectedRecord {
+        rejected.push(RejectedRecord {
             index,
             timestamp,
             fault,
-        }));
+        });
     }
+
+    // Older versions stop at the first invalid record.
     if policy.rules < TimestampRules::V2_5 {
         rejected.truncate(1);
     }
+
     if rejected.is_empty() && target_codec(policy, batch) != batch.compression {
         let negative = |record: &SentRecord| {
             let timestamp = effective_timestamp(batch, record);
-            (timestamp < NO_TIMESTAMP).then_some((timestamp, RecordFault::Negative))
+            (timestamp < NO_TIMESTAMP).then_some(Invalid {
+                timestamp,
+                fault: RecordFault::Negative,
+            })
         };
         return first_invalid(batch, negative);
     }
@@ -179,7 +205,7 @@ fn largest(batch: &SentBatch<'_>) -> TimeMs {
 fn store_3026(
     policy: &TimestampPolicy,
     batch: &SentBatch<'_>,
-    base: Offset,
+    base_offset: Offset,
     now: TimeMs,
 ) -> StoredBatch {
     let compression = target_codec(policy, batch);
@@ -189,6 +215,7 @@ fn store_3026(
         max_timestamp: if overwritten { now } else { NO_TIMESTAMP },
         timestamp_type: policy.timestamp_type,
     });
+
     StoredBatch {
         header,
         max_timestamp: if overwritten { now } else { largest(batch) },
@@ -199,12 +226,16 @@ fn store_3026(
         } else {
             policy.timestamp_type
         }),
-        ..stored(batch, compression, base)
+        ..common_fields(batch, compression, base_offset)
     }
 }
 
 /// Returns the fields that are the same for all rules.
-fn stored(batch: &SentBatch<'_>, compression: Compression, base_offset: Offset) -> StoredBatch {
+fn common_fields(
+    batch: &SentBatch<'_>,
+    compression: Compression,
+    base_offset: Offset,
+) -> StoredBatch {
     StoredBatch {
         base_offset,
         end_offset: base_offset + batch.records.len() as Offset,
@@ -223,16 +254,20 @@ fn stored(batch: &SentBatch<'_>, compression: Compression, base_offset: Offset) 
 fn store_0_10(
     policy: &TimestampPolicy,
     batch: &SentBatch<'_>,
-    base: Offset,
+    base_offset: Offset,
     now: TimeMs,
 ) -> StoredBatch {
     let compression = target_codec(policy, batch);
-    let uncompressed = !compression.is_compressed() && !batch.compression.is_compressed();
-    let renumbered = (0..)
-        .zip(batch.records)
-        .any(|(expected, record): (Offset, _)| record.inner_offset != expected);
-    let rebuilt = !batch.has_timestamps
-        || (!uncompressed && (compression != batch.compression || renumbered));
+    let stays_uncompressed = !compression.is_compressed() && !batch.compression.is_compressed();
+    let changes_codec = compression != batch.compression;
+    let has_wrong_offsets = batch
+        .records
+        .iter()
+        .enumerate()
+        .any(|(index, record)| record.inner_offset != index as Offset);
+    let is_format_0 = !batch.has_timestamps;
+    let rebuilt = is_format_0 || (!stays_uncompressed && (changes_codec || has_wrong_offsets));
+
     let overwritten = policy.timestamp_type == TimestampType::LogAppendTime;
     let max_timestamp = if overwritten {
         now
@@ -244,17 +279,20 @@ fn store_0_10(
         max_timestamp,
         timestamp_type: policy.timestamp_type,
     });
+
     StoredBatch {
         header,
         max_timestamp,
         rebuilt,
-        times: (uncompressed && overwritten).then_some(now),
-        types: if uncompressed {
+        times: (stays_uncompressed && overwritten).then_some(now),
+        types: if stays_uncompressed {
             Some(policy.timestamp_type)
+        } else if is_format_0 {
+            Some(TimestampType::CreateTime)
         } else {
-            (!batch.has_timestamps).then_some(TimestampType::CreateTime)
+            None
         },
-        ..stored(batch, compression, base)
+        ..common_fields(batch, compression, base_offset)
     }
 }
 
@@ -274,19 +312,21 @@ fn largest_0_10(batch: &SentBatch<'_>) -> TimeMs {
 fn store_format_2(
     policy: &TimestampPolicy,
     batch: &SentBatch<'_>,
-    base: Offset,
+    base_offset: Offset,
     now: TimeMs,
 ) -> StoredBatch {
     let compression = target_codec(policy, batch);
     let rebuilt = compression != batch.compression;
     let overwritten = policy.timestamp_type == TimestampType::LogAppendTime;
     let is_marked_log_append_time = batch.header.timestamp_type == TimestampType::LogAppendTime;
+
     let max_timestamp = if overwritten { now } else { largest(batch) };
     let base_timestamp = if rebuilt {
         effective_timestamp(batch, &batch.records[0])
     } else {
         batch.header.base_timestamp
     };
+
     StoredBatch {
         header: Some(BatchHeader {
             base_timestamp,
@@ -295,8 +335,9 @@ fn store_format_2(
         }),
         max_timestamp,
         rebuilt,
+        // A rebuild writes each record with the time that the broker read, which here is the header's.
         times: (rebuilt && is_marked_log_append_time).then_some(batch.header.max_timestamp),
         types: Some(policy.timestamp_type),
-        ..stored(batch, compression, base)
+        ..common_fields(batch, compression, base_offset)
     }
 }

@@ -8,9 +8,10 @@ use crate::timestamps::MirrorTimestamps;
 
 /// The clients that a mirror's handler drives, and the context that they need.
 pub(crate) struct MirrorClients<'a> {
+    /// Reads the source partitions.
     pub consumer: &'a mut Consumer,
+    /// Writes the copies to the target partitions.
     pub producer: &'a mut Producer,
-
     pub cx: ClientContext<'a>,
 }
 

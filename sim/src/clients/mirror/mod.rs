@@ -1,5 +1,14 @@
 //! A source task of MirrorMaker 2 (`MirrorSourceTask` in a `WorkerSourceTask`). It polls its
 //! partitions with one consumer, and passes the records to one producer.
+//!
+//! The task copies records from *source* to *target* partitions. It sleeps, polls, sends what it got, and
+//! sleeps again; see [`Phase`]. Two timers run beside that loop:
+//!
+//! - A *flush* stores the source offsets from which a restarted task resumes.
+//! - A *sample* requests the end offsets of the sources, for the lag formula `end-offsets`.
+//!
+//! Timers are never cancelled. Instead, each stop starts a new *generation* of the task, which ignores
+//! the polls, flushes and timeouts of earlier ones.
 
 mod clients;
 mod partition;
@@ -32,23 +41,28 @@ enum Step {
     Task(u32, TaskStep),
     /// The rule `end-offsets` requests the end offsets of the task's partitions, and again at this time.
     SampleSent(SimTime),
+    /// The request for end offsets reaches the source.
     SampleArrives,
+    /// The response reaches the task, with one end offset for each partition.
     SampleReturns(Vec<Reading>),
     /// The source topics are deleted and recreated.
     Recreate,
 }
 
+/// A timer that belongs to one generation of a task.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum TaskStep {
     Poll,
     /// The task saves the offsets from which it would resume (`offset.flush.interval.ms`).
     Flush,
+    /// A waiting flush fails (`offset.flush.timeout.ms`).
     FlushTimeout,
+    /// A stopping task no longer waits for its records in flight.
     StopTimeout,
 }
 
 impl Step {
-    /// Its name in traces.
+    /// Returns the name of the step in traces.
     fn name(&self) -> &'static str {
         match self {
             Step::Task(_, TaskStep::Poll) => "poll",
@@ -63,33 +77,36 @@ impl Step {
     }
 }
 
+/// The state of a task's loop.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Phase {
-    /// It waits for the timer of its next poll.
+    /// The task waits for the timer of its next poll.
     Sleeping,
-    /// It waits for the first response to a poll.
+    /// The task waits for the first response to a poll.
     Polling,
-    /// It waits in `send` for `buffer.memory`.
+    /// The task waits in `send` for `buffer.memory`.
     Blocked,
-    /// It waits for its records in flight.
+    /// The task waits for its records in flight, and then stops.
     Stopping,
+    /// The task is down until its faults end.
     Stopped,
     /// The target refused a batch. Connect does not restart a failed task by itself.
     Failed(ProduceError),
 }
 
+/// One task of a mirror. Its handlers borrow its consumer and its producer as [`MirrorClients`].
 #[derive(Clone, Debug)]
 pub(crate) struct MirrorTask {
     pub spec: Arc<MirrorSpec>,
-    /// Its number within its mirror, from 0.
+    /// The number of the task within its mirror, from 0.
     pub number: u32,
-    /// In the order of its consumer's partitions.
+    /// The progress on each source, in the order of the consumer's partitions.
     partitions: Vec<MirrorPartition>,
     /// The index in `partitions` of each target partition.
     by_target: BTreeMap<u32, usize>,
     /// When it next repeats a request for end offsets. All failed requests share one retry.
     retry_at: SimTime,
-    /// Its consumer, as faults name it.
+    /// The task's consumer, as faults name it.
     client: Node,
     timers: TimerQueue<Step>,
     phase: Phase,
@@ -99,6 +116,7 @@ pub(crate) struct MirrorTask {
     faults: u32,
     /// Whether the scenario has a fault for this mirror, which can revive a failed task.
     may_restart: bool,
+    /// Whether a task without a flushed offset skips the records that the source already has.
     starts_at_end: bool,
     /// Whether a flush stores nothing until the records in flight are acknowledged.
     flush_waits: bool,
@@ -106,6 +124,24 @@ pub(crate) struct MirrorTask {
     flush_deadline: Option<SimTime>,
     /// The normal time for one poll, and for sending its records.
     pub cycle: SimDuration,
+}
+
+/// Computes [`MirrorTask::cycle`] from the clients of the mirror's first task.
+fn normal_cycle(spec: &MirrorSpec, cluster: &ClusterSpec, network: &Network) -> SimDuration {
+    let round_trip = |client| network.round_trip(network.first_link(client));
+    // The network numbers the consumers after the producers.
+    let fetch_round_trip = round_trip(cluster.producers.len() + spec.consumer as usize);
+    let produce_round_trip = round_trip(spec.producer as usize);
+
+    let consumer = cluster.consumers[spec.consumer as usize].client.consumer;
+    let fetch_wait = if consumer.fetch_min_bytes > 1 {
+        consumer.fetch_max_wait
+    } else {
+        SimDuration::ZERO
+    };
+    let linger = cluster.producers[spec.producer as usize].settings.linger;
+
+    spec.poll_interval + fetch_round_trip + fetch_wait + linger + produce_round_trip
 }
 
 impl MirrorTask {
@@ -118,54 +154,53 @@ impl MirrorTask {
     ) -> impl Iterator<Item = Self> {
         let spec = Arc::new(cluster.lag.mirrors[mirror].clone());
         let client = cluster.consumers[spec.consumer as usize].client;
-        let round_trip = |client| network.round_trip(network.first_link(client));
-        let cycle = spec.poll_interval
-            + round_trip(cluster.producers.len() + spec.consumer as usize)
-            + client.consumer.fetch_max_wait * u64::from(client.consumer.fetch_min_bytes > 1)
-            + cluster.producers[spec.producer as usize].settings.linger
-            + round_trip(spec.producer as usize);
+        let cycle = normal_cycle(&spec, cluster, network);
+        let may_restart = cluster
+            .faults
+            .iter()
+            .any(|fault| matches!(fault.effect, Effect::Mirror(index, ..) if index == mirror));
+
         (0..spec.tasks).map(move |number| {
-            let copies = || cluster.copied_by(spec.producer + number);
+            // The tasks get the mirror's partitions in turn.
             let indices = (number as usize..).step_by(spec.tasks as usize);
-            let ids = indices.map(|index| ReaderPartition {
-                reader: mirror,
-                index,
-            });
+            let copies = cluster.copied_by(spec.producer + number);
+            let mut partitions = Vec::new();
+            let mut by_target = BTreeMap::new();
+            for (index, (source, target)) in indices.zip(copies) {
+                let id = ReaderPartition {
+                    reader: mirror,
+                    index,
+                };
+                by_target.insert(target.partition.0, partitions.len());
+                partitions.push(MirrorPartition::new(id, &spec, source, target));
+            }
+
+            let consumer = &cluster.consumers[(spec.consumer + number) as usize];
             let mut task = MirrorTask {
                 spec: spec.clone(),
                 number,
-                partitions: Vec::from_iter(
-                    ids.zip(copies())
-                        .map(|(id, it)| MirrorPartition::new(id, &spec, it)),
-                ),
-                by_target: copies().map(|it| it.1.partition.0).zip(0..).collect(),
+                partitions,
+                by_target,
                 retry_at: SimTime::ZERO,
-                client: Node::Client(
-                    cluster.consumers[(spec.consumer + number) as usize]
-                        .name
-                        .clone(),
-                ),
+                client: Node::Client(consumer.name.clone()),
                 timers: TimerQueue::default(),
                 phase: Phase::Sleeping,
                 generation: 0,
                 faults: 0,
-                may_restart: cluster
-                    .faults
-                    .iter()
-                    .any(|it| matches!(it.effect, Effect::Mirror(index, ..) if index == mirror)),
+                may_restart,
                 starts_at_end: client.mirror_starts_at_end(),
                 flush_waits: client.mirror_flush_waits(),
                 flush_deadline: None,
                 cycle,
             };
-            let actor = format!("mirror {} task {number}", spec.name);
-            let first = |timer, period| cluster.timer_phases.first(streams, &actor, timer, period);
+
             // The task has no stored offset, so it is new, and its flushes have no random phase.
             task.set_first_timers(SimTime::ZERO);
-            task.timers.add(
-                SimTime::ZERO,
-                Step::SampleSent(first("end offsets", spec.sample_interval)),
-            );
+            let actor = format!("mirror {} task {number}", spec.name);
+            let phases = cluster.timer_phases;
+            let next_sample = phases.first(streams, &actor, "end offsets", spec.sample_interval);
+            task.timers
+                .add(SimTime::ZERO, Step::SampleSent(next_sample));
             if let Some(at) = spec.source_recreated {
                 task.timers.add(at, Step::Recreate);
             }
@@ -209,28 +244,35 @@ impl MirrorTask {
     pub(crate) fn first_needed(&self) -> impl Iterator<Item = (usize, Offset)> {
         self.partitions
             .iter()
-            .map(|it| (it.source.index(), it.first_needed()))
+            .map(|partition| (partition.source.index(), partition.first_needed()))
     }
 
-    /// Takes the next step.
+    /// Whether a step belongs to an earlier generation, or to a flush that has already ended.
+    fn is_obsolete(&self, step: &Step, now: SimTime) -> bool {
+        match *step {
+            Step::Task(generation, _) if generation != self.generation => true,
+            Step::Task(_, TaskStep::FlushTimeout) => self.flush_deadline != Some(now),
+            _ => false,
+        }
+    }
+
+    /// Takes the next step in the timer queue, which is due now.
     pub(crate) fn step(&mut self, clients: &mut MirrorClients<'_>) {
-        let (now, step) = match self.timers.next() {
-            Some(Step::Task(generation, _)) if generation != self.generation => return,
-            Some(step) => (clients.cx.now, step),
-            None => return,
+        let now = clients.cx.now;
+        let Some(step) = self.timers.next() else {
+            return;
         };
-        // The flush of this timer may have succeeded.
-        if matches!(step, Step::Task(_, TaskStep::FlushTimeout)) && self.flush_deadline != Some(now)
-        {
+        if self.is_obsolete(&step, now) {
             return;
         }
+
         let event = Event::Mirror {
             kind: step.name(),
             actor: &self.spec.name,
             task: self.number,
         };
         clients.cx.trace(event);
-        let arrives = now + self.spec.source_latency;
+
         match step {
             Step::Task(_, TaskStep::Poll) if !self.is_running() => {}
             Step::Task(_, TaskStep::Poll) => self.poll(clients),
@@ -238,60 +280,65 @@ impl MirrorTask {
             Step::Task(_, TaskStep::FlushTimeout) => self.end_flush(now),
             Step::Task(_, TaskStep::StopTimeout) => self.finish_stopping(clients),
             Step::SampleSent(next) => {
+                let arrives = now + self.spec.source_latency;
                 self.timers.add(arrives, Step::SampleArrives);
                 self.timers
                     .add(next, Step::SampleSent(next + self.spec.sample_interval));
             }
             // The task computes `end-offsets`, so the request is dropped while the task is down.
             Step::SampleArrives | Step::SampleReturns(_) if self.state() != TaskState::Running => {}
-            // `KafkaConsumer.endOffsets` waits for all leaders.
-            Step::SampleArrives => {
-                let ends = self
-                    .partitions
-                    .iter()
-                    .map(|it| it.read_end(Some(&self.client), clients));
-                match ends.collect() {
-                    Some(ends) => self.timers.add(arrives, Step::SampleReturns(ends)),
-                    None if now < self.retry_at => {}
-                    None => {
-                        self.retry_at = now + RETRY_BACKOFF;
-                        self.timers.add(self.retry_at, step);
-                    }
-                }
-            }
+            Step::SampleArrives => self.read_end_offsets(clients),
             Step::SampleReturns(ends) => {
                 for (partition, end) in self.partitions.iter_mut().zip(ends) {
                     partition.on_sampled(end, MirrorFormula::EndOffsets, clients);
                 }
             }
-            Step::Recreate => self
-                .partitions
-                .iter_mut()
-                .for_each(|it| it.recreate(clients)),
+            Step::Recreate => {
+                for partition in &mut self.partitions {
+                    partition.recreate(clients);
+                }
+            }
+        }
+    }
+
+    /// Responds to the request for end offsets. Retries it if any leader does not respond, because
+    /// `KafkaConsumer.endOffsets` waits for all of them.
+    fn read_end_offsets(&mut self, clients: &MirrorClients<'_>) {
+        let now = clients.cx.now;
+        let ends: Option<Vec<Reading>> = self
+            .partitions
+            .iter()
+            .map(|partition| partition.read_end(Some(&self.client), clients))
+            .collect();
+
+        if let Some(ends) = ends {
+            let arrives = now + self.spec.source_latency;
+            self.timers.add(arrives, Step::SampleReturns(ends));
+        } else if now >= self.retry_at {
+            self.retry_at = now + RETRY_BACKOFF;
+            self.timers.add(self.retry_at, Step::SampleArrives);
         }
     }
 
     /// Passes the latest polls to the formulas, for [`Self::sample`]. This does not change the run.
     pub(crate) fn take_empty_polls(&mut self, clients: &mut MirrorClients<'_>) {
-        self.partitions
-            .iter_mut()
-            .for_each(|it| it.take_empty_poll(clients));
+        for partition in &mut self.partitions {
+            partition.take_empty_poll(clients);
+        }
     }
 
-    /// See [`MirrorPartition::refresh`].
+    /// Computes each partition's lag by the formula `flushed`, and frees the timestamps of copied records.
     pub(crate) fn refresh(&mut self, clients: &mut MirrorClients<'_>) {
-        self.partitions
-            .iter_mut()
-            .for_each(|it| it.refresh(clients));
+        for partition in &mut self.partitions {
+            partition.refresh(clients);
+        }
     }
 
     /// Returns the state of a mirror's partition with this index. `tasks` are all tasks of the mirror.
     pub(crate) fn sample(tasks: &[Self], index: usize) -> MirrorSample<'_> {
         let task = &tasks[index % tasks.len()];
-        (
-            task.partitions[index / tasks.len()].view(),
-            (task.number, task.state()),
-        )
+        let partition = &task.partitions[index / tasks.len()];
+        (partition.view(), (task.number, task.state()))
     }
 
     fn poll(&mut self, clients: &mut MirrorClients<'_>) {
@@ -315,17 +362,28 @@ impl MirrorTask {
         if !self.is_running() {
             return;
         }
-        let (read_at, mut was_reset) = (clients.cx.now - self.spec.source_latency, false);
-        let omitted = clients.consumer.omitted_by(leader);
-        let changed = omitted.filter(|&it| self.partitions[it].on_empty_poll(read_at));
-        for index in smallvec::SmallVec::<[_; 8]>::from_iter(changed) {
+        let read_at = clients.cx.now - self.spec.source_latency;
+
+        // The response omits the partitions without new records, but their lags can still change.
+        let mut newly_idle = smallvec::SmallVec::<[usize; 8]>::new();
+        for index in clients.consumer.omitted_by(leader) {
+            let may_change_lag = self.partitions[index].on_empty_poll(read_at);
+            if may_change_lag {
+                newly_idle.push(index);
+            }
+        }
+        for index in newly_idle {
             self.partitions[index].take_empty_poll(clients);
         }
+
+        let mut was_reset = false;
         for result in results {
             was_reset |= self.partitions[result.index].on_polled(result, read_at, clients);
         }
+
         match self.phase {
             Phase::Polling if was_reset => self.poll(clients),
+            // `run_callbacks` ends this phase immediately if the producer has room.
             Phase::Polling => self.phase = Phase::Blocked,
             _ => {}
         }
@@ -354,25 +412,36 @@ impl MirrorTask {
                 }
             }
         }
+
         match self.phase {
             Phase::Blocked if !clients.producer.client.is_blocked() => {
                 self.phase = Phase::Sleeping;
                 self.set_timer(now + self.spec.poll_interval, TaskStep::Poll);
             }
-            Phase::Stopping if self.partitions.iter().all(|it| it.task.in_flight() == 0) => {
-                self.finish_stopping(clients)
-            }
+            Phase::Stopping if !self.has_records_in_flight() => self.finish_stopping(clients),
             _ => {}
         }
+    }
+
+    fn has_records_in_flight(&self) -> bool {
+        self.partitions
+            .iter()
+            .any(|partition| partition.task.in_flight() > 0)
     }
 
     /// Chooses the offsets to store, and stores them once their records are acknowledged
     /// (`WorkerSourceTask.commitOffsets` in 2.8). Only a flush before 3.0.1 has to wait.
     fn begin_flush(&mut self, clients: &mut MirrorClients<'_>) {
         for partition in &mut self.partitions {
-            partition.begin_flush(self.flush_waits);
+            if self.flush_waits {
+                partition.begin_flush_of_sent();
+            } else {
+                partition.begin_flush_of_acknowledged();
+            }
         }
-        if !self.try_flush(clients) {
+
+        let has_flushed = self.try_flush(clients);
+        if !has_flushed {
             let deadline = clients.cx.now + self.spec.flush_timeout;
             self.flush_deadline = Some(deadline);
             self.set_timer(deadline, TaskStep::FlushTimeout);
@@ -383,13 +452,15 @@ impl MirrorTask {
     fn try_flush(&mut self, clients: &mut MirrorClients<'_>) -> bool {
         let is_ready = self.partitions.iter().all(MirrorPartition::can_flush);
         if is_ready {
-            self.partitions.iter_mut().for_each(|it| it.flush(clients));
+            for partition in &mut self.partitions {
+                partition.flush(clients);
+            }
             self.end_flush(clients.cx.now);
         }
         is_ready
     }
 
-    /// The interval counts from the end of a flush (`SourceTaskOffsetCommitter`).
+    /// Schedules the next flush. The interval counts from the end of this one (`SourceTaskOffsetCommitter`).
     fn end_flush(&mut self, now: SimTime) {
         self.flush_deadline = None;
         self.set_timer(now + self.spec.flush_interval, TaskStep::Flush);
@@ -431,8 +502,10 @@ impl MirrorTask {
         clients.consumer.pause();
         clients.producer.abort(&mut clients.cx);
         for partition in &mut self.partitions {
-            partition.stop(!self.may_restart, clients);
+            partition.stop(clients);
+            partition.has_ended = !self.may_restart;
         }
+
         self.phase = phase;
         self.generation += 1;
         self.start_if_stopped(clients);
@@ -440,8 +513,8 @@ impl MirrorTask {
 
     /// Moves the consumer to the offsets at which the task starts.
     pub(crate) fn seek(&mut self, clients: &mut MirrorClients<'_>) {
-        for it in &mut self.partitions {
-            it.start(self.starts_at_end, clients);
+        for partition in &mut self.partitions {
+            partition.start(self.starts_at_end, clients);
         }
     }
 

@@ -2,11 +2,15 @@
 //!
 //! A *poll* hands buffered records to the application, which acknowledges them together. The member
 //! fetches only while a poll finds the buffer empty. It has one request in flight to each broker.
+//!
+//! [`Member::advance`] runs the application's loop: poll, process, acknowledge. With a `fetch_interval`, it
+//! then also commits and sleeps. A *cycle* is the time that this loop normally needs to return to a partition.
+//! The cycle does not change what the member does. It only helps to tell records in flight from a backlog.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
-use super::ClientContext;
+use super::{ClientContext, WRITE_LATENCIES_PER_CYCLE};
 use crate::engine::{SimDuration, SimTime, Stream};
 use crate::event::Event;
 use crate::hardware::network::Peer;
@@ -14,19 +18,22 @@ use crate::hardware::scheduled::{NodeId, Scheduled, ShareEvent};
 use crate::protocol::Offset;
 use crate::protocol::controller::{BrokerIndex, PartitionIndex};
 use crate::protocol::node::{
-    Body, ConnectionState, Consumer, ConsumerTimer, Context, Generation, Message, Pace,
-    ShareRecords, ShareRequest,
+    Body, ConnectionId, ConnectionState, Consumer, ConsumerTimer, Context, Generation, Message,
+    Pace, ShareRecords, ShareRequest,
 };
 use crate::protocol::records::Records;
 use crate::protocol::share::AcquireMode;
 use crate::spec::ShareGroupSpec;
+
+/// The bound on the random epoch of a resumed session. Any value far above the number of partitions would do.
+const RESUMED_EPOCH_LIMIT: u64 = 1 << 30;
 
 /// The state of the application's loop.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Phase {
     Polling,
     ProcessingUntil(SimTime),
-    /// It waits in `commitSync`.
+    /// The application waits in `commitSync`.
     Committing,
     SleepingUntil(SimTime),
 }
@@ -37,9 +44,9 @@ struct Session {
     generation: Generation,
     /// The number of requests so far.
     epoch: usize,
-    /// The epoch and the place in the response at which each partition last delivered records. That
-    /// moves it to the end of the broker's list (`ShareSessionContext`).
-    served: BTreeMap<PartitionIndex, (usize, usize)>,
+    /// When each partition last delivered records. A delivery moves the partition to the end of the
+    /// broker's list (`ShareSessionContext`).
+    served: BTreeMap<PartitionIndex, Served>,
     /// The acknowledgements for the next request.
     unsent: Vec<ShareRecords>,
     /// Whether a request in flight asks for records.
@@ -48,32 +55,76 @@ struct Session {
     is_acknowledging: bool,
 }
 
-/// Records, with the broker and the connection that delivered them.
-type Fetched = (BrokerIndex, Generation, ShareRecords);
+impl Session {
+    /// Whether the broker has responded to all acknowledgements.
+    fn is_committed(&self) -> bool {
+        self.unsent.is_empty() && !self.is_acknowledging
+    }
 
+    fn has_request_in_flight(&self) -> bool {
+        self.is_fetching || self.is_acknowledging
+    }
+}
+
+/// The place of a delivery in a session. Later deliveries compare as greater.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Served {
+    epoch: usize,
+    /// The index of the records in the response.
+    place: usize,
+}
+
+/// Records, with the broker and the connection that delivered them.
+#[derive(Clone, Copy, Debug)]
+struct Fetched {
+    broker: BrokerIndex,
+    generation: Generation,
+    records: ShareRecords,
+}
+
+/// The numbers of records in one poll.
+#[derive(Clone, Copy)]
+struct PollSize {
+    records: Offset,
+    /// The most records from one batch; at least 1.
+    largest_batch: Offset,
+}
+
+/// The extra time in flight of a batch, whose first record waits until its last is processed.
+/// The extension that lasts longer compares as greater.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+struct Extension {
+    until: SimTime,
+    extra: SimDuration,
+}
+
+/// One share consumer, and the application that polls it.
 #[derive(Clone, Debug)]
 pub(crate) struct Member {
+    /// The index of the share group.
     group: u16,
-    /// Counted from 1.
+    /// The number of the member in its group, counted from 1.
     id: u16,
     spec: Arc<ShareGroupSpec>,
-    /// Has no partitions. It keeps the connections and the metadata.
+    /// A consumer without partitions, which keeps the connections and the metadata.
     pub client: Consumer,
-    /// With `record_limit`, in the order in which they choose the next broker.
+    /// The member's partitions. With `record_limit`, they are in the order in which they choose the next broker.
     assigned: Vec<PartitionIndex>,
     sessions: BTreeMap<BrokerIndex, Session>,
+    /// The fetched records that no poll has returned yet.
     buffer: VecDeque<Fetched>,
+    /// The records that the application is processing.
     polled: Vec<Fetched>,
     phase: Phase,
     /// The longest normal time between two polls with records of one partition.
     cycle: SimDuration,
     /// A poll from this time on had to wait for its records.
     idle_from: SimTime,
-    /// Until when a batch extends the time in flight, and by how much.
-    extension: (SimTime, SimDuration),
+    extension: Extension,
 }
 
 impl Member {
+    /// Creates a member with its links, and schedules its first poll. It first refreshes its metadata at `refresh`.
     pub(super) fn new(
         group: u16,
         id: u16,
@@ -87,29 +138,22 @@ impl Member {
             .environment
             .network
             .add_member(Peer::Member(group, id), id, spec);
-        let turns = assigned.len().clamp(1, cx.config.brokers);
-        let consumer = spec.client.consumer;
-        let others = match spec.settings.acquire_mode {
-            AcquireMode::RecordLimit => turns as u64 - 1,
-            _ => 0,
-        };
-        // Besides the fetches at other brokers, it fetches and acknowledges at this one.
-        let cycle = cx.environment.network.round_trip(link) * (others + 2)
-            + consumer.longest_wait() * (others + u64::from(consumer.fetch_min_bytes > 1))
-            + spec.fetch_interval
-            + spec.poll_time(id.into(), 1);
+        let cycle = Self::normal_cycle(id, spec, assigned.len(), link, cx);
+
         let pace = Pace::PerRecord(SimDuration::ZERO);
+        let client = cx.call(NodeId::Member(group, id), |cx| {
+            let mut client = Consumer::new(0, link, spec.client, pace, &[], refresh, cx);
+            for &partition in &assigned {
+                client.start_connected(partition, cx);
+            }
+            client
+        });
+
         Member {
             group,
             id,
             spec: spec.clone(),
-            client: cx.call(NodeId::Member(group, id), |cx| {
-                let mut client = Consumer::new(0, link, spec.client, pace, &[], refresh, cx);
-                for &partition in &assigned {
-                    client.start_connected(partition, cx);
-                }
-                client
-            }),
+            client,
             assigned,
             sessions: BTreeMap::new(),
             buffer: VecDeque::new(),
@@ -121,34 +165,72 @@ impl Member {
         }
     }
 
+    /// Returns the cycle of a member that has this many `partitions`, and gets one record in each poll.
+    fn normal_cycle(
+        id: u16,
+        spec: &ShareGroupSpec,
+        partitions: usize,
+        first_link: ConnectionId,
+        cx: &ClientContext<'_>,
+    ) -> SimDuration {
+        // With `record_limit` the member fetches from one broker at a time, and may wait at each.
+        let brokers = partitions.clamp(1, cx.config.brokers);
+        let other_fetches = match spec.settings.acquire_mode {
+            AcquireMode::RecordLimit => brokers as u64 - 1,
+            _ => 0,
+        };
+
+        // Besides the fetches at other brokers, it fetches and acknowledges at this one.
+        let round_trips = other_fetches + 2;
+        let consumer = spec.client.consumer;
+        let waits = if consumer.fetch_min_bytes > 1 {
+            other_fetches + 1
+        } else {
+            other_fetches
+        };
+
+        cx.environment.network.round_trip(first_link) * round_trips
+            + consumer.longest_wait() * waits
+            + spec.fetch_interval
+            + spec.poll_time(id.into(), 1)
+    }
+
     /// Opens the sessions of a member that has run since before time 0. Their age is unknown, and
     /// only matters modulo the number of partitions.
     pub(super) fn resume_sessions(&mut self, random: &mut Stream, cx: &mut ClientContext<'_>) {
         for partition in self.assigned.clone() {
             if let Some(broker) = self.leader(partition, cx) {
-                self.sessions.entry(broker).or_default().epoch = random.below(1 << 30) as usize;
+                let epoch = random.below(RESUMED_EPOCH_LIMIT) as usize;
+                self.sessions.entry(broker).or_default().epoch = epoch;
             }
         }
     }
 
     /// Returns its cycle. Two cycles also cover its current batch, whose records are acknowledged together.
     pub(super) fn cycle(&self, now: SimTime) -> SimDuration {
-        match self.extension {
-            (until, extra) if now < until => self.cycle + extra / 2,
-            _ => self.cycle,
+        if now < self.extension.until {
+            self.cycle + self.extension.extra / 2
+        } else {
+            self.cycle
         }
     }
 
-    /// Begins to process `records`, of which at most `batch` share a batch. Returns when it ends.
-    fn process(&mut self, records: Offset, batch: Offset, now: SimTime) -> SimTime {
-        let time = |records: Offset| self.spec.poll_time(self.id.into(), records as u64);
-        let (end, extra) = (now + time(records), time(batch) - time(1));
-        // A batch that had to wait for the member is a backlog.
+    /// Begins to process the records of a poll. Returns when the application is done with them.
+    fn process(&mut self, size: PollSize, now: SimTime) -> SimTime {
+        let time_for = |records: Offset| self.spec.poll_time(self.id.into(), records as u64);
+        let end = now + time_for(size.records);
+        let batch_time = time_for(size.largest_batch);
+        let extra = batch_time - time_for(1);
+
+        // A batch that had to wait for the member is a backlog, so it does not extend the cycle.
         if now >= self.idle_from {
-            // The samples show its wait for a while after its end.
-            self.extension = self.extension.max((now + time(batch) + extra / 4, extra));
+            // The samples show the wait of a batch for a while after its end.
+            let grace = extra / 4;
+            let until = now + batch_time + grace;
+            self.extension = self.extension.max(Extension { until, extra });
         }
-        self.idle_from = end + self.cycle + self.spec.write_latency * 3;
+
+        self.idle_from = end + self.cycle + self.spec.write_latency * WRITE_LATENCIES_PER_CYCLE;
         end
     }
 
@@ -172,6 +254,7 @@ impl Member {
         self.advance(cx);
     }
 
+    /// Buffers the records of a response, and lets the client and the application continue.
     pub(crate) fn on_message(
         &mut self,
         broker: BrokerIndex,
@@ -185,27 +268,38 @@ impl Member {
             session.is_fetching = false;
             session.is_acknowledging = false;
             for (place, &records) in response.acquired.iter().enumerate() {
-                session
-                    .served
-                    .insert(records.partition, (session.epoch, place));
-                self.buffer.push_back((broker, message.generation, records));
+                let served = Served {
+                    epoch: session.epoch,
+                    place,
+                };
+                session.served.insert(records.partition, served);
+                self.buffer.push_back(Fetched {
+                    broker,
+                    generation: message.generation,
+                    records,
+                });
             }
         }
+
         self.client(cx, |client, cx| client.on_message(broker, message, cx));
         self.advance(cx);
     }
 
     /// Runs the application until it has to wait, and sends the requests that are due.
     pub(crate) fn advance(&mut self, cx: &mut ClientContext<'_>) {
+        // A session ends with its connection.
         self.sessions
-            .retain(|&broker, it| it.generation == self.client.generation(broker));
-        let is_committed = |it: &Session| it.unsent.is_empty() && !it.is_acknowledging;
+            .retain(|&broker, session| session.generation == self.client.generation(broker));
+
         loop {
             self.phase = match self.phase {
                 Phase::Polling if !self.buffer.is_empty() => {
-                    let ((records, batch), group) = (self.poll(&cx.arena.records), &self.spec.name);
-                    cx.emit(Event::SharePolled { group, records });
-                    Phase::ProcessingUntil(self.process(records, batch, cx.now))
+                    let size = self.poll(&cx.arena.records);
+                    cx.emit(Event::SharePolled {
+                        group: &self.spec.name,
+                        records: size.records,
+                    });
+                    Phase::ProcessingUntil(self.process(size, cx.now))
                 }
                 Phase::ProcessingUntil(end) if end <= cx.now => {
                     self.acknowledge(cx);
@@ -214,12 +308,13 @@ impl Member {
                         _ => Phase::Committing,
                     }
                 }
-                Phase::Committing if self.sessions.values().all(is_committed) => {
+                Phase::Committing if self.sessions.values().all(Session::is_committed) => {
                     Phase::SleepingUntil(cx.now + self.spec.fetch_interval)
                 }
                 Phase::SleepingUntil(end) if end <= cx.now => Phase::Polling,
                 _ => return self.send_requests(cx),
             };
+
             if let Phase::ProcessingUntil(end) | Phase::SleepingUntil(end) = self.phase
                 && end > cx.now
             {
@@ -231,17 +326,26 @@ impl Member {
         }
     }
 
-    /// Takes records from the buffer. Returns their number, and the most from one batch (at least 1).
+    /// Moves the records of one poll from `buffer` to `polled`.
+    ///
     /// A poll ends with the batch in which it reaches `max.poll.records` (`ShareCompletedFetch.fetchRecords`).
-    fn poll(&mut self, log: &Records) -> (Offset, Offset) {
-        let mut batch_max = 1;
-        let (max, mut count, mut last_batch) = (Offset::from(self.spec.max_records), 0, None);
-        while let Some((broker, generation, next)) = self.buffer.front_mut() {
-            let full_at = next.first + max - count - 1;
-            if count < max && full_at <= next.last {
+    /// With a limit of 5 and batches of 4 records, it has 8 records.
+    fn poll(&mut self, log: &Records) -> PollSize {
+        let max_records = Offset::from(self.spec.max_records);
+        let mut count: Offset = 0;
+        let mut largest_batch: Offset = 1;
+        // The partition and the end offset of the batch that reaches the limit.
+        let mut last_batch = None;
+
+        while let Some(fetched) = self.buffer.front_mut() {
+            let next = fetched.records;
+            let full_at = next.first + max_records - count - 1;
+            if count < max_records && full_at <= next.last {
                 let end = log.batch(next.term, full_at, next.high_watermark).end;
                 last_batch = Some((next.partition, end));
             }
+
+            // One batch can span several entries of the buffer, so the poll may continue past the limit.
             let last = match last_batch {
                 None => next.last,
                 Some((partition, end)) if partition == next.partition && next.first < end => {
@@ -249,34 +353,47 @@ impl Member {
                 }
                 Some(_) => break,
             };
-            self.polled
-                .push((*broker, *generation, ShareRecords { last, ..*next }));
-            if last - next.first >= batch_max {
+            let records = ShareRecords { last, ..next };
+            self.polled.push(Fetched {
+                records,
+                ..*fetched
+            });
+
+            let taken = last + 1 - next.first;
+            if taken > largest_batch {
                 let end = log.batch(next.term, next.first, next.high_watermark).end;
-                batch_max = batch_max.max(end.min(last + 1) - next.first);
+                largest_batch = largest_batch.max(end.min(last + 1) - next.first);
             }
-            count += last + 1 - next.first;
-            next.first = last + 1;
-            self.buffer
-                .pop_front_if(|(.., rest)| rest.first > rest.last);
+            count += taken;
+
+            if last < next.last {
+                fetched.records.first = last + 1;
+            } else {
+                self.buffer.pop_front();
+            }
         }
-        (count, batch_max)
+
+        PollSize {
+            records: count,
+            largest_batch,
+        }
     }
 
     /// Queues the acknowledgements of a poll. They fail if the session or the leader has changed.
     fn acknowledge(&mut self, cx: &mut ClientContext<'_>) {
-        for (broker, generation, records) in std::mem::take(&mut self.polled) {
-            if self
-                .leader(records.partition, cx)
-                .is_none_or(|it| it == broker)
-                && let Some(session) = self.sessions.get_mut(&broker)
-                && session.generation == generation
+        for fetched in std::mem::take(&mut self.polled) {
+            let leader = self.leader(fetched.records.partition, cx);
+            let has_new_leader = leader.is_some_and(|leader| leader != fetched.broker);
+            if !has_new_leader
+                && let Some(session) = self.sessions.get_mut(&fetched.broker)
+                && session.generation == fetched.generation
             {
-                session.unsent.push(records);
+                session.unsent.push(fetched.records);
             }
         }
     }
 
+    /// Returns the leader of a partition in the client's metadata.
     fn leader(
         &mut self,
         partition: PartitionIndex,
@@ -292,12 +409,16 @@ impl Member {
         cx: &mut ClientContext<'_>,
     ) -> BTreeMap<BrokerIndex, Vec<PartitionIndex>> {
         let is_limited = self.spec.settings.acquire_mode == AcquireMode::RecordLimit;
-        let (mut fetches, mut turn) = (BTreeMap::<_, Vec<_>>::new(), None);
-        if self.phase != Phase::Polling
-            || is_limited && self.sessions.values().any(|it| it.is_fetching)
-        {
+        let mut fetches = BTreeMap::<_, Vec<_>>::new();
+        if self.phase != Phase::Polling {
             return fetches;
         }
+        if is_limited && self.sessions.values().any(|session| session.is_fetching) {
+            return fetches;
+        }
+
+        // With `record_limit`: the index of the first partition with an idle leader, and that leader.
+        let mut turn = None;
         for index in 0..self.assigned.len() {
             let partition = self.assigned[index];
             let Some(broker) = self.leader(partition, cx) else {
@@ -305,38 +426,46 @@ impl Member {
             };
             match self.client(cx, |client, cx| client.connect(broker, cx)) {
                 ConnectionState::Connecting if is_limited && turn.is_none() => break,
-                ConnectionState::Idle
-                    if !is_limited || turn.get_or_insert((index, broker)).1 == broker =>
-                {
-                    fetches.entry(broker).or_default().push(partition)
+                ConnectionState::Idle if is_limited => {
+                    let (_, chosen) = *turn.get_or_insert((index, broker));
+                    if broker == chosen {
+                        fetches.entry(broker).or_default().push(partition);
+                    }
                 }
+                ConnectionState::Idle => fetches.entry(broker).or_default().push(partition),
                 _ => {}
             }
         }
+
+        // The partition that had its turn goes to the back.
         if let Some((index, _)) = turn {
             self.assigned[index..].rotate_left(1);
         }
         fetches
     }
 
+    /// Sends the fetches that are due. Acknowledgements travel with them, or else in a request of their own.
     fn send_requests(&mut self, cx: &mut ClientContext<'_>) {
         let mut requests = self.next_fetches(cx);
         for (&broker, session) in &self.sessions {
-            if !(session.unsent.is_empty() || session.is_fetching || session.is_acknowledging) {
+            if !session.unsent.is_empty() && !session.has_request_in_flight() {
                 requests.entry(broker).or_default();
             }
         }
+
         for (broker, mut partitions) in requests {
             let session = self.sessions.entry(broker).or_default();
             // Kafka's broker does this, so that each partition comes first (`PartitionRotateStrategy`).
             let first = session.epoch % partitions.len().max(1);
-            partitions.sort_by_cached_key(|&it| (session.served.get(&it), it));
+            partitions.sort_by_cached_key(|&partition| (session.served.get(&partition), partition));
             partitions.rotate_left(first);
+
             let acknowledged = std::mem::take(&mut session.unsent);
             session.generation = self.client.generation(broker);
             session.epoch += 1;
             session.is_fetching = !partitions.is_empty();
             session.is_acknowledging = !acknowledged.is_empty();
+
             let body = Body::ShareFetch(ShareRequest {
                 partitions,
                 acknowledged,

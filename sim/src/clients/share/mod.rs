@@ -1,4 +1,12 @@
 //! A share group: its members, their requests at the brokers, and the partitions of its topic.
+//!
+//! In a share group (KIP-932), several members can read one partition. Its leader locks the records that it
+//! delivers to a member, until that member acknowledges them or the lock expires.
+//!
+//! - [`member`] is the client, with its application.
+//! - [`requests`] handles a member's request at a broker.
+//! - [`partition`] has the state of the records, which the leader writes to the share coordinator.
+//! - [`writes`] has the faults of those writes.
 
 mod member;
 mod partition;
@@ -19,13 +27,18 @@ use crate::protocol::controller::PartitionIndex;
 use crate::spec::{ClusterSpec, ShareGroupSpec, WriteFault};
 use crate::summary::ShareCounts;
 
+/// The one-way latencies to the share coordinator that count towards a cycle; see [`ShareGroup::cycle`].
+/// A record may take two cycles, and waits for up to three writes with their responses.
+const WRITE_LATENCIES_PER_CYCLE: u64 = 3;
+
+/// Both sides of one share group: its members, and the state that the brokers keep for it.
 #[derive(Clone, Debug)]
 pub(crate) struct ShareGroup {
     index: u16,
     spec: Arc<ShareGroupSpec>,
     members: Vec<Member>,
     partitions: Vec<Partition>,
-    /// By broker: the requests without a response, in the order of their arrival.
+    /// The requests without a response at each broker, in the order of their arrival.
     waiting: Vec<Vec<Waiting>>,
 }
 
@@ -39,17 +52,16 @@ impl ShareGroup {
     ) -> Self {
         let mut spec = cluster.lag.share_groups[usize::from(index)].clone();
         spec.settings = spec.settings.with_defects_of(&cluster.profile);
-        let (spec, reader) = (Arc::new(spec), usize::from(index));
-        let indices = Vec::from_iter(cluster.partitions_of(spec.topic).map(PartitionIndex));
+        let spec = Arc::new(spec);
+
         let actor = format!("share group {}", spec.name);
-        let describe_at =
-            cluster
-                .timer_phases
-                .first(streams, &actor, "describe", spec.describe_interval);
-        let [mut random, mut epochs] =
-            ["assignment", "session epochs"].map(|purpose| streams.stream(&actor, purpose));
-        let assignment = assign(&spec, indices.clone(), &mut random);
-        let members = (1..).zip(assignment).map(|(id, own)| {
+        let indices = Vec::from_iter(cluster.partitions_of(spec.topic).map(PartitionIndex));
+        let mut assignment_stream = streams.stream(&actor, "assignment");
+        let assignment = assign(&spec, indices.clone(), &mut assignment_stream);
+
+        let mut epoch_stream = streams.stream(&actor, "session epochs");
+        let mut members = Vec::with_capacity(assignment.len());
+        for (id, assigned) in (1..).zip(assignment) {
             let max_age = spec.client.consumer.metadata_max_age;
             let name = format!("{actor} member {id}");
             let refresh = cluster.first_refresh(streams, &name, max_age);
@@ -57,33 +69,40 @@ impl ShareGroup {
             cx.environment
                 .races
                 .insert(NodeId::Member(index, id), races);
-            let mut member = Member::new(index, id, &spec, own, refresh, cx);
+
+            let mut member = Member::new(index, id, &spec, assigned, refresh, cx);
             if spec.start == SimTime::ZERO {
-                member.resume_sessions(&mut epochs, cx);
+                member.resume_sessions(&mut epoch_stream, cx);
             }
-            member
-        });
+            members.push(member);
+        }
+
+        let phases = cluster.timer_phases;
+        let describe_at = phases.first(streams, &actor, "describe", spec.describe_interval);
+        let mut partitions = Vec::with_capacity(indices.len());
+        for (number, &partition) in indices.iter().enumerate() {
+            let id = ReaderPartition {
+                reader: usize::from(index),
+                index: number,
+            };
+            partitions.push(Partition::new(id, &spec, partition, describe_at, cx));
+        }
+
         ShareGroup {
             index,
-            members: members.collect(),
-            partitions: Vec::from_iter(indices.iter().zip(0..).map(|(&it, index)| {
-                Partition::new(
-                    ReaderPartition { reader, index },
-                    &spec,
-                    it,
-                    describe_at,
-                    cx,
-                )
-            })),
+            members,
+            partitions,
             waiting: vec![Vec::new(); cx.config.brokers],
             spec,
         }
     }
 
+    /// Returns the member with this number, counted from 1.
     pub(crate) fn member(&mut self, id: u16) -> &mut Member {
         &mut self.members[usize::from(id) - 1]
     }
 
+    /// Returns the group's state for a partition of its topic. `index` counts the partitions of all topics.
     fn partition(&mut self, index: PartitionIndex) -> &mut Partition {
         let first = self.partitions[0].index;
         &mut self.partitions[index.index() - first.index()]
@@ -106,11 +125,13 @@ impl ShareGroup {
     pub(crate) fn first_needed(&self) -> impl Iterator<Item = (usize, Offset)> {
         self.partitions
             .iter()
-            .map(|it| (it.index.index(), it.first_needed()))
+            .map(|partition| (partition.index.index(), partition.first_needed()))
     }
 
     pub(crate) fn add_counts(&self, total: &mut ShareCounts) {
-        self.partitions.iter().for_each(|it| total.add(&it.counts));
+        for partition in &self.partitions {
+            total.add(&partition.counts);
+        }
     }
 
     /// A fault of the group's writes to its share coordinator begins or ends.
@@ -134,9 +155,8 @@ impl ShareGroup {
 
     /// Returns the normal time for one poll and its records.
     pub(crate) fn cycle(&self, now: SimTime) -> SimDuration {
-        let cycles = self.members.iter().map(|it| it.cycle(now));
-        // A record may take two cycles, and waits for up to three writes with their responses.
-        cycles.max().unwrap_or_default() + self.spec.write_latency * 3
+        let cycles = self.members.iter().map(|member| member.cycle(now));
+        cycles.max().unwrap_or_default() + self.spec.write_latency * WRITE_LATENCIES_PER_CYCLE
     }
 }
 
@@ -147,28 +167,37 @@ fn assign(
     mut partitions: Vec<PartitionIndex>,
     random: &mut Stream,
 ) -> Vec<Vec<PartitionIndex>> {
-    let (members, count) = (spec.members as usize, partitions.len());
+    let members = spec.members as usize;
+    let count = partitions.len();
     let mut assignment = vec![Vec::new(); members];
-    let sharing = spec.settings.rules.members_per_partition(members, count);
-    if sharing.is_some() {
+
+    let members_per_partition = spec.settings.rules.members_per_partition(members, count);
+    if members_per_partition.is_some() {
         shuffle(&mut partitions, random);
     } else {
-        for own in &mut assignment {
-            own.push(partitions[random.below(count as u64) as usize]);
+        // Each member first gets a random partition. Only the partitions without a member remain.
+        for assigned in &mut assignment {
+            assigned.push(partitions[random.below(count as u64) as usize]);
         }
-        partitions.retain(|it| assignment.iter().all(|own| own[0] != *it));
+        partitions.retain(|partition| assignment.iter().all(|assigned| assigned[0] != *partition));
     }
+
+    // The members take turns, until each remaining partition has enough of them.
     let shares = partitions
         .iter()
-        .flat_map(|&it| std::iter::repeat_n(it, sharing.unwrap_or(1)));
+        .flat_map(|&partition| std::iter::repeat_n(partition, members_per_partition.unwrap_or(1)));
     for (turn, partition) in shares.enumerate() {
         assignment[turn % members].push(partition);
     }
-    assignment.iter_mut().for_each(|own| own.sort());
+
+    for assigned in &mut assignment {
+        assigned.sort();
+    }
     shuffle(&mut assignment, random);
     assignment
 }
 
+/// Puts the items into a uniformly random order (Fisher-Yates).
 fn shuffle<T>(items: &mut [T], random: &mut Stream) {
     for last in 1..items.len() {
         items.swap(last, random.below(last as u64 + 1) as usize);
@@ -189,14 +218,17 @@ mod tests {
         };
         let all = Vec::from_iter((0..partitions).map(PartitionIndex));
         let assignment = assign(&spec, all.clone(), &mut Streams::new(seed).stream("g", "a"));
-        let readers = all
-            .iter()
-            .map(|it| assignment.iter().filter(|own| own.contains(it)).count());
+        let readers = all.iter().map(|partition| {
+            assignment
+                .iter()
+                .filter(|assigned| assigned.contains(partition))
+                .count()
+        });
         let mut counts = [
             Vec::from_iter(assignment.iter().map(Vec::len)),
             readers.collect(),
         ];
-        counts.iter_mut().for_each(|it| it.sort());
+        counts.iter_mut().for_each(|sizes| sizes.sort());
         counts
     }
 
@@ -207,7 +239,7 @@ mod tests {
             assert_eq!(counts(Kafka40, 2, 3, seed), [vec![3; 2], vec![2; 3]]);
             assert_eq!(counts(Kafka42, 2, 5, seed), [vec![2, 3], vec![1; 5]]);
             assert_eq!(counts(Kafka44, 4, 3, seed), [vec![1, 1, 2, 2], vec![2; 3]]);
-            assert!(counts(Kafka41, 4, 4, seed).iter().all(|it| it[0] > 0));
+            assert!(counts(Kafka41, 4, 4, seed).iter().all(|sizes| sizes[0] > 0));
         }
         assert!(
             (0..20).any(|seed| counts(Kafka41, 4, 4, seed)[1][3] > 1),

@@ -1,5 +1,7 @@
 //! The requests of members at a broker (`SharePartitionManager`, `DelayedShareFetch`).
 //!
+//! One request can both acknowledge records and fetch new ones. The broker applies the acknowledgements first.
+//! The fetch then waits until it acquires records, or until its deadline.
 //! Waiting fetches are served in the order of their arrival, so idle members take turns.
 
 use super::{ClientContext, ShareGroup};
@@ -20,13 +22,21 @@ pub(super) struct Waiting {
     member: MemberId,
     connection: ConnectionId,
     generation: Generation,
-    /// Those of its partitions that the broker led at its arrival.
+    /// The requested partitions that the broker led when the request arrived.
     partitions: Vec<PartitionIndex>,
-    /// Whether it names other partitions too.
+    /// Whether the request also names partitions that the broker does not lead.
     is_stale: bool,
+    /// When the fetch stops waiting for records.
     deadline: SimTime,
     /// The response leaves no earlier, because a handler or a write is not done.
     done_at: SimTime,
+}
+
+impl Waiting {
+    /// Whether the broker may keep the request for longer, if it has too few records.
+    fn may_wait(&self, now: SimTime) -> bool {
+        now < self.deadline && !self.partitions.is_empty()
+    }
 }
 
 impl ShareGroup {
@@ -47,22 +57,22 @@ impl ShareGroup {
                 request
             }
             Body::Closed if self.spec.settings.rules.releases_on_disconnect() => {
-                return self
-                    .partitions
-                    .iter_mut()
-                    .for_each(|it| it.release(broker, member, cx));
+                for partition in &mut self.partitions {
+                    partition.release(broker, member, cx);
+                }
+                return;
             }
             _ => return,
         };
-        for partition in self.partitions.iter_mut().take_while(|it| !it.has_started) {
-            partition.find_leader(cx);
-            partition.has_started = true;
-        }
-        let handled = cx.environment.machines[broker].occupy_handler(cx.now);
-        let (mut done_at, mut is_stale) = (handled.unwrap_or(cx.now), false);
+        self.start_partitions(cx);
+
+        // The response waits for a request handler, and for the writes of the acknowledgements.
+        let handled_at = cx.environment.machines[broker].occupy_handler(cx.now);
+        let mut done_at = handled_at.unwrap_or(cx.now);
+        let mut is_stale = false;
         for records in request
             .acknowledged
-            .chunk_by(|a, b| a.partition == b.partition)
+            .chunk_by(|one, next| one.partition == next.partition)
         {
             let partition = self.partition(records[0].partition);
             if partition.find_leader(cx) == Some(broker) {
@@ -72,6 +82,7 @@ impl ShareGroup {
                 is_stale = true;
             }
         }
+
         let asked = request.partitions.len();
         request.partitions.retain(|&partition| {
             let slot = cx.config.partitions[partition].slot_of(broker);
@@ -80,6 +91,7 @@ impl ShareGroup {
         if request.partitions.is_empty() && asked > 0 {
             done_at += ERROR_DELAY;
         }
+
         let waiting = Waiting {
             member,
             connection,
@@ -89,17 +101,36 @@ impl ShareGroup {
             deadline: cx.now + self.spec.client.consumer.longest_wait(),
             done_at,
         };
-        if !self.try_complete(broker, &waiting, cx) {
+        let has_ended = self.try_complete(broker, &waiting, cx);
+        if !has_ended {
             let event = ShareEvent::ExpireFetches(broker);
             cx.schedule(waiting.deadline, Scheduled::Share(self.index, event));
             self.waiting[broker].push(waiting);
         }
     }
 
+    /// Starts all partitions at the group's first request. Does nothing at later ones.
+    #[inline]
+    fn start_partitions(&mut self, cx: &mut ClientContext<'_>) {
+        for partition in &mut self.partitions {
+            if partition.has_started {
+                break;
+            }
+            partition.find_leader(cx);
+            partition.has_started = true;
+        }
+    }
+
     /// Completes the waiting fetches that have timed out. The others are not retried.
     pub(super) fn expire(&mut self, broker: BrokerIndex, cx: &mut ClientContext<'_>) {
         let mut waiting = std::mem::take(&mut self.waiting[broker]);
-        waiting.retain(|it| !(it.deadline <= cx.now && self.try_complete(broker, it, cx)));
+        waiting.retain(|request| {
+            if cx.now < request.deadline {
+                return true;
+            }
+            let has_ended = self.try_complete(broker, request, cx);
+            !has_ended
+        });
         self.waiting[broker] = waiting;
     }
 
@@ -111,14 +142,19 @@ impl ShareGroup {
         cx: &mut ClientContext<'_>,
     ) {
         let mut waiting = std::mem::take(&mut self.waiting[broker]);
+        // Once the partition has no records left, all later fetches keep waiting.
         let mut has_records = true;
-        waiting.retain(|it| {
-            if !has_records || !it.partitions.contains(&partition) {
+        waiting.retain(|request| {
+            if !has_records || !request.partitions.contains(&partition) {
                 return true;
             }
             let offsets = self.partition(partition).readable(broker, cx);
-            has_records = offsets.is_some_and(|it| !it.is_empty());
-            !(has_records && self.try_complete(broker, it, cx))
+            has_records = offsets.is_some_and(|range| !range.is_empty());
+            if !has_records {
+                return true;
+            }
+            let has_ended = self.try_complete(broker, request, cx);
+            !has_ended
         });
         self.waiting[broker] = waiting;
     }
@@ -139,11 +175,12 @@ impl ShareGroup {
         if !node.is_open(connection, generation) {
             return true;
         }
-        let may_wait = cx.now < request.deadline && !request.partitions.is_empty();
-        let mut response = self.read(broker, request, may_wait, cx);
-        if may_wait && response.acquired.is_empty() {
+
+        let mut response = self.read(broker, request, cx);
+        if request.may_wait(cx.now) && response.acquired.is_empty() {
             return false;
         }
+
         response.metadata = request.is_stale.then(|| node.metadata_version());
         let body = Body::ShareFetchResponse(response);
         let envelope = Envelope::response(connection, Message { generation, body });
@@ -157,31 +194,41 @@ impl ShareGroup {
         &mut self,
         broker: BrokerIndex,
         request: &Waiting,
-        may_wait: bool,
         cx: &mut ClientContext<'_>,
     ) -> ShareResponse {
-        let (settings, mut response) = (self.spec.client.consumer, ShareResponse::default());
-        let partitions = request.partitions.iter();
-        let mut readable = Vec::from_iter(
-            partitions.filter_map(|&it| Some((it, self.partition(it).readable(broker, cx)?))),
-        );
-        let max_bytes = self
-            .spec
-            .settings
-            .rules
-            .partition_max_bytes(&settings, readable.len());
+        let mut readable = Vec::new();
+        for &index in &request.partitions {
+            if let Some(offsets) = self.partition(index).readable(broker, cx) {
+                readable.push((index, offsets));
+            }
+        }
+        let settings = self.spec.client.consumer;
+        let rules = self.spec.settings.rules;
+        let max_bytes = rules.partition_max_bytes(&settings, readable.len());
+
         // Partitions with a new fetch offset come last (`DelayedShareFetch.combineLogReadResponse`).
-        readable.sort_by_key(|(it, at)| self.partition(*it).cached_offset != Some(at.start));
+        readable.sort_by_key(|(index, offsets)| {
+            self.partition(*index).cached_offset != Some(offsets.start)
+        });
         for (index, offsets) in &readable {
             self.partition(*index).cached_offset = Some(offsets.start);
         }
         readable.retain(|(_, offsets)| !offsets.is_empty());
+
+        // Acquiring locks the records, so first check whether the response would reach `fetch.min.bytes`.
         let mut bytes = 0;
-        let has_enough = readable.iter().cloned().any(|(index, offsets)| {
-            bytes += self.partition(index).bytes(offsets, cx).clamp(1, max_bytes);
-            bytes >= settings.fetch_min_bytes
-        });
-        if has_enough || !may_wait {
+        let mut has_enough = false;
+        for (index, offsets) in &readable {
+            let available = self.partition(*index).bytes(offsets.clone(), cx);
+            bytes += available.clamp(1, max_bytes);
+            if bytes >= settings.fetch_min_bytes {
+                has_enough = true;
+                break;
+            }
+        }
+
+        let mut response = ShareResponse::default();
+        if has_enough || !request.may_wait(cx.now) {
             for (index, offsets) in readable {
                 let left = settings.fetch_max_bytes.saturating_sub(response.bytes);
                 self.partition(index).acquire(

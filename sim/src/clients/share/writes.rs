@@ -1,4 +1,7 @@
 //! Faults of writes to the share coordinator.
+//!
+//! A *write* sends the state of a share group's records from a partition's leader to the coordinator.
+//! Several faults can overlap. This file combines them into one outcome and one delay.
 
 use crate::engine::SimDuration;
 use crate::spec::WriteFault;
@@ -14,8 +17,8 @@ impl WriteFaults {
     pub(crate) fn set(&mut self, fault: WriteFault, is_active: bool) {
         if is_active {
             self.active.push(fault);
-        } else if let Some(at) = self.active.iter().position(|active| *active == fault) {
-            self.active.remove(at);
+        } else if let Some(index) = self.active.iter().position(|active| *active == fault) {
+            self.active.remove(index);
         }
     }
 
@@ -24,7 +27,7 @@ impl WriteFaults {
     pub(crate) fn failure(&self) -> Option<WriteFault> {
         [WriteFault::Fails, WriteFault::ResponseLost]
             .into_iter()
-            .find(|it| self.active.contains(it))
+            .find(|fault| self.active.contains(fault))
     }
 
     /// Returns the extra latency of a write that is sent now.
@@ -44,7 +47,8 @@ mod tests {
     #[test]
     fn faults_add_up_and_end_one_by_one() {
         let mut faults = WriteFaults::default();
-        let (fails, lost) = (WriteFault::Fails, WriteFault::ResponseLost);
+        let fails = WriteFault::Fails;
+        let lost = WriteFault::ResponseLost;
         let late = WriteFault::Late(SimDuration::from_millis(3));
         for fault in [lost, late, late, fails] {
             faults.set(fault, true);

@@ -1,6 +1,10 @@
 //! One direction of a connection: latency, bandwidth, window, ordering and the effects of faults.
-
-use std::ops::Range;
+//!
+//! A message is first *transmitted*: its bytes leave as fast as the bandwidth and the window allow. It then
+//! *propagates*, which adds the latency and the delays of faults.
+//!
+//! The *window* is the most bytes that TCP sends without an acknowledgement. With a window of 100 kB and a round
+//! trip of 10 ms, the last byte of a 300 kB message leaves after 20 ms, and is acknowledged after 30 ms.
 
 use crate::engine::sampler::Sampler;
 use crate::engine::{SimDuration, SimTime, Stream};
@@ -16,7 +20,7 @@ pub(super) struct Direction {
     latency: Sampler,
     /// Bytes per second; `None` for no limit.
     bandwidth: Option<u64>,
-    /// `None` if this direction carries no records.
+    /// TCP's window; `None` if this direction carries no records.
     pub window: Option<Window>,
     /// When the sender finishes transmitting the latest message.
     wire_free: SimTime,
@@ -31,6 +35,36 @@ pub(super) struct Direction {
     pub losses: Vec<Loss>,
 }
 
+/// The socket buffer at one end of a connection. Buffers are ordered by size.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct SocketBuffer {
+    pub bytes: u64,
+    /// The name of the Kafka setting for its size.
+    pub setting: &'static str,
+}
+
+/// The effect of a `link-delay` fault on a window.
+#[derive(Clone, Copy, Debug)]
+struct LinkDelay {
+    end: SimTime,
+    /// The time that the fault adds to the round trip.
+    extra: SimDuration,
+}
+
+/// A period in which the round trip does not change.
+struct Period {
+    start: SimTime,
+    end: SimTime,
+    round_trip_ns: f64,
+}
+
+impl Period {
+    /// Returns the number of round trips in the part of the period before `time`.
+    fn round_trips_before(&self, time: SimTime) -> f64 {
+        (self.end.min(time) - self.start).as_nanos() as f64 / self.round_trip_ns
+    }
+}
+
 /// TCP sends at most one window per round trip. The window follows the smaller of the sender's send buffer
 /// and the receiver's receive buffer.
 #[derive(Clone, Debug, Default)]
@@ -40,23 +74,23 @@ pub(super) struct Window {
     settings: [&'static str; 2],
     /// The mean round trip without faults.
     pub round_trip: SimDuration,
-    /// When each `link-delay` ends, and what it adds to the round trip. Sorted.
-    delays: Vec<(SimTime, SimDuration)>,
+    /// The faults that lengthen the round trip, sorted by their ends.
+    delays: Vec<LinkDelay>,
     /// When everything that was sent is acknowledged.
     empty_at: SimTime,
-    /// `None` until the window has delayed a message.
+    /// Measures the use of the window; `None` until the window has delayed a message.
     meter: Option<Box<Meter>>,
 }
 
 impl Window {
-    /// Each buffer is its size in bytes, and the name of its setting.
-    pub(crate) fn new(mut buffers: [(u64, &'static str); 2], round_trip: SimDuration) -> Self {
+    /// Creates the window between the buffers of a sender and a receiver, which can be in either order.
+    pub(super) fn new(mut buffers: [SocketBuffer; 2], round_trip: SimDuration) -> Self {
         buffers.sort_unstable();
-        let (bytes, _) = buffers[0];
+        let bytes = buffers[0].bytes;
         Window {
             // Linux doubles the setting, and uses a part for bookkeeping (socket(7)). We measured this factor.
             bytes: bytes + bytes / 4,
-            settings: buffers.map(|(_, setting)| setting),
+            settings: buffers.map(|buffer| buffer.setting),
             round_trip,
             ..Self::default()
         }
@@ -68,9 +102,13 @@ impl Window {
         if !self.delays.is_empty() {
             return self.admit_during_delay(now, bytes);
         }
-        let (round_trip, from) = (self.round_trip, self.empty_at.max(now));
+
+        let round_trip = self.round_trip;
+        let from = self.empty_at.max(now);
         let nanos = round_trip.as_nanos() as f64 * bytes as f64 / self.bytes as f64;
         self.empty_at = from + SimDuration::from_nanos(nanos as u64);
+
+        // The window holds the bytes that are acknowledged within one round trip.
         let fits = self.empty_at <= now + round_trip;
         if !fits || self.meter.is_some() {
             self.record(from, bytes);
@@ -85,45 +123,54 @@ impl Window {
     /// Like [`Self::admit`], but the rate rises whenever a delay ends, even within a message.
     #[cold]
     fn admit_during_delay(&mut self, now: SimTime, bytes: u64) -> SimTime {
-        self.delays.retain(|&(end, _)| end > now);
+        self.delays.retain(|delay| delay.end > now);
+
+        // Amounts are counted in windows here, because each window takes one round trip.
         let from = self.empty_at.max(now);
         let unacknowledged: f64 = self
             .periods(now)
-            .take_while(|(time, _)| time.start < from)
-            .map(|(time, round_trip_ns)| {
-                (time.end.min(from) - time.start).as_nanos() as f64 / round_trip_ns
-            })
+            .take_while(|period| period.start < from)
+            .map(|period| period.round_trips_before(from))
             .sum();
         let windows = unacknowledged + bytes as f64 / self.bytes as f64;
         self.empty_at = self.after_round_trips(now, windows);
+
         if windows > 1.0 || self.meter.is_some() {
             self.record(from, bytes);
         }
         self.after_round_trips(now, (windows - 1.0).max(0.0))
     }
 
-    /// Divides the time from `now` into periods, each with its round trip in nanoseconds.
-    fn periods(&self, now: SimTime) -> impl Iterator<Item = (Range<SimTime>, f64)> {
-        let ends = self.delays.iter().map(|&(end, _)| end);
-        let starts = [now].into_iter().chain(ends.clone());
-        starts.zip(ends.chain([SimTime::MAX])).map(|(start, end)| {
-            let active = self.delays.iter().filter(|&&(until, _)| until > start);
-            let round_trip = active.fold(self.round_trip, |sum, &(_, extra)| sum + extra);
-            (start..end, round_trip.as_nanos().max(1) as f64)
+    /// Divides the time from `now` on into periods. A new one starts whenever a delay ends.
+    fn periods(&self, now: SimTime) -> impl Iterator<Item = Period> {
+        let delay_ends = self.delays.iter().map(|delay| delay.end);
+        let starts = [now].into_iter().chain(delay_ends.clone());
+        let ends = delay_ends.chain([SimTime::MAX]);
+        starts.zip(ends).map(|(start, end)| {
+            let active = self.delays.iter().filter(|delay| delay.end > start);
+            let round_trip = active.fold(self.round_trip, |sum, delay| sum + delay.extra);
+            Period {
+                start,
+                end,
+                round_trip_ns: round_trip.as_nanos().max(1) as f64,
+            }
         })
     }
 
+    /// Returns the time that lies `count` round trips after `now`.
     fn after_round_trips(&self, now: SimTime, mut count: f64) -> SimTime {
-        for (time, round_trip_ns) in self.periods(now) {
-            let available = (time.end - time.start).as_nanos() as f64 / round_trip_ns;
+        for period in self.periods(now) {
+            let available = period.round_trips_before(period.end);
             if count <= available {
-                return time.start + SimDuration::from_nanos((count * round_trip_ns) as u64);
+                let nanos = count * period.round_trip_ns;
+                return period.start + SimDuration::from_nanos(nanos as u64);
             }
             count -= available;
         }
         SimTime::MAX
     }
 
+    /// Records that a message of `bytes` uses the whole window from the time `from` until it is acknowledged.
     #[cold]
     fn record(&mut self, from: SimTime, bytes: u64) {
         let meter = self.meter.get_or_insert_default();
@@ -188,6 +235,7 @@ impl Direction {
                 sent += RETRANSMISSION;
             }
         }
+
         let arrival = sent + self.latency.sample() + self.delay;
         self.last_arrival = arrival.max(self.last_arrival).max(self.stalled_until);
         self.last_arrival
@@ -197,12 +245,16 @@ impl Direction {
     pub(crate) fn add_delay(&mut self, extra: SimDuration, end: SimTime) {
         self.delay += extra;
         if let Some(window) = &mut self.window {
-            let index = window.delays.partition_point(|&(other, _)| other <= end);
-            window.delays.insert(index, (end, extra * 2));
+            let index = window.delays.partition_point(|other| other.end <= end);
+            let delay = LinkDelay {
+                end,
+                extra: extra * 2,
+            };
+            window.delays.insert(index, delay);
         }
     }
 
-    /// A new connection does not wait for the messages of a closed one.
+    /// Starts a new connection, which does not wait for the messages of the closed one.
     pub(crate) fn reconnect(&mut self) {
         self.wire_free = SimTime::ZERO;
         self.last_arrival = SimTime::ZERO;
@@ -218,9 +270,13 @@ impl Direction {
     /// Returns the use of the window in a run that ends at `end`; `None` if it never delayed a message.
     pub(crate) fn usage(&self, from: &Node, to: &Node, end: SimTime) -> Option<ResourceUsage> {
         let window = self.window.as_ref()?;
-        let (meter, settings) = (window.meter.clone()?, window.settings);
-        let (from, to) = (from.clone(), to.clone());
-        Some(meter.usage(Resource::SocketBuffer { from, to, settings }, end))
+        let meter = window.meter.clone()?;
+        let resource = Resource::SocketBuffer {
+            from: from.clone(),
+            to: to.clone(),
+            settings: window.settings,
+        };
+        Some(meter.usage(resource, end))
     }
 }
 

@@ -4,6 +4,10 @@
 //! ends, or a capacity changes. SimGrid models TCP in the same way (Velho et al., "On the validity of
 //! flow-level TCP network models for grid and cloud simulations", 2013).
 //!
+//! For example, three flows of equal weight share a disk with 90 MB/s, and the network limits one of them to
+//! 10 MB/s. All rates rise together until that flow stops at 10. The other two rise further, to 40 each.
+//! The resource that stops a flow is its *bottleneck*. A flow's *level* is its rate divided by its weight.
+//!
 //! Rates are in bytes per nanosecond. Only the basic operations of IEEE 754 are used, in a fixed order,
 //! so the results are the same on every machine.
 
@@ -20,21 +24,24 @@ const QUEUE_MAX_NS: f64 = 50e6;
 const RATE_MAX: f64 = 1e9;
 /// A flow with fewer bytes left is complete. This absorbs rounding errors.
 const BYTES_MIN: f64 = 1e-3;
+/// Levels within this fraction of each other count as equal. This also absorbs rounding errors.
+const LEVEL_TOLERANCE: f64 = 1e-9;
 
 /// The index of a resource in [`Flows`].
 pub(super) type ResourceId = usize;
 
+/// A resource, with its limits and its current use.
 #[derive(Clone, Debug)]
 struct Shared {
     resource: Resource,
-    /// Bytes per second. The smallest applies: the machine's own, or that of an active fault.
+    /// The limits in bytes per second. The smallest applies: the machine's own, or that of an active fault.
     limits: Vec<u64>,
     /// The smallest limit as a rate; infinite if there is none.
     capacity: f64,
     /// The rate of all flows, and its share of the capacity.
     load: f64,
     share: f64,
-    /// For [`Flows::share_out`]: the weights of the flows without a rate.
+    /// The load that the flows without a final rate would add at level 1. Only [`Flows::share_out`] needs it.
     demand: f64,
     /// The bytes in its queue: one window of each flow whose bottleneck it is.
     queued: f64,
@@ -49,19 +56,64 @@ impl Shared {
     fn is_disk(&self) -> bool {
         matches!(self.resource, Resource::Disk(_))
     }
+
+    fn update_capacity(&mut self) {
+        let smallest = self.limits.iter().min();
+        self.capacity = smallest.map_or(f64::INFINITY, |&limit| limit as f64 / 1e9);
+    }
 }
 
+/// A message that is being transmitted.
 #[derive(Clone, Debug)]
 struct Flow<K> {
     key: K,
     /// Each resource, with the bytes that it carries for one byte of the message.
     costs: SmallVec<[(ResourceId, f64); 5]>,
     bytes_left: f64,
+    /// The most unacknowledged bytes of the flow's connection.
     window: f64,
+    /// Flows with the same bottleneck get rates in proportion to their weights.
     weight: f64,
+    /// The rate that the flow would have if it shared nothing.
     rate_max: f64,
     rate: f64,
+    /// The highest level that the flow can reach, as [`Flow::find_bottleneck`] last computed it.
+    level_max: f64,
+    /// The resource that limits the rate; `None` if `rate_max` does.
     bottleneck: Option<ResourceId>,
+}
+
+impl<K> Flow<K> {
+    /// Finds the limit that this flow reaches first, if all flows without a final rate rise together.
+    #[inline(always)]
+    fn find_bottleneck(&mut self, resources: &[Shared]) {
+        self.level_max = self.rate_max / self.weight;
+        self.bottleneck = None;
+        for &(id, _) in &self.costs {
+            let shared = &resources[id];
+            let full_at = (shared.capacity - shared.load) / shared.demand;
+            if full_at < self.level_max {
+                self.level_max = full_at;
+                self.bottleneck = Some(id);
+            }
+        }
+    }
+
+    /// Gives the flow its final rate, and turns its demand on each resource into load.
+    #[inline(always)]
+    fn stop_rising(&mut self, level: f64, resources: &mut [Shared]) {
+        self.rate = level * self.weight;
+        for &(id, cost) in &self.costs {
+            resources[id].load += self.rate * cost;
+            resources[id].demand -= self.weight * cost;
+        }
+
+        if let Some(id) = self.bottleneck
+            && !resources[id].is_disk()
+        {
+            resources[id].queued += self.window.min(self.bytes_left);
+        }
+    }
 }
 
 /// A message that starts to be transmitted.
@@ -106,27 +158,29 @@ impl<K: Copy + PartialEq> Flows<K> {
             unsampled_bytes: 0.0,
             unsampled_busy_ns: 0.0,
         });
+
         let id = self.resources.len() - 1;
         if let Some(limit) = limit {
-            self.set_limit(id, limit, true);
+            self.add_limit(id, limit);
         }
         id
     }
 
-    /// Adds a limit in bytes per second to those of a resource, or removes it.
-    pub(crate) fn set_limit(&mut self, id: ResourceId, limit: u64, applies: bool) {
-        let Shared {
-            limits, capacity, ..
-        } = &mut self.resources[id];
-        if applies {
-            limits.push(limit);
-        } else if let Some(index) = limits.iter().position(|&other| other == limit) {
-            limits.remove(index);
+    /// Adds a limit in bytes per second to those of a resource.
+    pub(crate) fn add_limit(&mut self, id: ResourceId, limit: u64) {
+        let shared = &mut self.resources[id];
+        shared.limits.push(limit);
+        shared.update_capacity();
+        self.has_changed = true;
+    }
+
+    /// Removes one limit of this many bytes per second from a resource, if it has one.
+    pub(crate) fn remove_limit(&mut self, id: ResourceId, limit: u64) {
+        let shared = &mut self.resources[id];
+        if let Some(index) = shared.limits.iter().position(|&other| other == limit) {
+            shared.limits.remove(index);
         }
-        *capacity = limits
-            .iter()
-            .min()
-            .map_or(f64::INFINITY, |&limit| limit as f64 / 1e9);
+        shared.update_capacity();
         self.has_changed = true;
     }
 
@@ -137,25 +191,33 @@ impl<K: Copy + PartialEq> Flows<K> {
     /// Returns how long a packet waits in the queues of a route.
     pub(crate) fn queueing_delay(&self, route: &[ResourceId]) -> SimDuration {
         let queues = route.iter().map(|&id| &self.resources[id]);
-        let nanos = queues.map(|it| (it.queued / it.capacity).min(QUEUE_MAX_NS));
+        let nanos = queues.map(|shared| (shared.queued / shared.capacity).min(QUEUE_MAX_NS));
         let nanos: f64 = nanos.sum();
         SimDuration::from_nanos(nanos as u64)
     }
 
+    /// Adds a flow. It gets its rate at the next call of [`Self::next_completion`].
     pub(crate) fn start(&mut self, key: K, transfer: &Transfer<'_>) {
         let bytes = transfer.bytes as f64;
-        let (mut costs, mut queues) = (SmallVec::new(), 0.0f64);
+        let mut costs = SmallVec::new();
+        let mut queues = 0.0f64;
         for &id in transfer.route {
             let shared = &self.resources[id];
             if shared.is_disk() {
                 costs.push((id, 1.0));
             } else {
                 costs.push((id, WIRE_BYTES_PER_BYTE));
-                queues += f64::from(shared.capacity.is_finite());
+                if shared.capacity.is_finite() {
+                    queues += 1.0;
+                }
             }
         }
-        let read = transfer.read.filter(|&(_, read)| read > 0);
-        costs.extend(read.map(|(disk, read)| (disk, read as f64 / bytes)));
+        if let Some((disk, read_bytes)) = transfer.read
+            && read_bytes > 0
+        {
+            costs.push((disk, read_bytes as f64 / bytes));
+        }
+
         self.flows.push(Flow {
             key,
             costs,
@@ -166,6 +228,7 @@ impl<K: Copy + PartialEq> Flows<K> {
             weight: 1.0 / queues.max(1.0),
             rate_max: (bytes / transfer.time_min.as_nanos() as f64).min(RATE_MAX),
             rate: 0.0,
+            level_max: 0.0,
             bottleneck: None,
         });
         self.has_changed = true;
@@ -181,6 +244,7 @@ impl<K: Copy + PartialEq> Flows<K> {
         if now <= self.now {
             return;
         }
+
         let nanos = (now - self.now).as_nanos() as f64;
         for flow in &mut self.flows {
             flow.bytes_left -= flow.rate * nanos;
@@ -205,17 +269,53 @@ impl<K: Copy + PartialEq> Flows<K> {
 
     /// Updates the rates, and returns when the next flow completes.
     pub(crate) fn next_completion(&mut self) -> Option<SimTime> {
-        if std::mem::take(&mut self.has_changed) {
+        if self.has_changed {
+            self.has_changed = false;
             self.share_out();
         }
+
         let times = self.flows.iter().map(|flow| flow.bytes_left / flow.rate);
         let nanos = times.reduce(f64::min)?;
+        // Round up, so that the flow has no bytes left by then.
         Some(self.now + SimDuration::from_nanos((nanos as u64).saturating_add(1)))
     }
 
     /// Gives each flow its rate, by progressive filling: all rates rise in proportion to their weights,
     /// and a flow stops rising when one of its resources is full.
     fn share_out(&mut self) {
+        self.reset_loads();
+
+        // The flows before `first_rising` have their final rates. Each round stops at least one more.
+        let mut first_rising = 0;
+        let mut level = 0.0;
+        while first_rising < self.flows.len() {
+            let rising = first_rising..self.flows.len();
+            let mut lowest = f64::INFINITY;
+            for flow in &mut self.flows[rising.clone()] {
+                flow.find_bottleneck(&self.resources);
+                lowest = lowest.min(flow.level_max);
+            }
+            level = lowest.max(level);
+
+            for index in rising {
+                let flow = &mut self.flows[index];
+                if flow.level_max <= level * (1.0 + LEVEL_TOLERANCE) {
+                    flow.stop_rising(level, &mut self.resources);
+                    self.flows.swap(first_rising, index);
+                    first_rising += 1;
+                }
+            }
+        }
+
+        for &id in &self.busy {
+            let shared = &mut self.resources[id];
+            shared.share = shared.load / shared.capacity;
+        }
+    }
+
+    /// Clears the load of each resource, and sets its demand to that of all its flows.
+    #[inline(always)]
+    fn reset_loads(&mut self) {
         let Flows {
             resources,
             busy,
@@ -229,6 +329,7 @@ impl<K: Copy + PartialEq> Flows<K> {
             shared.demand = 0.0;
             shared.queued = 0.0;
         }
+
         for flow in flows.iter() {
             for &(id, cost) in &flow.costs {
                 if resources[id].demand == 0.0 {
@@ -237,57 +338,21 @@ impl<K: Copy + PartialEq> Flows<K> {
                 resources[id].demand += flow.weight * cost;
             }
         }
-        // A level is a rate divided by its weight. The flows before `rising` have their final rates.
-        let (mut rising, mut level) = (0, 0.0);
-        while rising < flows.len() {
-            let mut lowest = f64::INFINITY;
-            for flow in &mut flows[rising..] {
-                flow.rate = flow.rate_max / flow.weight;
-                flow.bottleneck = None;
-                for &(id, _) in &flow.costs {
-                    let shared = &resources[id];
-                    let full_at = (shared.capacity - shared.load) / shared.demand;
-                    if full_at < flow.rate {
-                        flow.rate = full_at;
-                        flow.bottleneck = Some(id);
-                    }
-                }
-                lowest = lowest.min(flow.rate);
-            }
-            level = lowest.max(level);
-            let first = rising;
-            for index in first..flows.len() {
-                let flow = &mut flows[index];
-                if flow.rate <= level * (1.0 + 1e-9) {
-                    flow.rate = level * flow.weight;
-                    for &(id, cost) in &flow.costs {
-                        resources[id].load += flow.rate * cost;
-                        resources[id].demand -= flow.weight * cost;
-                    }
-                    if let Some(id) = flow.bottleneck.filter(|&id| !resources[id].is_disk()) {
-                        resources[id].queued += flow.window.min(flow.bytes_left);
-                    }
-                    flows.swap(rising, index);
-                    rising += 1;
-                }
-            }
-        }
-        for &id in busy.iter() {
-            let shared = &mut resources[id];
-            shared.share = shared.load / shared.capacity;
-        }
     }
 
     /// Reports the use of each resource since the previous call.
     pub(crate) fn sample(&mut self, at: SimTime, mut report: impl FnMut(&Utilisation<'_>)) {
         // Calling `progress` here would round the flows differently, and so change the run.
-        let ahead = (at - self.now).as_nanos() as f64;
-        let nanos = (at - std::mem::replace(&mut self.sampled_at, at)).as_nanos();
+        let ahead_ns = (at - self.now).as_nanos() as f64;
+        let nanos = (at - self.sampled_at).as_nanos();
+        self.sampled_at = at;
+
         for shared in &mut self.resources {
-            let bytes = (shared.unsampled_bytes + shared.load * ahead).max(0.0);
-            let busy_ns = (shared.unsampled_busy_ns + shared.share * ahead).max(0.0);
-            shared.unsampled_bytes = -shared.load * ahead;
-            shared.unsampled_busy_ns = -shared.share * ahead;
+            let bytes = (shared.unsampled_bytes + shared.load * ahead_ns).max(0.0);
+            let busy_ns = (shared.unsampled_busy_ns + shared.share * ahead_ns).max(0.0);
+            // `progress` will add the time ahead again, and the next sample must not count it.
+            shared.unsampled_bytes = -shared.load * ahead_ns;
+            shared.unsampled_busy_ns = -shared.share * ahead_ns;
             report(&Utilisation {
                 resource: &shared.resource,
                 bytes_per_s: bytes * 1e9 / nanos.max(1) as f64,
@@ -297,10 +362,11 @@ impl<K: Copy + PartialEq> Flows<K> {
         }
     }
 
+    /// Returns the use of each resource in a run that ends at `end`.
     pub(crate) fn usage(mut self, end: SimTime) -> impl Iterator<Item = ResourceUsage> {
         self.progress(end);
         let all = self.resources.into_iter();
-        all.map(move |it| it.meter.usage(it.resource, end))
+        all.map(move |shared| shared.meter.usage(shared.resource, end))
     }
 }
 

@@ -1,6 +1,7 @@
 //! Faults that hold back a single message.
 //!
 //! A hold takes a message when it is due, so it also catches one that was already in flight.
+//! Later messages of the same connection and direction wait behind it, because TCP keeps their order.
 
 use super::{Envelope, Link, MessageId, Network, Peer};
 use crate::engine::SimTime;
@@ -8,6 +9,7 @@ use crate::protocol::controller::BrokerIndex;
 use crate::protocol::node::Body;
 use crate::spec::MessageKind;
 
+/// One `hold` fault, from when it begins to wait for its message until it releases it.
 #[derive(Clone, Debug)]
 pub(super) struct Hold {
     /// The index of the fault.
@@ -15,19 +17,34 @@ pub(super) struct Hold {
     kind: MessageKind,
     /// The sender or the receiver; `None` for any.
     broker: Option<BrokerIndex>,
-    /// It takes no message from this time on.
+    /// The hold takes no message from this time on.
     until: Option<SimTime>,
     /// The held message and those behind it. Empty while the hold waits for its message.
     messages: Vec<MessageId>,
 }
 
+impl Hold {
+    /// Whether the hold still waits for a message of this kind on this link.
+    fn awaits(&self, kind: Option<MessageKind>, link: &Link, now: SimTime) -> bool {
+        let is_end_of_link = |broker: BrokerIndex| {
+            link.broker == broker
+                || matches!(link.peer, Peer::Fetcher(follower, _) if follower == broker)
+        };
+        self.messages.is_empty()
+            && kind == Some(self.kind)
+            && self.broker.is_none_or(is_end_of_link)
+            && self.until.is_none_or(|until| now < until)
+    }
+}
+
 /// The effect of the holds on a message that is due.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum HoldOutcome {
+    /// No hold delays the message.
     Passes,
-    /// The fault with this index takes it, and so begins.
+    /// The fault with this index takes the message, and so begins.
     Taken(u32),
-    /// It waits behind a held message.
+    /// The message waits behind a held one.
     Queued,
 }
 
@@ -58,48 +75,43 @@ impl Network {
     pub(crate) fn hold(&mut self, id: MessageId, now: SimTime) -> HoldOutcome {
         let envelope = self.peek(id);
         let link = self.link(envelope.connection);
-        let kind = kind_of(envelope, link).filter(|_| !self.is_lost(envelope));
-        let socket = |envelope: &Envelope| {
-            (
-                envelope.connection,
-                envelope.message.generation,
-                envelope.is_request,
-            )
+        let kind = if self.is_lost(envelope) {
+            None
+        } else {
+            kind_of(envelope, link)
         };
+
+        let blocks = |hold: &Hold| self.waits_behind(hold, envelope, kind);
+        if let Some(index) = self.holds.iter().position(blocks) {
+            self.holds[index].messages.push(id);
+            return HoldOutcome::Queued;
+        }
+
+        let takes = |hold: &Hold| hold.awaits(kind, link, now);
+        if let Some(index) = self.holds.iter().position(takes) {
+            let hold = &mut self.holds[index];
+            hold.messages.push(id);
+            return HoldOutcome::Taken(hold.fault);
+        }
+
+        HoldOutcome::Passes
+    }
+
+    /// Whether a message of this kind must wait behind the one that a hold has taken.
+    fn waits_behind(&self, hold: &Hold, envelope: &Envelope, kind: Option<MessageKind>) -> bool {
+        let Some(&held_id) = hold.messages.first() else {
+            return false;
+        };
+        let held = self.peek(held_id);
+        let is_same_socket = held.connection == envelope.connection
+            && held.message.generation == envelope.message.generation
+            && held.is_request == envelope.is_request;
+
         // The link to the controller stands for several connections. Heartbeats and AlterPartition
         // have their own, with one request in flight. So only metadata can wait behind metadata.
-        let blocks = |hold: &Hold| {
-            hold.messages
-                .first()
-                .is_some_and(|&held| socket(self.peek(held)) == socket(envelope))
-                && (link.peer != Peer::Controller
-                    || (hold.kind == MessageKind::Metadata && kind == Some(hold.kind)))
-        };
-        let is_end = |broker| {
-            link.broker == broker
-                || matches!(link.peer, Peer::Fetcher(follower, _) if follower == broker)
-        };
-        let takes = |hold: &Hold| {
-            hold.messages.is_empty()
-                && kind == Some(hold.kind)
-                && hold.broker.is_none_or(is_end)
-                && hold.until.is_none_or(|until| now < until)
-        };
-        let holds = self.holds.iter();
-        let Some(index) = holds
-            .clone()
-            .position(blocks)
-            .or_else(|| holds.clone().position(takes))
-        else {
-            return HoldOutcome::Passes;
-        };
-        let hold = &mut self.holds[index];
-        hold.messages.push(id);
-        if hold.messages.len() == 1 {
-            HoldOutcome::Taken(hold.fault)
-        } else {
-            HoldOutcome::Queued
-        }
+        let is_to_controller = self.link(envelope.connection).peer == Peer::Controller;
+        let both_are_metadata = hold.kind == MessageKind::Metadata && kind == Some(hold.kind);
+        is_same_socket && (!is_to_controller || both_are_metadata)
     }
 
     /// Removes the holds that have not taken a message yet.
@@ -116,6 +128,7 @@ impl Network {
     }
 }
 
+/// Returns the kind by which a fault selects this message; `None` if no fault can.
 fn kind_of(envelope: &Envelope, link: &Link) -> Option<MessageKind> {
     let is_follower = matches!(link.peer, Peer::Fetcher(..));
     Some(match &envelope.message.body {
@@ -135,7 +148,7 @@ fn kind_of(envelope: &Envelope, link: &Link) -> Option<MessageKind> {
         Body::Heartbeat { .. } => MessageKind::Heartbeat,
         Body::HeartbeatResponse { .. } => MessageKind::HeartbeatResponse,
         Body::Produce(request) if !request.batches.is_empty() => MessageKind::Produce,
-        Body::ProduceResponse(request) if !request.batches.is_empty() => {
+        Body::ProduceResponse(response) if !response.batches.is_empty() => {
             MessageKind::ProduceResponse
         }
         _ => return None,

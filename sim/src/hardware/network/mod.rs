@@ -2,6 +2,14 @@
 //!
 //! A link joins one client and one server. It lasts for the rest of the run, and its index is a
 //! `ConnectionId`. Successive connections on the same link have different `Generation`s.
+//!
+//! To send a message, the environment calls [`Network::store`], and then [`Network::arrival`] for its arrival
+//! time. [`Network::take`] removes it on delivery. A *cut* is a fault that lets no message pass.
+//!
+//! - [`direction`] has the latency, the bandwidth and the window of a single connection.
+//! - [`transfer`] and [`flows`] share network cards, disks and links between racks among connections.
+//! - [`tcp`] retransmits the messages that a cut has dropped.
+//! - [`hold`] delays single messages.
 
 mod direction;
 mod flows;
@@ -12,7 +20,7 @@ mod transfer;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::mem::ManuallyDrop;
 
-use direction::{Direction, Loss, Window};
+use direction::{Direction, Loss, SocketBuffer, Window};
 use hold::Hold;
 pub(crate) use hold::HoldOutcome;
 pub(crate) use tcp::Channel;
@@ -20,7 +28,7 @@ use tcp::{ControllerTimeouts, Unacknowledged};
 use transfer::{Host, Route, Transfers};
 
 use crate::engine::sampler::Sampler;
-use crate::engine::{Distribution, SimDuration, SimTime, Streams};
+use crate::engine::{Distribution, SimDuration, SimTime, Stream, Streams};
 use crate::event::SentMessage;
 use crate::protocol::controller::BrokerIndex;
 use crate::protocol::node::{Body, ConnectionId, Generation, Message};
@@ -29,7 +37,9 @@ use crate::spec::{
     ReplicationSettings, ShareGroupSpec, Target, Voter,
 };
 
+/// The index of a link's direction from the client to the server.
 const REQUESTS: usize = 0;
+/// The index of a link's direction from the server to the client.
 const RESPONSES: usize = 1;
 
 /// The node at the other end of a broker's link.
@@ -45,13 +55,14 @@ pub(crate) enum Peer {
     Controller,
 }
 
+/// The path between a broker and one peer, with the state of both directions.
 #[derive(Clone, Debug)]
 pub(crate) struct Link {
     pub peer: Peer,
     pub broker: BrokerIndex,
-    /// Indexed by [`REQUESTS`] and [`RESPONSES`].
+    /// The timing of each direction, indexed by [`REQUESTS`] and [`RESPONSES`].
     directions: [Direction; 2],
-    /// By direction; `None` if it uses no shared resource.
+    /// The shared resources of each direction; `None` if it uses none.
     routes: [Option<Box<Route>>; 2],
     /// For a fetcher: its current connection, and whether that was reset. Other clients track their
     /// own.
@@ -71,6 +82,7 @@ pub(crate) struct Link {
     actor: Box<str>,
 }
 
+/// A message, with the link and the direction in which it travels.
 #[derive(Clone, Debug)]
 pub(crate) struct Envelope {
     pub connection: ConnectionId,
@@ -124,8 +136,16 @@ struct Client {
     /// The name of its random streams.
     actor: String,
     host: Host,
-    /// The size of its socket buffer for records, and the name of that setting.
-    buffer: (u64, &'static str),
+    /// The client's socket buffer for records.
+    buffer: SocketBuffer,
+}
+
+/// Identifies one of the fetchers with which a follower's broker reads from a leader's.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct FetcherKey {
+    follower: BrokerIndex,
+    leader: BrokerIndex,
+    number: u32,
 }
 
 /// One occurrence of a network fault.
@@ -136,7 +156,7 @@ struct ActiveFault {
     how: Impairment,
     start: SimTime,
     end: SimTime,
-    /// It affected a link, or separated two voters, when it started.
+    /// Whether the fault affected a link, or separated two voters, when it started.
     had_links: bool,
 }
 
@@ -154,18 +174,20 @@ impl ActiveFault {
     }
 }
 
+/// All links of a cluster, and the messages on them.
 #[derive(Clone, Debug)]
 pub(crate) struct Network {
     links: Vec<Link>,
-    /// By follower, leader and fetcher number.
-    fetchers: BTreeMap<(BrokerIndex, BrokerIndex, u32), ConnectionId>,
-    /// Indexed by `MessageId`. `free` lists the entries that are [`UNUSED`].
+    /// The link of each fetcher that has ever connected.
+    fetchers: BTreeMap<FetcherKey, ConnectionId>,
+    /// The messages, indexed by [`MessageId`]. `free` lists the entries that are [`UNUSED`].
     in_flight: Vec<Envelope>,
     free: Vec<MessageId>,
     faults: Vec<ActiveFault>,
     /// The name and the end of each occurrence of a fault that affected only links created or moved after its start.
     late_faults: BTreeSet<(String, SimTime)>,
     holds: Vec<Hold>,
+    /// The channels that wait for a retransmission.
     unacknowledged: BTreeMap<(ConnectionId, Channel), Unacknowledged>,
     controller_timeouts: ControllerTimeouts,
     transfers: Transfers,
@@ -195,57 +217,72 @@ impl Network {
             brokers: spec.brokers.clone(),
             streams,
         };
-        let brokers = (0..)
-            .map(BrokerIndex)
-            .zip(spec.brokers.iter().map(|broker| broker.id));
-        for (broker, id) in brokers.clone() {
-            let ends = [Node::Broker(id), Node::Controller];
-            let (actor, host) = (format!("broker {id}"), Host::default());
-            let own = network.transfers.brokers[broker].clone();
-            let routes = [(&own, &host), (&host, &own)]
-                .map(|(from, to)| network.transfers.route(from, to, None));
-            network
-                .add(Peer::Controller, broker, ends, spec.controller_link, &actor)
-                .routes = routes;
+
+        // `first_link` and `ConnectionId::to_controller` rely on this order.
+        network.add_controller_links(spec);
+        network.add_producers(spec);
+        network.add_consumers(spec);
+        network
+    }
+
+    fn add_controller_links(&mut self, spec: &ClusterSpec) {
+        let controller_host = Host::default();
+        for (index, broker) in (0..).map(BrokerIndex).zip(&spec.brokers) {
+            let host = self.transfers.brokers[index].clone();
+            let routes = [
+                self.transfers.route(&host, &controller_host, None),
+                self.transfers.route(&controller_host, &host, None),
+            ];
+
+            let ends = [Node::Broker(broker.id), Node::Controller];
+            let actor = format!("broker {}", broker.id);
+            let link = self.add_link(Peer::Controller, index, ends, spec.controller_link, &actor);
+            link.routes = routes;
         }
-        let mut add = |peer, kind, name: &String, host_spec, buffer| {
-            let client = Client {
-                peer,
-                end: Node::Client(name.clone()),
-                actor: format!("{kind} {name}"),
-                host: network.transfers.add_client(peer, name, host_spec),
-                buffer,
-            };
-            for (broker, _) in brokers.clone() {
-                network.add_client_link(&client, broker);
-            }
-        };
-        for (index, it) in (0..).zip(&spec.producers) {
-            let setting = if it.settings.rules.is_librdkafka {
+    }
+
+    fn add_producers(&mut self, spec: &ClusterSpec) {
+        for (index, producer) in (0..).zip(&spec.producers) {
+            let setting = if producer.settings.rules.is_librdkafka {
                 "librdkafka's socket.send.buffer.bytes"
             } else {
                 "send.buffer.bytes"
             };
-            let buffer = (it.settings.send_buffer, setting);
-            add(
-                Peer::Producer(index),
-                "producer",
-                &it.name,
-                &it.host,
-                buffer,
-            );
+
+            let peer = Peer::Producer(index);
+            let client = Client {
+                peer,
+                end: Node::Client(producer.name.clone()),
+                actor: format!("producer {}", producer.name),
+                host: self
+                    .transfers
+                    .add_client(peer, &producer.name, &producer.host),
+                buffer: SocketBuffer {
+                    bytes: producer.settings.send_buffer,
+                    setting,
+                },
+            };
+            self.link_to_all_brokers(&client);
         }
-        for (index, it) in (0..).zip(&spec.consumers) {
-            let buffer = (it.client.consumer.receive_buffer, "receive.buffer.bytes");
-            add(
-                Peer::Consumer(index),
-                "consumer",
-                &it.name,
-                &it.host,
-                buffer,
-            );
+    }
+
+    fn add_consumers(&mut self, spec: &ClusterSpec) {
+        for (index, consumer) in (0..).zip(&spec.consumers) {
+            let peer = Peer::Consumer(index);
+            let client = Client {
+                peer,
+                end: Node::Client(consumer.name.clone()),
+                actor: format!("consumer {}", consumer.name),
+                host: self
+                    .transfers
+                    .add_client(peer, &consumer.name, &consumer.host),
+                buffer: SocketBuffer {
+                    bytes: consumer.client.consumer.receive_buffer,
+                    setting: "receive.buffer.bytes",
+                },
+            };
+            self.link_to_all_brokers(&client);
         }
-        network
     }
 
     /// Links a member of a share group to every broker, and returns the first link.
@@ -260,74 +297,99 @@ impl Network {
             end: Node::Client(group.name.clone()),
             actor: format!("member {id} of {}", group.name),
             host: Host::default(),
-            buffer: (group.client.consumer.receive_buffer, "receive.buffer.bytes"),
+            buffer: SocketBuffer {
+                bytes: group.client.consumer.receive_buffer,
+                setting: "receive.buffer.bytes",
+            },
         };
         let first = ConnectionId(self.links.len() as u32);
-        for broker in 0..self.brokers.len() as u16 {
-            self.add_client_link(&client, BrokerIndex(broker));
-        }
+        self.link_to_all_brokers(&client);
         first
     }
 
-    /// Adds the link from a client or a fetcher to a broker. Its settings are the first matching
-    /// override, or else those between their racks, or else the default.
-    fn add_client_link(&mut self, client: &Client, broker: BrokerIndex) -> &mut Link {
-        let id = self.brokers[broker].id;
-        let server = self.transfers.brokers[broker].clone();
-        let racks = client.host.rack.as_ref().zip(server.rack.as_ref());
-        let between = racks
-            .filter(|(one, other)| one != other)
-            .and_then(|(one, other)| {
-                let joins = |racks: &[String; 2]| racks.contains(one) && racks.contains(other);
-                let matches = |link: &&RackLink| link.racks.as_ref().is_none_or(joins);
-                self.spec.racks.iter().find(matches)
-            });
-        let default = match client.peer {
-            Peer::Fetcher(..) => between.map_or(self.spec.follower, |it| it.follower),
-            _ => between.map_or(self.spec.producer, |it| it.producer),
-        };
-        let mut spec = self
-            .spec
-            .overrides
+    fn link_to_all_brokers(&mut self, client: &Client) {
+        for broker in 0..self.brokers.len() as u16 {
+            self.add_client_link(client, BrokerIndex(broker));
+        }
+    }
+
+    /// Returns the first settings that match the racks of two hosts; `None` unless they are in different racks.
+    fn rack_link(&self, client: &Host, server: &Host) -> Option<&RackLink> {
+        let one = client.rack.as_ref()?;
+        let other = server.rack.as_ref()?;
+        if one == other {
+            return None;
+        }
+
+        let joins = |racks: &[String; 2]| racks.contains(one) && racks.contains(other);
+        self.spec
+            .racks
             .iter()
-            .find(|entry| entry.client == client.end && entry.broker.is_none_or(|it| it == id))
-            .map_or(default, |entry| entry.link);
-        if let (Peer::Fetcher(..), Distribution::Constant(latency)) =
-            (client.peer, spec.request_latency)
-        {
+            .find(|link| link.racks.as_ref().is_none_or(joins))
+    }
+
+    /// Returns the settings of a client's link to a broker: the first matching override, or else those
+    /// between their racks, or else the default.
+    fn link_spec(&self, client: &Client, broker_id: i32, rack_link: Option<&RackLink>) -> LinkSpec {
+        let is_fetcher = matches!(client.peer, Peer::Fetcher(..));
+        let default = if is_fetcher {
+            rack_link.map_or(self.spec.follower, |link| link.follower)
+        } else {
+            rack_link.map_or(self.spec.producer, |link| link.producer)
+        };
+        let matching = self.spec.overrides.iter().find(|entry| {
+            entry.client == client.end && entry.broker.is_none_or(|id| id == broker_id)
+        });
+        let mut spec = matching.map_or(default, |entry| entry.link);
+
+        if is_fetcher && let Distribution::Constant(latency) = spec.request_latency {
             spec.request_latency =
                 Distribution::around(latency, self.settings.fetch_jitter_percent);
         }
-        let capacity = between.and_then(|link| link.capacity);
-        let routes = [(&client.host, &server), (&server, &client.host)]
-            .map(|(from, to)| self.transfers.route(from, to, capacity));
-        let (direction, buffer) = match client.peer {
-            Peer::Producer(_) => (
-                REQUESTS,
-                (
-                    self.settings.socket_receive_buffer,
-                    "socket.receive.buffer.bytes",
-                ),
-            ),
-            _ => (
-                RESPONSES,
-                (self.settings.socket_send_buffer, "socket.send.buffer.bytes"),
-            ),
+        spec
+    }
+
+    /// Adds the link from a client or a fetcher to a broker.
+    fn add_client_link(&mut self, client: &Client, broker: BrokerIndex) -> &mut Link {
+        let id = self.brokers[broker].id;
+        let server = self.transfers.brokers[broker].clone();
+        let rack_link = self.rack_link(&client.host, &server);
+        let spec = self.link_spec(client, id, rack_link);
+
+        let capacity = rack_link.and_then(|link| link.capacity);
+        let routes = [
+            self.transfers.route(&client.host, &server, capacity),
+            self.transfers.route(&server, &client.host, capacity),
+        ];
+
+        // Only the direction that carries records gets a window.
+        let direction = match client.peer {
+            Peer::Producer(_) => REQUESTS,
+            _ => RESPONSES,
+        };
+        let server_buffer = if direction == REQUESTS {
+            SocketBuffer {
+                bytes: self.settings.socket_receive_buffer,
+                setting: "socket.receive.buffer.bytes",
+            }
+        } else {
+            SocketBuffer {
+                bytes: self.settings.socket_send_buffer,
+                setting: "socket.send.buffer.bytes",
+            }
         };
         let round_trip = spec.request_latency.mean() + spec.response_latency.mean();
-        let link = self.add(
-            client.peer,
-            broker,
-            [client.end.clone(), Node::Broker(id)],
-            spec,
-            &client.actor,
-        );
-        link.directions[direction].window = Some(Window::new([client.buffer, buffer], round_trip));
+        let window = Window::new([client.buffer, server_buffer], round_trip);
+
+        let ends = [client.end.clone(), Node::Broker(id)];
+        let link = self.add_link(client.peer, broker, ends, spec, &client.actor);
+        link.directions[direction].window = Some(window);
         link.routes = routes;
         link
     }
 
-    fn add(
+    /// Adds a link without a window or shared resources. `actor` names the random streams of its latencies.
+    fn add_link(
         &mut self,
         peer: Peer,
         broker: BrokerIndex,
@@ -335,29 +397,30 @@ impl Network {
         spec: LinkSpec,
         actor: &str,
     ) -> &mut Link {
-        let server = &ends[1];
+        let [_, server] = &ends;
+        let direction = |latency: Distribution, purpose: String| {
+            let sampler = Sampler::new(latency, &self.streams, actor, &purpose);
+            Direction::new(sampler, spec.bandwidth)
+        };
         let directions = [
-            (spec.request_latency, "request latency to"),
-            (spec.response_latency, "response latency from"),
-        ]
-        .map(|(latency, what)| {
-            Direction::new(
-                Sampler::new(latency, &self.streams, actor, &format!("{what} {server}")),
-                spec.bandwidth,
-            )
-        });
-        let (generation, ends) = (Generation::default(), Box::new(ends));
+            direction(spec.request_latency, format!("request latency to {server}")),
+            direction(
+                spec.response_latency,
+                format!("response latency from {server}"),
+            ),
+        ];
+
         self.links.push_mut(Link {
             peer,
             broker,
             directions,
             routes: [None, None],
-            generation,
+            generation: Generation::default(),
             is_reset: false,
             connecting: None,
             drops_since: SimTime::ZERO,
             script: None,
-            ends,
+            ends: Box::new(ends),
             voter: None,
             actor: actor.into(),
         })
@@ -373,9 +436,12 @@ impl Network {
     pub(crate) fn round_trip(&self, first: ConnectionId) -> SimDuration {
         let links = self.links[first.0 as usize..][..self.brokers.len()].iter();
         let windows = links
-            .flat_map(|it| &it.directions)
-            .flat_map(|it| &it.window);
-        windows.map(|it| it.round_trip).max().unwrap_or_default()
+            .flat_map(|link| &link.directions)
+            .flat_map(|direction| &direction.window);
+        windows
+            .map(|window| window.round_trip)
+            .max()
+            .unwrap_or_default()
     }
 
     pub(crate) fn link(&self, connection: ConnectionId) -> &Link {
@@ -393,30 +459,16 @@ impl Network {
         leader: BrokerIndex,
         number: u32,
     ) -> (ConnectionId, Generation) {
-        let next = ConnectionId(self.links.len() as u32);
-        let index = self.fetchers.len() as u32;
-        let connection = *self
-            .fetchers
-            .entry((follower, leader, number))
-            .or_insert(next);
-        if connection == next {
-            let id = self.brokers[follower].id;
-            let script = self.brokers[follower].fetch_arrivals.clone();
-            let client = Client {
-                peer: Peer::Fetcher(follower, index),
-                end: Node::Broker(id),
-                actor: format!("broker {id} fetcher {number}"),
-                host: self.transfers.brokers[follower].clone(),
-                buffer: (
-                    self.settings.replica_socket_receive_buffer,
-                    "replica.socket.receive.buffer.bytes",
-                ),
-            };
-            self.add_client_link(&client, leader).script = script.map(VecDeque::from);
-            for fault in &self.faults {
-                self.links[connection].join_fault(fault, &self.streams, &mut self.late_faults);
-            }
-        }
+        let key = FetcherKey {
+            follower,
+            leader,
+            number,
+        };
+        let connection = match self.fetchers.get(&key) {
+            Some(&connection) => connection,
+            None => self.add_fetcher(key),
+        };
+
         let link = &mut self.links[connection];
         link.generation.advance();
         link.is_reset = false;
@@ -424,23 +476,52 @@ impl Network {
         (connection, link.generation)
     }
 
+    /// Creates the link of a fetcher, and applies the active faults to it.
+    fn add_fetcher(&mut self, key: FetcherKey) -> ConnectionId {
+        let connection = ConnectionId(self.links.len() as u32);
+        let index = self.fetchers.len() as u32;
+        self.fetchers.insert(key, connection);
+
+        let id = self.brokers[key.follower].id;
+        let script = self.brokers[key.follower].fetch_arrivals.clone();
+        let client = Client {
+            peer: Peer::Fetcher(key.follower, index),
+            end: Node::Broker(id),
+            actor: format!("broker {id} fetcher {}", key.number),
+            host: self.transfers.brokers[key.follower].clone(),
+            buffer: SocketBuffer {
+                bytes: self.settings.replica_socket_receive_buffer,
+                setting: "replica.socket.receive.buffer.bytes",
+            },
+        };
+        self.add_client_link(&client, key.leader).script = script.map(VecDeque::from);
+
+        for fault in &self.faults {
+            self.links[connection].join_fault(fault, &self.streams, &mut self.late_faults);
+        }
+        connection
+    }
+
     /// Closes a fetcher's connection and drops its messages in flight. Returns its generation if it
     /// was open.
     pub(crate) fn reset(&mut self, connection: ConnectionId) -> Option<Generation> {
         let link = &mut self.links[connection];
-        (!std::mem::replace(&mut link.is_reset, true)).then_some(link.generation)
+        if link.is_reset {
+            return None;
+        }
+        link.is_reset = true;
+        Some(link.generation)
     }
 
     /// Returns when the next fetch may be sent: `now`, or the next scripted time. `None` if the
     /// script has ended.
     pub(crate) fn fetch_time(&mut self, connection: ConnectionId, now: SimTime) -> Option<SimTime> {
-        self.links[connection]
-            .script
-            .as_mut()
-            .map_or(Some(now), |times| {
-                times.drain(..times.partition_point(|&at| at < now));
-                times.front().copied()
-            })
+        let Some(times) = &mut self.links[connection].script else {
+            return Some(now);
+        };
+        let missed = times.partition_point(|&at| at < now);
+        times.drain(..missed);
+        times.front().copied()
     }
 
     /// Transmits a message at `now`, and returns its arrival time. Returns `None` if that depends on
@@ -448,20 +529,22 @@ impl Network {
     #[inline]
     pub(crate) fn arrival(&mut self, id: MessageId, now: SimTime) -> Option<SimTime> {
         let envelope = &self.in_flight[id.0 as usize];
-        let (link, body) = (&mut self.links[envelope.connection], &envelope.message.body);
-        let scripted = link
-            .script
-            .as_mut()
-            .filter(|_| matches!(body, Body::Fetch(_)))
-            .and_then(VecDeque::pop_front);
-        scripted.or_else(|| {
-            let index = envelope.direction();
-            let sent = match &link.routes[index] {
-                Some(route) => self.transfers.passes_at(route, body, now)?,
-                None => now,
-            };
-            Some(link.directions[index].arrival(sent, body.bytes()))
-        })
+        let link = &mut self.links[envelope.connection];
+        let body = &envelope.message.body;
+
+        if let Some(script) = &mut link.script
+            && matches!(body, Body::Fetch(_))
+            && !script.is_empty()
+        {
+            return script.pop_front();
+        }
+
+        let index = envelope.direction();
+        let sent = match &link.routes[index] {
+            Some(route) => self.transfers.passes_at(route, body, now)?,
+            None => now,
+        };
+        Some(link.directions[index].arrival(sent, body.bytes()))
     }
 
     /// The number of messages that have not been delivered.
@@ -491,7 +574,7 @@ impl Network {
         id
     }
 
-    /// Panics if the id is unused, so that no message is delivered twice.
+    /// Returns a message in flight. Panics if the id is unused, so that no message is delivered twice.
     #[inline(always)]
     pub(crate) fn peek(&self, id: MessageId) -> &Envelope {
         let envelope = &self.in_flight[id.0 as usize];
@@ -509,11 +592,11 @@ impl Network {
 
     /// Describes a message that need not be in flight.
     pub(crate) fn describe_as<'a>(&'a self, id: u32, envelope: &'a Envelope) -> SentMessage<'a> {
-        let ends = &self.links[envelope.connection].ends;
+        let [client, server] = &*self.links[envelope.connection].ends;
         SentMessage {
             id,
-            from: &ends[usize::from(!envelope.is_request)],
-            to: &ends[usize::from(envelope.is_request)],
+            from: if envelope.is_request { client } else { server },
+            to: if envelope.is_request { server } else { client },
             body: &envelope.message.body,
         }
     }
@@ -529,20 +612,15 @@ impl Network {
     }
 
     /// Whether a message belongs to a fetcher's connection that has been closed.
-    pub(crate) fn is_lost(
-        &self,
-        Envelope {
-            connection,
-            message,
-            ..
-        }: &Envelope,
-    ) -> bool {
-        let link = &self.links[*connection];
+    pub(crate) fn is_lost(&self, envelope: &Envelope) -> bool {
+        let link = &self.links[envelope.connection];
+        let message = &envelope.message;
         let is_open = message.generation == link.generation
             && (!link.is_reset || matches!(message.body, Body::Closed));
         !is_open && matches!(link.peer, Peer::Fetcher(..))
     }
 
+    /// Returns each message that has not been delivered, with its link.
     pub(crate) fn in_flight(&mut self) -> impl Iterator<Item = (&Link, &mut Envelope)> {
         self.in_flight
             .iter_mut()
@@ -569,8 +647,11 @@ impl Network {
             end,
             had_links: false,
         });
+
         for one in voters {
-            fault.had_links |= voters.iter().any(|it| fault.separates(&one.node, &it.node));
+            fault.had_links |= voters
+                .iter()
+                .any(|other| fault.separates(&one.node, &other.node));
         }
         for link in &mut self.links {
             fault.had_links |= link.directions_in(links).next().is_some();
@@ -585,6 +666,7 @@ impl Network {
         names.filter(|name| *name == fault).count() as u64
     }
 
+    /// Ends the active fault with this name. Panics if there is none.
     pub(crate) fn end_fault(&mut self, name: &str) {
         let index = self.faults.iter().position(|fault| fault.name == name);
         let fault = self.faults.remove(index.expect("the fault has started"));
@@ -592,6 +674,7 @@ impl Network {
             for index in link.directions_in(&fault.links) {
                 let direction = &mut link.directions[index];
                 match fault.how {
+                    // A cut needs no undoing, because each direction has stored when it ends.
                     Impairment::Stall | Impairment::Drop => {}
                     Impairment::Delay(extra) => direction.delay -= extra,
                     Impairment::Loss(_) => direction.losses.retain(|loss| loss.fault != name),
@@ -601,15 +684,15 @@ impl Network {
     }
 
     /// Returns the faults that cut the link between two nodes.
-    fn stalls(&self, ends: &[Node; 2]) -> impl Iterator<Item = &ActiveFault> {
+    fn cuts(&self, ends: &[Node; 2]) -> impl Iterator<Item = &ActiveFault> {
         self.faults
             .iter()
-            .filter(|it| it.how.is_cut() && it.affects(ends))
+            .filter(|fault| fault.how.is_cut() && fault.affects(ends))
     }
 
     /// Whether a network partition cuts either direction between two nodes.
     pub(crate) fn separates(&self, one: &Node, other: &Node) -> bool {
-        self.faults.iter().any(|it| it.separates(one, other))
+        self.faults.iter().any(|fault| fault.separates(one, other))
     }
 
     /// Lets the links to the controller end at this voter, with the cuts that apply there.
@@ -619,7 +702,7 @@ impl Network {
             for direction in &mut link.directions {
                 direction.drops_until = SimTime::ZERO;
             }
-            for fault in self.faults.iter().filter(|it| it.how.is_cut()) {
+            for fault in self.faults.iter().filter(|fault| fault.how.is_cut()) {
                 link.join_fault(fault, &self.streams, &mut self.late_faults);
             }
         }
@@ -628,7 +711,7 @@ impl Network {
     /// Whether messages pass in both directions between a node and a broker.
     pub(crate) fn reaches(&self, from: Node, broker: BrokerIndex) -> bool {
         let ends = [from, Node::Broker(self.brokers[broker].id)];
-        self.stalls(&ends).next().is_none()
+        self.cuts(&ends).next().is_none()
     }
 
     pub(crate) fn cannot_fetch(&self, follower: BrokerIndex, leader: BrokerIndex) -> bool {
@@ -638,7 +721,7 @@ impl Network {
     /// Whether a fault cuts the link between a client and a broker.
     pub(crate) fn is_cut_off(&self, broker: BrokerIndex, client: usize) -> bool {
         let link = &self.links[self.first_link(client).index() + broker.index()];
-        self.stalls(&link.ends).next().is_some()
+        self.cuts(&link.ends).next().is_some()
     }
 }
 
@@ -664,22 +747,29 @@ impl Link {
                 Impairment::Drop => self.drop_packets(index, fault.start, fault.end),
                 Impairment::Delay(extra) => direction.add_delay(extra, fault.end),
                 Impairment::Loss(one_in) => {
-                    let (client, server) = (&self.actor, &self.ends[1]);
-                    let actor = match (&fault.links, server) {
-                        (LinkSet::Connections(_, Some(Target::List(_))), Node::Broker(id)) => {
-                            format!("{} {id}", fault.name)
-                        }
-                        _ => fault.name.clone(),
-                    };
-                    let purpose = format!("lost messages {index} of {client} at {server}");
-                    direction.losses.push(Loss {
+                    let loss = Loss {
                         fault: fault.name.clone(),
                         one_in,
-                        stream: streams.stream(&actor, &purpose),
-                    });
+                        stream: self.loss_stream(fault, index, streams),
+                    };
+                    self.directions[index].losses.push(loss);
                 }
             }
         }
+    }
+
+    /// Returns the random stream that decides which messages of one direction a fault loses.
+    fn loss_stream(&self, fault: &ActiveFault, direction: usize, streams: &Streams) -> Stream {
+        let client = &self.actor;
+        let [_, server] = &*self.ends;
+        let actor = match (&fault.links, server) {
+            (LinkSet::Connections(_, Some(Target::List(_))), Node::Broker(id)) => {
+                format!("{} {id}", fault.name)
+            }
+            _ => fault.name.clone(),
+        };
+        let purpose = format!("lost messages {direction} of {client} at {server}");
+        streams.stream(&actor, &purpose)
     }
 
     /// Applies a fault that began before this link was created or moved. Adds it to `late_faults`
@@ -696,6 +786,8 @@ impl Link {
         self.apply_fault(fault, streams);
     }
 
+    /// Returns the directions of this link that `links` includes. A link to the controller also counts as
+    /// one to the active voter.
     fn directions_in(&self, links: &LinkSet) -> impl Iterator<Item = usize> + use<> {
         let included = links.directions(self.ends.each_ref());
         let of_voter = match (&self.voter, links) {
@@ -704,6 +796,6 @@ impl Link {
         };
         [REQUESTS, RESPONSES]
             .into_iter()
-            .filter(move |&it| included[it] || of_voter[it])
+            .filter(move |&direction| included[direction] || of_voter[direction])
     }
 }

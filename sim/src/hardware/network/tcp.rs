@@ -3,10 +3,13 @@
 //! A cut takes a message when it is due. That message and those behind it then wait for the first
 //! retransmission that finds no cut. A new connection has its own timer. The messages of the
 //! connection that it replaces arrive just before its own, because Linux keeps sending after `close`.
+//!
+//! The waits double. A packet that is dropped at time 0 is sent again after about 0.2, 0.4, 0.8, 1.7 and 3.3 s.
+//! So a cut of 2 s delays it by 3.3 s. The *SYN*, which is the packet that opens a connection, has its own times.
 
 use std::iter::successors;
 
-use super::{Envelope, Link, MessageId, Network, Peer};
+use super::{Envelope, FetcherKey, Link, MessageId, Network, Peer};
 use crate::engine::{SimDuration, SimTime};
 use crate::protocol::controller::BrokerIndex;
 use crate::protocol::node::{Body, ConnectionId, Generation};
@@ -57,13 +60,22 @@ impl Channel {
     }
 }
 
+/// The kind of a dropped packet, which decides when it is sent again.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Packet {
+    /// The packet opens a connection.
+    Syn,
+    /// The packet belongs to an open connection.
+    Data,
+}
+
 /// When a sender tries again while nothing gets through.
 #[derive(Clone, Copy, Debug)]
 struct Backoff {
     /// The time of the first packet without an acknowledgement.
     since: SimTime,
     round_trip: SimDuration,
-    /// From this time on it tries to open a connection.
+    /// When the sender gives up the old connection, and tries to open a new one.
     connects_at: SimTime,
     /// The limit of the first attempt to connect. It doubles up to the second value.
     setup_timeouts: [SimDuration; 2],
@@ -76,14 +88,19 @@ impl Backoff {
         let retransmissions = successors(Some(first), |&at| {
             Some(at + (at - self.since).min(TIMEOUT_MAX))
         });
-        let [timeout, timeout_max] = self.setup_timeouts.map(|it| it.max(TIMEOUT_MIN));
+
+        // Each attempt to connect repeats its SYN until its timeout. The next attempt then starts.
+        let [timeout, timeout_max] = self.setup_timeouts.map(|limit| limit.max(TIMEOUT_MIN));
         let connects = successors(Some((self.connects_at, timeout)), |&(at, timeout)| {
             Some((at + timeout, (timeout * 2).min(timeout_max)))
         });
         let syns = connects.flat_map(|(at, timeout)| {
             let delays = SYN_SECONDS.map(SimDuration::from_secs).into_iter();
-            delays.filter_map(move |delay| (delay < timeout).then_some(at + delay))
+            delays
+                .filter(move |&delay| delay < timeout)
+                .map(move |delay| at + delay)
         });
+
         retransmissions
             .take_while(|&at| at < self.connects_at)
             .chain(syns)
@@ -98,7 +115,15 @@ pub(super) struct Unacknowledged {
     generation: Generation,
     backoff: Backoff,
     retransmits_at: SimTime,
+    /// The messages that wait for the retransmission, in order.
     messages: Vec<MessageId>,
+}
+
+impl Unacknowledged {
+    /// Whether `generation` is a later connection than the one that waits. Generations wrap around.
+    fn is_replaced_by(&self, generation: Generation) -> bool {
+        generation.0.wrapping_sub(self.generation.0) as i16 > 0
+    }
 }
 
 /// The timeouts that replace a silent connection to the controller or to ZooKeeper. Clients and
@@ -150,21 +175,31 @@ impl Link {
 }
 
 impl Network {
+    /// Whether [`Self::drops`] can delay any message. Without faults, this quick test saves that call.
     #[inline]
     pub(crate) fn may_drop(&self) -> bool {
         !(self.faults.is_empty() && self.unacknowledged.is_empty())
     }
 
-    /// Returns the backoff after a packet is dropped at `now`. `is_syn` if it opens a connection.
-    fn backoff(&self, link: &Link, channel: Channel, is_syn: bool, now: SimTime) -> Backoff {
-        let (settings, timeouts) = (&self.settings, self.controller_timeouts);
+    /// Returns the backoff after a packet is dropped at `now`.
+    fn backoff(&self, link: &Link, channel: Channel, packet: Packet, now: SimTime) -> Backoff {
+        let settings = &self.settings;
+        let timeouts = self.controller_timeouts;
+        let is_syn = packet == Packet::Syn;
+
         // A KRaft broker polls for metadata all the time. Only the polls with new records are messages.
         let polls = channel == Channel::Metadata && !timeouts.has_zookeeper && !is_syn;
         let since = if polls { link.drops_since } else { now };
-        let mut windows = link.directions.iter().flat_map(|it| &it.window);
+
+        let mut windows = link
+            .directions
+            .iter()
+            .flat_map(|direction| &direction.window);
         Backoff {
             since,
-            round_trip: windows.next().map_or(SimDuration::ZERO, |it| it.round_trip),
+            round_trip: windows
+                .next()
+                .map_or(SimDuration::ZERO, |window| window.round_trip),
             connects_at: match channel {
                 _ if is_syn => since,
                 Channel::Requests | Channel::Responses => SimTime::MAX,
@@ -191,36 +226,44 @@ impl Network {
         schedule: impl FnOnce(SimTime, ConnectionId, Channel),
     ) -> bool {
         let envelope = self.peek(id);
-        let (connection, generation) = (envelope.connection, envelope.message.generation);
+        let connection = envelope.connection;
+        let generation = envelope.message.generation;
         let link = self.link(connection);
         let channel = Channel::of(envelope, link);
         let is_cut = now < link.drops_until();
         let earlier = self.unacknowledged.get(&(connection, channel));
-        if !(is_cut || earlier.is_some()) || self.is_lost(envelope) {
+
+        let is_affected = is_cut || earlier.is_some();
+        if !is_affected || self.is_lost(envelope) {
             return false;
         }
+
         let is_dropped = now < link.directions[envelope.direction()].drops_until;
         let body = &envelope.message.body;
         // A ZooKeeper controller opens another connection to a broker with a new session.
         let is_new_session = matches!(body, Body::FetchMetadata(None));
-        let is_newer = |it: &Unacknowledged| generation.0.wrapping_sub(it.generation.0) as i16 > 0;
         let is_syn = is_new_session
             || matches!(body, Body::Connect | Body::Connected | Body::Register(_))
             || link.connecting == Some(generation);
-        if is_new_session || earlier.is_none_or(is_newer) {
-            let backoff = self.backoff(link, channel, is_syn, now);
+
+        // The first affected message of a connection starts its timer.
+        if is_new_session || earlier.is_none_or(|state| state.is_replaced_by(generation)) {
+            let packet = if is_syn { Packet::Syn } else { Packet::Data };
+            let backoff = self.backoff(link, channel, packet, now);
             let retransmits_at = if is_cut { backoff.first_from(now) } else { now };
             schedule(retransmits_at, connection, channel);
+
             let replaced = self.unacknowledged.remove(&(connection, channel));
             let state = Unacknowledged {
                 generation,
                 backoff,
                 retransmits_at,
-                messages: replaced.map_or(Vec::new(), |it| it.messages),
+                messages: replaced.map_or(Vec::new(), |old| old.messages),
             };
             self.unacknowledged.insert((connection, channel), state);
             self.links[connection].connecting = None;
         }
+
         let state = self.unacknowledged.get_mut(&(connection, channel));
         let state = state.expect("it was found or added");
         // If only its acknowledgements are dropped, a sender goes on until its second timeout.
@@ -242,7 +285,8 @@ impl Network {
         schedule: impl FnOnce(SimTime),
     ) -> Option<Vec<MessageId>> {
         let state = self.unacknowledged.get_mut(&(connection, channel));
-        let state = state.filter(|it| it.retransmits_at == now)?;
+        let state = state.filter(|waiting| waiting.retransmits_at == now)?;
+
         let end = self.links[connection].drops_until();
         if now < end {
             state.retransmits_at = state.backoff.first_from(end.min(now + LOOKAHEAD));
@@ -274,17 +318,24 @@ impl Network {
         now: SimTime,
     ) -> Option<SimTime> {
         let link = &mut self.links[connection];
-        let (is_fetcher, end) = (link.peer != Peer::Controller, link.drops_until());
+        let is_fetcher = link.peer != Peer::Controller;
+        let end = link.drops_until();
         link.connecting = (is_fetcher && now < end).then_some(link.generation);
+
         let link = self.link(connection);
         let backoff = match self.unacknowledged.get(&(connection, Channel::Session)) {
             Some(session) => Some(session.backoff),
             None if end <= now => None,
-            None if is_fetcher => Some(self.backoff(link, Channel::Requests, true, now)),
-            None => Some(self.backoff(link, Channel::Session, false, now)),
+            None if is_fetcher => Some(self.backoff(link, Channel::Requests, Packet::Syn, now)),
+            None => Some(self.backoff(link, Channel::Session, Packet::Data, now)),
         };
-        let passes_at = backoff.map_or(now, |it| it.first_from(end.clamp(now, now + LOOKAHEAD)));
-        Some(passes_at.max(link.stalled_until())).filter(|&until| until > now)
+
+        let next_attempt = match backoff {
+            Some(backoff) => backoff.first_from(end.clamp(now, now + LOOKAHEAD)),
+            None => now,
+        };
+        let passes_at = next_attempt.max(link.stalled_until());
+        (passes_at > now).then_some(passes_at)
     }
 
     fn awaits_retransmission(&self, connection: ConnectionId) -> bool {
@@ -299,8 +350,12 @@ impl Network {
         leader: BrokerIndex,
         number: u32,
     ) -> bool {
-        let connection = self.fetchers.get(&(follower, leader, number));
-        connection.is_some_and(|&it| self.awaits_retransmission(it))
+        let connection = self.fetchers.get(&FetcherKey {
+            follower,
+            leader,
+            number,
+        });
+        connection.is_some_and(|&link| self.awaits_retransmission(link))
     }
 
     /// Whether the connection between a client and a broker waits for a retransmission.

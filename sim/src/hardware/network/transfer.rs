@@ -3,11 +3,15 @@
 //! Each direction of a link transmits one message at a time, as a flow. A record passes the sender's
 //! disk, the network and the receiver's disk in one flow, because real machines overlap these steps.
 //! A message without records is small. It uses no capacity, but waits in the queues of full cards.
+//!
+//! A [`Route`] lists the shared resources of one direction, and queues its messages. [`Flows`] divides each
+//! resource among the flows. [`Network::advance`] connects the two: it starts a flow when the previous one ends.
 
 use std::collections::{BTreeMap, VecDeque};
 
+use super::direction::Direction;
 use super::flows::{Flows, ResourceId, Transfer};
-use super::{MessageId, Network, Peer, UNUSED};
+use super::{Envelope, MessageId, Network, Peer, UNUSED};
 use crate::engine::{SimDuration, SimTime};
 use crate::event::{Event, Observer, Resource, ResourceUsage};
 use crate::protocol::Acks;
@@ -19,8 +23,13 @@ use crate::spec::{ClusterSpec, Device, Node};
 /// queue until its time, so this bounds their number.
 const WAKE_UP_MAX: SimDuration = SimDuration::from_secs(1);
 
-/// A link, and the index of one of its directions.
-type Path = (ConnectionId, usize);
+/// One direction of a link. It has at most one flow, and so identifies that flow.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+struct Path {
+    connection: ConnectionId,
+    /// The index of the direction within its link.
+    direction: usize,
+}
 
 /// The place of a node in the network, and those of its resources that can have a limit.
 #[derive(Clone, Debug, Default)]
@@ -34,19 +43,64 @@ pub(super) struct Host {
 /// The shared resources of one direction of a link.
 #[derive(Clone, Debug)]
 pub(super) struct Route {
+    /// The resources that carry every byte: the cards, the link between the racks, and the receiver's disk.
     resources: Vec<ResourceId>,
+    /// The sender's disk, which carries only the bytes that are not in its page cache.
     sender_disk: Option<ResourceId>,
     /// The messages that are not transmitted yet, each with the earliest end of its transmission.
     queue: VecDeque<(MessageId, SimTime)>,
-    /// Whether the first of them is a flow.
+    /// Whether the first message of the queue is a flow.
     is_flowing: bool,
 }
 
+impl Route {
+    /// Passes the queued messages without records to `deliver`, up to the first with records. That one becomes a flow.
+    /// Does nothing while the route already has a flow.
+    #[inline(always)]
+    fn start_next(
+        &mut self,
+        path: Path,
+        direction: &mut Direction,
+        flows: &mut Flows<Path>,
+        in_flight: &[Envelope],
+        now: SimTime,
+        deliver: &mut impl FnMut(MessageId, SimTime),
+    ) {
+        while !self.is_flowing
+            && let Some((id, earliest_end)) = self.queue.front_mut()
+        {
+            // The limits of the connection itself and the queues of full cards apply to every message.
+            let body = &in_flight[id.0 as usize].message.body;
+            let start = now.max(*earliest_end);
+            let bytes = body.bytes();
+            let sent = direction.transmit(start, bytes);
+            *earliest_end = sent.max(start + flows.queueing_delay(&self.resources));
+
+            if !has_records(body) {
+                deliver(*id, direction.propagate(*earliest_end));
+                self.queue.pop_front();
+                continue;
+            }
+
+            let transfer = Transfer {
+                bytes,
+                route: &self.resources,
+                read: self.sender_disk.map(|disk| (disk, uncached_bytes(body))),
+                window: direction.window_bytes(),
+                time_min: sent - now,
+            };
+            flows.start(path, &transfer);
+            self.is_flowing = true;
+        }
+    }
+}
+
+/// The shared resources of a cluster, and the flows on them.
 #[derive(Clone, Debug)]
 pub(super) struct Transfers {
     flows: Flows<Path>,
     pub brokers: Vec<Host>,
-    /// By the sending and the receiving rack.
+    /// The resource between two racks, keyed by the sending and the receiving rack.
     rack_links: BTreeMap<[String; 2], ResourceId>,
     /// The paths whose next message may be able to start.
     ready: Vec<Path>,
@@ -56,17 +110,22 @@ pub(super) struct Transfers {
 
 impl Transfers {
     pub(crate) fn new(spec: &ClusterSpec) -> Self {
-        let mut flows = Flows::default();
-        let [slow_card, slow_disk] = [Device::Card, Device::Disk].map(|device| {
+        let has_fault = |device: Device| {
             spec.faults
                 .iter()
-                .any(|it| it.effect.device() == Some(device))
-        });
+                .any(|fault| fault.effect.device() == Some(device))
+        };
+        let slow_card = has_fault(Device::Card);
+        let slow_disk = has_fault(Device::Disk);
+
+        // A device becomes a resource only if it has a limit, or if a fault may give it one.
+        let mut flows = Flows::default();
         let mut add = |resource, limit: Option<u64>, may_degrade| {
             (limit.is_some() || may_degrade).then(|| flows.add_resource(resource, limit))
         };
         let brokers = Vec::from_iter(spec.brokers.iter().map(|broker| {
-            let (node, machine) = (Node::Broker(broker.id), broker.machine);
+            let node = Node::Broker(broker.id);
+            let machine = broker.machine;
             Host {
                 rack: broker.rack.clone(),
                 inbound: add(Resource::Inbound(node.clone()), machine.inbound, slow_card),
@@ -74,6 +133,7 @@ impl Transfers {
                 disk: add(Resource::Disk(broker.id), machine.disk, slow_disk),
             }
         }));
+
         Transfers {
             flows,
             brokers,
@@ -108,22 +168,30 @@ impl Transfers {
         to: &Host,
         capacity: Option<u64>,
     ) -> Option<Box<Route>> {
-        let racks = capacity.and_then(|_| from.rack.clone().zip(to.rack.clone()));
-        let rack_link = racks.map(|(from, to)| {
-            let entry = self.rack_links.entry([from.clone(), to.clone()]);
-            let resource = Resource::RackLink { from, to };
-            *entry.or_insert_with(|| self.flows.add_resource(resource, capacity))
-        });
+        let mut rack_link = None;
+        if capacity.is_some()
+            && let Some(from_rack) = &from.rack
+            && let Some(to_rack) = &to.rack
+        {
+            let entry = self.rack_links.entry([from_rack.clone(), to_rack.clone()]);
+            let resource = Resource::RackLink {
+                from: from_rack.clone(),
+                to: to_rack.clone(),
+            };
+            rack_link = Some(*entry.or_insert_with(|| self.flows.add_resource(resource, capacity)));
+        }
+
         let resources = [from.outbound, rack_link, to.inbound, to.disk];
         let resources = Vec::from_iter(resources.into_iter().flatten());
-        (!resources.is_empty() || from.disk.is_some()).then(|| {
-            Box::new(Route {
-                resources,
-                sender_disk: from.disk,
-                queue: VecDeque::new(),
-                is_flowing: false,
-            })
-        })
+        if resources.is_empty() && from.disk.is_none() {
+            return None;
+        }
+        Some(Box::new(Route {
+            resources,
+            sender_disk: from.disk,
+            queue: VecDeque::new(),
+            is_flowing: false,
+        }))
     }
 
     /// Returns when a message that is sent at `now` has passed the queues of a route; `None` if it
@@ -131,8 +199,10 @@ impl Transfers {
     pub(crate) fn passes_at(&self, route: &Route, body: &Body, now: SimTime) -> Option<SimTime> {
         let mut resources = route.resources.iter().chain(&route.sender_disk);
         let is_flow = has_records(body) && resources.any(|&id| self.flows.is_limited(id));
-        (route.queue.is_empty() && !is_flow)
-            .then(|| now + self.flows.queueing_delay(&route.resources))
+        if is_flow || !route.queue.is_empty() {
+            return None;
+        }
+        Some(now + self.flows.queueing_delay(&route.resources))
     }
 }
 
@@ -145,12 +215,33 @@ fn has_records(body: &Body) -> bool {
     }
 }
 
+/// Returns the bytes of a message that its sender must read from its disk.
+fn uncached_bytes(body: &Body) -> u64 {
+    match body {
+        Body::FetchResponse(response) => response.uncached_bytes,
+        Body::ShareFetchResponse(response) => response.uncached_bytes,
+        _ => 0,
+    }
+}
+
+/// Whether a message is still transmitted after its connection has closed; see [`Network::abort`].
+fn survives_close(body: &Body) -> bool {
+    match body {
+        Body::Closed => true,
+        Body::Produce(request) => request.batches.iter().any(|batch| batch.acks == Acks::None),
+        _ => false,
+    }
+}
+
 impl Network {
     /// Queues a message for which [`Self::arrival`] has returned `None`. Call [`Self::advance`] next.
     pub(crate) fn enqueue(&mut self, id: MessageId, at: SimTime) {
         let envelope = self.peek(id);
-        let path = (envelope.connection, envelope.direction());
-        let route = self.links[path.0].routes[path.1].as_mut();
+        let path = Path {
+            connection: envelope.connection,
+            direction: envelope.direction(),
+        };
+        let route = self.links[path.connection].routes[path.direction].as_mut();
         route.expect("it is shared").queue.push_back((id, at));
         self.transfers.ready.push(path);
     }
@@ -160,26 +251,28 @@ impl Network {
     /// Requests with acks=0 stay, because their producer counts them as sent. So does the message
     /// that closes the connection.
     pub(crate) fn abort(&mut self, connection: ConnectionId, generation: Generation) {
-        for (index, route) in self.links[connection].routes.iter_mut().enumerate() {
+        for (direction, route) in self.links[connection].routes.iter_mut().enumerate() {
             let Some(route) = route else { continue };
             let first = route.queue.front().copied();
             route.queue.retain(|&(id, _)| {
                 let message = &self.in_flight[id.0 as usize].message;
-                let is_dropped = match &message.body {
-                    Body::Closed => false,
-                    Body::Produce(it) if it.batches.iter().any(|it| it.acks == Acks::None) => false,
-                    _ => message.generation == generation,
-                };
+                let is_dropped = message.generation == generation && !survives_close(&message.body);
                 if is_dropped {
                     self.in_flight[id.0 as usize] = UNUSED;
                     self.free.push(id);
                 }
                 !is_dropped
             });
+
+            // Only the first message can be a flow. If it was dropped, the next one may start.
             if route.queue.front().copied() != first {
                 route.is_flowing = false;
-                self.transfers.flows.cancel((connection, index));
-                self.transfers.ready.push((connection, index));
+                let path = Path {
+                    connection,
+                    direction,
+                };
+                self.transfers.flows.cancel(path);
+                self.transfers.ready.push(path);
             }
         }
     }
@@ -198,7 +291,11 @@ impl Network {
             Device::Card => [brokers[broker].inbound, brokers[broker].outbound],
         };
         for id in resources.into_iter().flatten() {
-            flows.set_limit(id, limit, applies);
+            if applies {
+                flows.add_limit(id, limit);
+            } else {
+                flows.remove_limit(id, limit);
+            }
         }
     }
 
@@ -212,60 +309,46 @@ impl Network {
         let transfers = &mut self.transfers;
         transfers.flows.progress(now);
         while let Some(path) = transfers.flows.pop_complete() {
-            let link = &mut self.links[path.0];
-            let route = link.routes[path.1].as_mut().expect("a flow has a route");
-            let (id, earliest) = route.queue.pop_front().expect("a flow has a message");
+            let link = &mut self.links[path.connection];
+            let route = link.routes[path.direction]
+                .as_mut()
+                .expect("a flow has a route");
+            let (id, earliest_end) = route.queue.pop_front().expect("a flow has a message");
             route.is_flowing = false;
-            deliver(id, link.directions[path.1].propagate(now.max(earliest)));
+            let arrival = link.directions[path.direction].propagate(now.max(earliest_end));
+            deliver(id, arrival);
             transfers.ready.push(path);
         }
+
         for path in transfers.ready.drain(..) {
-            let link = &mut self.links[path.0];
-            let route = link.routes[path.1].as_mut().expect("it is shared");
-            let direction = &mut link.directions[path.1];
-            while let (false, Some((id, at))) = (route.is_flowing, route.queue.front_mut()) {
-                let body = &self.in_flight[id.0 as usize].message.body;
-                let (start, bytes) = (now.max(*at), body.bytes());
-                let sent = direction.transmit(start, bytes);
-                *at = sent.max(start + transfers.flows.queueing_delay(&route.resources));
-                if !has_records(body) {
-                    deliver(*id, direction.propagate(*at));
-                    route.queue.pop_front();
-                    continue;
-                }
-                let read = match body {
-                    Body::FetchResponse(response) => response.uncached_bytes,
-                    Body::ShareFetchResponse(response) => response.uncached_bytes,
-                    _ => 0,
-                };
-                let transfer = Transfer {
-                    bytes,
-                    route: &route.resources,
-                    read: route.sender_disk.map(|disk| (disk, read)),
-                    window: direction.window_bytes(),
-                    time_min: sent - now,
-                };
-                transfers.flows.start(path, &transfer);
-                route.is_flowing = true;
-            }
+            let link = &mut self.links[path.connection];
+            let route = link.routes[path.direction].as_mut().expect("it is shared");
+            let direction = &mut link.directions[path.direction];
+            let flows = &mut transfers.flows;
+            route.start_next(path, direction, flows, &self.in_flight, now, &mut deliver);
         }
+
         let next = transfers.flows.next_completion()?.min(now + WAKE_UP_MAX);
-        (next < transfers.wakes_at || transfers.wakes_at <= now).then(|| {
-            transfers.wakes_at = next;
-            next
-        })
+        let wakes_in_time = now < transfers.wakes_at && transfers.wakes_at <= next;
+        if wakes_in_time {
+            return None;
+        }
+        transfers.wakes_at = next;
+        Some(next)
     }
 
+    /// Emits the use of each shared resource since the previous call.
     pub(crate) fn sample(&mut self, at: SimTime, observer: &mut dyn Observer) {
-        self.transfers
-            .flows
-            .sample(at, |it| observer.emit(at, Event::Utilisation(*it)));
+        self.transfers.flows.sample(at, |utilisation| {
+            observer.emit(at, Event::Utilisation(*utilisation))
+        });
     }
 
     /// Returns the use of all shared resources, and of the socket buffers that were ever full.
     pub(crate) fn usage(&self, end: SimTime) -> Vec<ResourceUsage> {
         let windows = self.links.iter().flat_map(|link| {
-            let ([client, server], [requests, responses]) = (&*link.ends, &link.directions);
+            let [client, server] = &*link.ends;
+            let [requests, responses] = &link.directions;
             [
                 requests.usage(client, server, end),
                 responses.usage(server, client, end),

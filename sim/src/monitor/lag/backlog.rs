@@ -1,4 +1,8 @@
 //! The records that a reader has not processed, from the acknowledgements of its target or its members.
+//!
+//! Acknowledgements can come in any order, so the processed offsets are kept as ranges. For example, with `0..3`
+//! and `4..6` processed, a log that ends at 8 has a backlog of three records: 3, 6 and 7. Acknowledging 3 merges
+//! the ranges. A *gap* is an offset without a record, and never counts.
 
 use std::ops::Range;
 
@@ -10,7 +14,7 @@ use crate::spec::Gaps;
 #[derive(Clone, Debug)]
 pub(super) struct Backlog {
     gaps: Gaps,
-    /// In ascending order. The ranges neither overlap nor touch, so normally there is one.
+    /// The processed offsets, in ascending order. The ranges neither overlap nor touch, so normally there is one.
     processed: Vec<Range<Offset>>,
 }
 
@@ -23,14 +27,21 @@ impl Backlog {
     }
 
     pub(crate) fn has_gaps(&self) -> bool {
-        self.gaps.0.is_some()
+        matches!(self.gaps, Gaps(Some(_)))
     }
 
     /// Removes records that are acknowledged, or that the reader has skipped.
     pub(crate) fn remove(&mut self, Range { start, end }: Range<Offset>) {
-        let start = start - Offset::from(self.gaps.contains(start - 1));
-        let first = self.processed.partition_point(|it| it.end < start);
-        let after = self.processed.partition_point(|it| it.start <= end);
+        // Nobody acknowledges a gap. Including it lets the ranges on both sides merge.
+        let start = if self.gaps.contains(start - 1) {
+            start - 1
+        } else {
+            start
+        };
+
+        // The ranges in `first..after` overlap or touch the new one.
+        let first = self.processed.partition_point(|range| range.end < start);
+        let after = self.processed.partition_point(|range| range.start <= end);
         if first == after {
             self.processed.insert(first, start..end);
         } else {
@@ -43,9 +54,9 @@ impl Backlog {
     /// Puts the records from `offset` on back, because the task restarts there, or the source has
     /// replaced them.
     pub(crate) fn restore_from(&mut self, offset: Offset) {
-        self.processed.retain_mut(|it| {
-            it.end = it.end.min(offset);
-            it.start < it.end
+        self.processed.retain_mut(|range| {
+            range.end = range.end.min(offset);
+            range.start < range.end
         });
     }
 }
@@ -61,11 +72,12 @@ impl ReaderProgress for Backlog {
 
     /// Visits only the ranges that overlap `offsets`, because a share partition can have thousands.
     fn backlog_in(&self, Range { start, end }: Range<Offset>) -> i64 {
-        let first = self.processed.partition_point(|it| it.end <= start);
+        let first = self.processed.partition_point(|range| range.end <= start);
         let overlapping = self.processed[first..]
             .iter()
-            .take_while(|it| it.start < end);
-        let counts = overlapping.map(|it| self.records(it.start.max(start)..it.end.min(end)));
+            .take_while(|range| range.start < end);
+        let counts =
+            overlapping.map(|range| self.records(range.start.max(start)..range.end.min(end)));
         self.records(start..end) - counts.sum::<i64>()
     }
 }

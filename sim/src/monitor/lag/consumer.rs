@@ -1,4 +1,6 @@
 //! The backlog of a consumer, added up over its partitions.
+//!
+//! The backlog is the committed records that the consumer has not fetched, and those that it has not processed yet.
 
 use std::ops::Range;
 
@@ -24,6 +26,7 @@ pub(super) struct ConsumerRecord {
     committed: Offset,
 }
 
+/// One of the consumer's partitions.
 #[derive(Clone, Copy, Debug)]
 struct SampledPartition {
     /// The value at the last sample.

@@ -1,6 +1,7 @@
 //! Counts the deliveries of a share partition's records for `within-delivery-limit` (KIP-932).
 //!
-//! It does not read the leader's own delivery counts.
+//! That property says that no record goes to members more often than the group's limit allows. The monitor counts
+//! for itself, and does not read the leader's own delivery counts.
 
 use std::collections::VecDeque;
 
@@ -16,7 +17,8 @@ pub(super) struct Deliveries {
 }
 
 impl Deliveries {
-    /// Keeps only the saved deliveries, as a leader does when it loads the partition. After an offset reset there are none.
+    /// Keeps only the saved deliveries, as a leader does when it loads the partition.
+    /// After an offset reset there are none.
     pub(super) fn loaded(start: Offset, saved: &[StateBatch]) -> Self {
         let mut deliveries = Deliveries {
             start,
@@ -50,6 +52,7 @@ impl Deliveries {
         highest
     }
 
+    /// Returns the position of an offset in `counts`; 0 for one below `start`.
     fn index(&self, offset: Offset) -> usize {
         (offset - self.start).max(0) as usize
     }

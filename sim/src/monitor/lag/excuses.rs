@@ -1,5 +1,9 @@
 //! The situations in which Kafka does not keep a guarantee of a share partition's lag.
 //!
+//! The group coordinator computes a lag in two steps. It reads the *summary* of the group's persisted progress,
+//! and then the log's end offset. An *excuse* names an event after which these inputs can mislead it. For example,
+//! a *rewind* (an offset reset that raises the backlog) between the two steps makes the lag too low.
+//!
 //! `isrlab check share-lag` shows each violation after a failed write, a deletion or an offset
 //! reset. Its log never shrinks, and it resets only to offsets in that log.
 
@@ -24,15 +28,17 @@ pub(super) struct Excuses {
     /// The highest high watermark and log start offset so far.
     end_max: Offset,
     log_start_max: Offset,
-    /// Never empty. The last one is the current one.
+    /// All epochs so far, of which the last is the current one. The next three fields are indices into it.
     epochs: Vec<StateEpoch>,
     /// The epoch in which the group coordinator last read the summary.
     read: usize,
-    /// The epochs of the summaries behind the last two known lags, the older one first.
-    reported: [usize; 2],
+    /// The epoch of the summary behind the latest known lag.
+    reported: usize,
+    /// The epoch of the summary behind the known lag before that one.
+    reported_before: usize,
     /// The end offset that the latest lag used.
     end: Offset,
-    /// Whether it used the start offset of a deleted record.
+    /// Whether the latest lag used the start offset of a deleted record.
     is_start_deleted: bool,
 }
 
@@ -43,22 +49,26 @@ impl Excuses {
             log_start_max: 0,
             epochs: vec![StateEpoch::default()],
             read: 0,
-            reported: [0; 2],
+            reported: 0,
+            reported_before: 0,
             end: 0,
             is_start_deleted: false,
         }
     }
 
-    /// `committed` is the highest high watermark of any leader.
+    /// Notes the facts of an event. `committed` is the highest high watermark of any leader.
     pub(super) fn on_event(
         &mut self,
         event: &SharePartitionEvent,
         state: ShareView<'_>,
         committed: Offset,
     ) {
-        let (leader, end, current) = (state.leader, state.high_watermark, self.epochs.len() - 1);
+        let leader = state.leader;
+        let end = state.high_watermark;
+        let current = self.epochs.len() - 1;
         self.end_max = self.end_max.max(committed).max(end);
         self.log_start_max = self.log_start_max.max(state.log_start);
+
         match *event {
             SharePartitionEvent::Altered(offset) => self.epochs.push(StateEpoch {
                 first_offset: offset,
@@ -71,7 +81,8 @@ impl Excuses {
             SharePartitionEvent::SummaryRead => self.read = current,
             SharePartitionEvent::Described { summary, lag, .. } => {
                 if lag.is_some() {
-                    self.reported = [self.reported[1], self.read];
+                    self.reported_before = self.reported;
+                    self.reported = self.read;
                 }
                 self.end = end;
                 self.is_start_deleted = summary.start_offset < self.log_start_max;
@@ -84,7 +95,7 @@ impl Excuses {
     pub(super) fn rewinds(&self) -> u64 {
         self.epochs[..=self.read]
             .iter()
-            .filter(|it| it.is_rewind)
+            .filter(|epoch| epoch.is_rewind)
             .count() as u64
     }
 
@@ -102,11 +113,12 @@ impl Excuses {
             .is_start_deleted
             .then_some("not promised after records were deleted");
         let since_read = excuse_within(&self.epochs[self.read..]);
+
         match property {
             LagNeverNegative => behind,
             LagNeverUnderstated => behind.or(since_read),
             LagExact | LagReachesZero => behind.or(since_read).or(deleted),
-            LagMonotone => excuse_within(&self.epochs[self.reported[0]..=self.read]),
+            LagMonotone => excuse_within(&self.epochs[self.reported_before..=self.read]),
             _ => None,
         }
     }
@@ -114,9 +126,9 @@ impl Excuses {
 
 /// Returns the excuse for comparing a value from the first of `epochs` with one from the last.
 fn excuse_within(epochs: &[StateEpoch]) -> Option<&'static str> {
-    if epochs[1..].iter().any(|it| it.is_rewind) {
+    if epochs[1..].iter().any(|epoch| epoch.is_rewind) {
         Some("not promised across an offset reset")
-    } else if epochs.iter().any(|it| it.has_failed_write) {
+    } else if epochs.iter().any(|epoch| epoch.has_failed_write) {
         Some("not promised after a failed write")
     } else {
         None
@@ -137,7 +149,8 @@ mod tests {
         log_start: Offset,
         events: [SharePartitionEvent; N],
     ) -> Vec<Property> {
-        let (mut excuses, mut persisted) = (Excuses::new(), ShareState::initialized(0, 5));
+        let mut excuses = Excuses::new();
+        let mut persisted = ShareState::initialized(0, 5);
         let mut summary = persisted.summary();
         let mut emit = |event: &SharePartitionEvent, persisted: &ShareState| {
             let mut leader = SharePartition::new(ShareSettings::default(), 0);
@@ -155,6 +168,7 @@ mod tests {
             };
             excuses.on_event(event, state, 10);
         };
+
         for event in events {
             emit(&event, &persisted);
             match event {
@@ -163,6 +177,7 @@ mod tests {
                 _ => {}
             }
         }
+
         let response = share_offset(Ok(summary), Some(10));
         emit(
             &Described {
@@ -173,7 +188,10 @@ mod tests {
             &persisted,
         );
         let all = [LagNeverNegative, LagNeverUnderstated, LagExact, LagMonotone];
-        Vec::from_iter(all.into_iter().filter(|&it| excuses.of(it).is_some()))
+        Vec::from_iter(
+            all.into_iter()
+                .filter(|&property| excuses.of(property).is_some()),
+        )
     }
 
     #[test]

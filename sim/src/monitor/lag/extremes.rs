@@ -1,4 +1,8 @@
 //! The extremes of the backlog and of the reported lags of one mirror or share group.
+//!
+//! The *backlog* is the true number of unprocessed records, and each formula *reports* a lag as its estimate. Both
+//! are summed over the partitions. A formula's extremes are its lowest and highest lag, and how far that was below
+//! and above the backlog.
 
 use super::reports::Reports;
 use crate::engine::SimTime;
@@ -14,10 +18,11 @@ struct Gauge {
 /// The lag that one formula reports for all partitions.
 #[derive(Clone, Copy, Debug, Default)]
 struct Reported {
-    /// The sum over the partitions that have a report, and their number.
+    /// The sum over the partitions that have a report.
     sum: i128,
+    /// The number of partitions that have a report.
     partitions: usize,
-    /// Only its extremes are used. They do not include `sum` yet.
+    /// The extremes before the current `sum`. The other fields of these counts are unused.
     earlier: LagCounts,
 }
 
@@ -36,19 +41,33 @@ impl Reported {
     }
 }
 
+/// The current values of one partition.
+#[derive(Clone, Debug)]
+struct PartitionLags {
+    backlog: Gauge,
+    /// The lag by each formula; `None` if it is unknown.
+    reported: Vec<Option<i64>>,
+}
+
+/// The current values of one reader, and their extremes so far.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Extremes {
-    /// The backlog and the reported lags of each partition.
-    partitions: Vec<(Gauge, Vec<Option<i64>>)>,
+    partitions: Vec<PartitionLags>,
+    /// The sum over all partitions.
     backlog: Gauge,
+    /// The lag by each formula.
     reported: Vec<Reported>,
     changed_at: SimTime,
 }
 
 impl Extremes {
     pub(super) fn new(partitions: usize, formulas: usize) -> Self {
+        let empty = PartitionLags {
+            backlog: Gauge::default(),
+            reported: vec![None; formulas],
+        };
         Extremes {
-            partitions: vec![(Gauge::default(), vec![None; formulas]); partitions],
+            partitions: vec![empty; partitions],
             reported: vec![Reported::default(); formulas],
             ..Extremes::default()
         }
@@ -56,16 +75,18 @@ impl Extremes {
 
     /// Counts the current reports before a change, unless they lasted no time. Nobody could read those.
     fn advance(&mut self, now: SimTime) {
-        if std::mem::replace(&mut self.changed_at, now) < now {
+        if self.changed_at < now {
             for formula in &mut self.reported {
                 formula.earlier = formula.extremes(self.backlog.value);
             }
         }
+        self.changed_at = now;
     }
 
+    /// Sets the backlog of one partition, in records.
     pub(super) fn set_backlog(&mut self, partition: usize, backlog: i64, now: SimTime) {
         self.advance(now);
-        let own = &mut self.partitions[partition].0;
+        let own = &mut self.partitions[partition].backlog;
         let change = backlog - own.value;
         for gauge in [own, &mut self.backlog] {
             gauge.value += change;
@@ -73,28 +94,36 @@ impl Extremes {
         }
     }
 
+    /// Sets the reported lags of one partition. `reports` has one entry for each formula.
     pub(super) fn set_reported(&mut self, partition: usize, reports: &[Reports], now: SimTime) {
         for (formula, &Reports { lag, .. }) in reports.iter().enumerate() {
-            let old = std::mem::replace(&mut self.partitions[partition].1[formula], lag);
+            let old = std::mem::replace(&mut self.partitions[partition].reported[formula], lag);
             if old != lag {
                 self.advance(now);
                 let total = &mut self.reported[formula];
                 total.sum += i128::from(lag.unwrap_or(0)) - i128::from(old.unwrap_or(0));
-                total.partitions += usize::from(lag.is_some());
-                total.partitions -= usize::from(old.is_some());
+                match (old, lag) {
+                    (None, Some(_)) => total.partitions += 1,
+                    (Some(_), None) => total.partitions -= 1,
+                    _ => {}
+                }
             }
         }
     }
 
+    /// Writes the extremes so far into a reader's summary.
     pub(super) fn copy_to(&self, reader: &mut ReaderSummary) {
         reader.backlog.records_max = self.backlog.max;
-        for (partition, (gauge, _)) in reader.partitions.iter_mut().zip(&self.partitions) {
-            partition.backlog.records_max = gauge.max;
+        for (partition, lags) in reader.partitions.iter_mut().zip(&self.partitions) {
+            partition.backlog.records_max = lags.backlog.max;
         }
+
         for ((_, counts), formula) in reader.formulas.iter_mut().zip(&self.reported) {
             let extremes = formula.extremes(self.backlog.value);
-            (counts.min, counts.max) = (extremes.min, extremes.max);
-            (counts.below_max, counts.above_max) = (extremes.below_max, extremes.above_max);
+            counts.min = extremes.min;
+            counts.max = extremes.max;
+            counts.below_max = extremes.below_max;
+            counts.above_max = extremes.above_max;
         }
     }
 }

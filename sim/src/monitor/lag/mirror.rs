@@ -1,5 +1,11 @@
 //! The true backlog of a mirror's partition, the guarantees of `isrlab check mirror-lag`, and the
 //! conditions in which a formula does not keep them.
+//!
+//! A mirror's task copies records from a *source* to a *target*. A formula estimates its lag from the source's end
+//! offset and the *LRO*, the last replicated offset. A *meter* holds those inputs for one built-in formula.
+//!
+//! A *flush* stores the offset after which a restarted task resumes. The task then copies the later records again.
+//! That is a *setback*: the backlog rises without new records.
 
 use std::ops::Range;
 
@@ -29,6 +35,7 @@ struct Conditions {
 }
 
 impl Conditions {
+    /// Returns the excuse for replaced records, if there were any.
     fn replaced(self) -> Option<&'static str> {
         self.has_replaced
             .then_some("not promised for a mirror after replaced records")
@@ -117,7 +124,7 @@ impl MirrorRecord {
             MirrorEvent::Started => self.is_stopped = false,
             MirrorEvent::Stopped => {
                 self.is_stopped = true;
-                self.restore_from(state.flushed_offset.map_or(0, |it| it + 1));
+                self.restore_from(state.flushed_offset.map_or(0, |flushed| flushed + 1));
                 for reports in &mut self.reports {
                     if meter_of(&reports.formula) != MirrorFormula::Flushed {
                         reports.lag = None;
@@ -125,6 +132,7 @@ impl MirrorRecord {
                     }
                 }
             }
+
             MirrorEvent::Recreated(base) => {
                 self.base = base;
                 for reports in &mut self.reports {
@@ -135,6 +143,7 @@ impl MirrorRecord {
                 self.restore_from(offset);
                 self.conditions.has_replaced = true;
             }
+
             MirrorEvent::Skipped { offsets, has_sent } => {
                 self.backlog.remove(offsets);
                 self.conditions.has_skipped |= has_sent;
@@ -148,9 +157,12 @@ impl MirrorRecord {
                 self.conditions.has_reordered |= !is_oldest;
                 if !is_replaced {
                     self.backlog.remove(offset..offset + 1);
-                    self.passed = is_oldest.then_some(offset).or(self.passed);
+                    if is_oldest {
+                        self.passed = Some(offset);
+                    }
                 }
             }
+
             MirrorEvent::MayCommit => self.check_commit(state, judge),
             MirrorEvent::EndOffsetRead {
                 end,
@@ -160,8 +172,11 @@ impl MirrorRecord {
         }
     }
 
+    /// Puts the records from `offset` on back into the backlog. That is a setback if any was already copied.
     fn restore_from(&mut self, offset: Offset) {
-        self.setbacks += u64::from(self.backlog.finished().any(|it| it.end > offset));
+        if self.backlog.finished().any(|copied| copied.end > offset) {
+            self.setbacks += 1;
+        }
         self.backlog.restore_from(offset);
     }
 
@@ -181,6 +196,7 @@ impl MirrorRecord {
             if self.is_stopped && meter.formula() != MirrorFormula::Flushed {
                 continue;
             }
+
             let is_new = was_used[meter.formula() as usize];
             if is_new {
                 reports.inputs = meter.inputs();
@@ -189,6 +205,7 @@ impl MirrorRecord {
                     _ => meter.state().reported,
                 };
             }
+
             // `last-polled` ignores an empty poll, so it reports its old lag again.
             if is_new || (is_poll && !meter.formula().is_sampled()) {
                 self.check_lag(index, end, state, &mut round);
@@ -202,9 +219,13 @@ impl MirrorRecord {
             let holds = self.backlog.may_commit(offset);
             judge.check(CommitsAcknowledged, holds, self.conditions.replaced());
         }
+
         // A new log can grow past the task's position unnoticed. The task will never copy those
         // records, so the history checker counts them as skipped.
-        if let Some(offset) = self.passed.take().filter(|_| self.conditions.has_replaced) {
+        let passed = self.passed.take();
+        if self.conditions.has_replaced
+            && let Some(offset) = passed
+        {
             self.backlog.remove(0..offset + 1);
         }
     }
@@ -218,13 +239,16 @@ impl MirrorRecord {
         round: &mut Round<'_, '_>,
     ) {
         let reports = &mut self.reports[index];
-        let (formula, lag) = (meter_of(&reports.formula), reports.lag);
+        let formula = meter_of(&reports.formula);
+        let lag = reports.lag;
         let backlog = round.backlog;
         let has_setback = formula != MirrorFormula::Flushed
             && reports
                 .previous
-                .is_some_and(|(_, setbacks)| setbacks < self.setbacks);
+                .is_some_and(|previous| previous.setbacks < self.setbacks);
         let rise = lag.and_then(|lag| reports.count_rise(LagReport { lag, end }, self.setbacks));
+
+        // The lag should be 0 once the task has copied everything. `flushed` also needs a flush for that.
         let committable = state.task.committable();
         let is_drained = backlog == 0
             && committable.is_some()
@@ -238,28 +262,29 @@ impl MirrorRecord {
         // A poll can end before the log does. `last-polled` ignores the rest.
         let sees_end = formula != MirrorFormula::LastPolled;
         if let Some(rise) = rise {
-            let excuse = wrong_lro
-                .or(has_setback
-                    .then_some("not promised after a restart, because the backlog rises too"))
-                .or((!sees_end).then_some("not promised by the formula last-polled"));
+            let excuse = match wrong_lro {
+                None if has_setback => {
+                    Some("not promised after a restart, because the backlog rises too")
+                }
+                None if !sees_end => Some("not promised by the formula last-polled"),
+                _ => wrong_lro,
+            };
             reports.check_rise(rise, excuse, round);
         }
-        if let Some(lag) = lag.filter(|_| sees_end) {
+        if sees_end && let Some(lag) = lag {
             let holds = !self.backlog.is_understated(LagReport { lag, end });
             reports.check(LagNeverUnderstated, holds, wrong_lro, round);
         }
+
         if !reports.promises_all() {
             return;
         }
-        let too_high = wrong_lro
-            .or(self
-                .backlog
-                .has_gaps()
-                .then_some("not promised with offset gaps"))
-            .or(self
-                .conditions
-                .has_skipped
-                .then_some("not promised after records were deleted"));
+        let too_high = match wrong_lro {
+            None if self.backlog.has_gaps() => Some("not promised with offset gaps"),
+            None if self.conditions.has_skipped => Some("not promised after records were deleted"),
+            _ => wrong_lro,
+        };
+
         if let Some(lag) = lag {
             reports.check(LagNeverNegative, lag >= 0, None, round);
             let holds = lag <= backlog;
@@ -270,7 +295,7 @@ impl MirrorRecord {
         }
     }
 
-    /// Returns the lag by a formula, which comes with its index.
+    /// Returns the true backlog, and the lag by the formula with this index. `actor` is the mirror's name.
     pub(crate) fn sample<'a>(
         &self,
         view: &View<'_>,

@@ -1,7 +1,11 @@
 //! The lags of followers and consumers, and the backlogs of mirrors and share groups.
 //!
-//! They come from the logs, and are measured after each event that can change them. So they also grow
-//! for a reader that sends no request, and no peak falls between two samples.
+//! A *reader* is a consumer, a mirror or a share group. Its *backlog* is the true number of committed records that
+//! it has not processed. A mirror or share group also *reports* a lag, which a *formula* computes and may get wrong.
+//!
+//! The true values come from the logs. An event that can change one *touches* its partition, which is then *stale*
+//! until [`Monitor::measure_lags`] runs after the handler. So a backlog also grows for a reader that sends no
+//! request, and no peak falls between two samples.
 
 mod backlog;
 mod consumer;
@@ -35,13 +39,14 @@ use crate::summary::FormulaViolation;
 /// Read access to the consumers and share groups.
 pub(crate) struct Readers<'a, 'b> {
     pub consumers: &'a [Consumer],
+    /// Returns the state of one partition of a share group.
     pub share: &'b dyn Fn(ReaderPartition) -> ShareView<'a>,
 }
 
 /// A client that reads a partition.
 #[derive(Clone, Copy, Debug)]
 enum Reader {
-    /// With its index.
+    /// The consumer with this index.
     Consumer(usize),
     Mirror(ReaderPartition),
     Share(ReaderPartition),
@@ -50,7 +55,7 @@ enum Reader {
 /// The state of one mirror or share group.
 #[derive(Clone, Debug)]
 struct Backlogs<R> {
-    /// Indexed by [`ReaderPartition::index`].
+    /// The monitor's state of each partition, indexed by [`ReaderPartition::index`].
     records: Vec<R>,
     extremes: Extremes,
 }
@@ -65,9 +70,10 @@ impl<R> Backlogs<R> {
     }
 }
 
+/// The monitor's state of all readers, and the partitions that it must measure again.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Lags {
-    /// By partition; empty if the cluster has no reader.
+    /// The readers of each partition; empty if the cluster has no reader.
     readers: Vec<Vec<Reader>>,
     /// The backlog of each consumer, without those of mirrors.
     consumers: Vec<ConsumerRecord>,
@@ -75,12 +81,13 @@ pub(super) struct Lags {
     share_groups: Vec<Backlogs<ShareRecord>>,
     /// The partitions in which the current event may have raised the lag of a follower.
     stale_followers: Vec<PartitionIndex>,
-    /// The partitions in which it may have changed the lag of a reader.
+    /// The partitions in which the current event may have changed the lag of a reader.
     stale_readers: Vec<PartitionIndex>,
     /// When observers last got the lags of single partitions.
     emitted_at: SimTime,
-    /// Copies of these fields of `LagSpec`.
+    /// The least time between two samples of single partitions.
     partition_interval: SimDuration,
+    /// The time of the last sample, which always includes the single partitions.
     last_sample: SimTime,
 }
 
@@ -91,50 +98,59 @@ impl Lags {
             last_sample: spec.lag.last_sample,
             ..Lags::default()
         };
-        let mut add = |partition: PartitionIndex, reader| {
+        let mut add_reader = |partition: PartitionIndex, reader| {
             lags.readers.resize(partitions, Vec::new());
             lags.readers[partition].push(reader);
-            partition
         };
+
         // The consumers of mirrors come last.
         let consumers = &spec.consumers[..spec.consumers.len() - spec.lag.tasks()];
         for (index, consumer) in consumers.iter().enumerate() {
             let selected = spec.select_partitions(consumer.topic, consumer.partition);
             lags.consumers.push(ConsumerRecord::new(selected.clone()));
             for partition in selected {
-                add(PartitionIndex(partition), Reader::Consumer(index));
+                add_reader(PartitionIndex(partition), Reader::Consumer(index));
             }
         }
+
         let formulas = spec.lag.formulas(ReaderKind::Mirror);
         for (reader, mirror) in spec.lag.mirrors.iter().enumerate() {
             let client = spec.consumers[mirror.consumer as usize].client;
-            let records = mirror.partitions.iter().zip(0..).map(|(copy, index)| {
-                let reader = Reader::Mirror(ReaderPartition { reader, index });
-                let (topic, number) = copy.0;
-                let first = if client.mirror_starts_at_end() {
-                    spec.topics[topic].stored_records(number)
-                } else {
-                    0
-                };
-                MirrorRecord::new(
-                    mirror,
-                    add(spec.partition_index(copy.0), reader),
-                    first,
-                    &formulas,
-                )
-            });
+            let records = mirror
+                .partitions
+                .iter()
+                .zip(0..)
+                .map(|(&(source, _), index)| {
+                    let reader = Reader::Mirror(ReaderPartition { reader, index });
+                    let (topic, number) = source;
+                    let first = if client.mirror_starts_at_end() {
+                        spec.topics[topic].stored_records(number)
+                    } else {
+                        0
+                    };
+                    let partition = spec.partition_index(source);
+                    add_reader(partition, reader);
+                    MirrorRecord::new(mirror, partition, first, &formulas)
+                });
             lags.mirrors.push(Backlogs::new(records, &formulas));
         }
+
         let formulas = spec.lag.formulas(ReaderKind::ShareGroup);
         for (reader, group) in spec.lag.share_groups.iter().enumerate() {
             let settings = group.settings.with_defects_of(&spec.profile);
-            let records = spec.partitions_of(group.topic).zip(0..).map(|(it, index)| {
+            let read = spec.partitions_of(group.topic).map(PartitionIndex);
+            let records = read.zip(0..).map(|(partition, index)| {
                 let reader = Reader::Share(ReaderPartition { reader, index });
-                ShareRecord::new(group, settings, add(PartitionIndex(it), reader), &formulas)
+                add_reader(partition, reader);
+                ShareRecord::new(group, settings, partition, &formulas)
             });
             lags.share_groups.push(Backlogs::new(records, &formulas));
         }
-        (0..partitions as u32).for_each(|it| lags.touch(PartitionIndex(it)));
+
+        // Followers and readers can be behind from the start.
+        for partition in (0..partitions as u32).map(PartitionIndex) {
+            lags.touch(partition);
+        }
         lags
     }
 
@@ -189,16 +205,17 @@ impl Lags {
 }
 
 impl Monitor {
-    /// Returns the records of a mirror, one for each of its partitions.
+    /// Returns the monitor's state of each partition of a mirror.
     pub(crate) fn mirror(&self, index: usize) -> &[MirrorRecord] {
         &self.lags.mirrors[index].records
     }
 
-    /// Returns the records of a share group, one for each of its partitions.
+    /// Returns the monitor's state of each partition of a share group.
     pub(crate) fn share_group(&self, index: usize) -> &[ShareRecord] {
         &self.lags.share_groups[index].records
     }
 
+    /// Handles a step of a mirror in one of its partitions.
     #[inline]
     pub(crate) fn on_mirror_event(
         &mut self,
@@ -213,9 +230,11 @@ impl Monitor {
             MirrorEvent::Stopped | MirrorEvent::EndOffsetRead { .. }
         );
         let record = &mut mirror.records[id.index];
-        let (reported, partition) = (&mut self.reported, record.source);
+        let reported = &mut self.reported;
+        let partition = record.source;
         let changes_backlog = !matches!(event, MirrorEvent::EndOffsetRead { .. });
         record.on_event(event, state, &mut out.judge(reported, partition));
+
         if changes_lag {
             mirror
                 .extremes
@@ -226,6 +245,7 @@ impl Monitor {
         }
     }
 
+    /// Handles a step of a share group in one of its partitions.
     pub(crate) fn on_share_event(
         &mut self,
         id: ReaderPartition,
@@ -235,7 +255,8 @@ impl Monitor {
     ) {
         let group = &mut self.lags.share_groups[id.reader];
         let record = &mut group.records[id.index];
-        let (reported, partition) = (&mut self.reported, record.partition);
+        let reported = &mut self.reported;
+        let partition = record.partition;
         let committed = self.partitions[partition].committed;
         record.on_event(event, state, committed, &mut out.judge(reported, partition));
         group
@@ -281,15 +302,17 @@ impl Monitor {
         readers: &Readers<'_, '_>,
         now: SimTime,
     ) {
-        let (lags, stats) = (&mut self.lags, &mut self.stats);
+        let lags = &mut self.lags;
+        let stats = &mut self.stats;
         while let Some(partition) = lags.stale_followers.pop() {
             let record = &self.partitions[partition];
             let leader = view.latest_log(partition);
-            for slot in record.replicas.iter().filter(|&it| it != record.latest) {
+            for slot in record.replicas.iter().filter(|&slot| slot != record.latest) {
                 let lag = view.follower_lag(leader, view.replica(partition, slot));
                 stats.lag_messages_max = stats.lag_messages_max.max(lag);
             }
         }
+
         while let Some(partition) = lags.stale_readers.pop() {
             for index in 0..lags.readers[partition].len() {
                 let reader = lags.readers[partition][index];
@@ -318,14 +341,13 @@ impl Monitor {
         consumers: &[Consumer],
         now: SimTime,
     ) {
-        let all = spec
-            .consumers
-            .iter()
-            .zip(consumers)
-            .zip(&mut self.lags.consumers);
-        for ((own, consumer), record) in all.filter(|((own, _), _)| own.start <= now) {
-            let cycle = own.client.consumer.fetch_max_wait + own.record_time;
-            record.sample(consumer, view, cycle, now);
+        for (index, record) in self.lags.consumers.iter_mut().enumerate() {
+            let consumer_spec = &spec.consumers[index];
+            if consumer_spec.start <= now {
+                let cycle =
+                    consumer_spec.client.consumer.fetch_max_wait + consumer_spec.record_time;
+                record.sample(&consumers[index], view, cycle, now);
+            }
         }
     }
 
@@ -339,12 +361,13 @@ impl Monitor {
         {
             return Some(format!("consumer {}", spec.consumers[index].name));
         }
+
         let (name, reader) = self
             .stats
             .lag
             .readers
             .iter()
-            .find(|(_, it)| it.backlog.is_falling_behind())?;
+            .find(|(_, reader)| reader.backlog.is_falling_behind())?;
         Some(format!("{} {name}", reader.kind))
     }
 
@@ -364,13 +387,15 @@ impl Monitor {
             }
             Reader::Mirror(_) => false,
         };
+
         let mut partitions = view.partitions().zip(&self.lags.readers);
-        let behind = partitions.find_map(|(partition, own)| {
-            own.iter().find(|&&it| {
-                self.lags.backlog(it, partition, view, readers, now) > 0
-                    || (lacks_position(it, partition) && !view.committed(partition).is_empty())
+        let behind = partitions.find_map(|(partition, its_readers)| {
+            its_readers.iter().find(|&&reader| {
+                self.lags.backlog(reader, partition, view, readers, now) > 0
+                    || (lacks_position(reader, partition) && !view.committed(partition).is_empty())
             })
         });
+
         Some(match *behind? {
             Reader::Consumer(index) => format!("consumer {}", spec.consumers[index].name),
             Reader::Mirror(id) => format!("mirror {}", spec.lag.mirrors[id.reader].name),
@@ -386,8 +411,10 @@ impl Monitor {
         observer: &mut dyn Observer,
     ) {
         let lags = &mut self.lags;
+        // If one formula or reader has emitted its partitions at this time, the others do so too.
         let is_due = at - lags.emitted_at >= lags.partition_interval
-            || [lags.emitted_at, lags.last_sample].contains(&at);
+            || at == lags.emitted_at
+            || at == lags.last_sample;
         if samples.len() > 1 && is_due {
             lags.emitted_at = at;
             for sample in samples {
@@ -399,46 +426,56 @@ impl Monitor {
 
     /// Returns the first violation of each guarantee by each formula of the user.
     pub(crate) fn own_formula_violations(&self) -> Vec<FormulaViolation> {
-        let mirrors = self.lags.mirrors.iter().flat_map(|it| &it.records);
-        let groups = self.lags.share_groups.iter().flat_map(|it| &it.records);
+        let mirrors = self.lags.mirrors.iter().flat_map(|mirror| &mirror.records);
+        let groups = self
+            .lags
+            .share_groups
+            .iter()
+            .flat_map(|group| &group.records);
         let all = mirrors
-            .flat_map(|it| &it.reports)
-            .chain(groups.flat_map(|it| &it.reports));
-        let mut violations = Vec::from_iter(all.flat_map(|it| &it.violations).cloned());
-        violations.sort_by_key(|it| it.at);
+            .flat_map(|record| &record.reports)
+            .chain(groups.flat_map(|record| &record.reports));
+        let mut violations = Vec::from_iter(all.flat_map(|reports| &reports.violations).cloned());
+
+        violations.sort_by_key(|violation| violation.at);
         let mut seen = BTreeSet::new();
-        violations.retain(|it| seen.insert((it.property, it.formula.name().to_owned())));
+        violations.retain(|violation| {
+            seen.insert((violation.property, violation.formula.name().to_owned()))
+        });
         violations
     }
 
     /// Completes the summary of mirrors and share groups: their extremes, and the partitions
     /// that have records but no mirror, although another partition of their topic has one.
     pub(crate) fn summarise_lags(&mut self, spec: &ClusterSpec, view: &View<'_>) {
-        let (lags, summary) = (&self.lags, &mut self.stats.lag);
+        let lags = &self.lags;
+        let summary = &mut self.stats.lag;
         let mut store = |name: &str, extremes: &Extremes| {
             if let Some(reader) = summary.readers.get_mut(name) {
                 extremes.copy_to(reader);
             }
         };
-        for (mirror, it) in spec.lag.mirrors.iter().zip(&lags.mirrors) {
-            store(&mirror.name, &it.extremes);
+        for (mirror, backlogs) in spec.lag.mirrors.iter().zip(&lags.mirrors) {
+            store(&mirror.name, &backlogs.extremes);
         }
-        for (group, it) in spec.lag.share_groups.iter().zip(&lags.share_groups) {
-            store(&group.name, &it.extremes);
+        for (group, backlogs) in spec.lag.share_groups.iter().zip(&lags.share_groups) {
+            store(&group.name, &backlogs.extremes);
         }
-        let copies = spec.lag.mirrors.iter().flat_map(|it| &it.partitions);
+
+        let copies = spec
+            .lag
+            .mirrors
+            .iter()
+            .flat_map(|mirror| &mirror.partitions);
         let topics = BTreeSet::from_iter(copies.map(|&((topic, _), _)| topic));
         for partition in topics
             .into_iter()
-            .flat_map(|it| spec.partitions_of(it))
+            .flat_map(|topic| spec.partitions_of(topic))
             .map(PartitionIndex)
         {
             let end = view.committed(partition).end;
-            if end > 0
-                && !lags.readers[partition]
-                    .iter()
-                    .any(|it| matches!(it, Reader::Mirror(_)))
-            {
+            let is_mirror = |reader: &Reader| matches!(reader, Reader::Mirror(_));
+            if end > 0 && !lags.readers[partition].iter().any(is_mirror) {
                 summary.unread.insert(partition, end);
             }
         }

@@ -1,4 +1,12 @@
 //! The lags that one formula has reported for one partition.
+//!
+//! A failed guarantee is judged by the kind of formula:
+//!
+//! - The *recommended* formula decides whether the guarantee has held in the run.
+//! - Another built-in formula reports only failures that have no excuse.
+//! - An *own* formula, which the user has written, may fail only where the recommended one fails at least as badly.
+//!
+//! The *backlog* is the true number of unprocessed records. A *setback* raises it without new records.
 
 use super::Judge;
 use crate::event::{Cause, Drained, Evaluation, QuietRises};
@@ -7,6 +15,13 @@ use crate::properties::lag::LagReport;
 use crate::protocol::formula::{Formula, LagInputs};
 use crate::summary::FormulaViolation;
 
+/// A guarantee that the recommended formula has not kept.
+struct Failure {
+    property: Property,
+    /// The error in records; `None` if the lag was unknown.
+    size: Option<u64>,
+}
+
 /// Judges the lags that the formulas compute from one end offset. Own formulas must come last.
 pub(super) struct Round<'a, 'b> {
     /// The cause that a violation by a built-in formula gets.
@@ -14,8 +29,7 @@ pub(super) struct Round<'a, 'b> {
     judge: &'a mut Judge<'b>,
     /// The backlog below that end offset.
     pub backlog: i64,
-    /// The guarantees that the recommended formula has not kept, and by how many records.
-    failed: Vec<(Property, Option<u64>)>,
+    failed: Vec<Failure>,
 }
 
 impl<'a, 'b> Round<'a, 'b> {
@@ -28,6 +42,7 @@ impl<'a, 'b> Round<'a, 'b> {
         }
     }
 
+    /// Works like [`Judge::check`], but names `suspect` as the cause of a violation.
     fn check(&mut self, property: Property, holds: bool, excuse: Option<&'static str>) {
         if holds || excuse.is_some() {
             self.judge.check(property, holds, excuse);
@@ -38,6 +53,15 @@ impl<'a, 'b> Round<'a, 'b> {
     }
 }
 
+/// A lag that the next one is compared with.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct KnownLag {
+    report: LagReport,
+    /// The number of setbacks when its inputs were read.
+    pub setbacks: u64,
+}
+
+/// The current lag of one partition by one formula, and the results of the earlier ones.
 #[derive(Clone, Debug)]
 pub(super) struct Reports {
     pub formula: Formula,
@@ -45,9 +69,11 @@ pub(super) struct Reports {
     pub lag: Option<i64>,
     /// The values from which `lag` was computed.
     pub inputs: LagInputs,
-    /// The last known lag, and the number of setbacks when its inputs were read.
-    pub previous: Option<(LagReport, u64)>,
+    /// The last lag that was known.
+    pub previous: Option<KnownLag>,
+    /// The rises of the lag while the end offset stayed the same.
     pub rises: QuietRises,
+    /// The worst lag that was reported without a backlog.
     pub drained: Drained,
     /// For an own formula, the first violation of each guarantee.
     pub violations: Vec<FormulaViolation>,
@@ -71,12 +97,12 @@ impl Reports {
     ///
     /// `setbacks` counts the times that the backlog rose without new records, until the inputs were read.
     pub(super) fn count_rise(&mut self, report: LagReport, setbacks: u64) -> Option<QuietRises> {
-        let (previous, earlier) = self.previous.replace((report, setbacks))?;
-        let rise = report.rise_since(previous)?;
+        let previous = self.previous.replace(KnownLag { report, setbacks })?;
+        let rise = report.rise_since(previous.report)?;
         let rise = QuietRises {
             compared: 1,
             count: (rise > 0).into(),
-            alone: (rise > 0 && setbacks == earlier).into(),
+            alone: (rise > 0 && setbacks == previous.setbacks).into(),
             max: rise,
         };
         self.rises = self.rises.plus(rise);
@@ -127,9 +153,7 @@ impl Reports {
         );
     }
 
-    /// As [`Judge::check`]. The guarantees of a run describe the recommended formula, so the others
-    /// report only their violations. An own formula is excused only if the recommended one fails too,
-    /// and by at least `size` records.
+    /// Records a check by the rules at the top of this file. `size` is the error in records if it fails.
     fn judge(
         &mut self,
         property: Property,
@@ -141,13 +165,13 @@ impl Reports {
         if self.formula.is_recommended() {
             round.check(property, holds, excuse);
             if !holds {
-                round.failed.push((property, size));
+                round.failed.push(Failure { property, size });
             }
         } else if self.formula.is_own() {
             let is_excused = round
                 .failed
                 .iter()
-                .any(|it| it.0 == property && size <= it.1);
+                .any(|failure| failure.property == property && size <= failure.size);
             if !holds && !is_excused {
                 self.add_violation(property, round);
             }
@@ -156,8 +180,13 @@ impl Reports {
         }
     }
 
+    /// Reports a violation by an own formula, if it is the first one of this property.
     fn add_violation(&mut self, property: Property, round: &mut Round<'_, '_>) {
-        if self.violations.iter().all(|it| it.property != property) {
+        if self
+            .violations
+            .iter()
+            .all(|violation| violation.property != property)
+        {
             round
                 .judge
                 .record(property, Evaluation::Violated(Cause::OwnFormula));

@@ -1,4 +1,8 @@
 //! The true backlog of a share group's partition, and the guarantees of `isrlab check share-lag`.
+//!
+//! Three parties take part (KIP-932). The *leader* hands records to the members. Its *start offset* passes the
+//! *finished* records, which will not be delivered again. It *writes* its progress to the share coordinator. The
+//! group coordinator reads the *summary* of that progress, and computes the lag from it and the log's end offset.
 
 use std::ops::Range;
 
@@ -22,6 +26,7 @@ use crate::protocol::share::{
 use crate::spec::ShareGroupSpec;
 use crate::view::View;
 
+/// The excuse for a failure that a known bug of the simulated version explains.
 const BY_VERSION: &str = "not promised for a share group by this version";
 const DELETED_IN_FLIGHT: Cause = Cause::Defect(Defect::DeletedInFlight);
 
@@ -33,6 +38,22 @@ struct ReportedLag {
     response: Option<ShareOffset>,
 }
 
+/// A read of the summary by the group coordinator.
+#[derive(Clone, Copy, Debug, Default)]
+struct SummaryReading {
+    at: SimTime,
+    /// The true number of completed offsets at that time.
+    completed: Offset,
+}
+
+/// The leader's offsets just before it handles the response to a write.
+#[derive(Clone, Copy, Debug, Default)]
+struct BeforeWrite {
+    start: Offset,
+    /// The end of the finished records that follow `start`. The start offset may advance up to here.
+    finished_end: Offset,
+}
+
 /// The monitor's state of one partition of a share group.
 #[derive(Clone, Debug)]
 pub(crate) struct ShareRecord {
@@ -42,12 +63,11 @@ pub(crate) struct ShareRecord {
     unprocessed: Unprocessed,
     deliveries: Deliveries,
     writes_in_flight: u32,
-    /// When the group coordinator last read the summary, and the true number of completed offsets then.
-    summary_read: (SimTime, Offset),
-    /// The times that this number fell, for example because a new leader lacked a write.
+    /// The latest read of the summary.
+    summary_read: SummaryReading,
+    /// The times that the number of completed offsets fell, for example because a new leader lacked a write.
     setbacks: u64,
-    /// The start offset before the latest write completed, and the end of the finished records after it.
-    before_write: (Offset, Offset),
+    before_write: BeforeWrite,
     /// The suspected cause of a wrong lag. A run with its fix confirms it.
     suspect: Cause,
     reported: ReportedLag,
@@ -66,13 +86,15 @@ struct Stored<'a>(ShareView<'a>);
 
 impl ReaderProgress for Stored<'_> {
     fn records(&self, offsets: Range<Offset>) -> i64 {
-        self.0
+        let Stored(state) = self;
+        state
             .leader
-            .records(offsets.start.max(self.0.log_start)..offsets.end)
+            .records(offsets.start.max(state.log_start)..offsets.end)
     }
 
     fn finished(&self) -> impl Iterator<Item = Range<Offset>> {
-        self.0.leader.finished_after_write(self.0.stored_write)
+        let Stored(state) = self;
+        state.leader.finished_after_write(state.stored_write)
     }
 }
 
@@ -127,6 +149,7 @@ impl ShareRecord {
         }
     }
 
+    /// Handles a step of the group, and checks the guarantees that it affects.
     /// `committed` is the highest high watermark of any leader.
     pub(super) fn on_event(
         &mut self,
@@ -135,9 +158,11 @@ impl ShareRecord {
         committed: Offset,
         judge: &mut Judge<'_>,
     ) {
-        let (leader, end) = (state.leader, state.high_watermark);
+        let leader = state.leader;
+        let end = state.high_watermark;
         self.excuses.on_event(&event, state, committed);
         self.unprocessed.on_event(state);
+
         match event {
             SharePartitionEvent::Moved | SharePartitionEvent::Altered(_) => {}
             SharePartitionEvent::FailedOver { old_start } => {
@@ -145,22 +170,25 @@ impl ShareRecord {
                 let excuse = Some("not promised after a fail-over");
                 let start = leader.start_offset().max(state.log_start);
                 if start < old_start {
-                    judge.check(StartOffsetNeverBack, false, excuse);
+                    let holds = false;
+                    judge.check(StartOffsetNeverBack, holds, excuse);
                 }
             }
             SharePartitionEvent::Processed(offsets) => {
                 self.unprocessed.on_processed(offsets, state)
             }
             SharePartitionEvent::Truncated(offset) => self.unprocessed.on_truncated(offset, state),
+
             SharePartitionEvent::WriteSent { .. } => self.writes_in_flight += 1,
             SharePartitionEvent::WriteReturned => {
                 self.writes_in_flight -= 1;
-                self.before_write = (
-                    leader.start_offset(),
-                    end_of(leader, RecordState::is_terminal),
-                );
+                self.before_write = BeforeWrite {
+                    start: leader.start_offset(),
+                    finished_end: end_of(leader, RecordState::is_terminal),
+                };
             }
             SharePartitionEvent::WriteCompleted => self.check_advance(leader, judge),
+
             SharePartitionEvent::SummaryRead => {
                 self.check_records(leader, judge);
                 if leader.waits_for_deleted_record() {
@@ -168,16 +196,22 @@ impl ShareRecord {
                 } else if state.log_start > 0 {
                     judge.record(SkipsDeleted, Evaluation::Held);
                 }
+
                 let completed = end - backlog_below(state, end);
-                self.setbacks += u64::from(completed < self.summary_read.1);
-                self.summary_read = (judge.now, completed);
+                if completed < self.summary_read.completed {
+                    self.setbacks += 1;
+                }
+                self.summary_read = SummaryReading {
+                    at: judge.now,
+                    completed,
+                };
             }
             SharePartitionEvent::Described {
                 summary, response, ..
             } => {
                 self.check_lags(summary, state, judge);
                 self.reported = ReportedLag {
-                    summary_at: Some(self.summary_read.0),
+                    summary_at: Some(self.summary_read.at),
                     end_at: Some(judge.now),
                     response: Some(response),
                 };
@@ -185,6 +219,7 @@ impl ShareRecord {
         }
     }
 
+    /// Restarts the delivery counts from the `saved` state, which the leader has just loaded.
     pub(super) fn on_load(&mut self, leader: &SharePartition, saved: &ShareState) {
         self.deliveries = Deliveries::loaded(leader.start_offset(), saved.batches());
     }
@@ -202,6 +237,7 @@ impl ShareRecord {
         judge.record(WithinDeliveryLimit, holds.into());
     }
 
+    /// Returns the true backlog, and the lag by the formula with this index. `actor` is the group's name.
     pub(crate) fn sample<'a>(
         &self,
         view: &View<'_>,
@@ -211,7 +247,8 @@ impl ShareRecord {
         at: SimTime,
     ) -> LagSample<'a> {
         let age = |read: Option<SimTime>| read.map(|read| (at - read).into());
-        let (leader, reports) = (state.leader, &self.reports[index]);
+        let leader = state.leader;
+        let reports = &self.reports[index];
         LagSample {
             partition: Some(self.partition),
             is_total: false,
@@ -244,9 +281,12 @@ impl ShareRecord {
             .then_some(BY_VERSION)
     }
 
-    /// Checks the leader after a write has completed.
+    /// Checks that a completed write has moved the start offset neither back nor past an unfinished record.
     fn check_advance(&mut self, leader: &SharePartition, judge: &mut Judge<'_>) {
-        let (start, finished_end) = self.before_write;
+        let BeforeWrite {
+            start,
+            finished_end,
+        } = self.before_write;
         let new_start = leader.start_offset();
         if new_start != start {
             let defects = self.settings.defects;
@@ -262,6 +302,7 @@ impl ShareRecord {
             } else {
                 judge.check(StartOffsetNeverBack, new_start > start, excuse);
             }
+
             judge.check(
                 NoRecordSkipped,
                 new_start <= finished_end,
@@ -280,10 +321,13 @@ impl ShareRecord {
                 self.offset_defect(),
             );
         }
-        let acquired = leader
+
+        let mut acquired = leader
             .runs()
-            .filter(|(_, it)| it.state == RecordState::Acquired);
-        if let Some(holds) = acquired.map(|(_, it)| it.lock.is_some()).min() {
+            .filter(|(_, record)| record.state == RecordState::Acquired)
+            .peekable();
+        if acquired.peek().is_some() {
+            let holds = acquired.all(|(_, record)| record.lock.is_some());
             let excuse = self
                 .settings
                 .defects
@@ -295,15 +339,18 @@ impl ShareRecord {
 
     /// Computes the lag from `summary` by each formula, and counts and checks it.
     fn check_lags(&mut self, summary: StateSummary, state: ShareView<'_>, judge: &mut Judge<'_>) {
-        let (end, defect) = (state.high_watermark, self.offset_defect());
+        let end = state.high_watermark;
+        let defect = self.offset_defect();
         let inputs = LagInputs {
             log_start_offset: Some(state.log_start),
             ..LagInputs::of_share(&summary, end)
         };
         let backlog = backlog_below(state, end);
         let setbacks = self.setbacks + self.excuses.rewinds();
+        // The lag must be exact only if the summary has all of the leader's writes.
         let is_current = self.writes_in_flight == 0 && summary == state.persisted;
         let is_drained = is_current && backlog == 0 && end > state.first_offset;
+
         let mut round = Round::new(judge, backlog);
         round.suspect = self.suspect;
         for reports in &mut self.reports {
@@ -320,11 +367,13 @@ impl ShareRecord {
                     reports.count_drained();
                     round.suspect = Cause::Defect(Defect::Kafka20034);
                     let excuse = defect.or(self.excuses.of(LagReachesZero));
-                    reports.check(LagReachesZero, false, excuse, &mut round);
+                    let holds = false;
+                    reports.check(LagReachesZero, holds, excuse, &mut round);
                     round.suspect = self.suspect;
                 }
                 continue;
             };
+
             let rise = reports.count_rise(LagReport { lag, end }, setbacks);
             if is_drained {
                 reports.count_drained();
@@ -332,6 +381,7 @@ impl ShareRecord {
             if !reports.promises_all() {
                 continue;
             }
+
             if let Some(rise) = rise {
                 reports.check_rise(rise, defect.or(self.excuses.of(LagMonotone)), &mut round);
             }

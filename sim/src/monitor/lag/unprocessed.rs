@@ -1,6 +1,9 @@
 //! Counts the records that a share partition has passed although no member accepted or rejected them.
 //!
 //! Such a record reached the delivery limit, was deleted or truncated, or was skipped by an offset reset.
+//!
+//! A record is *open* while a member may still process it, for example after a later offset reset. It is *closed*
+//! once that is impossible.
 
 use std::ops::Range;
 
@@ -10,6 +13,7 @@ use crate::properties::lag::ReaderProgress;
 use crate::protocol::Offset;
 use crate::spec::{Gaps, ShareGroupSpec};
 
+/// The records of one share partition that no member has accepted or rejected.
 #[derive(Clone, Debug)]
 pub(super) struct Unprocessed {
     /// The records that are neither processed nor counted in `closed`.
@@ -39,11 +43,13 @@ impl Unprocessed {
     /// Notices if the start of the log has overtaken the group.
     pub(super) fn on_event(&mut self, state: ShareView<'_>) {
         let passed = self.start.max(state.first_offset)..state.log_start;
-        self.has_deleted |=
-            !state.starts_at_end && !passed.is_empty() && self.open.backlog_in(passed) > 0;
+        if !state.starts_at_end && !passed.is_empty() && self.open.backlog_in(passed) > 0 {
+            self.has_deleted = true;
+        }
         self.start = state.leader.start_offset();
     }
 
+    /// Removes processed records, and closes those that neither a fail-over nor a reset can bring back.
     pub(super) fn on_processed(&mut self, offsets: Range<Offset>, state: ShareView<'_>) {
         self.open.remove(offsets);
         // A member can still hold deleted records below the start offset.
@@ -53,12 +59,13 @@ impl Unprocessed {
         }
     }
 
-    /// New records will reuse the offsets from `offset` on.
+    /// Closes the records from `offset` on, which the log has lost. New records will reuse their offsets.
     pub(super) fn on_truncated(&mut self, offset: Offset, state: ShareView<'_>) {
         self.close(offset.max(state.first_offset)..state.high_watermark);
         self.open.restore_from(offset);
     }
 
+    /// Moves the open records at these offsets to `closed`.
     fn close(&mut self, offsets: Range<Offset>) {
         if !offsets.is_empty() {
             self.closed += self.open.backlog_in(offsets.clone());
@@ -66,6 +73,8 @@ impl Unprocessed {
         }
     }
 
+    /// Returns the number of unprocessed records that are closed, deleted, or finished at the leader.
+    ///
     /// `log` has the offsets of the committed records that the group can still read.
     pub(super) fn count(&self, state: ShareView<'_>, log: Range<Offset>) -> i64 {
         let open_in = |start: Offset, end: Offset| {
@@ -74,7 +83,7 @@ impl Unprocessed {
         };
         let finished = state.leader.finished();
         let passed: i64 = finished
-            .map(|it| open_in(it.start.max(log.start), it.end))
+            .map(|range| open_in(range.start.max(log.start), range.end))
             .sum();
         self.closed + open_in(0, log.start) + passed
     }

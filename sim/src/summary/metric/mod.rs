@@ -2,6 +2,9 @@
 //!
 //! A name ends in its unit, such as `_ms` or `_per_s`. A metric without a unit is a count.
 //! Names are for users. Code uses [`MetricId`], and a row declares all of its metric's behaviour.
+//!
+//! A [`Metric`] is one row of the table in `table.rs`. It computes a [`Reading`] from the summary of a run: a value,
+//! and how certain that value is. Its [`Premise`] says whether the run had anything to measure.
 
 mod read;
 mod table;
@@ -12,6 +15,8 @@ pub use table::{METRICS, MetricId};
 
 use super::{LimitKind, ReadAt, RunSummary};
 use crate::spec::ClusterSpec;
+
+const NANOS_PER_MILLI: u64 = 1_000_000;
 
 /// The unit of a [`Metric`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -29,7 +34,7 @@ pub enum Unit {
 }
 
 impl Unit {
-    /// `count`, `ms` or `1/s`.
+    /// Returns `count`, `ms` or `1/s`.
     pub fn name(self) -> &'static str {
         match self {
             Unit::Count | Unit::Bytes => "count",
@@ -42,7 +47,7 @@ impl Unit {
 /// The value of a metric in one run.
 #[derive(Clone, Copy, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub enum MetricValue {
-    /// For [`Unit::Count`].
+    /// A whole number, for [`Unit::Count`] and [`Unit::Bytes`].
     Count(i64),
     /// Nanoseconds, for [`Unit::Milliseconds`].
     Nanos(u64),
@@ -54,12 +59,12 @@ pub enum MetricValue {
 }
 
 impl MetricValue {
-    /// The number in the metric's unit, for statistics and plots. Counts and nanoseconds above
+    /// Returns the number in the metric's unit, for statistics and plots. Counts and nanoseconds above
     /// 2^53 lose their last digits.
     pub fn as_f64(self) -> f64 {
         match self {
             MetricValue::Count(count) | MetricValue::Millis(count) => count as f64,
-            MetricValue::Nanos(nanos) => nanos as f64 / 1e6,
+            MetricValue::Nanos(nanos) => nanos as f64 / NANOS_PER_MILLI as f64,
             MetricValue::PerSecond(rate) => rate,
         }
     }
@@ -72,8 +77,9 @@ impl fmt::Display for MetricValue {
         match *self {
             MetricValue::Count(count) | MetricValue::Millis(count) => fmt::Display::fmt(&count, f),
             MetricValue::Nanos(nanos) => {
-                let (whole, part) = (nanos / 1_000_000, nanos % 1_000_000);
-                let text = format!("{whole}.{part:06}");
+                let whole = nanos / NANOS_PER_MILLI;
+                let fraction = nanos % NANOS_PER_MILLI;
+                let text = format!("{whole}.{fraction:06}");
                 f.pad(text.trim_end_matches('0').trim_end_matches('.'))
             }
             MetricValue::PerSecond(rate) => f.pad(&format!("{rate:.3}")),
@@ -87,7 +93,7 @@ impl fmt::Display for MetricValue {
 pub struct Premise {
     /// The premise as a sentence without a full stop.
     pub sentence: &'static str,
-    /// Returns whether a run met it.
+    /// Returns whether a run met the premise.
     pub holds: fn(&RunSummary) -> bool,
 }
 
@@ -97,6 +103,7 @@ impl Premise {
         sentence: "the run handled events",
         holds: |summary| summary.events > 0,
     };
+
     /// A periodic ISR check had a follower to check.
     pub const ISR_CHECKED: Premise = Premise {
         sentence: "a leader looked for slow followers in its ISR",
@@ -115,6 +122,7 @@ impl Premise {
         sentence: "a replica outside the ISR fetched",
         holds: |summary| summary.exercised.join_attempts > 0,
     };
+
     const REQUESTED: Premise = Premise {
         sentence: "a producer had a request to send",
         holds: |summary| summary.requests > 0,
@@ -143,6 +151,7 @@ impl Premise {
         sentence: "a leader appended a record",
         holds: |summary| summary.records_appended > 0,
     };
+
     const TIMESTAMPS_CHECKED: Premise = Premise {
         sentence: "a leader checked the timestamps of a batch",
         holds: |summary| {
@@ -165,6 +174,7 @@ impl Premise {
         sentence: "a record became due for deletion",
         holds: |summary| summary.timestamps.records_due > 0,
     };
+
     const HAD_RECORDS: Premise = Premise {
         sentence: "a log had a record",
         holds: |summary| summary.records_appended + summary.history.records.stored > 0,
@@ -173,6 +183,7 @@ impl Premise {
         sentence: "a log had a record, and a leader handled a fetch",
         holds: |summary| (Premise::HAD_RECORDS.holds)(summary) && summary.fetches > 0,
     };
+
     const NETWORK_LIMITED: Premise = Premise {
         sentence: "a network card or a link between racks had a limited bandwidth",
         holds: |summary| summary.resources_of(LimitKind::Network).next().is_some(),
@@ -189,9 +200,15 @@ impl Premise {
         sentence: "a replica was throttled, and a leader handled a fetch",
         holds: |summary| summary.exercised.has_throttle && summary.fetches > 0,
     };
+
     const MIRROR_LOADED: Premise = Premise {
         sentence: "a mirror had a record to copy",
-        holds: |summary| summary.lag.mirrors().any(|it| it.backlog.had_records()),
+        holds: |summary| {
+            summary
+                .lag
+                .mirrors()
+                .any(|mirror| mirror.backlog.had_records())
+        },
     };
     const GROUP_LOADED: Premise = Premise {
         sentence: "a share group had a record to process",
@@ -199,7 +216,7 @@ impl Premise {
             summary
                 .lag
                 .share_groups()
-                .any(|it| it.backlog.had_records())
+                .any(|group| group.backlog.had_records())
         },
     };
     const MIRRORED: Premise = Premise {
@@ -219,6 +236,7 @@ impl Premise {
         sentence: "your own formula reported a lag",
         holds: |summary| summary.lag.own_formulas().max.is_some(),
     };
+
     const CONSUMED: Premise = Premise {
         sentence: "a consumer read a record",
         holds: |summary| summary.history.reads.read > 0,
@@ -273,7 +291,8 @@ pub enum OverSeeds {
 pub enum Component {
     /// Brokers and their load.
     Brokers,
-    /// The waits of records, with their latencies and outages. A run with faults tests them only if a record meets a fault.
+    /// The waits of records, with their latencies and outages.
+    /// A run with faults tests them only if a record is offered or waits while a fault is active.
     Waits,
     /// The controller's view of leaders, ISRs and brokers.
     Controller,
@@ -303,7 +322,7 @@ impl Component {
             Self::ShareGroups => !spec.lag.share_groups.is_empty(),
             Self::Readers => Self::Mirrors.is_in(spec) || Self::ShareGroups.is_in(spec),
             Self::OwnFormulas => !spec.lag.own_formulas.is_empty(),
-            Self::Timestamps => spec.topics.iter().any(|it| it.timestamps.is_some()),
+            Self::Timestamps => spec.topics.iter().any(|topic| topic.timestamps.is_some()),
             Self::Limits => spec.has_limits(),
         }
     }
@@ -312,7 +331,7 @@ impl Component {
 /// How `isrlab reproduce` judges a metric. A build may always do better than a scenario expects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OnRealBrokers {
-    /// It has no value, and its expectations are not tested.
+    /// Real runs give the metric no value, so its expectations are not tested.
     Unobserved,
     /// A lower value is better.
     Harm,
@@ -323,11 +342,11 @@ pub enum OnRealBrokers {
 /// A named number that is computed from a [`RunSummary`].
 #[derive(Clone, Copy, Debug)]
 pub struct Metric {
-    /// Its name in code.
+    /// The metric's name in code.
     pub id: MetricId,
-    /// Its name in scenarios and as a column of `summary.csv`.
+    /// The name in scenarios and as a column of `summary.csv`.
     pub name: &'static str,
-    /// Its name in reports and figures; `None` if they show `name`.
+    /// The name in reports and figures; `None` if they show `name`.
     pub label: Option<&'static str>,
     /// The unit in which its values are written and compared.
     pub unit: Unit,
@@ -335,11 +354,11 @@ pub struct Metric {
     pub over_seeds: OverSeeds,
     /// When its value and its premise are read.
     pub read_at: ReadAt,
-    /// The part without which it does not apply.
+    /// The part of a cluster without which the metric does not apply.
     pub needs: Component,
-    /// Whether real runs measure it.
+    /// Whether real runs measure the metric, and which direction is better.
     pub on_real_brokers: OnRealBrokers,
-    /// If a run does not meet it, expectations on the metric are not tested.
+    /// The condition that a run must meet, or else expectations on the metric are not tested.
     premise: Premise,
     /// Computes the value, with the functions in `read.rs`.
     read: fn(&RunSummary) -> Option<Reading>,
@@ -357,7 +376,7 @@ impl MetricId {
         Self::TimestampRecordsRejected,
     ];
 
-    /// Returns its row in [`METRICS`].
+    /// Returns the metric's row in [`METRICS`].
     pub fn metric(self) -> &'static Metric {
         &METRICS[self as usize]
     }
@@ -369,7 +388,7 @@ impl Metric {
         METRICS.iter().find(|metric| metric.name == name)
     }
 
-    /// Reads it from the summary of a settled run; `None` if the run had nothing to measure.
+    /// Reads the metric from the summary of a settled run; `None` if the run had nothing to measure.
     pub fn reading(&self, summary: &RunSummary) -> Option<Reading> {
         (self.read)(summary.at(self.read_at))
     }
@@ -377,13 +396,18 @@ impl Metric {
     /// Reads a metric of the end of the load again, after the run has settled. `None` for other
     /// metrics, and for those that the end of the load distorts: rates, and the lags that readers report.
     pub fn reading_after_load(&self, summary: &RunSummary) -> Option<Reading> {
-        summary.end_of_load.as_ref()?;
+        let has_settled = summary.end_of_load.is_some();
         let is_distorted = self.unit == Unit::PerSecond
             || matches!(
                 self.needs,
                 Component::Mirrors | Component::ShareGroups | Component::OwnFormulas
             );
-        (self.read)(summary).filter(|_| self.read_at == ReadAt::EndOfLoad && !is_distorted)
+
+        if has_settled && self.read_at == ReadAt::EndOfLoad && !is_distorted {
+            (self.read)(summary)
+        } else {
+            None
+        }
     }
 
     /// Returns the value for tables; `None` if undefined, such as the time of an event that never happened.
@@ -399,7 +423,12 @@ impl Metric {
 
     /// Returns the sentence of its [`Premise`] if the run did not meet it.
     pub fn unmet_premise(&self, summary: &RunSummary) -> Option<&'static str> {
-        (!(self.premise.holds)(summary.at(self.read_at))).then_some(self.premise.sentence)
+        let Premise { sentence, holds } = self.premise;
+        if holds(summary.at(self.read_at)) {
+            None
+        } else {
+            Some(sentence)
+        }
     }
 }
 
@@ -465,6 +494,7 @@ mod tests {
             .collect();
         assert!(absent.contains(&"isr_shrink_first_ms") && absent.contains(&"records_acked_per_s"));
         assert!(!absent.contains(&"isr_shrinks"));
+
         summary.duration_ns = 2_000_000_000;
         summary.records_acked = 3;
         summary.history.latency.count = 1;
@@ -482,6 +512,7 @@ mod tests {
         });
         summary.first_shrink = Some(SimTime::from_millis(20_000));
         summary.last_isr_change = summary.first_shrink;
+
         let mut lag_counts = crate::summary::LagCounts {
             last: Some(1),
             min: Some(-1),
@@ -497,9 +528,10 @@ mod tests {
         for kind in ReaderKind::ALL {
             let mut reader = crate::summary::ReaderSummary::new(kind);
             let formulas = Formula::all(kind, &own).into_iter();
-            reader.formulas = formulas.map(|it| (it, lag_counts)).collect();
+            reader.formulas = formulas.map(|formula| (formula, lag_counts)).collect();
             summary.lag.readers.insert(kind.to_string(), reader);
         }
+
         for metric in METRICS {
             let value = metric.value(&summary).unwrap();
             let unit = match value {
@@ -509,6 +541,7 @@ mod tests {
             };
             assert_eq!(unit.name(), metric.unit.name(), "{}", metric.name);
         }
+
         let throughput = Metric::find("records_acked_per_s").unwrap();
         assert_eq!(
             throughput.value(&summary),

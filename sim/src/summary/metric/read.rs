@@ -1,4 +1,7 @@
 //! The functions with which the rows of the table read a summary.
+//!
+//! Most return an `Option<Reading>`, so that a row in `table.rs` needs only one call. `None` means that the run had
+//! nothing to measure. [`Reading`] explains the kinds of result.
 
 use std::collections::BTreeSet;
 
@@ -11,6 +14,7 @@ use crate::summary::{
     Backlog, LagCounts, LimitKind, OperationSummary, Progress, ReadAt, ReaderSummary, RunSummary,
 };
 
+/// Returns an exact count, limited to `i64::MAX`.
 pub(super) fn count(value: u64) -> Option<Reading> {
     signed(i64::try_from(value).unwrap_or(i64::MAX))
 }
@@ -23,6 +27,7 @@ pub(super) fn millis(value: TimeMs) -> Option<Reading> {
     Some(Reading::Exact(MetricValue::Millis(value.as_millis())))
 }
 
+/// Returns a value that a longer run would raise further if it `is_rising`.
 fn gauge(value: MetricValue, is_rising: bool) -> Option<Reading> {
     Some(if is_rising {
         Reading::Rising(value)
@@ -31,42 +36,45 @@ fn gauge(value: MetricValue, is_rising: bool) -> Option<Reading> {
     })
 }
 
+/// Reads the time in a state, summed over partitions.
 pub(super) fn summed(time: TimeInState) -> Option<Reading> {
     gauge(MetricValue::Nanos(time.sum_ns), time.is_rising)
 }
 
+/// Reads the time in which any partition was in a state.
 pub(super) fn elapsed(time: TimeInState) -> Option<Reading> {
     gauge(MetricValue::Nanos(time.elapsed_ns), time.is_rising)
 }
 
+/// Reads the longest time without a leader. It counts as rising while a partition is offline.
 pub(super) fn leaderless(summary: &RunSummary) -> Option<Reading> {
     let longest = MetricValue::Nanos(summary.history.leaderless_max.as_nanos());
     gauge(longest, summary.history.health.counts.offline > 0)
 }
 
-/// The lag rises if it grew under load, and a replica is still out of sync.
+/// Reads the largest lag of a follower. It counts as rising if it grew under load, and a replica is still out of sync.
 pub(super) fn follower_lag(summary: &RunSummary) -> Option<Reading> {
     let is_rising = summary.history.health.time_to_sync.is_none()
         && summary.at(ReadAt::EndOfLoad).is_follower_lag_growing;
     gauge(MetricValue::Count(summary.lag_messages_max), is_rising)
 }
 
+/// Returns a time that can miss some periods. [`Reading::Observed`] explains the arguments.
 fn observed(value: SimDuration, with_missed: SimDuration, ignored: SimDuration) -> Option<Reading> {
-    let [value, with_missed] =
-        [value, value.max(with_missed)].map(|it| MetricValue::Nanos(it.as_nanos()));
     Some(Reading::Observed {
-        value,
-        with_missed,
+        value: MetricValue::Nanos(value.as_nanos()),
+        with_missed: MetricValue::Nanos(value.max(with_missed).as_nanos()),
         ignored_ns: ignored.as_nanos(),
     })
 }
 
-/// A time that counts only periods above a threshold. `longest_ns` is the longest period, counted or not.
+/// Returns a time that counts only periods above a threshold. `longest_ns` is the longest period, counted or not.
 pub(super) fn above_threshold(value_ns: u64, longest_ns: u64) -> Option<Reading> {
     let value = SimDuration::from_nanos(value_ns);
     observed(value, value, SimDuration::from_nanos(longest_ns))
 }
 
+/// Measures the outages twice: as records experienced them, and with those that the load may have missed.
 pub(super) fn outages(
     summary: &RunSummary,
     measure: fn(&Timelines) -> SimDuration,
@@ -79,7 +87,7 @@ pub(super) fn outages(
     )
 }
 
-/// The longest wait would have been as long as an outage that the load missed.
+/// Reads the longest wait of a record. It could have been as long as an outage that the load missed.
 pub(super) fn longest_wait(summary: &RunSummary) -> Option<Reading> {
     let outages = &summary.history.outages;
     observed(
@@ -93,30 +101,35 @@ pub(super) fn has_failed(progress: Progress) -> bool {
     matches!(progress, Progress::Down(TaskState::Failed(_)))
 }
 
+/// Returns the backlog of each partition of the readers.
 pub(super) fn partitions<'a>(
-    all: impl Iterator<Item = &'a ReaderSummary>,
+    readers: impl Iterator<Item = &'a ReaderSummary>,
 ) -> impl Iterator<Item = &'a Backlog> {
-    all.flat_map(|it| &it.partitions).map(|it| &it.backlog)
+    readers
+        .flat_map(|reader| &reader.partitions)
+        .map(|partition| &partition.backlog)
 }
 
-/// Counts the tasks of a mirror that have a partition in such a state.
+/// Counts the tasks of a mirror that have a partition whose progress `is_counted`.
 pub(super) fn tasks(mirror: &ReaderSummary, is_counted: fn(Progress) -> bool) -> u64 {
     let counted = mirror
         .partitions
         .iter()
-        .filter(|it| is_counted(it.backlog.progress()));
-    BTreeSet::from_iter(counted.map(|it| it.task)).len() as u64
+        .filter(|partition| is_counted(partition.backlog.progress()));
+    BTreeSet::from_iter(counted.map(|partition| partition.task)).len() as u64
 }
 
 pub(super) fn total_rate(rates: impl Iterator<Item = f64>) -> Option<Reading> {
-    // The sum of no floats is −0.
+    // The sum of no floats is −0. Adding 0 removes the sign.
     Some(Reading::Exact(MetricValue::PerSecond(
         rates.sum::<f64>() + 0.0,
     )))
 }
 
-/// The time since which all readers have kept up; `None` if one is behind.
-pub(super) fn gone<'a>(readers: impl Iterator<Item = &'a ReaderSummary>) -> Option<Reading> {
+/// Reads the time since which all readers have kept up; `None` if one is behind.
+pub(super) fn caught_up_at<'a>(
+    readers: impl Iterator<Item = &'a ReaderSummary>,
+) -> Option<Reading> {
     let mut latest = SimTime::ZERO;
     for reader in readers {
         let Progress::KeepsUp(since) = reader.backlog.progress() else {
@@ -127,24 +140,31 @@ pub(super) fn gone<'a>(readers: impl Iterator<Item = &'a ReaderSummary>) -> Opti
     nanos(latest.as_nanos())
 }
 
+/// Returns an exact count that can be negative.
 pub(super) fn signed(value: i64) -> Option<Reading> {
     Some(Reading::Exact(MetricValue::Count(value)))
 }
 
-/// The longest time for which one bottleneck of these kinds was the limit.
-pub(super) fn longest(summary: &RunSummary, is_counted: fn(LimitKind) -> bool) -> Option<Reading> {
+/// Reads the longest time for which one bottleneck of the counted kinds was the limit.
+pub(super) fn longest_bottleneck(
+    summary: &RunSummary,
+    is_counted: fn(LimitKind) -> bool,
+) -> Option<Reading> {
     let bottlenecks = summary.bottlenecks();
-    let first = bottlenecks.iter().find(|it| is_counted(it.kind));
+    let longest = bottlenecks
+        .iter()
+        .find(|bottleneck| is_counted(bottleneck.kind));
     let resources = summary
         .resources
         .iter()
-        .filter(|it| is_counted(LimitKind::of(&it.resource)));
+        .filter(|usage| is_counted(LimitKind::of(&usage.resource)));
     above_threshold(
-        first.map_or(0, |it| it.time.as_nanos()),
-        resources.map(|it| it.full_ns).max().unwrap_or(0),
+        longest.map_or(0, |bottleneck| bottleneck.time.as_nanos()),
+        resources.map(|usage| usage.full_ns).max().unwrap_or(0),
     )
 }
 
+/// Reads the peak utilisation of any resource, in percent.
 pub(super) fn peak_percent(summary: &RunSummary) -> Option<Reading> {
     let peaks = summary.resources.iter().map(|usage| usage.peak);
     count((peaks.fold(0.0, f64::max) * 100.0).round() as u64)
@@ -152,23 +172,38 @@ pub(super) fn peak_percent(summary: &RunSummary) -> Option<Reading> {
 
 /// Divides `value` by the length of the run; `None` if that is 0.
 pub(super) fn per_second(value: u64, summary: &RunSummary) -> Option<Reading> {
-    let rate = value as f64 / (summary.duration_ns as f64 / 1e9);
-    (summary.duration_ns > 0).then_some(Reading::Exact(MetricValue::PerSecond(rate)))
+    if summary.duration_ns == 0 {
+        return None;
+    }
+    let duration_s = summary.duration_ns as f64 / 1e9;
+    Some(Reading::Exact(MetricValue::PerSecond(
+        value as f64 / duration_s,
+    )))
 }
 
+/// Reads the last reported lag; `None` if it was unknown, or omits a partition with a backlog.
 pub(super) fn last_lag(counts: LagCounts) -> Option<Reading> {
-    signed(counts.last.filter(|_| !counts.is_partial)?)
+    if counts.is_partial {
+        return None;
+    }
+    signed(counts.last?)
 }
 
+/// Reads the most records that one of the backlogs ever had.
 pub(super) fn peak<'a>(backlogs: impl Iterator<Item = &'a Backlog>) -> Option<Reading> {
-    signed(backlogs.map(|it| it.records_max).max().unwrap_or(0))
+    signed(
+        backlogs
+            .map(|backlog| backlog.records_max)
+            .max()
+            .unwrap_or(0),
+    )
 }
 
 fn end(summary: &RunSummary) -> SimTime {
     SimTime::from_nanos(summary.duration_ns)
 }
 
-/// The time from `since` until an event that did not happen.
+/// Returns the time from `since` until an event that did not happen. The end of the run gives its lower bound.
 pub(super) fn unfinished_since(summary: &RunSummary, since: SimTime) -> Option<Reading> {
     unfinished((end(summary) - since).as_nanos())
 }
@@ -177,6 +212,7 @@ pub(super) fn unfinished(so_far_ns: u64) -> Option<Reading> {
     Some(Reading::Unfinished { so_far_ns })
 }
 
+/// Reads the time until all replicas were in sync, or a lower bound if one still is not.
 pub(super) fn time_to_sync(summary: &RunSummary) -> Option<Reading> {
     let health = &summary.history.health;
     match health.time_to_sync {
@@ -185,6 +221,7 @@ pub(super) fn time_to_sync(summary: &RunSummary) -> Option<Reading> {
     }
 }
 
+/// Reads the longest recovery, or a lower bound if the cluster has not recovered; `None` without a fault.
 pub(super) fn recovery_after_faults(summary: &RunSummary) -> Option<Reading> {
     let history = &summary.history;
     if let Some(time) = history.recovery_time {
@@ -199,6 +236,7 @@ pub(super) fn recovery_after_faults(summary: &RunSummary) -> Option<Reading> {
     }
 }
 
+/// Reads the length of the longest operation or reassignment, or a lower bound if one has not finished.
 pub(super) fn longest_operation(summary: &RunSummary) -> Option<Reading> {
     let operations = summary.operations.iter();
     let lengths = operations.clone().filter_map(OperationSummary::duration);
@@ -207,21 +245,22 @@ pub(super) fn longest_operation(summary: &RunSummary) -> Option<Reading> {
     let open = operations.filter(|operation| operation.finished.is_none());
     let starts = open.map(|operation| operation.started);
     match starts.chain(summary.history.reassigning_since).min() {
-        Some(start) => unfinished(
-            longest
-                .unwrap_or_default()
-                .max(end(summary) - start)
-                .as_nanos(),
-        ),
+        Some(start) => {
+            let so_far = longest.unwrap_or_default().max(end(summary) - start);
+            unfinished(so_far.as_nanos())
+        }
         None => nanos(longest?.as_nanos()),
     }
 }
 
-/// A quantile of the produce latency. Against a limit, an unacknowledged record waits forever.
-pub(super) fn latency(summary: &RunSummary, of: fn(&LatencyQuantiles) -> u64) -> Option<Reading> {
+/// Reads a quantile of the produce latency. Against a limit, an unacknowledged record waits forever.
+pub(super) fn latency(
+    summary: &RunSummary,
+    quantile: fn(&LatencyQuantiles) -> u64,
+) -> Option<Reading> {
     let history = &summary.history;
-    let measured_ns = (history.latency.count > 0).then(|| of(&history.latency));
-    match history.latency_at_worst.as_ref().map(of) {
+    let measured_ns = (history.latency.count > 0).then(|| quantile(&history.latency));
+    match history.latency_at_worst.as_ref().map(quantile) {
         Some(worst) if Some(worst) > measured_ns => Some(Reading::Unacknowledged {
             measured_ns,
             counted_ns: (worst < u64::MAX).then_some(worst),

@@ -1,4 +1,20 @@
 //! One row for each metric. The columns are the fields of [`Metric`], and none has a default.
+//!
+//! The first row reads as follows:
+//!
+//! | column | value | meaning |
+//! | --- | --- | --- |
+//! | `id` | `IsrShrinks` | the variant of [`MetricId`] |
+//! | `name` | `"isr_shrinks"` | the name in scenarios and in `summary.csv` |
+//! | `label` | `Some("ISR removals")` | the name in reports |
+//! | `unit` | `Count` | the [`Unit`] |
+//! | `over_seeds` | `Mean` | how the values of several seeds are combined |
+//! | `read_at` | `EndOfLoad` | whether it is read when the load stops, or after the run has settled |
+//! | `needs` | `Controller` | the [`Component`] of the cluster that it is about |
+//! | `on_real_brokers` | `Harm` | real runs measure it, and a lower value is better |
+//! | `premise` | `ISR_CHECKED` | the [`Premise`] without which it tests nothing |
+//! | `read` | a closure | computes it from the summary of a `run`, with the functions in `read.rs` |
+//! | `doc` | a string | the description for users |
 
 use super::read::*;
 use super::{Component, Metric, OnRealBrokers, OverSeeds, Premise, Unit};
@@ -9,6 +25,7 @@ use crate::protocol::formula::{MirrorFormula, ShareFormula};
 use crate::summary::LimitKind::{Disk, Network, SocketBuffer, Throttle};
 use crate::summary::{Progress, ReadAt, ReaderSummary};
 
+/// Defines [`MetricId`] and [`METRICS`] from the same rows, so that both have the same order.
 macro_rules! metrics {
     ($($id:ident, $name:literal, $label:expr, $unit:ident, $over_seeds:ident, $read_at:ident,
        $needs:ident, $on_real_brokers:ident, $premise:ident, $read:expr, $doc:expr;)*) => {
@@ -37,41 +54,44 @@ macro_rules! metrics {
 
 // id, name, label, unit, over_seeds, read_at, needs, on_real_brokers, premise, read, doc
 metrics! {
+    // ISR changes
     IsrShrinks, "isr_shrinks", Some("ISR removals"), Count, Mean, EndOfLoad, Controller, Harm, ISR_CHECKED,
-        |s| count(s.isr_shrinks),
+        |run| count(run.isr_shrinks),
         "Replicas removed from an ISR, by leaders or by the controller.";
     IsrShrinksByLeader, "isr_shrinks_by_leader", Some("removals by leaders"), Count, Mean, EndOfLoad, Controller, Unobserved, ISR_CHECKED,
-        |s| count(s.isr_shrinks_by_leader),
+        |run| count(run.isr_shrinks_by_leader),
         "Times a leader removed replicas from its ISR. `IsrShrinksPerSec` counts only these.";
     IsrExpands, "isr_expands", Some("ISR joins"), Count, Mean, EndOfLoad, Controller, Harm, FOLLOWED,
-        |s| count(s.isr_expands),
+        |run| count(run.isr_expands),
         "Replicas that joined an ISR (`IsrExpandsPerSec`).";
     IsrChangesRefused, "isr_changes_refused", None, Count, Mean, EndOfLoad, Controller, Unobserved, ISR_CHECKED,
-        |s| count(s.isr_changes_refused),
+        |run| count(run.isr_changes_refused),
         "ISR changes that leaders proposed and that the controller or ZooKeeper rejected (`FailedIsrUpdatesPerSec`).";
     IsrFlaps, "isr_flaps", Some("ISR flaps"), Count, Mean, EndOfLoad, Controller, Harm, ISR_CHECKED,
-        |s| count(s.flaps),
+        |run| count(run.flaps),
         "Removed replicas that rejoined the ISR.";
     IsrStayedOut, "isr_stayed_out", Some("stayed out"), Count, Mean, EndOfLoad, Controller, Harm, TIME_TO_REJOIN,
-        |s| count(s.replicas_stayed_out),
+        |run| count(run.replicas_stayed_out),
         "Removed replicas that had not rejoined the ISR at the end. Those that a reassignment removed, or that left in the last second, do not count.";
     IsrLeftAtEnd, "isr_left_at_end", Some("left at the end"), Count, Mean, EndOfLoad, Controller, Unobserved, ISR_CHECKED,
-        |s| count(s.replicas_left_at_end),
+        |run| count(run.replicas_left_at_end),
         "Replicas that left an ISR in the last second of the load.";
     IsrShrinkFirstMs, "isr_shrink_first_ms", Some("first removal"), Moment, Mean, EndOfLoad, Controller, Unobserved, ISR_CHECKED,
-        |s| s.first_shrink.map_or(unfinished_since(s, SimTime::ZERO), |at| nanos(at.as_nanos())),
+        |run| run.first_shrink.map_or(unfinished_since(run, SimTime::ZERO), |at| nanos(at.as_nanos())),
         "When the first replica was removed from an ISR.";
     IsrChangeLastMs, "isr_change_last_ms", None, Milliseconds, Mean, EndOfLoad, Controller, Unobserved, ISR_CHECKED,
-        |s| nanos(s.last_isr_change?.as_nanos()),
+        |run| nanos(run.last_isr_change?.as_nanos()),
         "When a replica last left or joined an ISR.";
+
+    // Health and recovery
     UnderReplicatedMs, "under_replicated_ms", None, Milliseconds, Mean, EndOfLoad, Controller, Unobserved, ISR_CHECKED,
-        |s| summed(s.history.health.under_replicated),
+        |run| summed(run.history.health.under_replicated),
         "Time with fewer in-sync replicas than replicas, summed over partitions (`UnderReplicatedPartitions`). From Kafka 2.5 on, replicas that are being added do not count.";
     UnderReplicatedClockMs, "under_replicated_clock_ms", Some("time with a reduced ISR"), Milliseconds, Mean, EndOfLoad, Controller, Harm, ISR_CHECKED,
-        |s| elapsed(s.history.health.under_replicated),
+        |run| elapsed(run.history.health.under_replicated),
         "Elapsed time in which any partition was under-replicated.";
     UnderMinIsrClockMs, "under_min_isr_clock_ms", Some("time below min ISR"), Milliseconds, Mean, EndOfLoad, Controller, Unobserved, ISR_CHECKED,
-        |s| elapsed(s.history.health.under_min_isr),
+        |run| elapsed(run.history.health.under_min_isr),
         "Elapsed time in which any partition had fewer in-sync replicas than `min.insync.replicas`.";
     RecoveryMs, "recovery_ms", Some("in sync after"), Milliseconds, Mean, EndOfLoad, Brokers, Unobserved, RAN,
         time_to_sync,
@@ -83,420 +103,459 @@ metrics! {
         longest_operation,
         "Time that the longest rolling restart, broker replacement or reassignment took.";
     UnderMinIsrMs, "under_min_isr_ms", None, Milliseconds, Mean, EndOfLoad, Controller, Unobserved, ISR_CHECKED,
-        |s| summed(s.history.health.under_min_isr),
+        |run| summed(run.history.health.under_min_isr),
         "Time with fewer in-sync replicas than `min.insync.replicas`, summed over partitions (`UnderMinIsrPartitionCount`).";
     AtMinIsrMs, "at_min_isr_ms", None, Milliseconds, Mean, EndOfLoad, Brokers, Unobserved, ISR_CHECKED,
-        |s| summed(s.history.health.at_min_isr),
+        |run| summed(run.history.health.at_min_isr),
         "Time with exactly `min.insync.replicas` in-sync replicas, summed over partitions (`AtMinIsrPartitionCount`).";
+
+    // Outages, leaders and brokers
     UnavailableMs, "unavailable_ms", None, Milliseconds, Mean, Settled, Waits, Harm, WAITED,
-        |s| outages(s, Timelines::total),
+        |run| outages(run, Timelines::total),
         "Total time of outages, summed over partitions. A partition has an outage while its records wait too long, by default for more than 1 s.";
     UnavailableMsMax, "unavailable_ms_max", Some("longest outage"), Milliseconds, Max, Settled, Waits, Harm, WAITED,
-        |s| outages(s, Timelines::longest),
+        |run| outages(run, Timelines::longest),
         "Longest outage of one partition.";
     LeaderlessMsMax, "leaderless_ms_max", Some("without a leader"), Milliseconds, Max, EndOfLoad, Controller, Unobserved, RAN,
         leaderless,
         "Longest time in which one partition had no running leader: none was elected, or it was stopped, paused or not leading yet.";
     LeaderChanges, "leader_changes", Some("leader changes"), Count, Mean, EndOfLoad, Controller, Harm, RAN,
-        |s| count(s.leader_changes),
+        |run| count(run.leader_changes),
         "Times the controller gave a partition another leader, or none.";
     BrokersFenced, "brokers_fenced", None, Count, Mean, EndOfLoad, Controller, Unobserved, RAN,
-        |s| count(s.brokers_fenced),
+        |run| count(run.brokers_fenced),
         "Times the controller fenced a broker, also for a shutdown.";
     BrokerTimeouts, "broker_timeouts", Some("brokers that gave up"), Count, Mean, Settled, Brokers, Unobserved, RAN,
-        |s| count(s.broker_timeouts),
+        |run| count(run.broker_timeouts),
         "Times a KRaft broker gave up waiting for its registration or controlled shutdown, and exited.";
+
+    // Logs and high watermarks
     RecordsTruncated, "records_truncated", None, Count, Mean, Settled, Brokers, Unobserved, HAD_RECORDS,
-        |s| count(s.records_truncated),
+        |run| count(run.records_truncated),
         "Records that a replica truncated to follow a new leader, or lost with its disk.";
     RecordsTruncatedBelowHw, "records_truncated_below_hw", None, Count, Mean, Settled, Brokers, Unobserved, HAD_RECORDS,
-        |s| count(s.records_truncated_below_hw),
+        |run| count(run.records_truncated_below_hw),
         "Truncated records that were below the replica's own high watermark.";
     RecordsDiverged, "records_diverged", None, Count, Mean, Settled, Brokers, Unobserved, HAD_RECORDS,
-        |s| count(s.history.records.diverged),
+        |run| count(run.history.records.diverged),
         "Records that a replica did not truncate although its new leader had other records at their offsets.";
     HwStalls, "hw_stalls", None, Count, Mean, Settled, Brokers, Unobserved, APPENDED,
-        |s| count(s.hw_stalls),
+        |run| count(run.hw_stalls),
         "Times that a high watermark stood still below the log end for more than a second.";
     HwStalledMs, "hw_stalled_ms", None, Milliseconds, Mean, Settled, Brokers, Unobserved, APPENDED,
-        |s| above_threshold(s.hw_stalled_ns, s.hw_pause_max_ns),
+        |run| above_threshold(run.hw_stalled_ns, run.hw_pause_max_ns),
         "Total time in which a high watermark stood still below the log end. Only periods above a second count.";
     HwStalledMsMax, "hw_stalled_ms_max", None, Milliseconds, Max, Settled, Brokers, Unobserved, APPENDED,
-        |s| above_threshold(if s.hw_stalls > 0 { s.hw_pause_max_ns } else { 0 }, s.hw_pause_max_ns),
+        |run| above_threshold(if run.hw_stalls > 0 { run.hw_pause_max_ns } else { 0 }, run.hw_pause_max_ns),
         "Longest of the periods in `hw_stalled_ms`.";
     LagMessagesMax, "lag_messages_max", Some("most records behind"), Count, Max, EndOfLoad, Brokers, Unobserved, REPLICATED,
         follower_lag,
         "Most records of a leader's log that a follower lacked. Unlike Kafka's `MaxLag`, it also grows while the follower is down.";
+
+    // Produce requests and their errors
     Requests, "requests", None, Count, Mean, Settled, Brokers, Unobserved, RAN,
-        |s| count(s.requests),
+        |run| count(run.requests),
         "Produce requests created by producers.";
     RequestsAcked, "requests_acked", None, Count, Mean, Settled, Brokers, Unobserved, REQUESTED,
-        |s| count(s.requests_acked),
+        |run| count(run.requests_acked),
         "Successful produce requests (with acks=0: requests sent).";
     RequestsFailed, "requests_failed", None, Count, Mean, Settled, Brokers, Unobserved, REQUESTED,
-        |s| count(s.requests_failed),
+        |run| count(run.requests_failed),
         "Failed produce requests.";
     RequestRetries, "request_retries", None, Count, Mean, Settled, Brokers, Unobserved, REQUESTED,
-        |s| count(s.request_retries),
+        |run| count(run.request_retries),
         "Times a produce request was sent again.";
     RequestTimeouts, "request_timeouts", None, Count, Mean, Settled, Brokers, Unobserved, REQUESTED,
-        |s| count(s.produce_errors.of(ProduceError::RequestTimedOut)),
+        |run| count(run.produce_errors.of(ProduceError::RequestTimedOut)),
         "Produce requests that timed out, at the producer or at the leader.";
     NotEnoughReplicas, "not_enough_replicas", None, Count, Mean, Settled, Brokers, Unobserved, REQUESTED,
-        |s| count(s.produce_errors.of(ProduceError::NotEnoughReplicas) + s.produce_errors.of(ProduceError::NotEnoughReplicasAfterAppend)),
+        |run| count(run.produce_errors.of(ProduceError::NotEnoughReplicas) + run.produce_errors.of(ProduceError::NotEnoughReplicasAfterAppend)),
         "Responses with `NOT_ENOUGH_REPLICAS`, before or after the append.";
     NotLeaderErrors, "not_leader_errors", None, Count, Mean, Settled, Brokers, Unobserved, REQUESTED,
-        |s| count(s.produce_errors.of(ProduceError::NotLeaderOrFollower)),
+        |run| count(run.produce_errors.of(ProduceError::NotLeaderOrFollower)),
         "Attempts to send a batch that failed because the broker did not lead the partition.";
     TooLargeErrors, "too_large_errors", Some("too large"), Count, Mean, Settled, Brokers, Unobserved, REQUESTED,
-        |s| count(s.too_large.values().sum::<u64>()),
+        |run| count(run.too_large.values().sum::<u64>()),
         "Attempts in which a record, a batch or a request exceeded a size limit.";
     NetworkErrors, "network_errors", None, Count, Mean, Settled, Brokers, Unobserved, REQUESTED,
-        |s| count(s.produce_errors.of(ProduceError::NetworkException)),
+        |run| count(run.produce_errors.of(ProduceError::NetworkException)),
         "Attempts to send a batch that failed because the broker closed the connection.";
     OutOfOrderErrors, "out_of_order_errors", None, Count, Mean, Settled, Brokers, Unobserved, REQUESTED,
-        |s| count(s.produce_errors.of(ProduceError::OutOfOrderSequenceNumber)),
+        |run| count(run.produce_errors.of(ProduceError::OutOfOrderSequenceNumber)),
         "Attempts to send a batch that failed with `OUT_OF_ORDER_SEQUENCE_NUMBER`.";
+
+    // The outcomes and waits of records
     RecordsOffered, "records_offered", None, Count, Mean, Settled, Brokers, Harm, RAN,
-        |s| count(s.history.records.offered),
+        |run| count(run.history.records.offered),
         "Records that applications passed to producers.";
     RecordsStored, "records_stored", None, Count, Mean, Settled, Brokers, Unobserved, RAN,
-        |s| count(s.history.records.stored),
+        |run| count(run.history.records.stored),
         "Records that topics had at time 0 (`size`).";
     RecordsKept, "records_kept", None, Count, Mean, Settled, Brokers, Benefit, REQUESTED,
-        |s| count(s.history.records.kept).filter(|_| !s.history.has_unknown_losses),
+        |run| count(run.history.records.kept).filter(|_| !run.history.has_unknown_losses),
         "Acknowledged records that are in the final log, or that retention deleted.";
     RecordsLost, "records_lost", Some("records lost"), Count, Mean, Settled, Brokers, Harm, WRITTEN,
-        |s| count(s.history.records.lost).filter(|_| !s.history.has_unknown_losses),
+        |run| count(run.history.records.lost).filter(|_| !run.history.has_unknown_losses),
         "Acknowledged records that are not in the final log.";
     RecordsFailed, "records_failed", Some("records failed"), Count, Mean, Settled, Brokers, Harm, REQUESTED,
-        |s| count(s.history.records.failed),
+        |run| count(run.history.records.failed),
         "Records for which the producer reported an error.";
     RecordsFailedButWritten, "records_failed_but_written", None, Count, Mean, Settled, Brokers, Unobserved, REQUESTED,
-        |s| count(s.history.records.failed_but_written),
+        |run| count(run.history.records.failed_but_written),
         "Failed records that are in the final log anyway.";
     RecordsPending, "records_pending", Some("without outcome"), Count, Mean, Settled, Brokers, Unobserved, REQUESTED,
-        |s| count(s.history.records.pending),
+        |run| count(run.history.records.pending),
         "Records that never got an outcome.";
     RecordsDelayed, "records_delayed", None, Count, Mean, Settled, Waits, Harm, APPLICATION_WAITED,
-        |s| count(s.history.records.delayed),
+        |run| count(run.history.records.delayed),
         "Late records: they waited for longer than `linger.ms` plus `outage.threshold`, whatever their outcome.";
     ProduceWaitMsMax, "produce_wait_ms_max", Some("longest wait"), Milliseconds, Max, Settled, Waits, Harm, APPLICATION_WAITED,
         longest_wait,
         "Longest wait of a record: from `send` until it was both acknowledged and committed. Consecutive failed or lost records wait together.";
     ProduceStalledMs, "produce_stalled_ms", None, Milliseconds, Mean, Settled, Waits, Harm, WAITED,
-        |s| outages(s, |it| it.cluster.total()),
+        |run| outages(run, |timelines| timelines.cluster.total()),
         "Elapsed time in which any partition had an outage.";
     RecordsDuplicated, "records_duplicated", Some("written twice"), Count, Mean, Settled, Brokers, Harm, APPENDED,
-        |s| count(s.history.records.duplicated),
+        |run| count(run.history.records.duplicated),
         "Records that a leader appended twice, because a producer sent them again.";
     RecordsAppended, "records_appended", Some("records appended"), Count, Mean, Settled, Brokers, Unobserved, REQUESTED,
-        |s| count(s.records_appended),
+        |run| count(run.records_appended),
         "Records appended by leaders, including duplicates.";
     BytesAppended, "bytes_appended", None, Count, Mean, Settled, Brokers, Unobserved, REQUESTED,
-        |s| count(s.bytes_appended),
+        |run| count(run.bytes_appended),
         "Bytes appended by leaders.";
     RecordsAcked, "records_acked", None, Count, Mean, Settled, Brokers, Benefit, REQUESTED,
-        |s| count(s.records_acked),
+        |run| count(run.records_acked),
         "Records in successful produce requests.";
+
+    // Throughput and fetches
     RecordsAckedPerS, "records_acked_per_s", None, PerSecond, Mean, EndOfLoad, Brokers, Unobserved, REQUESTED,
-        |s| per_second(s.records_acked, s),
+        |run| per_second(run.records_acked, run),
         "Throughput: records in successful produce requests, per second of the load.";
     BytesAppendedPerS, "bytes_appended_per_s", None, PerSecond, Mean, EndOfLoad, Brokers, Unobserved, REQUESTED,
-        |s| per_second(s.bytes_appended, s),
+        |run| per_second(run.bytes_appended, run),
         "Bytes appended by leaders, per second of the load (`BytesInPerSec`).";
     ReplicatedBytesPerSMax, "replicated_bytes_per_s_max", None, Count, Max, EndOfLoad, Brokers, Unobserved, REPLICATED,
-        |s| count(s.replicated_bytes_per_s_max),
+        |run| count(run.replicated_bytes_per_s_max),
         "Most bytes that one broker copied from leaders in one second.";
     ThrottledMaxMs, "throttled_max_ms", None, Milliseconds, Max, EndOfLoad, Limits, Unobserved, THROTTLED,
-        |s| nanos(s.throttled.iter().map(|usage| usage.limited_ns).max().unwrap_or(0)),
+        |run| nanos(run.throttled.iter().map(|usage| usage.limited_ns).max().unwrap_or(0)),
         "Longest total time for which one broker's replication throttle, as a leader or as a follower, held back replicas.";
     Fetches, "fetches", None, Count, Mean, EndOfLoad, Brokers, Unobserved, RAN,
-        |s| count(s.fetches),
+        |run| count(run.fetches),
         "Fetches handled by leaders.";
     FetchesDelayed, "fetches_delayed", None, Count, Mean, EndOfLoad, Brokers, Unobserved, FETCHED,
-        |s| count(s.fetches_delayed),
+        |run| count(run.fetches_delayed),
         "Fetches that had to wait for data.";
+
+    // Produce latency
     ProduceLatencyMinMs, "produce_latency_min_ms", None, Milliseconds, Mean, Settled, Waits, Unobserved, ACKNOWLEDGED,
-        |s| latency(s, |q| q.min_ns),
+        |run| latency(run, |quantiles| quantiles.min_ns),
         "Shortest produce latency: the time from `send` to the acknowledgement. Long waits of failed or pending records count, too.";
     ProduceLatencyMeanMs, "produce_latency_mean_ms", None, Milliseconds, Mean, Settled, Waits, Unobserved, ACKNOWLEDGED,
-        |s| latency(s, |q| q.mean_ns),
+        |run| latency(run, |quantiles| quantiles.mean_ns),
         "Mean produce latency.";
     ProduceLatencyP50Ms, "produce_latency_p50_ms", None, Milliseconds, Mean, Settled, Waits, Unobserved, ACKNOWLEDGED,
-        |s| latency(s, |q| q.p50_ns),
+        |run| latency(run, |quantiles| quantiles.p50_ns),
         "Median produce latency, within 0.1 %.";
     ProduceLatencyP90Ms, "produce_latency_p90_ms", None, Milliseconds, Mean, Settled, Waits, Unobserved, ACKNOWLEDGED,
-        |s| latency(s, |q| q.p90_ns),
+        |run| latency(run, |quantiles| quantiles.p90_ns),
         "90th percentile of produce latency, within 0.1 %.";
     ProduceLatencyP99Ms, "produce_latency_p99_ms", Some("p99 latency"), Milliseconds, Mean, Settled, Waits, Unobserved, ACKNOWLEDGED,
-        |s| latency(s, |q| q.p99_ns),
+        |run| latency(run, |quantiles| quantiles.p99_ns),
         "99th percentile of produce latency, within 0.1 %.";
     ProduceLatencyP999Ms, "produce_latency_p999_ms", None, Milliseconds, Mean, Settled, Waits, Unobserved, ACKNOWLEDGED,
-        |s| latency(s, |q| q.p999_ns),
+        |run| latency(run, |quantiles| quantiles.p999_ns),
         "99.9th percentile of produce latency, within 0.1 %.";
     ProduceLatencyMaxMs, "produce_latency_max_ms", None, Milliseconds, Max, Settled, Waits, Unobserved, ACKNOWLEDGED,
-        |s| latency(s, |q| q.max_ns),
+        |run| latency(run, |quantiles| quantiles.max_ns),
         "Longest produce latency.";
+
+    // Consumers
     RecordsRead, "records_read", None, Count, Mean, Settled, Consumers, Benefit, RAN,
-        |s| count(s.history.reads.read),
+        |run| count(run.history.reads.read),
         "Records that consumers read.";
     RecordsReadAgain, "records_read_again", None, Count, Mean, Settled, Consumers, Unobserved, CONSUMED,
-        |s| count(s.history.reads.again),
+        |run| count(run.history.reads.again),
         "Records that a consumer had read before.";
     RecordsReadThenLost, "records_read_then_lost", Some("read, then lost"), Count, Mean, Settled, Consumers, Harm, CONSUMED,
-        |s| count(s.history.reads.lost),
+        |run| count(run.history.reads.lost),
         "Records that a consumer had read and that are not in the final log.";
     RecordsMissed, "records_missed", Some("records skipped"), Count, Mean, Settled, Consumers, Unobserved, CONSUMED,
-        |s| count(s.history.reads.missed),
+        |run| count(run.history.reads.missed),
         "Records that a consumer skipped after its offset became invalid.";
     ConsumerOffsetsBack, "consumer_offsets_back", None, Count, Mean, Settled, Consumers, Unobserved, CONSUMED,
-        |s| count(s.consumers.rewinds),
+        |run| count(run.consumers.rewinds),
         "Times a consumer had to continue at an earlier offset.";
     ConsumerLagMax, "consumer_lag_max", None, Count, Max, EndOfLoad, Consumers, Unobserved, CONSUMED,
-        |s| signed(s.consumers.lag_max),
+        |run| signed(run.consumers.lag_max),
         "Most committed records of a partition that a consumer had not read. Unlike `records-lag-max`, it also grows without fetches.";
     ConsumerCaughtUpMs, "consumer_caught_up_ms", None, Milliseconds, Mean, EndOfLoad, Consumers, Unobserved, CONSUMED,
-        |s| s.consumers.caught_up_ns.map_or(unfinished(s.consumers.caught_up_min_ns), nanos),
+        |run| run.consumers.caught_up_ns.map_or(unfinished(run.consumers.caught_up_min_ns), nanos),
         "Longest time from the start of a consumer until it had reached the high watermark of each partition once.";
     ConsumerGapMsMax, "consumer_gap_ms_max", Some("longest consumer pause"), Milliseconds, Max, Settled, Consumers, Unobserved, CONSUMED,
-        |s| nanos(s.consumers.gap_max_ns),
+        |run| nanos(run.consumers.gap_max_ns),
         "Longest time in which a consumer received no records of a partition although there were new ones. It can include `fetch.max.wait.ms`.";
+
+    // Timestamps and retention
     TimestampBatchesAccepted, "timestamp_batches_accepted", None, Count, Mean, Settled, Timestamps, Unobserved, TIMESTAMPS_CHECKED,
-        |s| count(s.timestamps.batches_accepted),
+        |run| count(run.timestamps.batches_accepted),
         "Batches appended to topics with timestamps.";
     TimestampBatchesRejected, "timestamp_batches_rejected", None, Count, Mean, Settled, Timestamps, Unobserved, TIMESTAMPS_CHECKED,
-        |s| count(s.timestamps.batches_rejected),
+        |run| count(run.timestamps.batches_rejected),
         "Batches rejected because of their timestamps.";
     TimestampRecordsAccepted, "timestamp_records_accepted", None, Count, Mean, Settled, Timestamps, Unobserved, TIMESTAMPS_CHECKED,
-        |s| count(s.timestamps.records_accepted),
+        |run| count(run.timestamps.records_accepted),
         "Records in accepted batches.";
     TimestampRecordsOverwritten, "timestamp_records_overwritten", None, Count, Mean, Settled, Timestamps, Unobserved, TIMESTAMPS_CHECKED,
-        |s| count(s.timestamps.records_overwritten),
+        |run| count(run.timestamps.records_overwritten),
         "Accepted records whose timestamp the leader replaced with its own time (LogAppendTime).";
     TimestampRecordsRejected, "timestamp_records_rejected", Some("timestamps rejected"), Count, Mean, Settled, Timestamps, Unobserved, TIMESTAMPS_CHECKED,
-        |s| count(s.timestamps.records_rejected),
+        |run| count(run.timestamps.records_rejected),
         "Records in rejected batches, including the valid ones.";
     TimestampRecordsDeletedEarly, "timestamp_records_deleted_early", Some("deleted early"), Count, Mean, Settled, Timestamps, Unobserved, RETENTION_CHECKED,
-        |s| count(s.timestamps.deleted_early),
+        |run| count(run.timestamps.deleted_early),
         "Records that retention deleted at an earlier check than with correct clocks and units.";
     TimestampRecordsKeptLate, "timestamp_records_kept_late", Some("kept late"), Count, Mean, Settled, Timestamps, Unobserved, RETENTION_DUE,
-        |s| count(s.timestamps.kept_late),
+        |run| count(run.timestamps.kept_late),
         "Records that outlived the retention check that would have deleted them with correct clocks and units.";
     TimestampRecordsBack, "timestamp_records_back", None, Count, Mean, Settled, Timestamps, Unobserved, TIMESTAMPS_STORED,
-        |s| count(s.timestamps.records_back),
+        |run| count(run.timestamps.records_back),
         "Records with an earlier timestamp than a record before them in the log.";
     TimestampBackMsMax, "timestamp_back_ms_max", None, Milliseconds, Max, Settled, Timestamps, Unobserved, TIMESTAMPS_STORED,
-        |s| millis(s.timestamps.back_max_ms),
+        |run| millis(run.timestamps.back_max_ms),
         "Largest step back between timestamps in the log.";
     TimestampAheadMsMax, "timestamp_ahead_ms_max", Some("stored most ahead"), Milliseconds, Max, Settled, Timestamps, Unobserved, TIMESTAMPS_STORED,
-        |s| millis(s.timestamps.ahead_max_ms),
+        |run| millis(run.timestamps.ahead_max_ms),
         "Largest amount by which a stored timestamp was later than the creation of its record.";
     TimestampBehindMsMax, "timestamp_behind_ms_max", Some("stored most behind"), Milliseconds, Max, Settled, Timestamps, Unobserved, TIMESTAMPS_STORED,
-        |s| millis(s.timestamps.behind_max_ms),
+        |run| millis(run.timestamps.behind_max_ms),
         "Largest amount by which a stored timestamp was earlier than the creation of its record.";
     LogAppendTimeBackInEpoch, "log_append_time_back_in_epoch", None, Count, Mean, Settled, Timestamps, Unobserved, APPEND_TIME_STORED,
-        |s| count(s.timestamps.append_time_back_in_epoch),
+        |run| count(run.timestamps.append_time_back_in_epoch),
         "Batches with an earlier LogAppendTime than the batch before, both from the same leader epoch.";
     LogAppendTimeBackAcrossEpochs, "log_append_time_back_across_epochs", None, Count, Mean, Settled, Timestamps, Unobserved, APPEND_TIME_STORED,
-        |s| count(s.timestamps.append_time_back_across_epochs),
+        |run| count(run.timestamps.append_time_back_across_epochs),
         "Batches with an earlier LogAppendTime than the batch before, with an election between the two.";
+
+    // Catching up, and saturated resources
     CatchUpBytesLast, "catch_up_bytes_last", Some("behind at the end"), Bytes, Mean, EndOfLoad, Brokers, Unobserved, HAD_RECORDS,
-        |s| count(s.catch_up.bytes),
+        |run| count(run.catch_up.bytes),
         "Backlog at the end: the bytes that replicas of running brokers outside their ISRs still had to copy.";
     CatchUpBytesMax, "catch_up_bytes_max", None, Bytes, Max, EndOfLoad, Brokers, Unobserved, HAD_RECORDS,
-        |s| count(s.catch_up.bytes_max),
+        |run| count(run.catch_up.bytes_max),
         "Largest backlog of replicas outside their ISRs. It is read 128 times in a run, and when replicas begin to catch up.";
     ResourceFullMsMax, "resource_full_ms_max", None, Milliseconds, Max, EndOfLoad, Brokers, Unobserved, HAD_RECORDS,
-        |s| longest(s, |kind| kind != Throttle),
+        |run| longest_bottleneck(run, |kind| kind != Throttle),
         "Longest total time for which one network card, link between racks, disk or socket buffer was saturated. Less than 2 s counts as 0, also in the next three metrics.";
     NetworkFullMsMax, "network_full_ms_max", Some("network full"), Milliseconds, Max, EndOfLoad, Limits, Unobserved, NETWORK_LIMITED,
-        |s| longest(s, |kind| kind == Network),
+        |run| longest_bottleneck(run, |kind| kind == Network),
         "Longest total time for which one network card or link between racks was full.";
     DiskFullMsMax, "disk_full_ms_max", Some("disk saturated"), Milliseconds, Max, EndOfLoad, Limits, Unobserved, DISK_LIMITED,
-        |s| longest(s, |kind| kind == Disk),
+        |run| longest_bottleneck(run, |kind| kind == Disk),
         "Longest total time for which one disk was saturated.";
     SocketBufferFullMsMax, "socket_buffer_full_ms_max", Some("socket buffer full"), Milliseconds, Max, EndOfLoad, Brokers, Unobserved, HAD_RECORDS,
-        |s| longest(s, |kind| kind == SocketBuffer),
+        |run| longest_bottleneck(run, |kind| kind == SocketBuffer),
         "Longest total time for which one socket buffer limited its connection.";
     UtilisationPercentMax, "utilisation_percent_max", None, Count, Max, EndOfLoad, Limits, Unobserved, LIMITED,
         peak_percent,
         "Peak utilisation of any resource, in percent.";
+
+    // The lag of mirrors: the same eight metrics for each formula
     MirrorLagProposed14112Last, "mirror_lag_proposed_14112_last", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| last_lag(s.lag.formula(MirrorFormula::Proposed14112.name())), LAG_LAST;
+        |run| last_lag(run.lag.formula(MirrorFormula::Proposed14112.name())), LAG_LAST;
     MirrorLagProposed14112Min, "mirror_lag_proposed_14112_min", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.formula(MirrorFormula::Proposed14112.name()).min?), LAG_MIN;
+        |run| signed(run.lag.formula(MirrorFormula::Proposed14112.name()).min?), LAG_MIN;
     MirrorLagProposed14112Max, "mirror_lag_proposed_14112_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.formula(MirrorFormula::Proposed14112.name()).max?), LAG_MAX;
+        |run| signed(run.lag.formula(MirrorFormula::Proposed14112.name()).max?), LAG_MAX;
     MirrorLagProposed14112BelowMax, "mirror_lag_proposed_14112_below_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.formula(MirrorFormula::Proposed14112.name()).below_max), LAG_BELOW_MAX;
+        |run| signed(run.lag.formula(MirrorFormula::Proposed14112.name()).below_max), LAG_BELOW_MAX;
     MirrorLagProposed14112AboveMax, "mirror_lag_proposed_14112_above_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.formula(MirrorFormula::Proposed14112.name()).above_max), LAG_ABOVE_MAX;
+        |run| signed(run.lag.formula(MirrorFormula::Proposed14112.name()).above_max), LAG_ABOVE_MAX;
     MirrorLagProposed14112Unknown, "mirror_lag_proposed_14112_unknown", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| count(s.lag.formula(MirrorFormula::Proposed14112.name()).unknown), LAG_UNKNOWN;
+        |run| count(run.lag.formula(MirrorFormula::Proposed14112.name()).unknown), LAG_UNKNOWN;
     MirrorLagProposed14112QuietRises, "mirror_lag_proposed_14112_quiet_rises", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| count(s.lag.formula(MirrorFormula::Proposed14112.name()).tested_rises()?.count), LAG_QUIET_RISES;
+        |run| count(run.lag.formula(MirrorFormula::Proposed14112.name()).tested_rises()?.count), LAG_QUIET_RISES;
     MirrorLagProposed14112QuietRiseMax, "mirror_lag_proposed_14112_quiet_rise_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.formula(MirrorFormula::Proposed14112.name()).tested_rises()?.max), LAG_QUIET_RISE_MAX;
+        |run| signed(run.lag.formula(MirrorFormula::Proposed14112.name()).tested_rises()?.max), LAG_QUIET_RISE_MAX;
+
     MirrorLagCorrected14112Last, "mirror_lag_corrected_14112_last", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| last_lag(s.lag.formula(MirrorFormula::Corrected14112.name())), LAG_LAST;
+        |run| last_lag(run.lag.formula(MirrorFormula::Corrected14112.name())), LAG_LAST;
     MirrorLagCorrected14112Min, "mirror_lag_corrected_14112_min", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.formula(MirrorFormula::Corrected14112.name()).min?), LAG_MIN;
+        |run| signed(run.lag.formula(MirrorFormula::Corrected14112.name()).min?), LAG_MIN;
     MirrorLagCorrected14112Max, "mirror_lag_corrected_14112_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.formula(MirrorFormula::Corrected14112.name()).max?), LAG_MAX;
+        |run| signed(run.lag.formula(MirrorFormula::Corrected14112.name()).max?), LAG_MAX;
     MirrorLagCorrected14112BelowMax, "mirror_lag_corrected_14112_below_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.formula(MirrorFormula::Corrected14112.name()).below_max), LAG_BELOW_MAX;
+        |run| signed(run.lag.formula(MirrorFormula::Corrected14112.name()).below_max), LAG_BELOW_MAX;
     MirrorLagCorrected14112AboveMax, "mirror_lag_corrected_14112_above_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.formula(MirrorFormula::Corrected14112.name()).above_max), LAG_ABOVE_MAX;
+        |run| signed(run.lag.formula(MirrorFormula::Corrected14112.name()).above_max), LAG_ABOVE_MAX;
     MirrorLagCorrected14112Unknown, "mirror_lag_corrected_14112_unknown", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| count(s.lag.formula(MirrorFormula::Corrected14112.name()).unknown), LAG_UNKNOWN;
+        |run| count(run.lag.formula(MirrorFormula::Corrected14112.name()).unknown), LAG_UNKNOWN;
     MirrorLagCorrected14112QuietRises, "mirror_lag_corrected_14112_quiet_rises", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| count(s.lag.formula(MirrorFormula::Corrected14112.name()).tested_rises()?.count), LAG_QUIET_RISES;
+        |run| count(run.lag.formula(MirrorFormula::Corrected14112.name()).tested_rises()?.count), LAG_QUIET_RISES;
     MirrorLagCorrected14112QuietRiseMax, "mirror_lag_corrected_14112_quiet_rise_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.formula(MirrorFormula::Corrected14112.name()).tested_rises()?.max), LAG_QUIET_RISE_MAX;
+        |run| signed(run.lag.formula(MirrorFormula::Corrected14112.name()).tested_rises()?.max), LAG_QUIET_RISE_MAX;
+
     MirrorLagLastPolledLast, "mirror_lag_last_polled_last", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| last_lag(s.lag.formula(MirrorFormula::LastPolled.name())), LAG_LAST;
+        |run| last_lag(run.lag.formula(MirrorFormula::LastPolled.name())), LAG_LAST;
     MirrorLagLastPolledMin, "mirror_lag_last_polled_min", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.formula(MirrorFormula::LastPolled.name()).min?), LAG_MIN;
+        |run| signed(run.lag.formula(MirrorFormula::LastPolled.name()).min?), LAG_MIN;
     MirrorLagLastPolledMax, "mirror_lag_last_polled_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.formula(MirrorFormula::LastPolled.name()).max?), LAG_MAX;
+        |run| signed(run.lag.formula(MirrorFormula::LastPolled.name()).max?), LAG_MAX;
     MirrorLagLastPolledBelowMax, "mirror_lag_last_polled_below_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.formula(MirrorFormula::LastPolled.name()).below_max), LAG_BELOW_MAX;
+        |run| signed(run.lag.formula(MirrorFormula::LastPolled.name()).below_max), LAG_BELOW_MAX;
     MirrorLagLastPolledAboveMax, "mirror_lag_last_polled_above_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.formula(MirrorFormula::LastPolled.name()).above_max), LAG_ABOVE_MAX;
+        |run| signed(run.lag.formula(MirrorFormula::LastPolled.name()).above_max), LAG_ABOVE_MAX;
     MirrorLagLastPolledUnknown, "mirror_lag_last_polled_unknown", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| count(s.lag.formula(MirrorFormula::LastPolled.name()).unknown), LAG_UNKNOWN;
+        |run| count(run.lag.formula(MirrorFormula::LastPolled.name()).unknown), LAG_UNKNOWN;
     MirrorLagLastPolledQuietRises, "mirror_lag_last_polled_quiet_rises", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| count(s.lag.formula(MirrorFormula::LastPolled.name()).tested_rises()?.count), LAG_QUIET_RISES;
+        |run| count(run.lag.formula(MirrorFormula::LastPolled.name()).tested_rises()?.count), LAG_QUIET_RISES;
     MirrorLagLastPolledQuietRiseMax, "mirror_lag_last_polled_quiet_rise_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.formula(MirrorFormula::LastPolled.name()).tested_rises()?.max), LAG_QUIET_RISE_MAX;
+        |run| signed(run.lag.formula(MirrorFormula::LastPolled.name()).tested_rises()?.max), LAG_QUIET_RISE_MAX;
+
     MirrorLagEndOffsetsLast, "mirror_lag_end_offsets_last", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| last_lag(s.lag.formula(MirrorFormula::EndOffsets.name())), LAG_LAST;
+        |run| last_lag(run.lag.formula(MirrorFormula::EndOffsets.name())), LAG_LAST;
     MirrorLagEndOffsetsMin, "mirror_lag_end_offsets_min", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.formula(MirrorFormula::EndOffsets.name()).min?), LAG_MIN;
+        |run| signed(run.lag.formula(MirrorFormula::EndOffsets.name()).min?), LAG_MIN;
     MirrorLagEndOffsetsMax, "mirror_lag_end_offsets_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.formula(MirrorFormula::EndOffsets.name()).max?), LAG_MAX;
+        |run| signed(run.lag.formula(MirrorFormula::EndOffsets.name()).max?), LAG_MAX;
     MirrorLagEndOffsetsBelowMax, "mirror_lag_end_offsets_below_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.formula(MirrorFormula::EndOffsets.name()).below_max), LAG_BELOW_MAX;
+        |run| signed(run.lag.formula(MirrorFormula::EndOffsets.name()).below_max), LAG_BELOW_MAX;
     MirrorLagEndOffsetsAboveMax, "mirror_lag_end_offsets_above_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.formula(MirrorFormula::EndOffsets.name()).above_max), LAG_ABOVE_MAX;
+        |run| signed(run.lag.formula(MirrorFormula::EndOffsets.name()).above_max), LAG_ABOVE_MAX;
     MirrorLagEndOffsetsUnknown, "mirror_lag_end_offsets_unknown", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| count(s.lag.formula(MirrorFormula::EndOffsets.name()).unknown), LAG_UNKNOWN;
+        |run| count(run.lag.formula(MirrorFormula::EndOffsets.name()).unknown), LAG_UNKNOWN;
     MirrorLagEndOffsetsQuietRises, "mirror_lag_end_offsets_quiet_rises", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| count(s.lag.formula(MirrorFormula::EndOffsets.name()).tested_rises()?.count), LAG_QUIET_RISES;
+        |run| count(run.lag.formula(MirrorFormula::EndOffsets.name()).tested_rises()?.count), LAG_QUIET_RISES;
     MirrorLagEndOffsetsQuietRiseMax, "mirror_lag_end_offsets_quiet_rise_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.formula(MirrorFormula::EndOffsets.name()).tested_rises()?.max), LAG_QUIET_RISE_MAX;
+        |run| signed(run.lag.formula(MirrorFormula::EndOffsets.name()).tested_rises()?.max), LAG_QUIET_RISE_MAX;
+
     MirrorLagFlushedLast, "mirror_lag_flushed_last", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| last_lag(s.lag.formula(MirrorFormula::Flushed.name())), LAG_LAST;
+        |run| last_lag(run.lag.formula(MirrorFormula::Flushed.name())), LAG_LAST;
     MirrorLagFlushedMin, "mirror_lag_flushed_min", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.formula(MirrorFormula::Flushed.name()).min?), LAG_MIN;
+        |run| signed(run.lag.formula(MirrorFormula::Flushed.name()).min?), LAG_MIN;
     MirrorLagFlushedMax, "mirror_lag_flushed_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.formula(MirrorFormula::Flushed.name()).max?), LAG_MAX;
+        |run| signed(run.lag.formula(MirrorFormula::Flushed.name()).max?), LAG_MAX;
     MirrorLagFlushedBelowMax, "mirror_lag_flushed_below_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.formula(MirrorFormula::Flushed.name()).below_max), LAG_BELOW_MAX;
+        |run| signed(run.lag.formula(MirrorFormula::Flushed.name()).below_max), LAG_BELOW_MAX;
     MirrorLagFlushedAboveMax, "mirror_lag_flushed_above_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.formula(MirrorFormula::Flushed.name()).above_max), LAG_ABOVE_MAX;
+        |run| signed(run.lag.formula(MirrorFormula::Flushed.name()).above_max), LAG_ABOVE_MAX;
     MirrorLagFlushedUnknown, "mirror_lag_flushed_unknown", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| count(s.lag.formula(MirrorFormula::Flushed.name()).unknown), LAG_UNKNOWN;
+        |run| count(run.lag.formula(MirrorFormula::Flushed.name()).unknown), LAG_UNKNOWN;
     MirrorLagFlushedQuietRises, "mirror_lag_flushed_quiet_rises", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| count(s.lag.formula(MirrorFormula::Flushed.name()).tested_rises()?.count), LAG_QUIET_RISES;
+        |run| count(run.lag.formula(MirrorFormula::Flushed.name()).tested_rises()?.count), LAG_QUIET_RISES;
     MirrorLagFlushedQuietRiseMax, "mirror_lag_flushed_quiet_rise_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.formula(MirrorFormula::Flushed.name()).tested_rises()?.max), LAG_QUIET_RISE_MAX;
+        |run| signed(run.lag.formula(MirrorFormula::Flushed.name()).tested_rises()?.max), LAG_QUIET_RISE_MAX;
+
+    // The records of mirrors
     MirrorRecordsDuplicated, "mirror_records_duplicated", Some("mirrored twice"), Count, Mean, Settled, Mirrors, Unobserved, MIRROR_LOADED,
-        |s| count(s.history.mirrors.duplicated),
+        |run| count(run.history.mirrors.duplicated),
         "Records that mirrors appended to their targets again. A retry counts only if the log still has the first copy.";
     MirrorRecordsSkipped, "mirror_records_skipped", Some("not mirrored"), Count, Mean, Settled, Mirrors, Unobserved, MIRROR_LOADED,
-        |s| count(s.history.mirrors.skipped),
+        |run| count(run.history.mirrors.skipped),
         "Records of a source that a mirror passed and never copied.";
+
+    // The lag of share groups
     ShareLagLast, "share_lag_last", None, Count, Mean, EndOfLoad, ShareGroups, Unobserved, SHARED,
-        |s| last_lag(s.lag.formula(ShareFormula::Kip1226.name())), LAG_LAST;
+        |run| last_lag(run.lag.formula(ShareFormula::Kip1226.name())), LAG_LAST;
     ShareLagMin, "share_lag_min", None, Count, Mean, EndOfLoad, ShareGroups, Unobserved, SHARED,
-        |s| signed(s.lag.formula(ShareFormula::Kip1226.name()).min?), LAG_MIN;
+        |run| signed(run.lag.formula(ShareFormula::Kip1226.name()).min?), LAG_MIN;
     ShareLagMax, "share_lag_max", None, Count, Max, EndOfLoad, ShareGroups, Unobserved, SHARED,
-        |s| signed(s.lag.formula(ShareFormula::Kip1226.name()).max?), LAG_MAX;
+        |run| signed(run.lag.formula(ShareFormula::Kip1226.name()).max?), LAG_MAX;
     ShareLagBelowMax, "share_lag_below_max", None, Count, Max, EndOfLoad, ShareGroups, Unobserved, SHARED,
-        |s| signed(s.lag.formula(ShareFormula::Kip1226.name()).below_max), LAG_BELOW_MAX;
+        |run| signed(run.lag.formula(ShareFormula::Kip1226.name()).below_max), LAG_BELOW_MAX;
     ShareLagAboveMax, "share_lag_above_max", None, Count, Max, EndOfLoad, ShareGroups, Unobserved, SHARED,
-        |s| signed(s.lag.formula(ShareFormula::Kip1226.name()).above_max), LAG_ABOVE_MAX;
+        |run| signed(run.lag.formula(ShareFormula::Kip1226.name()).above_max), LAG_ABOVE_MAX;
     ShareLagUnknown, "share_lag_unknown", None, Count, Mean, EndOfLoad, ShareGroups, Unobserved, SHARED,
-        |s| count(s.lag.formula(ShareFormula::Kip1226.name()).unknown), LAG_UNKNOWN;
+        |run| count(run.lag.formula(ShareFormula::Kip1226.name()).unknown), LAG_UNKNOWN;
     ShareLagQuietRises, "share_lag_quiet_rises", None, Count, Mean, EndOfLoad, ShareGroups, Unobserved, SHARED,
-        |s| count(s.lag.formula(ShareFormula::Kip1226.name()).tested_rises()?.count), LAG_QUIET_RISES;
+        |run| count(run.lag.formula(ShareFormula::Kip1226.name()).tested_rises()?.count), LAG_QUIET_RISES;
     ShareLagQuietRiseMax, "share_lag_quiet_rise_max", None, Count, Max, EndOfLoad, ShareGroups, Unobserved, SHARED,
-        |s| signed(s.lag.formula(ShareFormula::Kip1226.name()).tested_rises()?.max), LAG_QUIET_RISE_MAX;
+        |run| signed(run.lag.formula(ShareFormula::Kip1226.name()).tested_rises()?.max), LAG_QUIET_RISE_MAX;
+
     ShareLagEndMinusStartLast, "share_lag_end_minus_start_last", None, Count, Mean, EndOfLoad, ShareGroups, Unobserved, SHARED,
-        |s| last_lag(s.lag.formula(ShareFormula::EndMinusStart.name())), LAG_LAST;
+        |run| last_lag(run.lag.formula(ShareFormula::EndMinusStart.name())), LAG_LAST;
     ShareLagEndMinusStartBelowMax, "share_lag_end_minus_start_below_max", None, Count, Max, EndOfLoad, ShareGroups, Unobserved, SHARED,
-        |s| signed(s.lag.formula(ShareFormula::EndMinusStart.name()).below_max), LAG_BELOW_MAX;
+        |run| signed(run.lag.formula(ShareFormula::EndMinusStart.name()).below_max), LAG_BELOW_MAX;
     ShareLagEndMinusStartAboveMax, "share_lag_end_minus_start_above_max", None, Count, Max, EndOfLoad, ShareGroups, Unobserved, SHARED,
-        |s| signed(s.lag.formula(ShareFormula::EndMinusStart.name()).above_max), LAG_ABOVE_MAX;
+        |run| signed(run.lag.formula(ShareFormula::EndMinusStart.name()).above_max), LAG_ABOVE_MAX;
     ShareLagEndMinusStartQuietRises, "share_lag_end_minus_start_quiet_rises", None, Count, Mean, EndOfLoad, ShareGroups, Unobserved, SHARED,
-        |s| count(s.lag.formula(ShareFormula::EndMinusStart.name()).tested_rises()?.count), LAG_QUIET_RISES;
+        |run| count(run.lag.formula(ShareFormula::EndMinusStart.name()).tested_rises()?.count), LAG_QUIET_RISES;
+
+    // The lag by the user's own formulas
     OwnLagLast, "own_lag_last", None, Count, Mean, EndOfLoad, OwnFormulas, Unobserved, OWN_LAG,
-        |s| last_lag(s.lag.own_formulas()), LAG_LAST;
+        |run| last_lag(run.lag.own_formulas()), LAG_LAST;
     OwnLagBelowMax, "own_lag_below_max", None, Count, Max, EndOfLoad, OwnFormulas, Unobserved, OWN_LAG,
-        |s| signed(s.lag.own_formulas().below_max), LAG_BELOW_MAX;
+        |run| signed(run.lag.own_formulas().below_max), LAG_BELOW_MAX;
     OwnLagAboveMax, "own_lag_above_max", None, Count, Max, EndOfLoad, OwnFormulas, Unobserved, OWN_LAG,
-        |s| signed(s.lag.own_formulas().above_max), LAG_ABOVE_MAX;
+        |run| signed(run.lag.own_formulas().above_max), LAG_ABOVE_MAX;
     OwnLagQuietRises, "own_lag_quiet_rises", None, Count, Mean, EndOfLoad, OwnFormulas, Unobserved, OWN_LAG,
-        |s| count(s.lag.own_formulas().tested_rises()?.count), LAG_QUIET_RISES;
+        |run| count(run.lag.own_formulas().tested_rises()?.count), LAG_QUIET_RISES;
+
+    // The acknowledgements and writes of share groups
     ShareRecordsAcknowledged, "share_records_acknowledged", None, Count, Mean, Settled, ShareGroups, Unobserved, GROUP_LOADED,
-        |s| count(s.lag.groups.acknowledged),
+        |run| count(run.lag.groups.acknowledged),
         "Records that members of share groups have accepted or rejected.";
     ShareWrites, "share_writes", None, Count, Mean, Settled, ShareGroups, Unobserved, GROUP_LOADED,
-        |s| count(s.lag.groups.writes),
+        |run| count(run.lag.groups.writes),
         "Writes to the share coordinator that share-partition leaders sent.";
     ShareWritesFailed, "share_writes_failed", None, Count, Mean, Settled, ShareGroups, Unobserved, GROUP_LOADED,
-        |s| count(s.lag.groups.writes_failed),
+        |run| count(run.lag.groups.writes_failed),
         "Writes to the share coordinator that failed, or whose response was lost, because of a fault.";
     ShareWritesLate, "share_writes_late", None, Count, Mean, Settled, ShareGroups, Unobserved, GROUP_LOADED,
-        |s| count(s.lag.groups.writes_late),
+        |run| count(run.lag.groups.writes_late),
         "Writes to the share coordinator that were delayed by a fault.";
+
+    // The true backlogs of mirrors and share groups
     MirrorBacklogLast, "mirror_backlog_last", Some("final mirror backlog"), Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRROR_LOADED,
-        |s| signed(s.lag.mirrors().map(|it| it.backlog.records).sum()), BACKLOG_LAST;
+        |run| signed(run.lag.mirrors().map(|mirror| mirror.backlog.records).sum()), BACKLOG_LAST;
     MirrorBacklogMax, "mirror_backlog_max", Some("peak mirror backlog"), Count, Max, EndOfLoad, Mirrors, Unobserved, MIRROR_LOADED,
-        |s| peak(s.lag.mirrors().map(|it| &it.backlog)), BACKLOG_MAX;
+        |run| peak(run.lag.mirrors().map(|mirror| &mirror.backlog)), BACKLOG_MAX;
     MirrorBacklogGrowthPerS, "mirror_backlog_growth_per_s", None, PerSecond, Mean, EndOfLoad, Mirrors, Unobserved, MIRROR_LOADED,
-        |s| total_rate(s.lag.mirrors().map(|it| it.backlog.growth_per_s())), BACKLOG_GROWTH_PER_S;
+        |run| total_rate(run.lag.mirrors().map(|mirror| mirror.backlog.growth_per_s())), BACKLOG_GROWTH_PER_S;
     MirrorBacklogGoneMs, "mirror_backlog_gone_ms", None, Milliseconds, Mean, EndOfLoad, Mirrors, Unobserved, MIRROR_LOADED,
-        |s| gone(s.lag.mirrors()).or(unfinished_since(s, SimTime::ZERO)), BACKLOG_GONE_MS;
+        |run| caught_up_at(run.lag.mirrors()).or(unfinished_since(run, SimTime::ZERO)), BACKLOG_GONE_MS;
     MirrorThroughputPerS, "mirror_throughput_per_s", Some("mirrored per s"), PerSecond, Mean, EndOfLoad, Mirrors, Unobserved, MIRROR_LOADED,
-        |s| total_rate(s.lag.mirrors().map(|it| it.backlog.throughput_per_s())), THROUGHPUT_PER_S;
+        |run| total_rate(run.lag.mirrors().map(|mirror| mirror.backlog.throughput_per_s())), THROUGHPUT_PER_S;
     MirrorPartitionBacklogMax, "mirror_partition_backlog_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRROR_LOADED,
-        |s| peak(partitions(s.lag.mirrors())), PARTITION_BACKLOG_MAX;
+        |run| peak(partitions(run.lag.mirrors())), PARTITION_BACKLOG_MAX;
     MirrorPartitionsBehind, "mirror_partitions_behind", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRROR_LOADED,
-        |s| count(partitions(s.lag.mirrors()).filter(|it| it.progress().is_behind()).count() as u64), PARTITIONS_BEHIND;
+        |run| count(partitions(run.lag.mirrors()).filter(|backlog| backlog.progress().is_behind()).count() as u64), PARTITIONS_BEHIND;
+
     ShareBacklogLast, "share_backlog_last", Some("final group backlog"), Count, Mean, EndOfLoad, ShareGroups, Unobserved, GROUP_LOADED,
-        |s| signed(s.lag.share_groups().map(|it| it.backlog.records).sum()), BACKLOG_LAST;
+        |run| signed(run.lag.share_groups().map(|group| group.backlog.records).sum()), BACKLOG_LAST;
     ShareBacklogMax, "share_backlog_max", Some("peak group backlog"), Count, Max, EndOfLoad, ShareGroups, Unobserved, GROUP_LOADED,
-        |s| peak(s.lag.share_groups().map(|it| &it.backlog)), BACKLOG_MAX;
+        |run| peak(run.lag.share_groups().map(|group| &group.backlog)), BACKLOG_MAX;
     ShareBacklogGrowthPerS, "share_backlog_growth_per_s", None, PerSecond, Mean, EndOfLoad, ShareGroups, Unobserved, GROUP_LOADED,
-        |s| total_rate(s.lag.share_groups().map(|it| it.backlog.growth_per_s())), BACKLOG_GROWTH_PER_S;
+        |run| total_rate(run.lag.share_groups().map(|group| group.backlog.growth_per_s())), BACKLOG_GROWTH_PER_S;
     ShareBacklogGoneMs, "share_backlog_gone_ms", None, Milliseconds, Mean, EndOfLoad, ShareGroups, Unobserved, GROUP_LOADED,
-        |s| gone(s.lag.share_groups()).or(unfinished_since(s, SimTime::ZERO)), BACKLOG_GONE_MS;
+        |run| caught_up_at(run.lag.share_groups()).or(unfinished_since(run, SimTime::ZERO)), BACKLOG_GONE_MS;
     ShareThroughputPerS, "share_throughput_per_s", Some("processed per s"), PerSecond, Mean, EndOfLoad, ShareGroups, Unobserved, GROUP_LOADED,
-        |s| total_rate(s.lag.share_groups().map(|it| it.backlog.throughput_per_s())), THROUGHPUT_PER_S;
+        |run| total_rate(run.lag.share_groups().map(|group| group.backlog.throughput_per_s())), THROUGHPUT_PER_S;
     SharePartitionBacklogMax, "share_partition_backlog_max", None, Count, Max, EndOfLoad, ShareGroups, Unobserved, GROUP_LOADED,
-        |s| peak(partitions(s.lag.share_groups())), PARTITION_BACKLOG_MAX;
+        |run| peak(partitions(run.lag.share_groups())), PARTITION_BACKLOG_MAX;
     SharePartitionsBehind, "share_partitions_behind", None, Count, Mean, EndOfLoad, ShareGroups, Unobserved, GROUP_LOADED,
-        |s| count(partitions(s.lag.share_groups()).filter(|it| it.progress().is_behind()).count() as u64), PARTITIONS_BEHIND;
+        |run| count(partitions(run.lag.share_groups()).filter(|backlog| backlog.progress().is_behind()).count() as u64), PARTITIONS_BEHIND;
+
     MirrorTasksFailed, "mirror_tasks_failed", Some("mirror tasks failed"), Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRROR_LOADED,
-        |s| count(s.lag.mirrors().map(|it| tasks(it, has_failed)).sum()),
+        |run| count(run.lag.mirrors().map(|mirror| tasks(mirror, has_failed)).sum()),
         "Tasks of mirrors that have failed at the end.";
     MirrorTasksBehind, "mirror_tasks_behind", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRROR_LOADED,
-        |s| count(s.lag.mirrors().map(|mirror| tasks(mirror, Progress::is_behind)).sum()),
+        |run| count(run.lag.mirrors().map(|mirror| tasks(mirror, Progress::is_behind)).sum()),
         "Tasks of mirrors that are behind at the end, or have failed.";
     ShareGroupsBehind, "share_groups_behind", None, Count, Mean, EndOfLoad, ShareGroups, Unobserved, GROUP_LOADED,
-        |s| count(s.lag.share_groups().filter(|group| group.backlog.progress().is_behind()).count() as u64),
+        |run| count(run.lag.share_groups().filter(|group| group.backlog.progress().is_behind()).count() as u64),
         "Share groups that are behind at the end.";
     ShareRecordsUnprocessed, "share_records_unprocessed", Some("never completed"), Count, Mean, Settled, ShareGroups, Unobserved, GROUP_LOADED,
-        |s| signed(s.lag.share_groups().map(ReaderSummary::unprocessed).sum()),
+        |run| signed(run.lag.share_groups().map(ReaderSummary::unprocessed).sum()),
         "Records that share groups skipped because of retention, a reset or the delivery limit. No member accepted or rejected them in time.";
     LagRecordsUnread, "lag_records_unread", Some("without a mirror"), Count, Mean, EndOfLoad, Readers, Unobserved, LAG,
-        |s| signed(s.lag.unread.values().sum()),
+        |run| signed(run.lag.unread.values().sum()),
         "Records of mirrored topics that no mirror reads, because of `source.partition`.";
+
+    // The simulator
     Events, "events", None, Count, Mean, Settled, Brokers, Unobserved, RAN,
-        |s| count(s.events),
+        |run| count(run.events),
         "Events that the simulator handled.";
 }
 

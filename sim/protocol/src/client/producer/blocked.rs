@@ -1,4 +1,8 @@
 //! The records that wait in `KafkaProducer.send`, for metadata or for `buffer.memory`.
+//!
+//! An *append* is one call of `Producer::append`. To save memory, regular appends are stored as one
+//! *series*. For example, single records for one partition at 10, 12 and 14 ms become the append at 10 ms,
+//! an interval of 2 ms and a count of 3.
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -18,9 +22,11 @@ pub enum Shortage {
 /// The waiting records of one append.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Blocked {
+    /// When the application sent the records.
     pub since: SimTime,
     pub partition: u32,
     pub records: u32,
+    /// The size of each record.
     pub record_bytes: u32,
 }
 
@@ -29,19 +35,21 @@ pub(super) struct Blocked {
 struct Series {
     first: Blocked,
     interval: SimDuration,
+    /// The number of appends, including `first`.
     count: u32,
     /// Each append goes to the next partition. Otherwise all go to the same one.
     is_round_robin: bool,
 }
 
 impl Series {
+    /// Returns the append at `index`, from 0. An index of `count` gives the one that would continue the series.
     fn nth(&self, index: u32, partitions: &Range<u32>) -> Blocked {
         let mut append = self.first;
         append.since += self.interval * index.into();
         if self.is_round_robin {
-            let count = partitions.len() as u32;
-            let position = append.partition - partitions.start + index % count;
-            append.partition = partitions.start + position % count;
+            let partition_count = partitions.len() as u32;
+            let position = append.partition - partitions.start + index % partition_count;
+            append.partition = partitions.start + position % partition_count;
         }
         append
     }
@@ -61,15 +69,17 @@ impl BlockedQueue {
         BlockedQueue { series, partitions }
     }
 
-    /// Returns the number of series, which determines its memory.
+    /// Returns the number of series, which determines the memory of the queue.
     pub(crate) fn len(&self) -> usize {
         self.series.len()
     }
 
+    /// Returns the oldest append.
     pub(crate) fn front(&self) -> Option<Blocked> {
         self.series.front().map(|series| series.first)
     }
 
+    /// Adds an append to the newest series if it continues that series. Otherwise starts a new one.
     #[inline]
     pub(crate) fn push(&mut self, append: Blocked) {
         if let Some(last) = self.series.back_mut()
@@ -77,6 +87,7 @@ impl BlockedQueue {
             && append.since > last.first.since
             && last.count < u32::MAX
         {
+            // The second append sets the pattern of a series.
             if last.count == 1 {
                 last.interval = append.since - last.first.since;
                 last.is_round_robin = append.partition != last.first.partition;
@@ -86,6 +97,7 @@ impl BlockedQueue {
                 return;
             }
         }
+
         self.series.push_back(Series {
             first: append,
             interval: SimDuration::ZERO,
@@ -115,7 +127,7 @@ mod tests {
 
     use super::*;
 
-    /// The history checker stores each of them, so the limit for overload must count each.
+    /// The history checker stores each of these appends, so the limit for overload must count each.
     #[test]
     fn appends_at_one_time_are_not_a_series() {
         let mut queue = BlockedQueue::new(0..1);
@@ -135,8 +147,11 @@ mod tests {
         fn it_behaves_like_a_queue_of_single_appends(
             steps in prop::collection::vec((0..3u64, 0..3u32, 1..3u32, 1..3u32, 0..6, 0..8), 0..40),
         ) {
-            let (mut queue, mut expected) = (BlockedQueue::new(7..10), VecDeque::new());
-            let (mut since, mut position) = (SimTime::ZERO, 0);
+            let mut queue = BlockedQueue::new(7..10);
+            let mut expected = VecDeque::new();
+            let mut since = SimTime::ZERO;
+            let mut position = 0;
+
             for (gap, step, records, record_bytes, pushes, removals) in steps {
                 for _ in 0..pushes {
                     since += SimDuration::from_nanos(gap);
@@ -150,7 +165,7 @@ mod tests {
                     let Some(oldest) = expected.front_mut() else { break };
                     queue.remove(1);
                     oldest.records -= 1;
-                    expected.pop_front_if(|it| it.records == 0);
+                    expected.pop_front_if(|append| append.records == 0);
                 }
             }
         }

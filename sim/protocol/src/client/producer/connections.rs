@@ -1,7 +1,10 @@
-//! Connections to brokers (`NetworkClient`).
+//! Opens and closes the producer's connections to brokers (`NetworkClient`).
+//!
+//! A connection goes from `Closed` through `Connecting` and `CheckingApiVersions` to `Open`. A timeout or
+//! a disconnect closes it, and fails its requests in flight. The next attempt waits for a reconnect backoff.
 
 use super::queue::{QueueState, ReadyList};
-use super::{Producer, ProducerEffects, Timer};
+use super::{NO_METADATA, Producer, ProducerEffects, Timer};
 use crate::ProduceError;
 use crate::client::NONE;
 use crate::client::batch::{BatchId, InFlight, ProducerBatch, RequestKind};
@@ -12,13 +15,17 @@ use crate::time::{SimDuration, SimTime, millis};
 /// The default of librdkafka's `api.version.request.timeout.ms`.
 const API_VERSIONS_TIMEOUT: SimDuration = millis(10_000);
 
+/// How far a backoff varies in each direction, in thousandths: 20 %, as in Kafka's client.
+const JITTER_PERMILLE: usize = 200;
+
+/// How far the setup of a connection has come.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum State {
     Open,
     #[default]
     Closed,
     Connecting,
-    /// It is connected, and waits for the ApiVersions response.
+    /// The producer is connected, and waits for the ApiVersions response.
     CheckingApiVersions,
 }
 
@@ -38,17 +45,18 @@ pub(super) struct Connection {
     /// Attempts to connect since the last one that succeeded.
     pub attempts: u16,
     pub state: State,
-    /// Its timeout has passed, and the producer has not noticed that yet. It takes no request.
+    /// A timeout has passed, and the producer has not noticed that yet. The connection takes no produce request.
     pub is_overdue: bool,
 }
 
 impl Connection {
-    /// Whether it is open, and may have another request in flight.
+    /// Whether the connection is open, and may have another request in flight.
+    #[inline]
     pub(super) fn has_room(&self, max_in_flight: u32) -> bool {
         self.state == State::Open && self.in_flight.count < max_in_flight
     }
 
-    /// Returns the timeout of its latest attempt to connect.
+    /// Returns the timeout of the latest attempt to connect.
     pub(super) fn setup_timeout(&self, settings: &ProducerSettings) -> SimDuration {
         settings.connect_timeout(self.attempts.saturating_sub(1))
     }
@@ -65,12 +73,13 @@ pub(super) fn jitter(
     if first >= max {
         return backoff;
     }
-    let permille = 800 + effects.draw(401) as u64;
-    (backoff / 1_000 * permille).min(max)
+
+    let permille = 1_000 - JITTER_PERMILLE + effects.draw(2 * JITTER_PERMILLE + 1);
+    (backoff / 1_000 * permille as u64).min(max)
 }
 
 impl Producer {
-    /// Returns how long it waits for a broker's next response, and the name of that setting.
+    /// Returns how long the producer waits for a broker's next response, and the name of that setting.
     fn response_timeout(&self, broker: usize) -> (SimDuration, &'static str) {
         let usual = self.settings.response_timeout();
         if self.settings.rules.is_librdkafka && !self.is_connected(broker) {
@@ -97,6 +106,7 @@ impl Producer {
         }
     }
 
+    /// Returns the batches in flight to all brokers, including the empty ones of requests without records.
     pub(super) fn batches_in_flight(&self) -> impl Iterator<Item = BatchId> {
         let requests = self
             .connections
@@ -119,23 +129,21 @@ impl Producer {
     /// Connects to a broker, now or when its backoff ends.
     #[cold]
     pub(super) fn reconnect(&mut self, broker: usize, effects: &mut impl ProducerEffects) {
-        let Connection {
-            state: State::Closed,
-            retry_at,
-            ..
-        } = self.connections[broker]
-        else {
+        let connection = &mut self.connections[broker];
+        if connection.state != State::Closed {
             return;
-        };
+        }
+        let retry_at = connection.retry_at;
         if retry_at > effects.now() {
             return self.set_timer(Timer::Connection, broker, retry_at, effects);
         }
-        let connection = &mut self.connections[broker];
+
         connection.state = State::Connecting;
         // The event for the end of the backoff may still be due. It is not the timeout.
         connection.deadline = Deadline::NONE;
         connection.retry_at = effects.now();
         connection.attempts = connection.attempts.saturating_add(1);
+
         let timeout = connection.setup_timeout(&self.settings);
         self.set_timer(Timer::Connection, broker, effects.now() + timeout, effects);
         effects.connect(broker);
@@ -180,14 +188,17 @@ impl Producer {
     pub fn on_connected(&mut self, broker: usize, effects: &mut impl ProducerEffects) {
         self.wake(effects);
         self.report_attempt(broker, effects);
+
         let connection = &mut self.connections[broker];
         connection.attempts = 0;
         connection.state = State::CheckingApiVersions;
         connection.deadline = Deadline::NONE;
+
         self.send_without_records(RequestKind::Versions, broker, effects);
         self.run_deferred(effects);
     }
 
+    /// Sends a Metadata or ApiVersions request.
     pub(super) fn send_without_records(
         &mut self,
         kind: RequestKind,
@@ -206,6 +217,7 @@ impl Producer {
         self.run_deferred(effects);
     }
 
+    /// Handles the end of a reconnect backoff, or a possible timeout.
     pub(super) fn on_connection_timer(
         &mut self,
         broker: usize,
@@ -232,6 +244,7 @@ impl Producer {
             let due = connection.retry_at + connection.setup_timeout(&self.settings);
             return Some((due, "socket.connection.setup.timeout.ms"));
         }
+
         let oldest = connection.in_flight.newest_first(&self.batches).last()?;
         let (timeout, setting) = self.response_timeout(broker);
         Some((self.batches[oldest].sent + timeout, setting))
@@ -246,6 +259,7 @@ impl Producer {
         effects: &mut impl ProducerEffects,
     ) {
         self.report_attempt(broker, effects);
+
         let connection = &mut self.connections[broker];
         let requests: Vec<_> = std::mem::take(&mut connection.in_flight)
             .newest_first(&self.batches)
@@ -253,35 +267,47 @@ impl Producer {
         connection.state = State::Closed;
         connection.deadline = Deadline::NONE;
         connection.failures = connection.failures.saturating_add(1);
+
         let settings = &self.settings;
         let backoff = settings.reconnect_backoff(connection.failures.into());
-        let (first, max) = (settings.reconnect_backoff, settings.reconnect_backoff_max);
-        connection.retry_at = effects.now() + jitter(backoff, first, max, effects);
+        let backoff = jitter(
+            backoff,
+            settings.reconnect_backoff,
+            settings.reconnect_backoff_max,
+            effects,
+        );
+        connection.retry_at = effects.now() + backoff;
+
         // A refresh that another connection can take has not failed.
-        let has_room = |it: &Connection| it.has_room(settings.max_in_flight);
+        let has_room = |other: &Connection| other.has_room(settings.max_in_flight);
         let may_fail_refresh = self.refresh.is_in_flight || !self.connections.iter().any(has_room);
+
         let mut failed = Vec::new();
         for request in requests.into_iter().rev() {
             let kind = self.batches[request].kind;
             if kind == RequestKind::Produce {
                 failed.extend(self.batches.of_request(request));
             } else {
-                self.refresh.is_in_flight &= kind != RequestKind::Metadata;
+                if kind == RequestKind::Metadata {
+                    self.refresh.is_in_flight = false;
+                }
                 self.batches.release(request);
             }
         }
+
         effects.close(broker);
         if may_fail_refresh && self.settings.rules.disconnect_delays_refresh {
             self.back_off_if_due(effects);
         }
-        // There is no response, so there is no metadata version (0).
+
         for id in failed {
-            self.on_attempt_failed(id, error, 0, effects);
+            self.on_attempt_failed(id, error, NO_METADATA, effects);
         }
         self.wants_metadata = true;
         self.needs_rebuild = true;
     }
 
+    /// Handles the ApiVersions response, which completes the setup of a connection.
     pub(super) fn on_api_versions(&mut self, broker: usize) {
         let connection = &mut self.connections[broker];
         connection.state = State::Open;

@@ -1,6 +1,9 @@
 //! Fails batches at their delivery timeout (KIP-91), or when the producer is closed.
+//!
+//! One timer serves all batches. A queued batch that expires is released immediately. A batch in flight
+//! is reported as failed too, but stays in its request until a response arrives or the connection closes.
 
-use super::{Producer, ProducerEffects, Timer};
+use super::{ANY_BROKER, Producer, ProducerEffects, Timer};
 use crate::ProduceError;
 use crate::client::NONE;
 use crate::client::batch::{BatchId, RequestKind};
@@ -22,7 +25,12 @@ impl Producer {
     #[inline]
     pub(super) fn ensure_expiry_timer(&mut self, effects: &mut impl ProducerEffects) {
         if !self.expiry.is_pending() {
-            self.set_timer(Timer::Expiry, 0, effects.now() + self.lifetime(), effects);
+            self.set_timer(
+                Timer::Expiry,
+                ANY_BROKER,
+                effects.now() + self.lifetime(),
+                effects,
+            );
         }
     }
 
@@ -51,18 +59,24 @@ impl Producer {
                 self.batches.release(id);
             }
         }
+
         if self.settings.rules.delivery_timeout {
             next_expiry = next_expiry.min(self.expire_in_flight(effects.now(), effects));
         }
+
         // librdkafka gives up a request together with its first record (`rd_kafka_ProduceRequest`).
         if self.settings.rules.is_librdkafka {
             for broker in 0..self.connections.len() {
-                if self.batches_sent_to(broker).any(|it| it.expired_in_flight) {
+                if self
+                    .batches_sent_to(broker)
+                    .any(|batch| batch.expired_in_flight)
+                {
                     self.close(broker, ProduceError::RequestTimedOut, effects);
                 }
             }
         }
-        self.set_timer(Timer::Expiry, 0, next_expiry, effects);
+
+        self.set_timer(Timer::Expiry, ANY_BROKER, next_expiry, effects);
         self.needs_rebuild = true;
     }
 
@@ -74,11 +88,14 @@ impl Producer {
         };
         let mut expired = Vec::new();
         for id in self.batches_in_flight().filter(can_expire) {
-            match self.expires_at(id) {
-                at if at > until => next_expiry = next_expiry.min(at),
-                _ => expired.push(id),
+            let expires_at = self.expires_at(id);
+            if expires_at > until {
+                next_expiry = next_expiry.min(expires_at);
+            } else {
+                expired.push(id);
             }
         }
+
         for id in expired {
             self.batches[id].expired_in_flight = true;
             self.fail_expired(id, effects);
@@ -94,30 +111,36 @@ impl Producer {
             effects.refused(first.partition, first.records);
             self.blocked.remove(first.records);
         }
+
         self.expire_in_flight(SimTime::MAX, effects);
         for broker in 0..self.connections.len() {
             if self.connections[broker].in_flight.count > 0 {
                 self.close(broker, ProduceError::NetworkException, effects);
             }
         }
+
         for partition in self.queues.partitions.clone() {
             while let Some(id) = self.queues[partition].batches.pop_front(&self.batches) {
                 self.fail_expired(id, effects);
                 self.batches.release(id);
             }
-            // Its successor has another producer id, so it does not continue the sequence numbers.
+
+            // The producer that replaces a closed one has another id, so it does not continue the sequence numbers.
             if self.settings.enable_idempotence {
                 let queue = &mut self.queues[partition];
                 queue.needs_new_epoch = true;
                 queue.unresolved_sequence = queue.next_sequence;
             }
         }
+
         self.needs_rebuild = true;
         self.run_deferred(effects);
     }
 
+    /// Reports an expired or aborted batch as failed. Only an expired one also reports its timeout.
     fn fail_expired(&mut self, id: BatchId, effects: &mut impl ProducerEffects) {
         self.wake(effects);
+
         let batch = &self.batches[id];
         if self.expires_at(id) <= effects.now() {
             let setting = if self.settings.rules.delivery_timeout {
@@ -127,6 +150,7 @@ impl Producer {
             };
             effects.timed_out(batch.partition, setting);
         }
+
         // An earlier attempt may have been appended.
         if self.settings.enable_idempotence && batch.attempts > 0 {
             let queue = &mut self.queues[batch.partition];
@@ -137,6 +161,7 @@ impl Producer {
                 queue.unresolved_sequence = end_sequence;
             }
         }
+
         self.fail(id, ProduceError::RequestTimedOut, effects);
     }
 }

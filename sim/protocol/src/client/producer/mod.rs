@@ -6,6 +6,9 @@
 //!
 //! Each broker has a *ready list*: the partitions that it leads and whose first batch may be sent.
 //! Every `metadata: u32` is a version number of [`VersionedLeaders`](super::VersionedLeaders).
+//!
+//! A handler can defer work by setting a flag, such as `needs_rebuild` or `wants_metadata`.
+//! `run_deferred` then does that work once, however many batches have asked for it.
 
 mod accumulate;
 mod blocked;
@@ -33,6 +36,12 @@ use super::timer::Deadline;
 use crate::ProduceError;
 use crate::time::{SimDuration, SimTime};
 
+/// The metadata version of a producer or a response that has no metadata.
+const NO_METADATA: u32 = 0;
+
+/// The `broker` argument for a timer that belongs to no connection. Its handler ignores the value.
+const ANY_BROKER: usize = 0;
+
 /// A timer of a producer. The caller passes it to [`Producer::on_timer`] at its time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Timer {
@@ -44,7 +53,7 @@ pub enum Timer {
     Retry,
     /// A batch may have reached `delivery.timeout.ms`.
     Expiry,
-    /// It is time to request metadata: `metadata.max.age.ms` or a backoff has passed.
+    /// A metadata request is due, because `metadata.max.age.ms` or a backoff has passed.
     Metadata,
 }
 
@@ -86,7 +95,7 @@ pub trait ProducerEffects {
     /// The producer has accepted a leader whose epoch is older than one that it has seen.
     fn leader_epoch_fell(&mut self, partition: u32);
 
-    /// An attempt to connect ends, for which batches of this partition waited.
+    /// An attempt to connect has ended. It began at `since`, and batches of this partition waited for it.
     fn awaited_connection(&mut self, partition: u32, since: SimTime);
 
     /// The timeout with the name `setting` has ended a wait of this partition's records.
@@ -142,7 +151,7 @@ pub struct Producer {
     expiry: Deadline,
     /// A failure or a leader change has invalidated the ready lists.
     needs_rebuild: bool,
-    /// It must request metadata at the end of the current call.
+    /// The producer must request metadata at the end of the current call.
     wants_metadata: bool,
     /// A metadata request is due, and waits for a connection that has room.
     metadata_waits: bool,
@@ -161,6 +170,7 @@ pub struct Producer {
     next_partition: u32,
     refresh: MetadataRefresh,
     queues: PartitionQueues,
+    /// The connection to each broker, by the broker's index.
     connections: Vec<Connection>,
 }
 
@@ -178,15 +188,18 @@ impl Producer {
         if settings.rules.is_librdkafka {
             settings.batch_size = settings.batch_size.min(settings.max_request_size);
         }
+
+        let batch_memory = if settings.arrival_is_request || settings.rules.is_librdkafka {
+            0
+        } else {
+            settings.batch_size
+        };
+
         Producer {
             free_bytes: settings.buffer_memory,
             woke_at: SimTime::ZERO,
             metadata,
-            batch_memory: if settings.arrival_is_request || settings.rules.is_librdkafka {
-                0
-            } else {
-                settings.batch_size
-            },
+            batch_memory,
             expiry: Deadline::NONE,
             needs_rebuild: false,
             wants_metadata: false,
@@ -205,12 +218,12 @@ impl Producer {
         }
     }
 
-    /// Replaces its metadata version, even with an older one.
+    /// Replaces the producer's metadata version, even with an older one.
     pub fn set_metadata(&mut self, metadata: u32) {
         self.metadata = metadata;
     }
 
-    /// Returns the number of its batches and requests, plus the series of appends that wait for memory.
+    /// Returns the number of stored entries: batches, requests without records, and series of blocked appends.
     pub fn backlog(&self) -> usize {
         self.batches.len() + self.blocked.len()
     }
@@ -220,7 +233,7 @@ impl Producer {
         self.has_blocked
     }
 
-    /// Returns the number of records that it has put into batches for a partition.
+    /// Returns the number of records that the producer has put into batches for a partition.
     pub fn records_accepted(&self, partition: u32) -> u64 {
         self.queues[partition].records
     }
@@ -233,20 +246,22 @@ impl Producer {
                 self.connections[leader.broker as usize].state = State::Open;
             }
         }
-        self.set_timer(Timer::Metadata, 0, first_refresh, effects);
+        self.set_timer(Timer::Metadata, ANY_BROKER, first_refresh, effects);
     }
 
-    /// Whether it can send requests to a broker without connecting first.
+    /// Whether the producer can send requests to a broker without connecting first.
     pub fn is_connected(&self, broker: usize) -> bool {
         self.connections[broker].state == State::Open
     }
 
     /// Handles a timer from [`ProducerEffects::schedule`].
     pub fn on_timer(&mut self, timer: Timer, broker: usize, effects: &mut impl ProducerEffects) {
-        if self.deadline(timer, broker).fire(effects.now()) {
+        let is_due = self.deadline(timer, broker).fire(effects.now());
+        if is_due {
             if self.ends_sleep(timer, broker, effects.now()) {
                 self.wake(effects);
             }
+
             match timer {
                 Timer::Linger => self.send_ready(broker, effects),
                 Timer::Connection => self.on_connection_timer(broker, effects),
@@ -258,6 +273,7 @@ impl Producer {
                 Timer::Metadata => self.wants_metadata = true,
             }
         }
+
         self.run_deferred(effects);
     }
 
@@ -272,6 +288,7 @@ impl Producer {
         }
     }
 
+    /// Schedules a timer for `at`, unless it already fires by then.
     #[inline(always)]
     fn set_timer(
         &mut self,

@@ -1,12 +1,21 @@
 //! Handles responses: acknowledges, retries or fails each batch (`Sender.completeBatch`).
+//!
+//! An idempotent producer gives its records sequence numbers, and a leader refuses a gap in them. After a
+//! batch has failed permanently, the log may or may not have it. Its partition is then *unresolved*, and sends
+//! no new batch. If the later batches are acknowledged, there was no gap. Otherwise the producer begins a new
+//! *producer epoch*, and renumbers the batches that wait for a retry.
 
 use super::queue::QueueState;
-use super::{Producer, ProducerEffects, Timer};
+use super::{ANY_BROKER, Producer, ProducerEffects, Timer};
 use crate::ProduceError;
 use crate::client::NONE;
 use crate::client::batch::{BatchId, RequestKind};
 use crate::produce::{sequence_after, sequence_precedes};
-use crate::time::millis;
+use crate::time::{SimDuration, millis};
+
+/// The wait before the parts of a split batch are sent. Kafka has none. But time must pass, also on a link
+/// without latency.
+const SPLIT_BACKOFF: SimDuration = millis(1);
 
 impl Producer {
     /// Handles the response to the oldest request in flight to a broker.
@@ -26,6 +35,7 @@ impl Producer {
         self.connections[broker]
             .in_flight
             .complete(&self.batches, correlation);
+
         match self.batches[correlation].kind {
             RequestKind::Produce => {
                 let mut next = correlation;
@@ -42,18 +52,21 @@ impl Producer {
                     }
                 }
             }
-            kind => {
+            RequestKind::Metadata => {
                 self.batches.release(correlation);
-                match kind {
-                    RequestKind::Metadata => self.on_metadata(metadata, effects),
-                    _ => self.on_api_versions(broker),
-                }
+                self.on_metadata(metadata, effects);
+            }
+            RequestKind::Versions => {
+                self.batches.release(correlation);
+                self.on_api_versions(broker);
             }
         }
+
         if self.needs_rebuild {
             // A client handles all responses that have arrived before it sends anything.
-            return self.set_timer(Timer::Retry, 0, effects.now(), effects);
+            return self.set_timer(Timer::Retry, ANY_BROKER, effects.now(), effects);
         }
+
         if self.has_blocked {
             self.accept_blocked(effects);
         }
@@ -61,12 +74,14 @@ impl Producer {
         self.run_deferred(effects);
     }
 
+    /// Completes a batch that `broker` has acknowledged, and unblocks the batch that waited for it.
     #[inline(always)]
     fn on_acknowledged(&mut self, id: BatchId, broker: usize, effects: &mut impl ProducerEffects) {
         if !self.batches[id].expired_in_flight {
             self.free_memory(id);
             effects.acknowledged(&self.batches[id]);
         }
+
         let batch = &self.batches[id];
         let partition = batch.partition;
         let queue = &mut self.queues[partition];
@@ -76,6 +91,7 @@ impl Producer {
             queue.acked_sequence = end_sequence;
         }
         self.batches.release(id);
+
         if queue.state == QueueState::Blocked && !self.needs_rebuild {
             self.resolve_sequences(partition, effects);
             // The next request to this broker waits until the response has unblocked all its partitions.
@@ -96,7 +112,10 @@ impl Producer {
         metadata: u32,
         effects: &mut impl ProducerEffects,
     ) {
-        let (batch, now, settings) = (self.batches[id], effects.now(), self.settings);
+        let batch = self.batches[id];
+        let now = effects.now();
+        let settings = self.settings;
+
         let queue = &mut self.queues[batch.partition];
         queue.in_flight -= 1;
         self.needs_rebuild = true;
@@ -105,6 +124,7 @@ impl Producer {
         if batch.expired_in_flight {
             return self.batches.release(id);
         }
+
         let is_expired =
             settings.rules.delivery_timeout && now >= batch.created + settings.delivery_timeout;
         let may_split =
@@ -112,11 +132,18 @@ impl Producer {
         if error == ProduceError::MessageTooLarge && batch.records > 1 && may_split {
             return self.split(id, effects);
         }
-        let retries = batch.attempts - u16::from(batch.is_split);
+
+        // A split counts as an attempt, but uses up no retry.
+        let retries = if batch.is_split {
+            batch.attempts - 1
+        } else {
+            batch.attempts
+        };
         let may_retry = !is_expired && u32::from(retries) < settings.retries;
         let is_out_of_order =
             settings.enable_idempotence && error == ProduceError::OutOfOrderSequenceNumber;
-        if !(may_retry && (error.is_retriable() || is_out_of_order)) {
+        let will_retry = may_retry && (error.is_retriable() || is_out_of_order);
+        if !will_retry {
             if settings.enable_idempotence {
                 queue.unresolved_sequence = sequence_after(batch.sequence, batch.records);
                 // A fatal error leaves a gap. A batch that ran out of time or retries may be in the log.
@@ -125,6 +152,7 @@ impl Producer {
             self.fail(id, error, effects);
             return self.batches.release(id);
         }
+
         let expected_sequence = if queue.unresolved_sequence == NONE {
             queue.acked_sequence
         } else {
@@ -136,8 +164,10 @@ impl Producer {
             queue.needs_new_epoch = true;
             queue.unresolved_sequence = batch.sequence;
         }
+
         self.batches[id].may_be_stored |= !error.means_not_appended();
         self.requeue(id, effects);
+
         let has_leader_hint =
             settings.rules.leader_discovery && error == ProduceError::NotLeaderOrFollower;
         if has_leader_hint && metadata > self.queues[batch.partition].metadata {
@@ -149,26 +179,34 @@ impl Producer {
     /// get all retries (`RecordAccumulator.splitAndReenqueue`).
     fn split(&mut self, id: BatchId, effects: &mut impl ProducerEffects) {
         let whole = self.batches[id];
-        let size = whole.records >> u8::from(whole.is_split && self.settings.rules.halves_batches);
+        let is_halved = whole.is_split && self.settings.rules.halves_batches;
+        let part_records = if is_halved {
+            whole.records / 2
+        } else {
+            whole.records
+        };
         self.free_memory(id);
         self.batches.release(id);
-        for start in (0..whole.records).step_by(size as usize).rev() {
+
+        // The last part is queued first, because without idempotence `requeue` inserts at the front.
+        for start in (0..whole.records).step_by(part_records as usize).rev() {
             let mut part = whole;
-            part.records = size.min(whole.records - start);
+            part.records = part_records.min(whole.records - start);
             part.bytes = whole.bytes / whole.records * part.records;
             part.first_record += u64::from(start);
             part.sequence = sequence_after(whole.sequence, start);
             part.is_first_of_epoch &= start == 0;
             part.attempts = 0;
             part.is_split = true;
+
             if start > 0 {
                 effects.created();
             }
             let id = self.batches.add(part);
             self.requeue(id, effects);
         }
-        // Kafka has no backoff here. But time must pass, also on a link without latency.
-        self.queues[whole.partition].retry_at = effects.now() + millis(1);
+
+        self.queues[whole.partition].retry_at = effects.now() + SPLIT_BACKOFF;
     }
 
     /// Puts a failed batch back into its queue, and starts its backoff.
@@ -177,6 +215,7 @@ impl Producer {
         batch.attempts = batch.attempts.saturating_add(1);
         batch.sent = effects.now();
         batch.error = None;
+
         let queue = &mut self.queues[batch.partition];
         queue.retry_at = effects.now() + self.settings.backoff(batch.attempts.into());
         effects.retries();
@@ -210,32 +249,51 @@ impl Producer {
         }
     }
 
+    /// Decides whether an unresolved partition with nothing in flight needs a new producer epoch.
     #[cold]
     fn resolve_idle_partition(&mut self, partition: u32, effects: &mut impl ProducerEffects) {
         let queue = &mut self.queues[partition];
         let mut retries: Vec<_> = queue.batches.retries(&self.batches).collect();
+        // The responses to the retries will show whether the log has a gap.
         if !queue.needs_new_epoch && !retries.is_empty() {
             return;
         }
+
         queue.unresolved_sequence = NONE;
-        if !std::mem::take(&mut queue.needs_new_epoch)
-            && queue.acked_sequence == queue.next_sequence
-        {
+        let needs_new_epoch = std::mem::take(&mut queue.needs_new_epoch);
+        let is_all_acknowledged = queue.acked_sequence == queue.next_sequence;
+        if !needs_new_epoch && is_all_acknowledged {
             return;
         }
-        if !self.settings.rules.renumbers_stored_batches {
-            let last_stored = retries
+
+        // With new numbers, a batch that is already in the log would be appended again.
+        if !self.settings.rules.renumbers_stored_batches
+            && let Some(last_stored) = retries
                 .iter()
-                .rposition(|&id| self.batches[id].may_be_stored);
-            for id in retries.drain(..last_stored.map_or(0, |last| last + 1)) {
+                .rposition(|&id| self.batches[id].may_be_stored)
+        {
+            for id in retries.drain(..=last_stored) {
                 self.queues[partition].batches.pop_front(&self.batches);
                 self.fail(id, ProduceError::OutOfOrderSequenceNumber, effects);
                 self.batches.release(id);
             }
         }
+
+        self.begin_epoch(partition, retries, effects);
+    }
+
+    /// Begins a producer epoch, and gives `retries` its first sequence numbers. Unlike in Kafka, the numbers
+    /// do not restart at 0. The first batch of the epoch is marked instead.
+    fn begin_epoch(
+        &mut self,
+        partition: u32,
+        retries: Vec<BatchId>,
+        effects: &mut impl ProducerEffects,
+    ) {
         let queue = &mut self.queues[partition];
         queue.begins_epoch = retries.is_empty();
         queue.acked_sequence = queue.next_sequence;
+
         for (position, id) in retries.into_iter().enumerate() {
             let batch = &mut self.batches[id];
             batch.sequence = queue.next_sequence;

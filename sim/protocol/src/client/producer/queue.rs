@@ -1,4 +1,7 @@
 //! The queue of each partition, and the list of queues that are ready for each broker.
+//!
+//! A batch waits in the [`PartitionQueue`] of its partition. When the first batch of a queue may be sent,
+//! the partition joins the [`ReadyList`] of its leader. A request takes its batches from that list.
 
 use std::ops::{Index, IndexMut, Range};
 
@@ -7,16 +10,18 @@ use crate::client::batch::{BatchQueue, ProducerBatch};
 use crate::produce::sequence_after;
 use crate::time::SimTime;
 
+/// Whether the first batch of a queue may be sent, or why it must wait.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum QueueState {
+    /// The queue has no batch.
     Empty,
-    /// It is in the [`ReadyList`] of its leader.
+    /// The queue is in the [`ReadyList`] of its leader.
     Ready,
-    /// Its first batch waits for the end of a retry backoff.
+    /// The first batch waits for the end of a retry backoff.
     Backoff,
-    /// Its first batch must wait for one that is in flight.
+    /// The first batch must wait for one that is in flight.
     Blocked,
-    /// It has a batch, but the producer's metadata names no leader.
+    /// The queue has a batch, but the producer's metadata names no leader.
     Leaderless,
 }
 
@@ -29,6 +34,7 @@ pub(super) struct PartitionQueue {
     pub retry_at: SimTime,
     /// The leader's broker, or [`NONE`].
     pub leader: u32,
+    /// The epoch of the last leader that the producer accepted; −1 before the first.
     pub leader_epoch: i32,
     /// The metadata version that `leader` is from; 0 before the first lookup.
     pub metadata: u32,
@@ -38,13 +44,14 @@ pub(super) struct PartitionQueue {
     pub records: u64,
     /// The number of batches in flight.
     pub in_flight: u32,
+    /// The sequence number for the next batch that is sent for the first time.
     pub next_sequence: u32,
     /// The sequence number after the last acknowledged record.
     pub acked_sequence: u32,
     /// The sequence number after a batch that may or may not be in the log, or [`NONE`].
     pub unresolved_sequence: u32,
     pub state: QueueState,
-    /// Its first batch need not wait for `linger.ms`. That holds if the batch is full, is a retry
+    /// The first batch need not wait for `linger.ms`. That holds if the batch is full, is a retry
     /// or has another batch behind it, and always with `arrival_is_request`.
     pub is_full: bool,
     /// A new producer epoch begins as soon as nothing is in flight.
@@ -80,6 +87,7 @@ impl PartitionQueue {
             batch.is_first_of_epoch = std::mem::take(&mut self.begins_epoch);
             self.next_sequence = sequence_after(self.next_sequence, batch.records);
         }
+
         batch.sent = now;
         batch.next_in_request = NONE;
         self.in_flight += 1;
@@ -90,6 +98,7 @@ impl PartitionQueue {
 #[derive(Clone, Debug)]
 pub(super) struct PartitionQueues {
     pub partitions: Range<u32>,
+    /// One queue for each of `partitions`, in the same order.
     pub all: Vec<PartitionQueue>,
 }
 
@@ -134,6 +143,7 @@ impl ReadyList {
         (self.len > 0).then_some(self.first)
     }
 
+    /// Appends a partition, and marks its queue as ready.
     #[inline]
     pub(crate) fn push_back(&mut self, queues: &mut PartitionQueues, partition: u32) {
         let link = if self.len == 0 {
@@ -143,6 +153,7 @@ impl ReadyList {
         };
         *link = partition;
         queues[partition].state = QueueState::Ready;
+
         self.last = partition;
         self.len += 1;
         self.full += u32::from(queues[partition].is_full);

@@ -1,8 +1,12 @@
 //! Metadata refreshes (`Metadata`, and `NetworkClient.DefaultMetadataUpdater` in Kafka 4.3).
+//!
+//! The producer asks a broker for the leaders after a failure, and when its metadata is old. At most one
+//! request is in flight, and a backoff follows it. A producer that reaches no known broker may
+//! *rebootstrap*: it drops its metadata, and starts again with its bootstrap servers.
 
 use super::connections::{State, jitter};
 use super::queue::QueueState;
-use super::{Producer, ProducerEffects, Timer};
+use super::{ANY_BROKER, NO_METADATA, Producer, ProducerEffects, Timer};
 use crate::client::NONE;
 use crate::client::batch::RequestKind;
 use crate::client::timer::Deadline;
@@ -29,11 +33,23 @@ pub(super) struct MetadataRefresh {
     pub timer: Deadline,
 }
 
+/// The best broker to ask for metadata, for each state of a connection.
+struct Candidates {
+    /// The connected broker with the fewest requests in flight.
+    open: Option<usize>,
+    /// A broker whose connection is being set up.
+    connecting: Option<usize>,
+    /// The disconnected broker whose reconnect backoff ends first.
+    closed: Option<usize>,
+}
+
 impl Producer {
     /// Returns the earliest time of the next request. Like `Metadata.timeToAllowUpdate`, each call
     /// draws a new jitter. So chance decides when all brokers are in their backoff together.
     fn next_refresh(&self, effects: &mut impl ProducerEffects) -> SimTime {
-        let (refresh, settings) = (&self.refresh, &self.settings);
+        let refresh = &self.refresh;
+        let settings = &self.settings;
+
         let mut backoff = settings.backoff(refresh.failures.max(refresh.unchanged_responses));
         if refresh.failures > 0 && settings.rules.exponential_backoff {
             backoff = jitter(
@@ -56,13 +72,16 @@ impl Producer {
         }
     }
 
-    /// Returns the brokers that it can ask, from a random one on (`NetworkClient.leastLoadedNode`).
+    /// Returns the brokers that the producer can ask, starting at a random one (`NetworkClient.leastLoadedNode`).
     fn known_brokers<E: ProducerEffects>(
         &self,
         effects: &mut E,
     ) -> impl Iterator<Item = usize> + Clone {
         let count = self.connections.len();
-        let (first, effects) = (effects.draw(count), &*effects);
+        let first = effects.draw(count);
+        // The iterator can only be cloned if it has a shared reference.
+        let effects = &*effects;
+
         // A produce response can name a leader. librdkafka also tries its bootstrap servers.
         (first..count).chain(0..first).filter(move |&broker| {
             effects.lists(self.metadata, broker)
@@ -71,7 +90,29 @@ impl Producer {
         })
     }
 
-    /// Requests metadata on the least loaded open connection. Only if none has room, it opens one.
+    /// Chooses among the known brokers. Their random order breaks ties.
+    fn metadata_candidates(&self, effects: &mut impl ProducerEffects) -> Candidates {
+        let connections = &self.connections;
+        let known = self.known_brokers(effects);
+        let in_state = |state| {
+            known
+                .clone()
+                .filter(move |&broker| connections[broker].state == state)
+        };
+
+        let open = in_state(State::Open).min_by_key(|&broker| connections[broker].in_flight.count);
+        let connecting = in_state(State::Connecting)
+            .chain(in_state(State::CheckingApiVersions))
+            .next();
+        let closed = in_state(State::Closed).min_by_key(|&broker| connections[broker].retry_at);
+        Candidates {
+            open,
+            connecting,
+            closed,
+        }
+    }
+
+    /// Requests metadata on the least loaded open connection. If none has room, opens one and tries again later.
     #[cold]
     pub(super) fn request_metadata(&mut self, effects: &mut impl ProducerEffects) {
         let now = effects.now();
@@ -80,67 +121,61 @@ impl Producer {
         if self.refresh.is_in_flight {
             return;
         }
+
         let wanted_since = *self.refresh.wanted_since.get_or_insert(now);
         let not_before = self.next_refresh(effects);
         if not_before > now {
-            return self.set_timer(Timer::Metadata, 0, not_before, effects);
+            return self.set_timer(Timer::Metadata, ANY_BROKER, not_before, effects);
         }
-        let connections = &self.connections;
-        let load = |&broker: &usize| connections[broker].in_flight.count;
-        let (open, connecting, closed) = {
-            let known = self.known_brokers(effects);
-            let in_state = |state| {
-                known
-                    .clone()
-                    .filter(move |&broker| connections[broker].state == state)
-            };
-            (
-                in_state(State::Open).min_by_key(load),
-                in_state(State::Connecting)
-                    .chain(in_state(State::CheckingApiVersions))
-                    .next(),
-                in_state(State::Closed).min_by_key(|&broker| connections[broker].retry_at),
-            )
-        };
-        if let Some(broker) = open.filter(|broker| load(broker) < self.settings.max_in_flight) {
+
+        let Candidates {
+            open,
+            connecting,
+            closed,
+        } = self.metadata_candidates(effects);
+        if let Some(broker) = open
+            && self.connections[broker].has_room(self.settings.max_in_flight)
+        {
             self.refresh.is_in_flight = true;
             return self.send_without_records(RequestKind::Metadata, broker, effects);
         }
         self.metadata_waits = true;
-        let can_connect = closed.is_some_and(|broker| connections[broker].retry_at <= now);
-        let gives_up =
-            (connecting.is_none() && !can_connect) || now - wanted_since > REBOOTSTRAP_TRIGGER;
-        if open.is_none() && gives_up && self.settings.rules.rebootstrap && self.metadata != 0 {
+
+        // An open connection prevents a rebootstrap, even if it is full.
+        let can_connect = closed.is_some_and(|broker| self.connections[broker].retry_at <= now);
+        let has_no_broker_to_try = connecting.is_none() && !can_connect;
+        let gives_up = has_no_broker_to_try || now - wanted_since > REBOOTSTRAP_TRIGGER;
+        let may_rebootstrap = self.settings.rules.rebootstrap && self.metadata != NO_METADATA;
+        if open.is_none() && gives_up && may_rebootstrap {
             self.rebootstrap(effects);
             return self.request_metadata(effects);
         }
-        if let Some(broker) = closed.filter(|_| connecting.is_none()) {
+
+        if connecting.is_none()
+            && let Some(broker) = closed
+        {
             self.reconnect(broker, effects);
         }
-        self.set_timer(
-            Timer::Metadata,
-            0,
-            now + self.settings.reconnect_backoff,
-            effects,
-        );
+        let retry_at = now + self.settings.reconnect_backoff;
+        self.set_timer(Timer::Metadata, ANY_BROKER, retry_at, effects);
     }
 
     /// Drops the metadata and starts again with the bootstrap servers, which have no backoff (KIP-1102).
     fn rebootstrap(&mut self, effects: &mut impl ProducerEffects) {
-        self.metadata = 0;
+        self.metadata = NO_METADATA;
         for queue in &mut self.queues.all {
-            queue.metadata = 0;
+            queue.metadata = NO_METADATA;
             queue.leader = NONE;
         }
-        for connection in self
-            .connections
-            .iter_mut()
-            .filter(|it| it.state == State::Closed)
-        {
-            connection.failures = 0;
-            connection.attempts = 0;
-            connection.retry_at = effects.now();
+
+        for connection in &mut self.connections {
+            if connection.state == State::Closed {
+                connection.failures = 0;
+                connection.attempts = 0;
+                connection.retry_at = effects.now();
+            }
         }
+
         self.rebuild_ready_lists(effects);
     }
 
@@ -149,15 +184,19 @@ impl Producer {
     pub(super) fn on_metadata(&mut self, metadata: u32, effects: &mut impl ProducerEffects) {
         self.refresh.is_in_flight = false;
         let mut brokers = 0..self.connections.len();
-        if metadata == 0 || !brokers.any(|broker| effects.lists(metadata, broker)) {
+        let is_useless =
+            metadata == NO_METADATA || !brokers.any(|broker| effects.lists(metadata, broker));
+        if is_useless {
             self.wants_metadata = true;
             return self.back_off_if_due(effects);
         }
+
         self.refresh = MetadataRefresh {
             ended_at: Some(effects.now()),
             unchanged_responses: self.refresh.unchanged_responses + 1,
             ..MetadataRefresh::default()
         };
+
         let queues = &self.queues.all;
         if metadata > self.metadata {
             self.metadata = metadata;
@@ -165,18 +204,28 @@ impl Producer {
             self.refresh.unchanged_responses = 0;
         } else {
             // The producer repeats the request until every partition with a batch has a leader.
-            self.wants_metadata = queues.iter().any(|it| it.state == QueueState::Leaderless);
+            self.wants_metadata = queues
+                .iter()
+                .any(|queue| queue.state == QueueState::Leaderless);
         }
+
         let mut max_age = self.settings.metadata_max_age;
         let is_down = |leader| leader != NONE && !self.is_connected(leader as usize);
-        let mut waiting = queues.iter().filter(|it| it.state != QueueState::Empty);
-        if self.settings.rules.is_librdkafka && waiting.any(|it| is_down(it.leader)) {
+        let mut waiting = queues
+            .iter()
+            .filter(|queue| queue.state != QueueState::Empty);
+        if self.settings.rules.is_librdkafka && waiting.any(|queue| is_down(queue.leader)) {
             max_age = max_age.min(LEADER_QUERY_INTERVAL);
         }
-        self.set_timer(Timer::Metadata, 0, effects.now() + max_age, effects);
+        self.set_timer(
+            Timer::Metadata,
+            ANY_BROKER,
+            effects.now() + max_age,
+            effects,
+        );
     }
 
-    /// Looks up the leader of a partition in a metadata version.
+    /// Sets the leader of a partition's queue to the one in a metadata version.
     #[cold]
     pub(super) fn update_leader(
         &mut self,
@@ -186,6 +235,7 @@ impl Producer {
     ) {
         let mut leader = effects.leader(metadata, partition);
         let queue = &mut self.queues[partition];
+
         // Only a rebootstrap lets older metadata through.
         if leader.is_some_and(|leader| leader.epoch < queue.leader_epoch) {
             if self.settings.rules.forgets_leader_epochs {
@@ -194,9 +244,12 @@ impl Producer {
                 leader = None;
             }
         }
+
         queue.metadata = metadata;
         queue.leader = leader.map_or(NONE, |leader| leader.broker);
-        if let Some(leader) = leader.filter(|leader| leader.epoch != queue.leader_epoch) {
+        if let Some(leader) = leader
+            && leader.epoch != queue.leader_epoch
+        {
             queue.leader_epoch = leader.epoch;
             if self.settings.rules.new_leader_ends_backoff {
                 queue.retry_at = effects.now();

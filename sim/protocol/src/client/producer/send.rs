@@ -1,8 +1,12 @@
 //! Collects ready batches into requests (`RecordAccumulator.ready` and `drain`).
+//!
+//! `make_ready` puts a partition into the *ready list* of its leader if its first batch may be sent.
+//! `send_ready` turns that list into requests, with at most one batch of each partition in a request.
+//! The list *lingers* (waits for more records) for up to `linger.ms`, unless one of its batches is full.
 
 use super::connections::State;
 use super::queue::{QueueState, ReadyList};
-use super::{Producer, ProducerEffects, Timer};
+use super::{ANY_BROKER, Producer, ProducerEffects, Timer};
 use crate::Acks;
 use crate::client::NONE;
 use crate::client::batch::{BatchId, ProducerBatch, RequestKind};
@@ -23,33 +27,38 @@ impl Producer {
             queue.state = QueueState::Empty;
             return None;
         };
+
         // Both are metadata versions: the queue's leader may be out of date.
         if queue.metadata < self.metadata {
             self.update_leader(partition, self.metadata, effects);
         }
-        let (queue, batch) = (&mut self.queues[partition], &self.batches[first]);
+        let queue = &mut self.queues[partition];
+        let batch = &self.batches[first];
         if queue.leader == NONE {
             queue.state = QueueState::Leaderless;
             self.wants_metadata = true;
             return None;
         }
-        let (is_retry, retry_at) = (batch.attempts > 0, queue.retry_at);
+
+        let is_retry = batch.attempts > 0;
+        let retry_at = queue.retry_at;
         if is_retry && retry_at > effects.now() {
             queue.state = QueueState::Backoff;
-            self.set_timer(Timer::Retry, 0, retry_at, effects);
+            self.set_timer(Timer::Retry, ANY_BROKER, retry_at, effects);
             return None;
         }
+
         // As in Kafka, `max.in.flight.requests.per.connection` = 1 mutes a partition while one of
         // its batches is in flight. This keeps the batches in order.
         let is_muted = self.settings.max_in_flight == 1
             && queue.in_flight > 0
             && self.settings.acks != Acks::None;
-        if is_muted
-            || ((is_retry || queue.unresolved_sequence != NONE) && self.would_break_order(batch))
-        {
+        let follows_failure = is_retry || queue.unresolved_sequence != NONE;
+        if is_muted || (follows_failure && self.would_break_order(batch)) {
             self.queues[partition].state = QueueState::Blocked;
             return None;
         }
+
         let queue = &mut self.queues[partition];
         // A queue counts as full if it need not wait for `linger.ms`. With `arrival_is_request`,
         // each append is sent as its own request.
@@ -69,20 +78,23 @@ impl Producer {
     #[inline(never)]
     fn would_break_order(&self, batch: &ProducerBatch) -> bool {
         let queue = &self.queues[batch.partition];
+        if !self.settings.enable_idempotence {
+            return false;
+        }
+        if queue.needs_new_epoch {
+            return true;
+        }
+        if batch.attempts == 0 {
+            return queue.unresolved_sequence != NONE;
+        }
+
         let is_earlier = |other: &ProducerBatch| {
             other.partition == batch.partition && sequence_precedes(other.sequence, batch.sequence)
         };
-        self.settings.enable_idempotence
-            && (queue.needs_new_epoch
-                || match batch.attempts {
-                    0 => queue.unresolved_sequence != NONE,
-                    _ => {
-                        queue.in_flight > 0
-                            && self
-                                .batches_in_flight()
-                                .any(|id| is_earlier(&self.batches[id]))
-                    }
-                })
+        queue.in_flight > 0
+            && self
+                .batches_in_flight()
+                .any(|id| is_earlier(&self.batches[id]))
     }
 
     /// Sends requests to a broker while batches are ready and the connection has room.
@@ -99,6 +111,7 @@ impl Producer {
         }
     }
 
+    /// Sends requests until a broker's ready list is empty, or must wait for the connection or for `linger.ms`.
     #[inline(never)]
     fn drain_ready_list(&mut self, broker: usize, effects: &mut impl ProducerEffects) {
         while self.connections[broker].ready.len > 0 {
@@ -106,15 +119,19 @@ impl Producer {
             if connection.state != State::Open {
                 return self.reconnect(broker, effects);
             }
-            if connection.in_flight.count >= self.settings.max_in_flight || connection.is_overdue {
+            if !connection.has_room(self.settings.max_in_flight) || connection.is_overdue {
                 return;
             }
+
             // Metadata goes before records (`NetworkClient.isReady`).
             if self.metadata_waits {
                 self.request_metadata(effects);
                 continue;
             }
-            if let Some(due) = self.linger_end(broker).filter(|&due| due > effects.now()) {
+
+            if let Some(due) = self.linger_end(broker)
+                && due > effects.now()
+            {
                 return self.set_timer(Timer::Linger, broker, due, effects);
             }
             self.send_request(broker, effects);
@@ -124,11 +141,13 @@ impl Producer {
     /// Returns when `linger.ms` ends for the ready list of a broker; `None` if no batch lingers there.
     #[inline(always)]
     pub(super) fn linger_end(&self, broker: usize) -> Option<SimTime> {
-        let (ready, linger) = (&self.connections[broker].ready, self.settings.linger);
+        let ready = &self.connections[broker].ready;
+        let linger = self.settings.linger;
         // No batch lingers while records wait for `buffer.memory` (`has_blocked`).
         if linger.is_zero() || ready.full > 0 || self.has_blocked {
             return None;
         }
+
         let oldest = self.queues[ready.front()?].batches.front()?;
         Some(self.batches[oldest].created + linger)
     }
@@ -141,7 +160,11 @@ impl Producer {
         } else {
             self.connections[broker].ready.len
         };
-        let (mut first, mut last, mut bytes) = (NONE, NONE, 0u64);
+
+        // The request is a linked list of batches, from `first` to `last`.
+        let mut first = NONE;
+        let mut last = NONE;
+        let mut bytes = 0u64;
         for _ in 0..max_batches {
             let ready = &mut self.connections[broker].ready;
             let Some(partition) = ready.front() else {
@@ -150,9 +173,11 @@ impl Producer {
             let queue = &mut self.queues[partition];
             let id = queue.batches.front().expect("a ready queue has a batch");
             bytes += u64::from(self.batches[id].bytes);
+            // The first batch is sent whatever its size.
             if first != NONE && bytes > u64::from(self.settings.max_request_size) {
                 break;
             }
+
             ready.pop_front(queue);
             queue.batches.pop_front(&self.batches);
             queue.mark_sent(&mut self.batches[id], effects.now());
@@ -165,9 +190,12 @@ impl Producer {
                 }
             }
             last = id;
+
+            // If the partition has another batch to send, it joins the end of a ready list.
             self.make_ready(partition, effects);
             self.next_partition = partition + 1;
         }
+
         if self.settings.acks == Acks::None {
             self.complete_without_response(first, effects);
         }
@@ -175,8 +203,9 @@ impl Producer {
         effects.send(broker, RequestKind::Produce, first, batches);
     }
 
-    /// With acks=0 a request is complete as soon as it is sent.
-    fn complete_without_response(&mut self, mut id: BatchId, effects: &mut impl ProducerEffects) {
+    /// Acknowledges the batches of a request with acks=0, which is complete as soon as it is sent.
+    fn complete_without_response(&mut self, request: BatchId, effects: &mut impl ProducerEffects) {
+        let mut id = request;
         while id != NONE {
             self.batches.release(id);
             self.free_memory(id);
@@ -194,11 +223,15 @@ impl Producer {
         for connection in &mut self.connections {
             connection.ready = ReadyList::default();
         }
-        let (partitions, first) = (self.queues.partitions.clone(), self.next_partition);
+
+        // The partition that was sent last goes last.
+        let partitions = self.queues.partitions.clone();
+        let first = self.next_partition;
         for partition in (first..partitions.end).chain(partitions.start..first) {
             self.resolve_sequences(partition, effects);
             self.make_ready(partition, effects);
         }
+
         self.send_all_ready(effects);
     }
 }

@@ -1,21 +1,27 @@
 //! The sticky partitioners, which choose a partition for records without a key.
+//!
+//! A sticky partitioner sends consecutive records to one partition, so that they share a batch. It then
+//! switches to a random partition. [`Stickiness`] says when each client switches.
 
-use super::Producer;
+use super::{NO_METADATA, Producer};
 use crate::client::{NONE, Stickiness, VersionedLeaders};
 use crate::time::{SimDuration, SimTime};
 
 /// librdkafka's `sticky.partitioning.linger.ms`.
 const STICKY_TIME: SimDuration = SimDuration::from_millis(10);
 
+/// [`Stickiness::Bytes`] switches after this many times `batch.size`, even if its batch has room (KIP-794).
+const MAX_STICKY_BATCHES: u64 = 2;
+
 /// Keeps a producer on one partition for a while, and then draws another one.
 #[derive(Clone, Copy, Debug)]
 pub struct StickyPartitioner {
     stickiness: Stickiness,
-    /// [`NONE`] before the first record.
+    /// The current partition; [`NONE`] before the first record.
     partition: u32,
-    /// When it chose `partition`.
+    /// When `partition` was chosen.
     since: SimTime,
-    /// The bytes that it has assigned to `partition` since then.
+    /// The bytes that were assigned to `partition` since it was chosen.
     bytes: u64,
 }
 
@@ -43,45 +49,75 @@ impl StickyPartitioner {
         leaders: &VersionedLeaders,
         below: impl FnMut(u64) -> u64,
     ) -> (u32, u32) {
-        // Version 0 is no metadata.
         let has_leader = |partition| {
-            producer.metadata > 0 && leaders.leader(producer.metadata, partition).is_some()
+            producer.metadata != NO_METADATA
+                && leaders.leader(producer.metadata, partition).is_some()
         };
-        let batch_size = u64::from(producer.settings.batch_size);
-        let size = u64::from(record_bytes);
-        let room = |partition| producer.room_in_last_batch(partition);
-        let switches = self.partition == NONE
-            || match self.stickiness {
-                Stickiness::Time => now >= self.since + STICKY_TIME || !has_leader(self.partition),
-                // Records that wait for `buffer.memory` are in no batch yet.
-                _ if producer.has_blocked => self.bytes + size > batch_size,
-                Stickiness::Batch => room(self.partition) < size,
-                Stickiness::Bytes => {
-                    self.bytes >= 2 * batch_size
-                        || (self.bytes >= batch_size && room(self.partition) == 0)
-                }
-            };
-        if switches {
+        let record_bytes = u64::from(record_bytes);
+
+        if self.must_switch(producer, record_bytes, now, has_leader) {
             self.partition = self.draw(producer, has_leader, below);
             self.since = now;
             self.bytes = 0;
         }
+
+        let count = self.records_until_switch(producer, records, record_bytes);
+        self.bytes += count * record_bytes;
+        (self.partition, count as u32)
+    }
+
+    /// Whether a new partition must be drawn for the next record.
+    #[inline(always)]
+    fn must_switch(
+        &self,
+        producer: &Producer,
+        record_bytes: u64,
+        now: SimTime,
+        has_leader: impl Fn(u32) -> bool,
+    ) -> bool {
+        if self.partition == NONE {
+            return true;
+        }
+
+        let batch_size = u64::from(producer.settings.batch_size);
+        let room = || producer.room_in_last_batch(self.partition);
+        match self.stickiness {
+            Stickiness::Time => now >= self.since + STICKY_TIME || !has_leader(self.partition),
+            // Records that wait for `buffer.memory` are in no batch yet.
+            _ if producer.has_blocked => self.bytes + record_bytes > batch_size,
+            Stickiness::Batch => room() < record_bytes,
+            Stickiness::Bytes => {
+                self.bytes >= MAX_STICKY_BATCHES * batch_size
+                    || (self.bytes >= batch_size && room() == 0)
+            }
+        }
+    }
+
+    /// Returns how many of `records` go to the current partition before a switch may be due: at least 1.
+    #[inline(always)]
+    fn records_until_switch(&self, producer: &Producer, records: u32, record_bytes: u64) -> u64 {
+        if records == 1 {
+            return 1;
+        }
+
+        let batch_size = u64::from(producer.settings.batch_size);
+        let room = || producer.room_in_last_batch(self.partition);
         let fitting = match self.stickiness {
-            _ if records == 1 => 1,
-            Stickiness::Time => records.into(),
-            _ if producer.has_blocked => (batch_size - self.bytes) / size,
-            Stickiness::Batch if room(self.partition) < size => batch_size / size,
-            Stickiness::Batch => room(self.partition) / size,
+            Stickiness::Time => u64::from(records),
+            _ if producer.has_blocked => (batch_size - self.bytes) / record_bytes,
+            // The records start a new batch.
+            Stickiness::Batch if room() < record_bytes => batch_size / record_bytes,
+            Stickiness::Batch => room() / record_bytes,
             Stickiness::Bytes if self.bytes < batch_size => {
-                (batch_size - self.bytes).div_ceil(size)
+                (batch_size - self.bytes).div_ceil(record_bytes)
             }
             Stickiness::Bytes => {
-                (room(self.partition) / size).min((2 * batch_size - self.bytes).div_ceil(size))
+                let until_full = room() / record_bytes;
+                let bytes_left = MAX_STICKY_BATCHES * batch_size - self.bytes;
+                until_full.min(bytes_left.div_ceil(record_bytes))
             }
         };
-        let count = fitting.clamp(1, records.into());
-        self.bytes += count * size;
-        (self.partition, count as u32)
+        fitting.clamp(1, u64::from(records))
     }
 
     /// Draws a partition that has a leader, or any partition if none has.
@@ -93,7 +129,9 @@ impl StickyPartitioner {
         mut below: impl FnMut(u64) -> u64,
     ) -> u32 {
         let partitions = producer.queues.partitions.clone();
-        let (first, count) = (partitions.start, partitions.len() as u64);
+        let first = partitions.start;
+        let count = partitions.len() as u64;
+
         // KIP-480 moves to another partition if it can.
         let must_move = self.stickiness == Stickiness::Batch;
         let is_eligible =
@@ -102,18 +140,23 @@ impl StickyPartitioner {
             let only = partitions.clone().find(|&partition| has_leader(partition));
             return only.unwrap_or_else(|| first + below(count) as u32);
         }
+
         // KIP-794 gives a partition the weight `longest + 1 - length` of its queue. Rejecting draws
         // has the same effect, and needs `longest` only if the drawn queue is not empty.
-        let mut longest = None;
+        let mut cached_longest = None;
         loop {
             let partition = first + below(count) as u32;
             let length = u64::from(producer.queues[partition].batches.len());
-            let is_rejected = !is_eligible(partition)
-                || (self.stickiness == Stickiness::Bytes
-                    && length > 0
-                    && longest
-                        .get_or_insert_with(|| producer.longest_queue(&has_leader))
-                        .is_some_and(|longest| below(u64::from(longest) + 1) < length));
+            if !is_eligible(partition) {
+                continue;
+            }
+            if self.stickiness != Stickiness::Bytes || length == 0 {
+                return partition;
+            }
+
+            let longest =
+                *cached_longest.get_or_insert_with(|| producer.longest_queue(&has_leader));
+            let is_rejected = longest.is_some_and(|longest| below(u64::from(longest) + 1) < length);
             if !is_rejected {
                 return partition;
             }

@@ -1,4 +1,7 @@
-//! Each rule of the producer, against scripted brokers.
+//! Tests each rule of the producer against scripted brokers.
+//!
+//! A [`Test`] appends records, lets time pass and responds for the brokers. It then compares the producer's
+//! [`Action`]s with the expected ones. Times are in milliseconds, and by default ten records fill a batch.
 
 use super::{Producer, ProducerEffects, Shortage, State, Timer};
 use crate::Acks;
@@ -11,11 +14,11 @@ use crate::time::{SimDuration, SimTime};
 /// An action of the producer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Action {
-    /// Partitions, records and sequence numbers of the batches.
     Sent {
         to: usize,
-        batches: Vec<(u32, u32, u32)>,
+        batches: Vec<SentBatch>,
     },
+    /// A request without records was sent.
     Asked {
         broker: usize,
         kind: RequestKind,
@@ -34,6 +37,21 @@ enum Action {
     Refused(u32),
 }
 
+/// A batch in a produce request.
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct SentBatch {
+    partition: u32,
+    records: u32,
+    sequence: u32,
+}
+
+/// A timer that has not fired yet.
+struct ScheduledTimer {
+    at: SimTime,
+    timer: Timer,
+    broker: usize,
+}
+
 /// A request without a response yet.
 #[derive(Clone, Copy)]
 struct Pending {
@@ -42,11 +60,13 @@ struct Pending {
     batches: usize,
 }
 
+/// The producer's environment, which records its actions.
 #[derive(Default)]
 struct World {
     now: SimTime,
     leaders: VersionedLeaders,
-    timers: Vec<(SimTime, Timer, usize)>,
+    timers: Vec<ScheduledTimer>,
+    /// Each action with its time in milliseconds.
     actions: Vec<(u64, Action)>,
     pending: Vec<Pending>,
     /// Sequence numbers of the sent batches that began a producer epoch.
@@ -82,10 +102,16 @@ impl ProducerEffects for World {
     ) {
         let mut batches = vec![];
         for batch in sent {
-            batches.push((batch.partition - FIRST, batch.records, batch.sequence));
-            self.epochs
-                .extend(batch.is_first_of_epoch.then_some(batch.sequence));
+            batches.push(SentBatch {
+                partition: batch.partition - FIRST,
+                records: batch.records,
+                sequence: batch.sequence,
+            });
+            if batch.is_first_of_epoch {
+                self.epochs.push(batch.sequence);
+            }
         }
+
         self.pending.push(Pending {
             broker,
             correlation,
@@ -113,7 +139,7 @@ impl ProducerEffects for World {
     }
 
     fn schedule(&mut self, timer: Timer, broker: usize, at: SimTime) {
-        self.timers.push((at, timer, broker));
+        self.timers.push(ScheduledTimer { at, timer, broker });
     }
 
     fn leader(&self, metadata: u32, partition: u32) -> Option<Leader> {
@@ -126,7 +152,7 @@ impl ProducerEffects for World {
 
     /// Chooses the three brokers in turn, and gives backoffs no jitter.
     fn draw(&mut self, count: usize) -> usize {
-        if count != 3 {
+        if count != BROKERS {
             return count / 2;
         }
         self.choices += 1;
@@ -138,6 +164,7 @@ impl ProducerEffects for World {
     }
 
     fn awaited_connection(&mut self, _: u32, _: SimTime) {}
+
     fn timed_out(&mut self, _: u32, _: &'static str) {}
 
     fn leader_epoch_fell(&mut self, _: u32) {}
@@ -175,8 +202,10 @@ struct Test {
     world: World,
 }
 
+/// The number of brokers in every test.
+const BROKERS: usize = 3;
 /// Records of the tests have 100 bytes.
-const RECORD: u32 = 100;
+const RECORD_BYTES: u32 = 100;
 /// The cluster's number for the partition that the tests call 0.
 const FIRST: u32 = 7;
 
@@ -189,13 +218,15 @@ impl Test {
             ..ProducerSettings::default()
         };
         change(&mut settings);
+
         let partitions = FIRST..FIRST + leaders.len() as u32;
         let leaders =
             VersionedLeaders::new(1, leaders.iter().map(|&broker| Leader { broker, epoch: 0 }));
-        let mut producer = Producer::new(settings, partitions, 3, leaders.newest());
+        let mut producer = Producer::new(settings, partitions, BROKERS, leaders.newest());
         for connection in &mut producer.connections {
             connection.state = State::Open;
         }
+
         let world = World {
             leaders,
             ..World::default()
@@ -207,10 +238,10 @@ impl Test {
     fn until(&mut self, millis: u64) -> &mut Test {
         let end = SimTime::from_millis(millis);
         while let Some(next) = (0..self.world.timers.len())
-            .filter(|&timer| self.world.timers[timer].0 <= end)
-            .min_by_key(|&timer| self.world.timers[timer].0)
+            .filter(|&timer| self.world.timers[timer].at <= end)
+            .min_by_key(|&timer| self.world.timers[timer].at)
         {
-            let (at, timer, broker) = self.world.timers.remove(next);
+            let ScheduledTimer { at, timer, broker } = self.world.timers.remove(next);
             assert!(at >= self.world.now, "a timer in the past");
             self.world.now = at;
             self.producer.on_timer(timer, broker, &mut self.world);
@@ -221,7 +252,7 @@ impl Test {
 
     fn append(&mut self, partition: u32, records: u32) -> &mut Test {
         self.producer
-            .append(FIRST + partition, records, RECORD, &mut self.world);
+            .append(FIRST + partition, records, RECORD_BYTES, &mut self.world);
         self
     }
 
@@ -235,6 +266,7 @@ impl Test {
         self.respond_with(broker, error, 0)
     }
 
+    /// Responds like [`Self::respond`], with a metadata version in the response.
     fn respond_with(
         &mut self,
         broker: usize,
@@ -252,6 +284,7 @@ impl Test {
             batches,
             ..
         } = self.world.pending.remove(oldest);
+
         self.producer.on_response(
             broker,
             correlation,
@@ -275,11 +308,17 @@ impl Test {
     }
 }
 
+/// Returns a produce request to broker `to`. Each batch is written as `(partition, records, sequence)`.
 fn sent(to: usize, batches: &[(u32, u32, u32)]) -> Action {
-    Action::Sent {
-        to,
-        batches: batches.to_vec(),
-    }
+    let batches = batches
+        .iter()
+        .map(|&(partition, records, sequence)| SentBatch {
+            partition,
+            records,
+            sequence,
+        })
+        .collect();
+    Action::Sent { to, batches }
 }
 
 fn asked(broker: usize) -> Action {
@@ -290,7 +329,8 @@ fn asked(broker: usize) -> Action {
 }
 
 fn one_request_per_arrival(settings: &mut ProducerSettings) {
-    (settings.arrival_is_request, settings.enable_idempotence) = (true, false);
+    settings.arrival_is_request = true;
+    settings.enable_idempotence = false;
 }
 
 #[test]
@@ -348,7 +388,8 @@ fn a_full_batch_does_not_linger_and_takes_the_others_along() {
 #[test]
 fn a_request_has_a_largest_size() {
     let mut test = Test::new(&[0, 0, 0], |settings| {
-        (settings.linger, settings.max_request_size) = (SimDuration::from_millis(5), 1000);
+        settings.linger = ms(5);
+        settings.max_request_size = 1000;
     });
     test.append(0, 4).append(1, 6).append(2, 1);
     assert_eq!(
@@ -381,11 +422,9 @@ fn each_arrival_can_be_a_request() {
 #[test]
 fn without_acks_a_request_is_complete_when_it_is_sent() {
     let mut test = Test::new(&[0], |settings| {
-        (
-            settings.acks,
-            settings.enable_idempotence,
-            settings.max_in_flight,
-        ) = (Acks::None, false, 1);
+        settings.acks = Acks::None;
+        settings.enable_idempotence = false;
+        settings.max_in_flight = 1;
     });
     test.append(0, 1).append(0, 2);
     let both = [
@@ -400,7 +439,8 @@ fn without_acks_a_request_is_complete_when_it_is_sent() {
 #[test]
 fn records_wait_for_memory_and_then_are_refused() {
     let mut test = Test::new(&[0], |settings| {
-        (settings.buffer_memory, settings.max_block) = (2000, SimDuration::from_secs(60));
+        settings.buffer_memory = 2000;
+        settings.max_block = SimDuration::from_secs(60);
     });
     // Each batch takes the whole `batch.size` of 1000 bytes.
     test.append(0, 1)
@@ -412,6 +452,7 @@ fn records_wait_for_memory_and_then_are_refused() {
         test.actions(),
         [sent(0, &[(0, 1, 0)]), sent(0, &[(0, 1, 1)])]
     );
+
     // Ten of the twelve waiting records share the memory that becomes free.
     test.respond(0, None);
     assert_eq!(
@@ -437,12 +478,14 @@ fn a_retry_waits_longer_after_each_failure_and_holds_back_its_partition() {
             sent(0, &[(1, 1, 0)])
         ]
     );
+
     test.respond(0, None).actions();
     assert_eq!(test.until(99).actions(), []);
     assert_eq!(
         test.until(100).actions(),
         [sent(0, &[(0, 1, 0)]), sent(0, &[(0, 2, 1)])]
     );
+
     test.respond(0, Some(NotEnoughReplicas)).actions();
     assert_eq!(test.until(299).actions(), []);
     assert_eq!(test.until(300).actions(), [sent(0, &[(0, 1, 0)])]);
@@ -452,7 +495,7 @@ fn a_retry_waits_longer_after_each_failure_and_holds_back_its_partition() {
 fn a_request_timeout_means_a_new_connection() {
     let mut test = Test::new(&[0], |_| {});
     test.append(0, 1).append(0, 2).actions();
-    // Its sleep lasts 0.1 % longer than the timeout.
+    // The sender thread sleeps 0.1 % longer than the timeout.
     assert_eq!(test.until(30_029).actions(), []);
     assert_eq!(
         test.until(30_130).timed_actions(),
@@ -470,6 +513,7 @@ fn a_request_timeout_means_a_new_connection() {
             (30_130, Action::Connected(0)),
         ]
     );
+
     test.producer.on_connected(0, &mut test.world);
     assert_eq!(
         test.actions(),
@@ -478,6 +522,7 @@ fn a_request_timeout_means_a_new_connection() {
             kind: RequestKind::Versions
         }]
     );
+
     // The broker serves the new connection immediately; the first batch goes first and alone.
     test.respond(0, None);
     assert_eq!(test.actions(), [sent(0, &[(0, 1, 0)])]);
@@ -492,8 +537,11 @@ fn a_request_timeout_means_a_new_connection() {
 fn closes_at(change: fn(&mut ProducerSettings), then: fn(&mut Test) -> &mut Test) -> u64 {
     let mut test = Test::new(&[0, 1], change);
     let actions = then(test.append(0, 10)).until(60_000).timed_actions();
-    let is_close = |it: &&(u64, Action)| matches!(it.1, Action::Closed { broker: 0, .. });
-    actions.iter().find(is_close).expect("a timeout").0
+    let close = actions
+        .into_iter()
+        .find(|(_, action)| matches!(action, Action::Closed { broker: 0, .. }));
+    let (at, _) = close.expect("a timeout");
+    at
 }
 
 #[test]
@@ -501,37 +549,42 @@ fn only_a_thread_that_wakes_notices_a_timeout() {
     fn quiet(test: &mut Test) -> &mut Test {
         test.until(10_000).append(0, 1)
     }
-    let one_in_flight = |it: &mut ProducerSettings| it.max_in_flight = 1;
+
+    let one_in_flight = |settings: &mut ProducerSettings| settings.max_in_flight = 1;
     assert_eq!(closes_at(one_in_flight, quiet), 40_030);
-    let lingers = |it: &mut ProducerSettings| it.linger = SimDuration::from_secs(25);
+    let lingers = |settings: &mut ProducerSettings| settings.linger = SimDuration::from_secs(25);
     assert_eq!(closes_at(lingers, quiet), 35_000);
-    let librdkafka = |it: &mut ProducerSettings| {
-        it.rules.is_librdkafka = true;
-        it.socket_timeout = SimDuration::from_secs(30);
+    let librdkafka = |settings: &mut ProducerSettings| {
+        settings.rules.is_librdkafka = true;
+        settings.socket_timeout = SimDuration::from_secs(30);
     };
     assert_eq!(closes_at(librdkafka, quiet), 30_000);
 
-    let sent_when_full = closes_at(lingers, |it| it.append(0, 1).append(0, 9));
+    let sent_when_full = closes_at(lingers, |test| test.append(0, 1).append(0, 9));
     assert_eq!(sent_when_full, 30_030);
 
     // A record that waits for memory does not wake it, and neither does the end of that wait.
-    let small_buffer = |it: &mut ProducerSettings| {
-        (it.max_in_flight, it.buffer_memory) = (1, 2_000);
-        it.max_block = SimDuration::from_secs(15);
+    let small_buffer = |settings: &mut ProducerSettings| {
+        settings.max_in_flight = 1;
+        settings.buffer_memory = 2_000;
+        settings.max_block = SimDuration::from_secs(15);
     };
-    let blocked = closes_at(small_buffer, |it| {
-        it.append(0, 10).until(10_000).append(0, 1)
+    let blocked = closes_at(small_buffer, |test| {
+        test.append(0, 10).until(10_000).append(0, 1)
     });
     assert_eq!(blocked, 30_030);
 
     // A record that only joins the first batch of its queue does not wake it.
-    let joins = closes_at(one_in_flight, |it| quiet(it).until(31_000).append(0, 1));
-    let fills = closes_at(one_in_flight, |it| quiet(it).until(31_000).append(0, 9));
-    let joins_second = closes_at(one_in_flight, |it| {
-        quiet(it).append(0, 10).until(31_000).append(0, 1)
+    let joins = closes_at(one_in_flight, |test| quiet(test).until(31_000).append(0, 1));
+    let fills = closes_at(one_in_flight, |test| quiet(test).until(31_000).append(0, 9));
+    let joins_second = closes_at(one_in_flight, |test| {
+        quiet(test).append(0, 10).until(31_000).append(0, 1)
     });
-    let other_response = closes_at(one_in_flight, |it| {
-        it.until(10_000).append(1, 1).until(32_000).respond(1, None)
+    let other_response = closes_at(one_in_flight, |test| {
+        test.until(10_000)
+            .append(1, 1)
+            .until(32_000)
+            .respond(1, None)
     });
     assert_eq!(
         [joins, fills, joins_second, other_response],
@@ -570,8 +623,8 @@ fn a_batch_in_flight_fails_at_its_delivery_timeout() {
 #[test]
 fn a_late_response_changes_nothing_for_the_application() {
     let mut test = Test::new(&[0], |settings| {
-        (settings.request_timeout, settings.delivery_timeout) =
-            (SimDuration::from_secs(60), SimDuration::from_secs(60));
+        settings.request_timeout = SimDuration::from_secs(60);
+        settings.delivery_timeout = SimDuration::from_secs(60);
     });
     test.append(0, 1).append(0, 1);
     let free = test.producer.free_bytes;
@@ -599,6 +652,7 @@ fn before_2_1_only_waiting_batches_expire() {
         settings.enable_idempotence = false;
         settings.retries = 0;
     });
+
     test.append(0, 1)
         .until(5_000)
         .respond(0, None)
@@ -606,6 +660,7 @@ fn before_2_1_only_waiting_batches_expire() {
         .until(6_000)
         .append(0, 2)
         .actions();
+
     // The full batch wakes the sender thread, which then notices the request timeout.
     test.until(15_500).append(0, 8);
     let actions = test.until(17_000).timed_actions();
@@ -641,6 +696,7 @@ fn new_metadata_leads_to_the_new_leader() {
         test.actions(),
         [Action::FailedOnce(NotLeaderOrFollower), asked(0)]
     );
+
     // This broker has stale metadata. The next request waits for its backoff.
     test.respond_with(0, None, changed - 1);
     assert_eq!(test.until(100).actions(), [sent(0, &[(0, 1, 0)])]);
@@ -649,6 +705,7 @@ fn new_metadata_leads_to_the_new_leader() {
         test.actions(),
         [Action::FailedOnce(NotLeaderOrFollower), asked(1)]
     );
+
     // The leader has changed, so the retry need not wait.
     test.respond_with(1, None, changed);
     assert_eq!(test.actions(), [sent(2, &[(0, 1, 0)])]);
@@ -706,6 +763,7 @@ fn idempotent_retries_keep_their_order_and_others_do_not() {
             test.respond(0, Some(NotEnoughReplicasAfterAppend));
         }
         test.actions();
+
         let mut sent = test.until(500).actions();
         assert_eq!(
             sent.len(),
@@ -719,6 +777,7 @@ fn idempotent_retries_keep_their_order_and_others_do_not() {
         sent.retain(|action| matches!(action, Action::Sent { .. }));
         sent
     };
+
     assert_eq!(
         order(true),
         [
@@ -844,7 +903,8 @@ fn timed_out(records: u32) -> Action {
 fn small_records_do_not_overtake_records_that_wait_for_memory() {
     let mut test = Test::new(&[0], |settings| {
         one_request_per_arrival(settings);
-        (settings.buffer_memory, settings.max_block) = (1000, ms(500));
+        settings.buffer_memory = 1000;
+        settings.max_block = ms(500);
     });
     test.append(0, 6).append(0, 5).until(100).actions();
     assert_eq!(test.append(0, 1).producer.blocked.len(), 2);
@@ -857,7 +917,8 @@ fn small_records_do_not_overtake_records_that_wait_for_memory() {
 #[test]
 fn the_last_batch_of_a_backlog_lingers() {
     let mut test = Test::new(&[0], |settings| {
-        (settings.linger, settings.max_in_flight) = (ms(5), 2)
+        settings.linger = ms(5);
+        settings.max_in_flight = 2;
     });
     assert_eq!(test.append(0, 2).actions(), []);
     test.append(0, 3).append(0, 40);
@@ -913,7 +974,8 @@ fn after_a_failure_the_partition_that_was_sent_last_goes_last() {
 #[test]
 fn without_acks_nothing_stays_in_flight() {
     let mut test = Test::new(&[0], |settings| {
-        (settings.acks, settings.enable_idempotence) = (Acks::None, false)
+        settings.acks = Acks::None;
+        settings.enable_idempotence = false;
     });
     test.append(0, 1).append(0, 1);
     assert_eq!(test.producer.queues[FIRST].in_flight, 0);
@@ -974,7 +1036,8 @@ fn first_attempts_in_flight_expire_once_each_and_hold_nothing_back() {
 #[test]
 fn before_2_1_a_retry_can_expire_while_it_waits_for_a_connection() {
     let mut test = Test::new(&[0], |settings| {
-        (settings.rules.delivery_timeout, settings.request_timeout) = (false, ms(1_000))
+        settings.rules.delivery_timeout = false;
+        settings.request_timeout = ms(1_000);
     });
     test.append(0, 1)
         .respond(0, None)
@@ -991,10 +1054,15 @@ fn before_2_1_a_retry_can_expire_while_it_waits_for_a_connection() {
 
 #[test]
 fn after_a_failed_batch_a_new_epoch_begins_only_if_the_log_has_a_gap() {
-    let (retriable, gap) = (Some(NotEnoughReplicas), Some(OutOfOrderSequenceNumber));
+    let retriable = Some(NotEnoughReplicas);
+    let gap = Some(OutOfOrderSequenceNumber);
+
     // The first batch expires in its backoff, runs out of retries, or is rejected.
-    let (expires, runs_out, rejected) =
-        ((9, retriable), (1, retriable), (9, Some(InvalidTimestamp)));
+    // Each pair has the setting `retries`, and the error of the second attempt.
+    let expires = (9, retriable);
+    let runs_out = (1, retriable);
+    let rejected = (9, Some(InvalidTimestamp));
+
     // How it fails, the response to the two batches behind it, and the sequence numbers that are sent then.
     for case @ ((retries, error), response, sequences, new_epoch) in [
         (expires, None, &[10][..], false),
@@ -1005,7 +1073,8 @@ fn after_a_failed_batch_a_new_epoch_begins_only_if_the_log_has_a_gap() {
         (rejected, retriable, &[10, 14, 15], true),
     ] {
         let mut test = Test::new(&[0], |settings| {
-            (settings.retries, settings.delivery_timeout) = (retries, ms(1_000))
+            settings.retries = retries;
+            settings.delivery_timeout = ms(1_000);
         });
         test.append(0, 5)
             .respond(0, retriable)
@@ -1013,11 +1082,13 @@ fn after_a_failed_batch_a_new_epoch_begins_only_if_the_log_has_a_gap() {
             .append(0, 4)
             .append(0, 1);
         test.until(950).respond(0, error).until(1_000).actions();
+
         assert_eq!(
             test.append(0, 1).actions(),
             [],
             "a new batch waits: {case:?}"
         );
+
         test.respond(0, response)
             .until(1_100)
             .respond(0, response)
@@ -1025,11 +1096,12 @@ fn after_a_failed_batch_a_new_epoch_begins_only_if_the_log_has_a_gap() {
         while !test.world.pending.is_empty() {
             test.respond(0, None);
         }
+
         let sent = test
             .actions()
             .into_iter()
             .filter_map(|action| match action {
-                Action::Sent { batches, .. } => Some(batches[0].2),
+                Action::Sent { batches, .. } => Some(batches[0].sequence),
                 _ => None,
             });
         assert_eq!(sent.collect::<Vec<_>>(), sequences, "{case:?}");
@@ -1044,12 +1116,11 @@ fn after_a_failed_batch_a_new_epoch_begins_only_if_the_log_has_a_gap() {
 #[test]
 fn without_acks_a_batch_does_not_wait_for_the_previous_one() {
     let mut test = Test::new(&[0], |settings| {
-        (
-            settings.acks,
-            settings.enable_idempotence,
-            settings.max_in_flight,
-        ) = (Acks::None, false, 1);
-        (settings.linger, settings.batch_size) = (ms(5), 1050);
+        settings.acks = Acks::None;
+        settings.enable_idempotence = false;
+        settings.max_in_flight = 1;
+        settings.linger = ms(5);
+        settings.batch_size = 1050;
     });
     assert_eq!(
         test.append(0, 11).until(200_000).timed_actions().pop(),
@@ -1078,7 +1149,9 @@ fn sequence_numbers_wrap_and_retries_keep_their_order() {
     const LAST: u32 = i32::MAX.cast_unsigned();
     let mut test = Test::new(&[0], |_| {});
     let queue = &mut test.producer.queues[FIRST];
-    (queue.next_sequence, queue.acked_sequence) = (LAST, LAST);
+    queue.next_sequence = LAST;
+    queue.acked_sequence = LAST;
+
     let batches = [sent(0, &[(0, 2, LAST)]), sent(0, &[(0, 1, 1)])];
     assert_eq!(test.append(0, 2).append(0, 1).actions(), batches);
     test.respond(0, Some(NotEnoughReplicas))

@@ -1,4 +1,7 @@
 //! Manual and periodic leader elections (`ReplicationControlManager`).
+//!
+//! A *preferred* election returns the leadership to the first replica. An *unclean* election may choose a
+//! replica that lacks committed records. This file decides when they run, and `partition.rs` chooses the leader.
 
 use super::partition::Election;
 use super::{BrokerTransition, ControllerError, KraftController};
@@ -27,27 +30,28 @@ impl KraftController {
         election: ManualElection,
     ) -> Result<(), ControllerError> {
         let state = self.partition_or_error(partition)?;
-        let (is_needed, kind, failure) = match election {
-            ManualElection::Preferred => (
-                !state.has_preferred_leader(),
-                Election::Preferred,
-                ControllerError::PreferredLeaderNotAvailable,
-            ),
-            ManualElection::Unclean => (
-                state.leader.is_none(),
-                Election::Unclean,
-                ControllerError::EligibleLeadersNotAvailable,
-            ),
+        let is_needed = match election {
+            ManualElection::Preferred => !state.has_preferred_leader(),
+            ManualElection::Unclean => state.leader.is_none(),
         };
         if !is_needed {
             return Err(ControllerError::ElectionNotNeeded);
         }
+
+        let (kind, failure) = match election {
+            ManualElection::Preferred => (
+                Election::Preferred,
+                ControllerError::PreferredLeaderNotAvailable,
+            ),
+            ManualElection::Unclean => (
+                Election::Unclean,
+                ControllerError::EligibleLeadersNotAvailable,
+            ),
+        };
         let wanted = state.clone();
-        if self.change_partition(partition, wanted, kind, BrokerTransition::default()) {
-            Ok(())
-        } else {
-            Err(failure)
-        }
+        let has_changed =
+            self.change_partition(partition, wanted, kind, BrokerTransition::default());
+        if has_changed { Ok(()) } else { Err(failure) }
     }
 
     /// Moves leaderships back to first replicas (`auto.leader.rebalance.enable`). Returns whether
@@ -61,8 +65,10 @@ impl KraftController {
         self.elect_many(ManualElection::Unclean)
     }
 
+    /// Runs an election for each partition that needs it. Returns whether it stopped at [`MAX_ELECTIONS`].
     fn elect_many(&mut self, election: ManualElection) -> bool {
-        let (mut from, mut changes) = (0, 0);
+        let mut from = 0;
+        let mut changes = 0;
         while changes < MAX_ELECTIONS {
             let candidates = match election {
                 ManualElection::Preferred => &self.index.imbalanced,
@@ -72,6 +78,7 @@ impl KraftController {
                 return false;
             };
             from = partition.0 + 1;
+
             let is_allowed = election == ManualElection::Preferred
                 || self.automatic_election(self.topic_of(partition)) == Election::Unclean;
             if is_allowed && self.elect_leader(partition, election).is_ok() {
@@ -83,10 +90,10 @@ impl KraftController {
 
     /// Returns the kind of election that the controller runs when a partition loses its leader.
     pub(super) fn automatic_election(&self, topic: TopicIndex) -> Election {
-        let unclean = (self.topic(topic).settings.unclean_leader_election)
+        let allows_unclean = (self.topic(topic).settings.unclean_leader_election)
             .or(self.topic_defaults.unclean_leader_election)
             .unwrap_or(false);
-        if unclean && self.rules.unclean_election_setting {
+        if allows_unclean && self.rules.unclean_election_setting {
             Election::Unclean
         } else {
             Election::Online

@@ -1,4 +1,4 @@
-//! The errors of controller requests.
+//! The errors with which a controller refuses a request. The ZooKeeper controller uses them too.
 
 /// Why the controller refused a request. Displays as Kafka's name for the error, such as
 /// `INELIGIBLE_REPLICA`.

@@ -1,4 +1,7 @@
 //! Secondary indexes over the partitions (Kafka's `BrokersToIsrs` and `BrokersToElrs`).
+//!
+//! For example, fencing a broker visits only the partitions that have it in their ISR. Every change of a
+//! partition's state must go through [`Index::update`].
 
 use super::partition::PartitionState;
 use super::partition_set::PartitionSet;
@@ -14,6 +17,7 @@ pub(super) struct Index {
     pub reassigning: PartitionSet,
 }
 
+/// The partitions that have one broker in their ISR, or among their eligible leader replicas (ELR).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct BrokerPartitions {
     pub in_isr: PartitionSet,
@@ -34,10 +38,12 @@ impl Index {
         &mut self.brokers[broker]
     }
 
+    /// Whether a broker leads any partition.
     pub(crate) fn leads(&self, broker: BrokerIndex) -> bool {
         self.brokers[broker].leaderships > 0
     }
 
+    /// Updates all indexes for a partition whose state changes from `old` to `new`.
     pub(crate) fn update(
         &mut self,
         partition: PartitionIndex,
@@ -54,12 +60,14 @@ impl Index {
                 .in_elr
                 .set(partition, new.elr.contains(&broker));
         }
+
         if let Some(leader) = old.leader {
             self.of(leader).leaderships -= 1;
         }
         if let Some(leader) = new.leader {
             self.of(leader).leaderships += 1;
         }
+
         self.leaderless.set(partition, new.leader.is_none());
         self.imbalanced.set(partition, !new.has_preferred_leader());
         self.reassigning.set(partition, new.is_reassigning());
@@ -67,6 +75,7 @@ impl Index {
 
     /// Removes a deleted partition from the indexes. `old` is its last state.
     pub(crate) fn forget(&mut self, partition: PartitionIndex, old: &PartitionState) {
+        // The default state has no brokers, but counts as leaderless.
         self.update(partition, old, &PartitionState::default());
         self.leaderless.remove(partition);
     }

@@ -57,6 +57,7 @@ pub struct KraftController {
     /// New broker epochs count the processes of their broker, and so do not record the order of events.
     is_normalised: bool,
     topics: Vec<Topic>,
+    /// The cluster's defaults for the settings that a topic does not set.
     topic_defaults: TopicSettings,
     partitions: Vec<Partition>,
     index: Index,
@@ -66,9 +67,11 @@ pub struct KraftController {
     records: Vec<MetadataRecord>,
     /// The results of `reassigned-in-sync` that the node has not reported yet. Empty between two handlers.
     pub(super) completed: Vec<(PartitionIndex, bool)>,
+    /// The state of the check of `reassigned-to-target`.
     pub(super) requested: RequestedReplicas,
 }
 
+/// A partition's state, and its place in a topic.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Partition {
     topic: TopicIndex,
@@ -118,12 +121,12 @@ impl KraftController {
         }
     }
 
-    /// Returns the rules that it was created with.
+    /// Returns the rules that the controller was created with.
     pub fn rules(&self) -> &ControllerRules {
         &self.rules
     }
 
-    /// The offset of the next record in the metadata log, which starts at 1.
+    /// Returns the offset of the next record in the metadata log, which starts at 1.
     pub fn next_offset(&self) -> Offset {
         self.next_offset
     }
@@ -133,15 +136,16 @@ impl KraftController {
         self.records.drain(..)
     }
 
-    /// Returns `None` if the broker is not registered.
+    /// Returns the state of a broker; `None` if it is not registered.
     pub fn broker(&self, broker: BrokerIndex) -> Option<&BrokerState> {
         self.brokers.get(broker.index())?.as_ref()
     }
 
-    /// `None` if it was never created or its topic is deleted.
+    /// Returns the state of a partition; `None` if it was never created or its topic is deleted.
     pub fn partition(&self, partition: PartitionIndex) -> Option<&PartitionState> {
         let entry = self.partitions.get(partition.index())?;
-        (!self.topic(entry.topic).partitions.is_empty()).then_some(&entry.state)
+        let is_deleted = self.topic(entry.topic).partitions.is_empty();
+        if is_deleted { None } else { Some(&entry.state) }
     }
 
     /// Checks the properties of a partition's state.
@@ -151,6 +155,7 @@ impl KraftController {
         let has_elr = self.rules.eligible_leader_replicas;
         // Without ELR the last member stays in the ISR of a leaderless partition, even if fenced.
         let is_last_member = !has_elr && state.isr.len() == 1 && state.leader.is_none();
+
         let mut checked = Checked::of(
             Property::IsrWithinReplicas,
             contains_all(&state.replicas, &state.isr),
@@ -223,13 +228,16 @@ impl KraftController {
             elr_min_isr: self.min_isr(old.topic, old.capped_by),
             restarted: transition.restarted,
         };
-        let new = builder.build(wanted, |broker| {
+        let may_lead = |broker: BrokerIndex| {
             let candidate = Some(broker);
             candidate != transition.leaving
                 && candidate != transition.restarted
                 && (candidate == transition.arriving || self.is_active(broker))
-        });
-        let Some(new) = new else { return false };
+        };
+
+        let Some(new) = builder.build(wanted, may_lead) else {
+            return false;
+        };
         self.write(partition, new);
         true
     }
@@ -240,6 +248,7 @@ impl KraftController {
         if let Some(is_in_sync) = new.completes_in_sync(old) {
             self.completed.push((partition, is_in_sync));
         }
+
         self.index.update(partition, old, &new);
         old.clone_from(&new);
         self.log(MetadataChange::PartitionChanged(partition, new));
@@ -255,7 +264,9 @@ impl KraftController {
         self.change_partition(partition, wanted, election, transition);
     }
 
+    /// Applies `transition` to each partition that has the broker in its ISR.
     fn leave_isrs(&mut self, broker: BrokerIndex, transition: BrokerTransition) {
+        // Each step changes the index, so an iterator cannot borrow it.
         let mut from = 0;
         while let Some(partition) = self.index.of(broker).in_isr.next(from) {
             self.apply_transition(partition, transition);
@@ -273,6 +284,7 @@ impl KraftController {
         }
     }
 
+    /// Tries to elect a leader for each partition that has none.
     fn elect_leaderless(&mut self, transition: BrokerTransition) {
         let mut from = 0;
         while let Some(partition) = self.index.leaderless.next(from) {

@@ -1,4 +1,6 @@
-//! A bit set of partitions.
+//! A bit set of partitions, for the controller's indexes.
+//!
+//! Each *word* has 64 partitions. For example, partition 70 is bit 6 of word 1.
 
 use smallvec::SmallVec;
 
@@ -27,13 +29,15 @@ impl PartitionSet {
         if let Some(bits) = self.words.get_mut(word) {
             *bits &= !bit;
         }
+
         while self.words.last() == Some(&0) {
             self.words.pop();
         }
     }
 
-    pub(crate) fn set(&mut self, partition: PartitionIndex, member: bool) {
-        if member {
+    /// Inserts or removes a partition.
+    pub(crate) fn set(&mut self, partition: PartitionIndex, is_member: bool) {
+        if is_member {
             self.insert(partition)
         } else {
             self.remove(partition)
@@ -46,13 +50,14 @@ impl PartitionSet {
 
     /// Returns the first member at or above `from`. The set may change between two calls.
     pub(crate) fn next(&self, from: u32) -> Option<PartitionIndex> {
-        let (first, bit) = position(PartitionIndex(from));
-        let mut bits = self.words.get(first)? & !(bit - 1);
-        let mut word = first;
+        let (mut word, bit) = position(PartitionIndex(from));
+        let lower_bits = bit - 1;
+        let mut bits = self.words.get(word)? & !lower_bits;
         while bits == 0 {
             word += 1;
             bits = *self.words.get(word)?;
         }
+
         Some(PartitionIndex(
             word as u32 * u64::BITS + bits.trailing_zeros(),
         ))
@@ -64,11 +69,10 @@ impl PartitionSet {
 }
 
 /// Returns the index of the partition's word, and the mask of its bit in that word.
-fn position(partition: PartitionIndex) -> (usize, u64) {
-    (
-        (partition.0 / u64::BITS) as usize,
-        1 << (partition.0 % u64::BITS),
-    )
+fn position(PartitionIndex(index): PartitionIndex) -> (usize, u64) {
+    let word = (index / u64::BITS) as usize;
+    let bit = 1 << (index % u64::BITS);
+    (word, bit)
 }
 
 #[cfg(test)]

@@ -1,4 +1,7 @@
-//! Partition reassignment (KIP-455).
+//! Moves partitions to other brokers (KIP-455).
+//!
+//! For example, a partition moves from brokers {1, 2} to {2, 3}. Meanwhile it has all three replicas, with 3 in
+//! `adding` and 1 in `removing`. `partition.rs` ends the reassignment when the required replicas are in the ISR.
 
 use super::partition::{BrokerList, Election, without};
 use super::{BrokerTransition, ControllerError, KraftController};
@@ -18,6 +21,7 @@ impl KraftController {
     ) -> Result<(), ControllerError> {
         let state = self.partition_or_error(partition)?;
         self.check_assignment(replicas)?;
+
         let mut wanted = state.clone();
         let mut removing = without(&state.replicas, replicas);
         let keeps_lists = self.rules.keeps_replaced_lists;
@@ -28,25 +32,29 @@ impl KraftController {
         }
         removing.sort_unstable();
         adding.sort_unstable();
+
         wanted.replicas = replicas.iter().chain(&removing).copied().collect();
+        // With the defect `stuck-reassignment`, an empty list does not replace that of an earlier reassignment.
         if !(keeps_lists && removing.is_empty()) {
             wanted.removing = removing;
         }
         if !(keeps_lists && adding.is_empty()) {
             wanted.adding = adding;
         }
+
         // Kafka looks up the new leader's log directory among the old replicas, so it fails if an
         // added broker is elected. That is only possible if an earlier reassignment left the
         // broker in the ELR.
         let new_leader = wanted
             .replicas
             .iter()
-            .find(|b| state.elr.contains(b) && self.is_active(**b));
+            .find(|replica| state.elr.contains(replica) && self.is_active(**replica));
         if state.isr.is_empty()
             && new_leader.is_some_and(|new_leader| !state.replicas.contains(new_leader))
         {
             return Err(ControllerError::UnknownServerError);
         }
+
         self.change_partition(
             partition,
             wanted,
@@ -68,30 +76,32 @@ impl KraftController {
         if !state.is_reassigning() {
             return Err(ControllerError::NoReassignmentInProgress);
         }
+
         let election = self.automatic_election(self.topic_of(partition));
         let mut wanted = state.clone();
         wanted.replicas = without(&state.replicas, &state.adding);
         wanted.isr = without(&state.isr, &state.adding);
         wanted.adding.clear();
         wanted.removing.clear();
+
+        // No original replica is in sync, so the cancellation amounts to an unclean election.
         if wanted.isr.is_empty() {
-            let first = wanted
-                .replicas
-                .first()
-                .filter(|_| election == Election::Unclean);
-            wanted
-                .isr
-                .push(*first.ok_or(ControllerError::InvalidReplicaAssignment)?);
+            match wanted.replicas.first() {
+                Some(&first) if election == Election::Unclean => wanted.isr.push(first),
+                _ => return Err(ControllerError::InvalidReplicaAssignment),
+            }
         }
+
         self.change_partition(partition, wanted, election, BrokerTransition::default());
         Ok(())
     }
 
-    /// The partitions whose reassignment has not ended.
+    /// Returns the partitions whose reassignment has not ended.
     pub fn reassigning(&self) -> impl Iterator<Item = PartitionIndex> {
         self.index.reassigning.iter()
     }
 
+    /// Checks that `replicas` is not empty, has no duplicates, and has only registered brokers.
     pub(super) fn check_assignment(&self, replicas: &[BrokerIndex]) -> Result<(), ControllerError> {
         let mut sorted: BrokerList = replicas.into();
         sorted.sort_unstable();

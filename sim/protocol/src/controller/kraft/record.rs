@@ -1,4 +1,6 @@
-//! The records of the metadata log.
+//! The records of the metadata log, through which the controller's decisions reach the brokers.
+//!
+//! The ZooKeeper controller has no such log, but describes its decisions with the same records.
 
 use super::partition::PartitionState;
 use super::topic::TopicSetting;
@@ -8,11 +10,11 @@ use crate::controller::{BrokerIndex, PartitionIndex, TopicIndex};
 /// A record of the metadata log. Brokers act on it when they have read up to its offset.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct MetadataRecord {
-    /// Its position in the metadata log, from 1.
+    /// The record's position in the metadata log, from 1.
     pub offset: Offset,
     /// The controller's decision.
     pub change: MetadataChange,
-    /// The controller's own task that wrote it; `None` for a request.
+    /// The controller's own task that wrote the record; `None` for a request.
     pub(crate) task: Option<&'static str>,
 }
 
@@ -36,16 +38,17 @@ pub enum MetadataChange {
     BrokerShuttingDown(BrokerIndex),
     /// An operator has removed the broker.
     BrokerUnregistered(BrokerIndex),
-    /// Its settings and partitions follow in later records.
+    /// A topic was created. Its settings and partitions follow in later records.
     TopicCreated(TopicIndex),
-    /// Its partitions are deleted too, without records of their own.
+    /// A topic was deleted with its partitions, which get no records of their own.
     TopicDeleted(TopicIndex),
-    /// For one topic, or with `None` for the cluster default.
+    /// A setting has changed for one topic or, with `None`, in the cluster's defaults.
     SettingChanged(Option<TopicIndex>, TopicSetting),
-    /// For one topic, or with `None` for all. The changed partitions follow at the same offset.
+    /// The eligible leader replicas were cleared for one topic or, with `None`, for all.
+    /// The changed partitions follow at the same offset.
     ElrCleared(Option<TopicIndex>),
-    /// Has the first state, in which both epochs are 0.
+    /// A partition was created with this state, in which both epochs are 0.
     PartitionCreated(PartitionIndex, PartitionState),
-    /// Has the whole new state, unlike Kafka's `PartitionChangeRecord`.
+    /// A partition has changed. The record has the whole new state, unlike Kafka's `PartitionChangeRecord`.
     PartitionChanged(PartitionIndex, PartitionState),
 }

@@ -1,14 +1,17 @@
 //! The differences between the versions of the KRaft controller.
+//!
+//! The constants at the end start with Kafka 3.3, and list only the changes of each later release.
+//! The *ELR* is the set of eligible leader replicas (KIP-966). They have left the ISR, but may still be elected.
 
 /// The effect of a broker's restart on its ISR and ELR memberships.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum RestartRule {
-    /// It keeps them (3.3 to 3.9). If it died before its session ended, it also keeps its
+    /// The broker keeps its memberships (3.3 to 3.9). If it died before its session ended, it also keeps its
     /// leaderships while it is fenced.
     KeepsMembership,
-    /// It loses all of them, even after a clean shutdown (the preview of ELR in 3.9).
+    /// The broker loses all memberships, even after a clean shutdown (the preview of ELR in 3.9).
     AlwaysUnclean,
-    /// It leaves the ISRs, as when it is fenced, so it may enter the ELR. With ELR, a broker that
+    /// The broker leaves the ISRs, as when it is fenced, so it may enter the ELR. With ELR, a broker that
     /// does not name its previous epoch stopped uncleanly and also leaves the ELR (4.0 on).
     ByPreviousEpoch,
 }
@@ -66,10 +69,11 @@ pub struct ControllerRules {
     pub removed_replicas_stay_eligible: bool,
     /// A change of `min.insync.replicas` empties the ELRs that it concerns.
     pub min_isr_change_clears_elr: bool,
-    /// It does so even if the ISR is smaller than the new value (the defect `cleared-elr`).
+    /// A change of `min.insync.replicas` empties an ELR even if the ISR is smaller than the new value
+    /// (the defect `cleared-elr`).
     pub clears_elr_below_min_isr: bool,
-    /// With ELR, it also raises the partition epochs, and brokers apply a higher value before the
-    /// partition changes that arrive with it. This is the proposed fix for `stale-min-isr`.
+    /// With ELR, a change of `min.insync.replicas` raises the partition epochs. Brokers apply a higher value before
+    /// the partition changes that arrive with it. This is the proposed fix for `stale-min-isr`.
     pub min_isr_change_fences_leaders: bool,
     /// Whether a smaller ISR raises the leader epoch.
     pub shrink: ShrinkRule,
@@ -137,28 +141,34 @@ const V3_3: ControllerRules = ControllerRules {
     fences_by_old_state: false,
     failover_drops_sessions: false,
 };
+
 const V3_5: ControllerRules = ControllerRules {
     alter_partition_version: 3,
     ..V3_3
 };
+
 const V3_6: ControllerRules = ControllerRules {
     shrink: ShrinkRule::KeepsEpoch,
     ..V3_5
 };
+
 const V3_7: ControllerRules = ControllerRules {
     registration_change_forgets_offset: true,
     ..V3_6
 };
+
 const V3_8: ControllerRules = ControllerRules {
     reassignment: ReassignmentRule::AllThatStay,
     ..V3_7
 };
+
 const V3_9: ControllerRules = ControllerRules {
     unclean_election_setting: true,
     elects_dead_last_known_leader: true,
     removed_replicas_stay_eligible: true,
     ..V3_8
 };
+
 const V4_0: ControllerRules = ControllerRules {
     restart: RestartRule::ByPreviousEpoch,
     min_isr_change_clears_elr: true,
@@ -166,6 +176,7 @@ const V4_0: ControllerRules = ControllerRules {
     sessions: SessionRule::Heartbeat,
     ..V3_9
 };
+
 /// From 4.1.1 on. In 4.1.0 the last known leader was still stored as in 4.0.
 const V4_1: ControllerRules = ControllerRules {
     eligible_leader_replicas: true,
@@ -173,6 +184,7 @@ const V4_1: ControllerRules = ControllerRules {
     keeps_last_known_leader: true,
     ..V4_0
 };
+
 const V4_3: ControllerRules = ControllerRules {
     reassignment: ReassignmentRule::AddedUnlessFewer,
     ..V4_1

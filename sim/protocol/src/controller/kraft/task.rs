@@ -1,4 +1,7 @@
-//! The periodic tasks of the controller.
+//! The periodic tasks of the KRaft controller.
+//!
+//! One task fences the brokers whose sessions have expired. Another returns leaderships to the first replicas,
+//! and a third runs unclean elections. The controller has no timer: `run_tasks` returns when to call it again.
 
 use super::rules::SessionRule;
 use super::{KraftController, label};
@@ -7,6 +10,9 @@ use crate::time::SimDuration;
 
 /// Delay before an unfinished task continues.
 const SHORT_DELAY_MS: TimeMs = TimeMs(10);
+
+/// How often Kafka 4.0 and later check for expired sessions within one session timeout.
+const CHECKS_PER_SESSION: i64 = 8;
 
 /// Settings of the controller process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -42,8 +48,8 @@ pub(super) struct Tasks {
 }
 
 impl Tasks {
-    /// A new controller starts its tasks just after the sessions (`QuorumController.claim` in Kafka 4.3).
-    /// So the session of a dead broker has expired after eight periods.
+    /// Returns the tasks of a new controller. They start just after the sessions (`QuorumController.claim` in
+    /// Kafka 4.3). So the session of a dead broker has expired after [`CHECKS_PER_SESSION`] periods.
     pub(super) fn after_failover(now_ms: TimeMs) -> Self {
         Tasks {
             fence_ms: Some(now_ms + TimeMs(1)),
@@ -58,22 +64,9 @@ impl KraftController {
     /// task.
     pub fn run_tasks(&mut self, now_ms: TimeMs) -> Option<TimeMs> {
         let settings = self.settings;
-        self.tasks.fence_ms = match self.rules.sessions {
-            _ if self.rules.fences_by_old_state => {
-                self.fence_by_old_state(now_ms);
-                self.session_end_ms().map(|end| end + TimeMs(1))
-            }
-            SessionRule::Unfenced => {
-                while self.fence_stale_broker(now_ms).is_some() {}
-                self.session_end_ms().map(|end| end + TimeMs(1))
-            }
-            SessionRule::Heartbeat => {
-                let interval_ms = (settings.session_timeout_ms / 8).max(TimeMs(1));
-                let fence = |controller: &mut Self| controller.fence_stale_broker(now_ms).is_some();
-                self.run_task(now_ms, self.tasks.fence_ms, interval_ms, fence, |_| true)
-            }
-        };
+        self.tasks.fence_ms = self.run_fencing(now_ms);
         label(&mut self.records, "fence");
+
         if let Some(interval_ms) = settings.leader_balance_interval_ms {
             let has_work = |controller: &Self| !controller.index.imbalanced.is_empty();
             self.tasks.balance_ms = self.run_task(
@@ -85,6 +78,7 @@ impl KraftController {
             );
         }
         label(&mut self.records, "preferred-election");
+
         if self.rules.unclean_election_setting {
             let interval_ms = settings.unclean_election_interval_ms;
             let has_work = |controller: &Self| !controller.index.leaderless.is_empty();
@@ -97,6 +91,7 @@ impl KraftController {
             );
         }
         label(&mut self.records, "periodic-unclean-election");
+
         [
             self.tasks.fence_ms,
             self.tasks.balance_ms,
@@ -107,16 +102,39 @@ impl KraftController {
         .min()
     }
 
-    /// See [`crate::controller::Controller::set_phases`].
+    /// Fences brokers whose sessions have expired. Returns when to check again.
+    fn run_fencing(&mut self, now_ms: TimeMs) -> Option<TimeMs> {
+        match self.rules.sessions {
+            _ if self.rules.fences_by_old_state => self.fence_by_old_state(now_ms),
+            SessionRule::Unfenced => while self.fence_stale_broker(now_ms).is_some() {},
+            SessionRule::Heartbeat => {
+                let interval_ms =
+                    (self.settings.session_timeout_ms / CHECKS_PER_SESSION).max(TimeMs(1));
+                let fence = |controller: &mut Self| controller.fence_stale_broker(now_ms).is_some();
+                let has_work = |_: &Self| true;
+                return self.run_task(now_ms, self.tasks.fence_ms, interval_ms, fence, has_work);
+            }
+        }
+
+        // A session is still valid in its last millisecond.
+        self.session_end_ms().map(|end| end + TimeMs(1))
+    }
+
+    /// Sets when the scheduled elections first run; see [`crate::controller::Controller::set_phases`].
     pub(crate) fn set_phases(&mut self, first_ms: impl Fn(&str, TimeMs) -> TimeMs) {
-        let (tasks, settings) = (&mut self.tasks, self.settings);
-        let balance = tasks.balance_ms.and(settings.leader_balance_interval_ms);
-        tasks.balance_ms = balance.map(|period| first_ms("leader balancing", period));
+        let tasks = &mut self.tasks;
+        let settings = self.settings;
+
+        if tasks.balance_ms.is_some() {
+            let interval_ms = settings.leader_balance_interval_ms;
+            tasks.balance_ms = interval_ms.map(|period| first_ms("leader balancing", period));
+        }
         if let Some(due_ms) = &mut tasks.unclean_ms {
             *due_ms = first_ms("unclean election", settings.unclean_election_interval_ms);
         }
     }
 
+    /// Turns off `auto.leader.rebalance.enable`.
     pub(crate) fn stop_balancing(&mut self) {
         self.settings.leader_balance_interval_ms = None;
         self.tasks.balance_ms = None;
@@ -135,16 +153,17 @@ impl KraftController {
         if due_ms.is_some_and(|due_ms| due_ms > now_ms) {
             return due_ms;
         }
+
+        // A task that was not scheduled does not run yet, but waits for one interval.
         let is_unfinished = due_ms.is_some() && run(self);
+        let delay_ms = if is_unfinished {
+            SHORT_DELAY_MS
+        } else {
+            interval_ms
+        };
+
         // Up to 3.9 a task is only scheduled when there is something to do.
         let is_scheduled = self.rules.sessions == SessionRule::Heartbeat || has_work(self);
-        is_scheduled.then_some(
-            now_ms
-                + if is_unfinished {
-                    SHORT_DELAY_MS
-                } else {
-                    interval_ms
-                },
-        )
+        is_scheduled.then_some(now_ms + delay_ms)
     }
 }

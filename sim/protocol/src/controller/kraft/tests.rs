@@ -1,4 +1,7 @@
-//! Invariants that must hold after any sequence of requests, in each release.
+//! Tests the KRaft controller.
+//!
+//! `invariants_hold` applies random requests in each release, and checks the state after each of them.
+//! The other tests each show one rule or defect.
 
 use crate::TimeMs;
 use proptest::prelude::*;
@@ -8,6 +11,7 @@ use super::*;
 
 const BROKERS: u16 = 5;
 
+/// A request to the controller, or a wait in milliseconds.
 #[derive(Clone, Debug)]
 enum Op {
     Wait(i64),
@@ -25,6 +29,7 @@ enum Op {
     FailOver,
     AlterPartition {
         partition: u32,
+        /// The proposed ISR, with one bit for each broker. The leader is always added.
         isr: u8,
     },
     Elect(u32, ManualElection),
@@ -42,6 +47,7 @@ fn op() -> impl Strategy<Value = Op> {
         prop::option::of(1..4u32).prop_map(TopicSetting::MinInsyncReplicas),
         prop::option::of(any::<bool>()).prop_map(TopicSetting::UncleanLeaderElection),
     ];
+
     prop_oneof![
         3 => (0..5_000i64).prop_map(Op::Wait),
         12 => (broker.clone(), rarely, rarely).prop_map(|(broker, want_fence, want_shut_down)| {
@@ -82,6 +88,7 @@ fn released_rules() -> impl Strategy<Value = ControllerRules> {
     )
 }
 
+/// A controller with a clock, which the tests drive in place of its brokers.
 struct Cluster {
     controller: KraftController,
     now_ms: i64,
@@ -91,6 +98,8 @@ struct Cluster {
 }
 
 impl Cluster {
+    /// Starts all brokers. Partitions 0 and 1 are on brokers 0 to 2, partition 2 is on broker 0, and
+    /// partition 3 is on brokers 1 and 2.
     fn new(rules: ControllerRules) -> Cluster {
         let controller = KraftController::new(rules, ControllerSettings::default());
         let mut cluster = Cluster {
@@ -101,8 +110,9 @@ impl Cluster {
         };
         for broker in 0..BROKERS {
             cluster.restart(broker, false);
-            cluster.heartbeat(broker, false, false);
+            cluster.keep_alive(broker);
         }
+
         let replicas: Vec<BrokerIndex> = (0..3).map(BrokerIndex).collect();
         let settings = TopicSettings {
             min_insync_replicas: Some(2),
@@ -133,6 +143,16 @@ impl Cluster {
         let _ = self
             .controller
             .register_broker(TimeMs(self.now_ms), &registration);
+    }
+
+    /// Sends a heartbeat that asks to be unfenced.
+    fn keep_alive(&mut self, broker: u16) {
+        self.heartbeat(broker, false, false);
+    }
+
+    /// Sends a heartbeat that asks to be fenced.
+    fn fence(&mut self, broker: u16) {
+        self.heartbeat(broker, true, false);
     }
 
     fn heartbeat(&mut self, broker: u16, want_fence: bool, want_shut_down: bool) {
@@ -189,6 +209,7 @@ impl Cluster {
                 let Some(sender_state) = controller.broker(sender) else {
                     return;
                 };
+
                 let members =
                     (0..BROKERS).filter(|broker| isr & (1 << broker) != 0 || *broker == sender.0);
                 let isr: Vec<IsrMember> = members
@@ -197,6 +218,7 @@ impl Cluster {
                         epoch: None,
                     })
                     .collect();
+
                 let change = IsrChange {
                     version: 3,
                     sender,
@@ -224,6 +246,7 @@ impl Cluster {
             }
             Op::Set(setting) => controller.change_setting(Some(TopicIndex(0)), *setting),
         }
+
         // With the tasks run after each request, a broker is fenced before it can register again.
         self.controller.run_tasks(TimeMs(self.now_ms));
     }
@@ -236,20 +259,23 @@ impl Cluster {
             .collect()
     }
 
+    /// Asserts the invariants of the partitions, the index and the sessions.
     fn check(&self) {
         let controller = &self.controller;
         let elr_is_on = controller.rules.eligible_leader_replicas;
-        for (at, state) in (0..).map(PartitionIndex).zip(self.partitions()) {
+        for (partition, state) in (0..).map(PartitionIndex).zip(self.partitions()) {
             let is_active = |broker: &BrokerIndex| controller.is_active(*broker);
             let broken = controller
-                .check(controller.partition(at).unwrap())
+                .check(controller.partition(partition).unwrap())
                 .first_violation();
             let is_allowed = self.has_cancelled && broken == Some(Property::FencedNotInIsr);
             assert!(broken.is_none() || is_allowed, "{broken:?}: {state:?}");
+
             assert!(
                 elr_is_on || (state.elr.is_empty() && !state.isr.is_empty()),
                 "only ELR allows an empty ISR"
             );
+
             let eligible = if state.isr.is_empty() {
                 &state.elr
             } else {
@@ -258,13 +284,15 @@ impl Cluster {
             let has_candidate = state
                 .replicas
                 .iter()
-                .any(|b| eligible.contains(b) && is_active(b));
+                .any(|replica| eligible.contains(replica) && is_active(replica));
             assert!(
                 state.leader.is_some() || !has_candidate,
                 "a live eligible replica leads: {state:?}"
             );
         }
+
         self.check_index();
+
         let mut sessions = controller.sessions.clone();
         sessions.sort_unstable();
         sessions.dedup();
@@ -283,8 +311,8 @@ impl Cluster {
     fn check_index(&self) {
         let mut index = Index::default();
         index.add_broker(BrokerIndex(BROKERS - 1));
-        for (at, state) in (0..).map(PartitionIndex).zip(self.partitions()) {
-            index.update(at, &PartitionState::default(), &state);
+        for (partition, state) in (0..).map(PartitionIndex).zip(self.partitions()) {
+            index.update(partition, &PartitionState::default(), &state);
         }
         assert!(index == self.controller.index, "the index is up to date");
     }
@@ -345,6 +373,7 @@ fn run_tasks(cluster: &mut Cluster, until_ms: i64) -> Vec<(i64, MetadataChange)>
     changes
 }
 
+/// Returns the time and the broker of each fencing.
 fn fencings(changes: &[(i64, MetadataChange)]) -> Vec<(i64, u16)> {
     let fencing = |(at, change): &(i64, MetadataChange)| match change {
         MetadataChange::BrokerFenced(broker) => Some((*at, broker.0)),
@@ -357,7 +386,7 @@ fn fencings(changes: &[(i64, MetadataChange)]) -> Vec<(i64, u16)> {
 fn sessions_end_on_time_up_to_3_9() {
     let mut cluster = Cluster::new(ControllerRules::of(3, 9).unwrap());
     cluster.now_ms = 1_000;
-    (2..BROKERS).for_each(|broker| cluster.heartbeat(broker, false, false));
+    (2..BROKERS).for_each(|broker| cluster.keep_alive(broker));
     assert_eq!(
         fencings(&run_tasks(&mut cluster, 10_000)),
         [(9_001, 0), (9_001, 1)]
@@ -369,7 +398,7 @@ fn sessions_are_checked_periodically_from_4_0_on() {
     let mut cluster = Cluster::new(ControllerRules::of(4, 0).unwrap());
     cluster.controller.run_tasks(TimeMs(100));
     cluster.now_ms = 1_000;
-    (2..BROKERS).for_each(|broker| cluster.heartbeat(broker, false, false));
+    (2..BROKERS).for_each(|broker| cluster.keep_alive(broker));
     // The first check after 9,000 ms is the eighth: 100 + 8 × 1,125.
     assert_eq!(
         fencings(&run_tasks(&mut cluster, 10_000)),
@@ -379,13 +408,14 @@ fn sessions_are_checked_periodically_from_4_0_on() {
 
 #[test]
 fn leaders_return_after_five_minutes() {
-    for (version, expected_ms) in [((3, 9), 307_000), ((4, 0), 300_000)] {
-        let mut cluster = Cluster::new(ControllerRules::of(version.0, version.1).unwrap());
+    for ((major, minor), expected_ms) in [((3, 9), 307_000), ((4, 0), 300_000)] {
+        let mut cluster = Cluster::new(ControllerRules::of(major, minor).unwrap());
         cluster.controller.run_tasks(TimeMs(0));
         cluster.controller.settings.session_timeout_ms = TimeMs(1_000_000);
         cluster.now_ms = 7_000;
-        cluster.heartbeat(0, true, false);
-        cluster.heartbeat(0, false, false);
+        cluster.fence(0);
+        cluster.keep_alive(0);
+
         let partition = PartitionIndex(0);
         assert_ne!(
             cluster.controller.partition(partition).unwrap().leader,
@@ -395,6 +425,7 @@ fn leaders_return_after_five_minutes() {
             partition: 0,
             isr: 0b111,
         });
+
         cluster.controller.take_records();
         let changes = run_tasks(&mut cluster, 400_000);
         assert!(
@@ -409,12 +440,13 @@ fn leaders_return_after_five_minutes() {
 
 #[test]
 fn unclean_elections_follow_a_changed_setting() {
-    let leaderless = |version: (u8, u8)| {
-        let mut cluster = Cluster::new(ControllerRules::of(version.0, version.1).unwrap());
+    let leaderless = |(major, minor): (u8, u8)| {
+        let mut cluster = Cluster::new(ControllerRules::of(major, minor).unwrap());
         cluster.controller.settings.session_timeout_ms = TimeMs(1_000_000);
         for broker in [0, 1, 2] {
-            cluster.heartbeat(broker, true, false);
+            cluster.fence(broker);
         }
+
         cluster
             .controller
             .reassign(PartitionIndex(0), &[0, 3].map(BrokerIndex))
@@ -463,7 +495,7 @@ fn a_shrink_raises_the_leader_epoch_only_with_old_metadata() {
 fn the_last_known_leader_is_kept_while_there_is_none() {
     let mut cluster = Cluster::new(ControllerRules::of(4, 1).unwrap());
     cluster.apply(&Op::Reassign(0, vec![0, 1, 2, 3]));
-    (0..BROKERS).for_each(|broker| cluster.heartbeat(broker, true, false));
+    (0..BROKERS).for_each(|broker| cluster.fence(broker));
     let last_known = cluster.partitions()[0].last_known_leader;
     assert!(matches!(last_known, LastKnownLeader::Broker(_)));
     // Cancelling removes a replica, which raises the leader epoch although there is no leader.
@@ -474,39 +506,42 @@ fn the_last_known_leader_is_kept_while_there_is_none() {
     assert_eq!(cluster.partitions()[0].last_known_leader, last_known);
 }
 
-/// One partition on brokers 0 to 2, of which 2 is fenced.
+/// Returns a controller with one partition on brokers 0 to 2. Broker 2 is fenced.
 fn with_partition(
     rules: ControllerRules,
     leader: Option<u16>,
     isr: &[u16],
     elr: &[u16],
 ) -> KraftController {
-    let [replicas, isr, elr] =
-        [&[0, 1, 2], isr, elr].map(|ids| ids.iter().copied().map(BrokerIndex).collect());
+    let list =
+        |indexes: &[u16]| -> BrokerList { indexes.iter().copied().map(BrokerIndex).collect() };
     let state = PartitionState {
         leader: leader.map(BrokerIndex),
-        replicas,
-        isr,
-        elr,
+        replicas: list(&[0, 1, 2]),
+        isr: list(isr),
+        elr: list(elr),
         ..Default::default()
     };
+
     let mut controller = KraftController::new(rules, ControllerSettings::default());
     controller.next_offset = 10;
-    for id in 0..3 {
+    for broker in 0..3 {
         controller.brokers.push(Some(BrokerState {
-            epoch: id.into(),
+            epoch: broker.into(),
             incarnation: 0,
-            fenced: id == 2,
+            fenced: broker == 2,
             in_controlled_shutdown: false,
             last_contact_ms: TimeMs::ZERO,
             metadata_offset: Offset::MAX,
             shutdown_offset: None,
             registered_at: 0,
         }));
-        controller.index.add_broker(BrokerIndex(id));
+        controller.index.add_broker(BrokerIndex(broker));
     }
     controller.sessions.extend([0, 1].map(BrokerIndex));
-    let (topic, index) = (TopicIndex(0), PartitionIndex(0));
+
+    let topic = TopicIndex(0);
+    let index = PartitionIndex(0);
     controller.topics.push(Topic {
         partitions: vec![index],
         settings: TopicSettings {
@@ -688,8 +723,14 @@ fn with_the_fix_a_dropped_replica_never_counts_as_an_original_one() {
             partition: 3,
             isr: 0b10110,
         });
-        Vec::from_iter(cluster.partitions()[3].replicas.iter().map(|it| it.0))
+        Vec::from_iter(
+            cluster.partitions()[3]
+                .replicas
+                .iter()
+                .map(|replica| replica.0),
+        )
     };
+
     for (last, released, fixed) in [
         (Op::Cancel(3), vec![1, 2, 3], vec![1, 2]),
         (

@@ -1,4 +1,7 @@
 //! Topics and their settings (`ReplicationControlManager`, `ConfigurationControlManager`).
+//!
+//! An *assignment* is the ordered list of a partition's replicas. The *ELR* is its set of eligible leader
+//! replicas (KIP-966). The ELR depends on `min.insync.replicas`, so a change of that setting can clear it.
 
 use super::{ControllerError, KraftController, MetadataChange, Partition, PartitionState};
 use crate::controller::{BrokerIndex, PartitionIndex, TopicIndex};
@@ -22,7 +25,7 @@ pub enum TopicSetting {
 }
 
 impl TopicSettings {
-    /// Returns whether the value changed.
+    /// Applies a setting. Returns whether the value changed.
     fn change(&mut self, setting: TopicSetting) -> bool {
         let before = *self;
         match setting {
@@ -35,7 +38,7 @@ impl TopicSettings {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct Topic {
-    /// Empty after deletion.
+    /// The topic's partitions in order; empty after its deletion.
     pub partitions: Vec<PartitionIndex>,
     pub settings: TopicSettings,
 }
@@ -54,9 +57,11 @@ impl KraftController {
             return Err(ControllerError::InvalidPartitions);
         };
         let states = self.new_partitions(assignments, first.len())?;
+
         let topic = TopicIndex(self.topics.len() as u32);
         self.topics.push(Topic::default());
         self.log(MetadataChange::TopicCreated(topic));
+
         let min_isr = TopicSetting::MinInsyncReplicas(settings.min_insync_replicas);
         let unclean = TopicSetting::UncleanLeaderElection(settings.unclean_leader_election);
         let clears_elr = self.write_setting(Some(topic), min_isr);
@@ -65,6 +70,7 @@ impl KraftController {
             // The topic has no partitions yet.
             self.log(MetadataChange::ElrCleared(Some(topic)));
         }
+
         self.add_partitions(topic, states);
         Ok(topic)
     }
@@ -89,11 +95,10 @@ impl KraftController {
         if assignments.len() != count - existing.len() {
             return Err(ControllerError::InvalidReplicaAssignment);
         }
+
         let template = existing[first_in_hash_order(existing.len())];
-        let states = self.new_partitions(
-            assignments,
-            self.partition_or_error(template)?.replicas.len(),
-        )?;
+        let replication_factor = self.partition_or_error(template)?.replicas.len();
+        let states = self.new_partitions(assignments, replication_factor)?;
         self.add_partitions(topic, states);
         Ok(())
     }
@@ -106,6 +111,7 @@ impl KraftController {
         if self.partitions_of(topic).is_empty() {
             return Err(ControllerError::UnknownTopicId);
         }
+
         for partition in std::mem::take(&mut self.topics[topic].partitions) {
             let state = std::mem::take(&mut self.partitions[partition].state);
             self.index.forget(partition, &state);
@@ -120,7 +126,8 @@ impl KraftController {
     /// # Panics
     /// If the topic was never created.
     pub fn change_setting(&mut self, topic: Option<TopicIndex>, setting: TopicSetting) {
-        if self.write_setting(topic, setting) {
+        let clears_elr = self.write_setting(topic, setting);
+        if clears_elr {
             self.clear_elr(topic);
         }
     }
@@ -131,33 +138,44 @@ impl KraftController {
             Some(topic) => &mut self.topics[topic].settings,
             None => &mut self.topic_defaults,
         };
+        let has_changed = settings.change(setting);
         // Kafka writes a default again even if it is the same.
-        if !settings.change(setting) && topic.is_some() {
+        if !has_changed && topic.is_some() {
             return false;
         }
+
         self.log(MetadataChange::SettingChanged(topic, setting));
         self.rules.eligible_leader_replicas
             && self.rules.min_isr_change_clears_elr
             && matches!(setting, TopicSetting::MinInsyncReplicas(_))
     }
 
+    /// Clears the ELRs of one topic or, with `None`, of all topics.
     fn clear_elr(&mut self, topic: Option<TopicIndex>) {
         let offset = self.next_offset;
         self.log(MetadataChange::ElrCleared(topic));
+
         for index in (0..self.partitions.len() as u32).map(PartitionIndex) {
-            let of = self.topic_of(index);
-            let is_affected = topic.is_none_or(|topic| topic == of);
-            let Some(old) = self.partition(index).filter(|_| is_affected).cloned() else {
+            let own_topic = self.topic_of(index);
+            if topic.is_some_and(|topic| topic != own_topic) {
+                continue;
+            }
+            let Some(old) = self.partition(index).cloned() else {
                 continue;
             };
+
             let mut new = old.clone();
-            if self.rules.clears_elr_below_min_isr || new.isr.len() >= self.min_isr(of, index) {
+            if self.rules.clears_elr_below_min_isr
+                || new.isr.len() >= self.min_isr(own_topic, index)
+            {
                 new.elr.clear();
                 new.last_known_leader = Default::default();
             }
             if new == old && !self.rules.min_isr_change_fences_leaders {
                 continue;
             }
+
+            // The changes share the offset of `ElrCleared`, whereas `write` would give each its own.
             new.partition_epoch += 1;
             self.index.update(index, &old, &new);
             self.partitions[index].state = new.clone();
@@ -170,11 +188,12 @@ impl KraftController {
         }
     }
 
+    /// Makes the replicas of partition `by` cap the `min.insync.replicas` that the ELR of `partition` uses.
     pub(crate) fn cap_min_isr(&mut self, partition: PartitionIndex, by: PartitionIndex) {
         self.partitions[partition].capped_by = by;
     }
 
-    /// `min.insync.replicas`, but not more than `capped_by` has replicas.
+    /// Returns a topic's `min.insync.replicas`, capped at the number of replicas of the partition `capped_by`.
     pub(super) fn min_isr(&self, topic: TopicIndex, capped_by: PartitionIndex) -> usize {
         let topic = self.topic(topic);
         let wanted =
@@ -183,6 +202,8 @@ impl KraftController {
         replicas.min(wanted.unwrap_or(1) as usize)
     }
 
+    /// Validates assignments, and returns the first state of each partition. The active replicas form the ISR,
+    /// and the first of them leads.
     fn new_partitions(
         &self,
         assignments: &[&[BrokerIndex]],
@@ -199,6 +220,7 @@ impl KraftController {
                     .collect(),
                 ..PartitionState::default()
             };
+
             match state.isr.first() {
                 Some(leader) if replicas.len() == replication_factor => Ok(PartitionState {
                     leader: Some(*leader),
@@ -210,6 +232,7 @@ impl KraftController {
         assignments.iter().map(new_partition).collect()
     }
 
+    /// Stores and logs new partitions of a topic.
     fn add_partitions(&mut self, topic: TopicIndex, states: Vec<PartitionState>) {
         for state in states {
             let partition = PartitionIndex(self.partitions.len() as u32);
@@ -230,13 +253,17 @@ impl KraftController {
 /// many `partitions`. New partitions must match its replication factor. The code imitates the size
 /// and the hash function of `BaseHashTable`.
 fn first_in_hash_order(partitions: usize) -> usize {
+    /// The factor of Fibonacci hashing: 2^64 divided by the golden ratio.
+    const HASH_FACTOR: u64 = 0x9E37_79B9_7F4A_7C15;
+
+    // The table doubles until it has at most four entries for every three slots.
     let mut slots = 2usize;
     while partitions * 3 > slots * 4 {
         slots *= 2;
     }
-    let slot = |number: usize| {
-        (number as u64).wrapping_mul(0x9E37_79B9_7F4A_7C15) >> (u64::BITS - slots.ilog2())
-    };
+
+    let slot =
+        |number: usize| (number as u64).wrapping_mul(HASH_FACTOR) >> (u64::BITS - slots.ilog2());
     (0..partitions)
         .rev()
         .find(|number| slot(*number) == 0)

@@ -1,15 +1,18 @@
 //! Leader elections and ISR removals (`PartitionStateMachine`, `ReplicaStateMachine`).
+//!
+//! Each write of the ZooKeeper controller in this file raises the leader epoch, even if only the ISR changes.
+//! The *preferred* leader is the first replica. An *unclean* election chooses a replica outside the ISR.
 
 use smallvec::smallvec;
 
-use super::{Partition, Task, ZooKeeperController};
+use super::{Partition, Reason, Task, ZooKeeperController};
 use crate::TimeMs;
 use crate::controller::kraft::{
     BrokerList, ControllerError, LeaderRecovery, ManualElection, MetadataChange,
 };
 use crate::controller::{BrokerIndex, PartitionIndex};
 
-/// `leader.imbalance.per.broker.percentage`.
+/// The default of `leader.imbalance.per.broker.percentage`.
 const IMBALANCE_PERCENT: usize = 10;
 
 impl ZooKeeperController {
@@ -17,7 +20,7 @@ impl ZooKeeperController {
         (0..self.partitions.len() as u32).map(PartitionIndex)
     }
 
-    /// The controller writes the leader and the ISR, in a new leader epoch, and informs the brokers.
+    /// Writes the leader and the ISR in a new leader epoch, and informs the brokers.
     pub(super) fn write(
         &mut self,
         partition: PartitionIndex,
@@ -26,19 +29,17 @@ impl ZooKeeperController {
         recovery: LeaderRecovery,
     ) {
         self.store(partition, leader, isr);
+
         let has_live_leader = leader.is_some_and(|leader| self.is_live(leader));
-        let Partition {
-            state,
-            is_written,
-            is_offline,
-            cached_isr,
-            ..
-        } = &mut self.partitions[partition];
-        state.recovery = recovery;
-        *is_written = true;
-        *cached_isr = None;
-        *is_offline &= !has_live_leader;
-        let state = state.clone();
+        let entry = &mut self.partitions[partition];
+        entry.state.recovery = recovery;
+        entry.is_written = true;
+        entry.cached_isr = None;
+        if has_live_leader {
+            entry.is_offline = false;
+        }
+
+        let state = entry.state.clone();
         self.log(MetadataChange::PartitionChanged(partition, state));
     }
 
@@ -51,6 +52,7 @@ impl ZooKeeperController {
         state.partition_epoch += 1;
     }
 
+    /// Whether a partition is offline, or has no live leader.
     pub(super) fn needs_leader(&self, partition: PartitionIndex) -> bool {
         let Partition {
             state, is_offline, ..
@@ -64,30 +66,19 @@ impl ZooKeeperController {
         let state = &self.partitions[partition].state;
         let is_live = |broker: &&BrokerIndex| self.is_live(**broker);
         let isr: BrokerList = state.isr.iter().filter(is_live).copied().collect();
-        let clean = state
-            .replicas
-            .iter()
-            .find(|replica| isr.contains(replica))
-            .copied();
-        let unclean = state
-            .replicas
-            .iter()
-            .find(is_live)
-            .copied()
-            .filter(|_| allows_unclean);
-        match (clean, unclean) {
-            (Some(leader), _) => {
-                self.write(partition, Some(leader), isr, LeaderRecovery::Recovered)
-            }
-            (None, Some(leader)) => self.write(
-                partition,
-                Some(leader),
-                smallvec![leader],
-                LeaderRecovery::Recovering,
-            ),
-            (None, None) => self.partitions[partition].is_offline = true,
+        if let Some(&leader) = state.replicas.iter().find(|replica| isr.contains(replica)) {
+            self.write(partition, Some(leader), isr, LeaderRecovery::Recovered);
+            return true;
         }
-        clean.or(unclean).is_some()
+
+        if allows_unclean && let Some(&leader) = state.replicas.iter().find(is_live) {
+            let isr = smallvec![leader];
+            self.write(partition, Some(leader), isr, LeaderRecovery::Recovering);
+            return true;
+        }
+
+        self.partitions[partition].is_offline = true;
+        false
     }
 
     /// Runs an operator's election (`KafkaController.processReplicaLeaderElection`).
@@ -100,6 +91,7 @@ impl ZooKeeperController {
         election: ManualElection,
     ) -> Result<(), ControllerError> {
         self.finish_removals();
+
         let state = &self.partitions[partition].state;
         let (is_elected, failure) = match election {
             ManualElection::Preferred if !state.has_preferred_leader() => {
@@ -109,23 +101,27 @@ impl ZooKeeperController {
                 (is_elected, ControllerError::PreferredLeaderNotAvailable)
             }
             ManualElection::Unclean if !self.rules.elects_uncleanly_on_request => {
-                (false, ControllerError::InvalidRequest)
+                return Err(ControllerError::InvalidRequest);
             }
-            ManualElection::Unclean if self.needs_leader(partition) => (
-                self.elect(partition, true),
-                ControllerError::EligibleLeadersNotAvailable,
-            ),
-            _ => (false, ControllerError::ElectionNotNeeded),
+            ManualElection::Unclean if self.needs_leader(partition) => {
+                // The operator's request overrides the topic's setting.
+                let allows_unclean = true;
+                let is_elected = self.elect(partition, allows_unclean);
+                (is_elected, ControllerError::EligibleLeadersNotAvailable)
+            }
+            _ => return Err(ControllerError::ElectionNotNeeded),
         };
         if is_elected { Ok(()) } else { Err(failure) }
     }
 
+    /// Removes a broker from a partition's ISR. If it leads, the partition becomes leaderless.
     pub(super) fn leave_isr(&mut self, partition: PartitionIndex, broker: BrokerIndex) {
         // The controller rereads the broker's partitions from ZooKeeper, which refreshes its cache.
-        let Partition {
-            state, cached_isr, ..
-        } = &mut self.partitions[partition];
-        cached_isr.take_if(|_| state.replicas.contains(&broker));
+        let entry = &mut self.partitions[partition];
+        if entry.state.replicas.contains(&broker) {
+            entry.cached_isr = None;
+        }
+
         if let Some((leader, isr)) = self.without(partition, broker) {
             let recovery = self.partitions[partition].state.recovery;
             self.write(partition, leader, isr, recovery);
@@ -140,7 +136,7 @@ impl ZooKeeperController {
         }
     }
 
-    /// Returns the leader and the ISR without `broker`; `None` if it is not a member.
+    /// Returns the leader and the ISR without `broker`; `None` if it is not a member. The last member usually stays.
     fn without(
         &self,
         partition: PartitionIndex,
@@ -154,8 +150,10 @@ impl ZooKeeperController {
         if !state.isr.contains(&broker) {
             return None;
         }
+
         let mut isr = state.isr.clone();
-        if isr.len() > 1 || (*allows_unclean && !self.rules.keeps_last_member) {
+        let may_become_empty = *allows_unclean && !self.rules.keeps_last_member;
+        if isr.len() > 1 || may_become_empty {
             isr.retain(|member| *member != broker);
         }
         Some((state.leader.filter(|leader| *leader != broker), isr))
@@ -167,12 +165,14 @@ impl ZooKeeperController {
         if state.leader != Some(broker) {
             return self.leave_isr(partition, broker);
         }
+
         let isr: BrokerList = state
             .isr
             .iter()
             .copied()
             .filter(|member| self.active_epoch(*member).is_some())
             .collect();
+
         let order = if self.rules.shutdown_in_isr_order {
             &isr
         } else {
@@ -186,10 +186,11 @@ impl ZooKeeperController {
     /// Makes a member of the ISR the preferred leader and elects it, even if it leads already.
     /// Returns whether it was elected.
     pub(crate) fn prefer_leader(&mut self, partition: PartitionIndex, leader: BrokerIndex) -> bool {
-        let live = self.is_live(leader);
+        let is_live = self.is_live(leader);
         let state = &mut self.partitions[partition].state;
-        let may_lead = live && state.isr.contains(&leader);
+        let may_lead = is_live && state.isr.contains(&leader);
         if may_lead {
+            // `false` sorts first, and the other replicas keep their order.
             state.replicas.sort_by_key(|replica| *replica != leader);
             let isr = state.isr.clone();
             self.write(partition, Some(leader), isr, LeaderRecovery::Recovered);
@@ -201,12 +202,14 @@ impl ZooKeeperController {
     /// imbalance is the share of its preferred partitions that it does not lead.
     pub(super) fn balance_leaders(&mut self, now_ms: TimeMs) {
         for broker in (0..self.brokers.len() as u16).map(BrokerIndex) {
-            let preferred = self.partitions.iter().map(|partition| &partition.state);
-            let preferred = preferred.filter(|state| state.replicas.first() == Some(&broker));
+            let states = self.partitions.iter().map(|partition| &partition.state);
+            let preferred = states.filter(|state| state.replicas.first() == Some(&broker));
             let count = preferred.clone().count();
-            let not_led = preferred.filter(|it| !it.has_preferred_leader()).count();
+            let not_led = preferred
+                .filter(|state| !state.has_preferred_leader())
+                .count();
             if not_led * 100 > count * IMBALANCE_PERCENT {
-                self.begin(Task::Prefer(broker), "preferred-election", now_ms);
+                self.begin(Task::Prefer(broker), Reason::PreferredElection, now_ms);
             }
         }
     }

@@ -1,4 +1,8 @@
 //! The controller's thread. It needs time for each partition, and does one job after another.
+//!
+//! A [`Task`] says what to do, such as removing a dead broker from the ISRs. A [`Job`] applies a task to a
+//! range of partitions. Usually one job covers all of them. Before Kafka 1.1, a shutdown or a preferred election
+//! has one job for each partition, so its changes take effect one by one.
 
 use std::ops::Range;
 
@@ -8,6 +12,7 @@ use crate::controller::kraft::label;
 use crate::controller::{BrokerIndex, PartitionIndex};
 use crate::time::SimDuration;
 
+/// A kind of work that the controller does for each partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Task {
     /// Elects leaders for the offline partitions (`triggerOnlinePartitionStateChange`).
@@ -25,29 +30,57 @@ pub(super) enum Task {
     Prefer(BrokerIndex),
 }
 
+/// The event that caused a job.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(super) enum Reason {
+    /// A broker has died.
+    Fence,
+    /// A broker has become live.
+    Unfence,
+    /// Another controller has taken over.
+    Failover,
+    /// A broker has asked for a controlled shutdown.
+    Shutdown,
+    /// The periodic check has found a leader imbalance.
+    PreferredElection,
+}
+
+impl Reason {
+    /// Returns the label for the job's metadata records.
+    fn label(self) -> &'static str {
+        match self {
+            Reason::Fence => "fence",
+            Reason::Unfence => "unfence",
+            Reason::Failover => "failover",
+            Reason::Shutdown => "shutdown",
+            Reason::PreferredElection => "preferred-election",
+        }
+    }
+}
+
 /// A task for some partitions. Its changes take effect together, when its time has passed.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Job {
     pub task: Task,
-    /// The label of its records.
-    reason: &'static str,
+    reason: Reason,
     partitions: Range<u32>,
-    /// `None` until it has begun.
+    /// When the job ends; `None` until it has begun.
     due_ms: Option<TimeMs>,
 }
 
 impl ZooKeeperController {
     /// Queues a task for all partitions, and does it now if that takes no time.
-    pub(super) fn begin(&mut self, task: Task, reason: &'static str, now_ms: TimeMs) {
+    pub(super) fn begin(&mut self, task: Task, reason: Reason, now_ms: TimeMs) {
         let count = self.partitions.len() as u32;
-        let size = match task {
+        let job_size = match task {
             Task::ShutDown(_) | Task::Prefer(_) if !self.rules.batches_writes => 1,
             _ => count.max(1),
         };
-        self.jobs.extend((0..count / size).map(|index| Job {
+
+        self.jobs.extend((0..count / job_size).map(|index| Job {
             task,
             reason,
-            partitions: index * size..(index + 1) * size,
+            partitions: index * job_size..(index + 1) * job_size,
             due_ms: None,
         }));
         self.work(now_ms);
@@ -56,30 +89,49 @@ impl ZooKeeperController {
     /// Completes the jobs that are due. Returns when the next one is; `None` if none is left.
     pub(super) fn work(&mut self, now_ms: TimeMs) -> Option<TimeMs> {
         while let Some(mut job) = self.jobs.pop_front() {
-            let (task, partitions) = (job.task, job.partitions.clone().map(PartitionIndex));
-            let due_ms = *job.due_ms.get_or_insert_with(|| {
-                let time: SimDuration = partitions.clone().map(|it| self.cost(task, it)).sum();
-                now_ms + TimeMs::from(time).max(TimeMs((!time.is_zero()).into()))
-            });
+            let due_ms = job
+                .due_ms
+                .unwrap_or_else(|| now_ms + self.duration_ms(&job));
             if now_ms < due_ms {
+                job.due_ms = Some(due_ms);
                 self.jobs.push_front(job);
                 return Some(due_ms);
             }
-            for partition in partitions {
-                match task {
-                    Task::Remove(broker) => self.leave_isr(partition, broker),
-                    Task::ShutDown(broker) => self.move_away(partition, broker),
-                    _ if !self.elects(task, partition) => {}
-                    Task::Resign(broker) => self.move_away(partition, broker),
-                    Task::Prefer(broker) => _ = self.prefer_leader(partition, broker),
-                    Task::Elect { .. } => {
-                        self.elect(partition, self.partitions[partition].allows_unclean);
-                    }
-                }
+
+            for partition in job.partitions.map(PartitionIndex) {
+                self.apply_task(job.task, partition);
             }
-            label(&mut self.records, job.reason);
+            label(&mut self.records, job.reason.label());
         }
         None
+    }
+
+    /// Returns how long a job takes. Rounds down, but a job that takes any time takes at least 1 ms.
+    fn duration_ms(&self, job: &Job) -> TimeMs {
+        let partitions = job.partitions.clone().map(PartitionIndex);
+        let time: SimDuration = partitions
+            .map(|partition| self.cost(job.task, partition))
+            .sum();
+        if time.is_zero() {
+            TimeMs::ZERO
+        } else {
+            TimeMs::from(time).max(TimeMs(1))
+        }
+    }
+
+    /// Makes the changes of a task to one partition.
+    fn apply_task(&mut self, task: Task, partition: PartitionIndex) {
+        match task {
+            Task::Remove(broker) => self.leave_isr(partition, broker),
+            Task::ShutDown(broker) => self.move_away(partition, broker),
+            // The remaining tasks only elect leaders.
+            _ if !self.elects(task, partition) => {}
+            Task::Resign(broker) => self.move_away(partition, broker),
+            Task::Prefer(broker) => _ = self.prefer_leader(partition, broker),
+            Task::Elect { .. } => {
+                self.elect(partition, self.partitions[partition].allows_unclean);
+            }
+        }
     }
 
     /// Whether the task looks for a new leader of this partition.
@@ -92,19 +144,25 @@ impl ZooKeeperController {
             Task::Remove(_) => false,
             Task::ShutDown(broker) | Task::Resign(broker) => partition.must_move_from(broker),
             Task::Prefer(broker) => {
-                (partition.cached_isr.as_ref()).is_none_or(|isr| isr.contains(&broker))
+                let cached_isr = partition.cached_isr.as_ref();
+                let cache_allows = cached_isr.is_none_or(|isr| isr.contains(&broker));
+                cache_allows
                     && partition.state.replicas.first() == Some(&broker)
                     && partition.state.leader != Some(broker)
             }
         }
     }
 
+    /// Returns the time that a task needs for one partition: that of an election, of one write, or none.
     fn cost(&self, task: Task, partition: PartitionIndex) -> SimDuration {
         let write = self.settings.partition_time;
+        if self.elects(task, partition) {
+            return self.rules.election_time(write, self.partitions.len());
+        }
+
         let isr = &self.partitions[partition].state.isr;
-        match (self.elects(task, partition), task) {
-            (true, _) => self.rules.election_time(write, self.partitions.len()),
-            (_, Task::Remove(broker) | Task::ShutDown(broker)) if isr.contains(&broker) => write,
+        match task {
+            Task::Remove(broker) | Task::ShutDown(broker) if isr.contains(&broker) => write,
             _ => SimDuration::ZERO,
         }
     }

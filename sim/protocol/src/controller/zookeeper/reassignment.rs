@@ -1,6 +1,12 @@
 //! Partition reassignment (`KafkaController.onPartitionReassignment`).
+//!
+//! A reassignment moves a partition from its *original* replicas to the *target* replicas, in three steps:
+//!
+//! 1. `set_target` adds the new replicas to the assignment.
+//! 2. When the target replicas are in the ISR, `switch_to_target` removes the others from the assignment.
+//! 3. After [`REMOVAL_MS`], `finish_removal` removes them from the ISR too.
 
-use super::{Partition, ZooKeeperController};
+use super::ZooKeeperController;
 use crate::TimeMs;
 use crate::controller::kraft::{ControllerError, contains_all, without};
 use crate::controller::{BrokerIndex, PartitionIndex};
@@ -10,6 +16,7 @@ use crate::controller::{BrokerIndex, PartitionIndex};
 const REMOVAL_MS: TimeMs = TimeMs(5);
 
 impl ZooKeeperController {
+    /// Whether any partition has a reassignment that has not ended.
     pub(crate) fn is_reassigning(&self) -> bool {
         !self.reassigning.is_empty()
     }
@@ -32,6 +39,7 @@ impl ZooKeeperController {
         if self.reassigning.contains(&partition) && !self.rules.replaces_reassignments {
             return Err(ControllerError::ReassignmentInProgress);
         }
+
         let original = without(&current.replicas, &current.adding);
         let is_valid = |replica: &BrokerIndex| {
             self.is_live(*replica)
@@ -41,6 +49,7 @@ impl ZooKeeperController {
         if replicas.is_empty() || !replicas.iter().all(is_valid) {
             return Err(ControllerError::InvalidReplicaAssignment);
         }
+
         self.set_target(partition, replicas)
     }
 
@@ -55,6 +64,7 @@ impl ZooKeeperController {
         if !self.rules.replaces_reassignments {
             return Err(ControllerError::InvalidRequest);
         }
+
         self.finish_removals();
         let state = &self.partitions[partition].state;
         if !state.is_reassigning() {
@@ -80,13 +90,16 @@ impl ZooKeeperController {
         let unneeded = without(&state.adding, target);
         let mut isr = without(&state.isr, &unneeded);
         let leader = state.leader.filter(|leader| !unneeded.contains(leader));
+
         let removes_all = isr.is_empty() && !state.isr.is_empty();
         if (removes_all || leader != state.leader) && !self.rules.removes_added_leader {
             return Err(ControllerError::InvalidReplicaAssignment);
         }
+        // The last member stays in the ISR, although it is no longer a replica.
         if removes_all && let Some(&last) = state.isr.last() {
             isr.push(last);
         }
+
         state.adding = without(target, &original);
         state.removing = without(&original, target);
         state.replicas = target.iter().chain(&state.removing).copied().collect();
@@ -94,6 +107,7 @@ impl ZooKeeperController {
         if !unneeded.is_empty() || self.waits_for_isr(partition) {
             self.write(partition, leader, isr, recovery);
         }
+
         self.reassigning.retain(|other| *other != partition);
         self.reassigning.push(partition);
         Ok(())
@@ -111,8 +125,9 @@ impl ZooKeeperController {
     /// so it finishes them before it handles the next request.
     pub(super) fn finish_removals(&mut self) {
         for partition in std::mem::take(&mut self.reassigning) {
-            let is_removing = self.partitions[partition].removal_ms.is_some();
-            if !(is_removing && self.continue_reassignment(partition, TimeMs::MAX)) {
+            if self.partitions[partition].removal_ms.is_some() {
+                self.finish_removal(partition);
+            } else {
                 self.reassigning.push(partition);
             }
         }
@@ -121,38 +136,39 @@ impl ZooKeeperController {
     /// Advances all reassignments. Returns when the next removal of replicas is due.
     pub(super) fn continue_reassignments(&mut self, now_ms: TimeMs) -> Option<TimeMs> {
         for partition in std::mem::take(&mut self.reassigning) {
-            if !self.continue_reassignment(partition, now_ms) {
+            let has_ended = self.continue_reassignment(partition, now_ms);
+            if !has_ended {
                 self.reassigning.push(partition);
             }
         }
-        let partitions = self
-            .reassigning
+
+        self.reassigning
             .iter()
-            .map(|partition| &self.partitions[*partition]);
-        partitions
-            .filter_map(|partition| partition.removal_ms)
+            .filter_map(|&partition| self.partitions[partition].removal_ms)
             .min()
     }
 
-    /// Returns whether the reassignment has ended.
+    /// Takes the next step of a reassignment if it can. Returns whether the reassignment has ended.
     fn continue_reassignment(&mut self, partition: PartitionIndex, now_ms: TimeMs) -> bool {
-        let Partition {
-            state, removal_ms, ..
-        } = &self.partitions[partition];
-        let recovery = state.recovery;
-        if let Some(due_ms) = *removal_ms {
-            let (leader, isr) = (state.leader, without(&state.isr, &state.removing));
-            if due_ms <= now_ms {
-                let Partition {
-                    state, removal_ms, ..
-                } = &mut self.partitions[partition];
-                *removal_ms = None;
-                state.removing.clear();
-                self.write(partition, leader, isr, recovery);
-            }
-            return due_ms <= now_ms;
+        let Some(due_ms) = self.partitions[partition].removal_ms else {
+            return self.switch_to_target(partition, now_ms);
+        };
+
+        let is_due = due_ms <= now_ms;
+        if is_due {
+            self.finish_removal(partition);
         }
-        let (replicas, isr) = (without(&state.replicas, &state.removing), state.isr.clone());
+        is_due
+    }
+
+    /// Makes the target replicas the assignment, unless the reassignment must wait for the ISR or for a leader.
+    /// Returns whether the reassignment has ended, which it has if there was no replica to remove.
+    fn switch_to_target(&mut self, partition: PartitionIndex, now_ms: TimeMs) -> bool {
+        let state = &self.partitions[partition].state;
+        let replicas = without(&state.replicas, &state.removing);
+        let isr = state.isr.clone();
+
+        // The current leader stays if it may.
         let may_lead = |broker: &&BrokerIndex| {
             replicas.contains(broker) && isr.contains(broker) && self.is_live(**broker)
         };
@@ -160,20 +176,32 @@ impl ZooKeeperController {
         if self.waits_for_isr(partition) || (leader.is_none() && state.is_reassigning()) {
             return false;
         }
-        let Partition {
-            state,
-            removal_ms,
-            added,
-            ..
-        } = &mut self.partitions[partition];
-        let (old, is_finished) = (state.clone(), state.removing.is_empty());
-        *removal_ms = (!is_finished).then_some(now_ms + REMOVAL_MS);
-        state.replicas = replicas;
-        *added = std::mem::take(&mut state.adding);
-        self.write(partition, leader, isr, recovery);
+
+        let entry = &mut self.partitions[partition];
+        let old = entry.state.clone();
+        let is_finished = old.removing.is_empty();
+        if !is_finished {
+            entry.removal_ms = Some(now_ms + REMOVAL_MS);
+        }
+        entry.state.replicas = replicas;
+        entry.added = std::mem::take(&mut entry.state.adding);
+        self.write(partition, leader, isr, old.recovery);
+
         if let Some(is_in_sync) = self.partitions[partition].state.completes_in_sync(&old) {
             self.completed.push((partition, is_in_sync));
         }
         is_finished
+    }
+
+    /// Ends a reassignment by taking the removed replicas out of the ISR.
+    fn finish_removal(&mut self, partition: PartitionIndex) {
+        let entry = &mut self.partitions[partition];
+        let leader = entry.state.leader;
+        let isr = without(&entry.state.isr, &entry.state.removing);
+        let recovery = entry.state.recovery;
+
+        entry.removal_ms = None;
+        entry.state.removing.clear();
+        self.write(partition, leader, isr, recovery);
     }
 }

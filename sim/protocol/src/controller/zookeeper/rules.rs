@@ -2,8 +2,8 @@
 
 use crate::time::SimDuration;
 
-/// Before 1.1 each election logs all partitions. This many take as long as one write. Fitted to a
-/// published shutdown; see `kafka/validation/races`.
+/// The number of partitions that the controller logs in the time of one write. Before 1.1 each election logs
+/// all partitions. The value is fitted to a published shutdown; see `kafka/validation/races`.
 const LOGGED_PER_WRITE: u64 = 1_040;
 
 /// The rules in which ZooKeeper controllers of different versions differ.
@@ -47,16 +47,18 @@ pub struct ControllerRules {
 }
 
 impl ControllerRules {
-    /// Returns the time for one election in a cluster with this many partitions.
+    /// Returns the time for one election in a cluster with this many partitions. `write` is the time for
+    /// one write to ZooKeeper.
     pub fn election_time(&self, write: SimDuration, partitions: usize) -> SimDuration {
         let logged = if self.batches_writes { 0 } else { partitions };
         write + write * logged as u64 / LOGGED_PER_WRITE
     }
 
-    /// The rules of a version, such as `(0, 10)` for 0.10.0 or `(3, 9)`.
+    /// Returns the rules of a version, such as `(0, 10)` for 0.10.0 or `(3, 9)`.
     pub(crate) const fn of(major: u8, minor: u8) -> ControllerRules {
         // 2.6 becomes 206, and 0.10 becomes 10.
         let version = 100 * major as u32 + minor as u32;
+
         ControllerRules {
             alter_partition_version: match version {
                 0..=206 => None,

@@ -1,4 +1,10 @@
 //! The periodic retention check (`LogManager.cleanupLogs`).
+//!
+//! Each check moves the log start offsets past the expired segments, which `node::retention` finds.
+//!
+//! If clocks can be wrong, a partition has two sets of segments. The *actual* ones decide what is deleted.
+//! The *ideal* ones have correct timestamps, and say what is *due*. The difference shows which records
+//! are deleted early or kept late.
 
 use super::{Broker, BrokerTimer, Replica};
 use crate::Offset;
@@ -11,36 +17,43 @@ use crate::timestamp::NO_TIMESTAMP;
 pub(super) const FIRST_CHECK_DELAY: SimDuration = SimDuration::from_secs(30);
 
 impl Broker {
-    /// Sets the timer, unless none of its partitions has a retention limit.
+    /// Schedules the next retention check, unless none of the broker's partitions has a retention limit.
     pub(super) fn schedule_cleanup(&self, at: SimTime, cx: &mut Context<'_>) {
-        let has_limit = |it: &Replica| cx.arena.segments.contains_key(&it.partition);
+        let has_limit = |replica: &Replica| cx.arena.segments.contains_key(&replica.partition);
         if self.replicas.iter().any(has_limit) {
             self.set_timer(at, BrokerTimer::Cleanup, cx);
         }
     }
 
+    /// Deletes the expired segments of all replicas, and schedules the next check.
     pub(super) fn clean_up_logs(&mut self, cx: &mut Context<'_>) {
         for index in self.indices() {
             let replica = &self.replicas[index];
             let Some(segments) = cx.arena.segments.get(&replica.partition) else {
                 continue;
             };
-            let (old, now, records) = (replica.log_start, cx.clock(), &cx.arena.records);
+
+            let old_start = replica.log_start;
+            let now = cx.clock();
+            let records = &cx.arena.records;
             let clock = if cx.config.profile.has_time_index {
                 cx.effects.wall_clock()
             } else {
                 now
             };
-            let start = (segments.actual).start_after_check(replica, old, clock, now, records);
+            let start =
+                (segments.actual).start_after_check(replica, old_start, clock, now, records);
+
             if replica.state.is_leading() {
                 replica.report_deletion(Some(start), cx);
             }
-            if start > old {
+            if start > old_start {
                 self.activate_readers(index, cx);
                 self.replicas[index].log_start = start;
                 self.replicas[index].verify_retention(cx);
             }
         }
+
         self.schedule_cleanup(cx.now + cx.config.settings.log_retention_check_interval, cx);
     }
 }
@@ -72,45 +85,60 @@ impl Replica {
         let Some(segments) = cx.arena.segments.get_mut(&self.partition) else {
             return;
         };
+
         let (stored, correct) = match times {
             _ if !cx.config.profile.has_time_index => (NO_TIMESTAMP, NO_TIMESTAMP),
             Some(times) => (times.stored, times.correct),
             None => (clock_ms(batch.created), clock_ms(batch.created)),
         };
-        let (now, records) = (clock_ms(cx.now), &cx.arena.records);
+
+        let now = clock_ms(cx.now);
+        let records = &cx.arena.records;
         segments.actual.append(self, batch, stored, now, records);
         if let Some(ideal) = &mut segments.ideal {
             ideal.append(self, batch, correct, now, records);
         }
     }
 
-    /// Reports what a leader deletes in a check that moves its log start to `checked`. With `None`, a
+    /// Drops the segments that a leader deletes, and reports their records.
+    ///
+    /// `start_after_check` is the log start offset that a retention check has chosen. With `None`, a
     /// new leader reports what it deleted as a follower.
-    pub(super) fn report_deletion(&self, checked: Option<Offset>, cx: &mut Context<'_>) {
-        let (partition, now, records) = (self.partition, cx.clock(), &cx.arena.records);
+    pub(super) fn report_deletion(&self, start_after_check: Option<Offset>, cx: &mut Context<'_>) {
+        let partition = self.partition;
+        let now = cx.clock();
+        let records = &cx.arena.records;
         let Some(segments) = cx.arena.segments.get_mut(&partition) else {
             return;
         };
-        let start = checked.unwrap_or(self.log_start);
+
+        let is_check = start_after_check.is_some();
+        let start = start_after_check.unwrap_or(self.log_start);
+        // The records that DeleteRecords has removed do not count as expired.
         let requested = segments.requested_start.min(self.log_start);
         // A wrong timestamp can roll a segment sooner. If that then expires on time, it is not early.
-        let recent = (segments.actual).first_recent(self, requested..start, now, records);
+        let first_recent = (segments.actual).first_recent(self, requested..start, now, records);
         let deleted = segments.actual.delete(self, requested..start, records);
+
         if let Some(ideal) = &mut segments.ideal {
-            let end = ideal.start_after_check(self, requested, now, now, records);
+            let mut ideal_start = ideal.start_after_check(self, requested, now, now, records);
             // Only a check can keep records late.
-            let end = checked.map_or(end.min(start), |_| end);
-            let due = ideal.delete(self, requested..end, records);
-            let early = (start - deleted.start.max(end).max(recent)).max(0) as u64;
-            let late = (end - due.start.max(start)).max(0) as u64;
+            if !is_check {
+                ideal_start = ideal_start.min(start);
+            }
+            let due = ideal.delete(self, requested..ideal_start, records);
+
+            let first_early = deleted.start.max(ideal_start).max(first_recent);
+            let first_late = due.start.max(start);
             cx.effects.emit(NodeEvent::RetentionSkewed {
                 partition,
-                early,
-                late,
+                early: (start - first_early).max(0) as u64,
+                late: (ideal_start - first_late).max(0) as u64,
                 due: (due.end - due.start).max(0) as u64,
-                has_checked: checked.is_some() && self.log_start < self.state.high_watermark(),
+                has_checked: is_check && self.log_start < self.state.high_watermark(),
             });
         }
+
         if !deleted.is_empty() {
             for span in records.history.spans(self.term, deleted) {
                 cx.emit(NodeEvent::Expired(partition, span));

@@ -58,22 +58,21 @@ impl Broker {
         proposes
     }
 
-    /// The partitions that it leads and that `follower` follows.
+    /// Returns the replicas that this broker leads and that `follower` follows, each with the follower's slot.
     fn followed_by(
-        &mut self,
+        &self,
         follower: BrokerIndex,
         cx: &Context<'_>,
     ) -> Vec<(ReplicaIndex, ReplicaSlot)> {
-        let followed = self.indices().filter_map(|index| {
+        let mut followed = Vec::new();
+        for index in self.indices() {
             let replica = &self.replicas[index];
-            let slot = cx.config.partitions[replica.partition].slot_of(follower)?;
-            (replica.state.is_leading()
-                && replica.state.follower_slots().any(|other| other == slot))
-            .then_some((index, slot))
-        });
-        let followed: Vec<_> = followed.collect();
-        for &(index, _) in &followed {
-            self.activate_readers(index, cx);
+            if let Some(slot) = cx.config.partitions[replica.partition].slot_of(follower)
+                && replica.state.is_leading()
+                && replica.state.follower_slots().any(|other| other == slot)
+            {
+                followed.push((index, slot));
+            }
         }
         followed
     }
@@ -87,6 +86,11 @@ impl Broker {
     /// Makes a follower's lag time run out, and checks the ISRs.
     pub fn time_out(&mut self, follower: BrokerIndex, cx: &mut Context<'_>) -> bool {
         let followed = self.followed_by(follower, cx);
+        for &(index, _) in &followed {
+            self.activate_readers(index, cx);
+        }
+
+        // On a broker's clock, 0 is further in the past than any timeout.
         for &(index, slot) in &followed {
             let state = &mut self.replicas[index].state;
             state.set_follower(
@@ -99,6 +103,7 @@ impl Broker {
             );
             cx.emit(NodeEvent::LagTimedOut(&self.replicas[index], slot));
         }
+
         self.check_isrs(0..self.replicas.len(), cx);
         !followed.is_empty()
     }

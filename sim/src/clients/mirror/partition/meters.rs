@@ -1,4 +1,8 @@
 //! Passes end offsets to the formulas that compute a mirror's lag.
+//!
+//! A *meter* holds the state of one formula for one partition. It gets the end offset of the source from
+//! a poll, or from a separate request. An *empty poll* returns no records of the partition. Of consecutive
+//! empty polls, only the first is passed on immediately. The last waits until the meters are needed.
 
 use super::MirrorPartition;
 use crate::clients::mirror::MirrorClients;
@@ -8,6 +12,7 @@ use crate::protocol::Offset;
 use crate::protocol::mirror::{MirrorFormula, Reading};
 use crate::spec::Node;
 
+/// Returns an end offset together with the time at which it was read.
 pub(super) fn reading(offset: Offset, at: SimTime) -> Reading {
     Reading {
         offset,
@@ -25,12 +30,17 @@ impl MirrorPartition {
         clients: &mut MirrorClients<'_>,
     ) {
         let records = (self.task.position()..end).filter(|&offset| !self.gaps.contains(offset));
-        let ends = records.clone().next().zip(records.clone().next_back());
+        let first_and_last = records.clone().next().zip(records.clone().next_back());
         self.task.polled(records, end);
+
+        let was_used = self
+            .meters
+            .each_mut()
+            .map(|meter| meter.polled(log_end, first_and_last));
         let event = MirrorEvent::EndOffsetRead {
             end: log_end.offset,
             is_poll: true,
-            was_used: self.meters.each_mut().map(|it| it.polled(log_end, ends)),
+            was_used,
         };
         self.emit(event, clients);
     }
@@ -38,12 +48,15 @@ impl MirrorPartition {
     /// Stores the time of a poll without records. Returns whether it can change a lag.
     pub(crate) fn on_empty_poll(&mut self, read_at: SimTime) -> bool {
         self.empty_poll_at = Some(read_at);
-        !std::mem::replace(&mut self.is_idle, true)
+        let was_idle = self.is_idle;
+        self.is_idle = true;
+        !was_idle
     }
 
     /// Applies `empty_poll_at`. Call it before the state of the formulas is read or changed.
     pub(crate) fn take_empty_poll(&mut self, clients: &mut MirrorClients<'_>) {
-        if let (Some(at), end) = (self.empty_poll_at.take(), self.task.position()) {
+        if let Some(at) = self.empty_poll_at.take() {
+            let end = self.task.position();
             self.take_poll(end, reading(end, at), clients);
         }
     }
@@ -58,7 +71,7 @@ impl MirrorPartition {
         let view = clients.cx.view();
         let (leader, log) = view.latest_leader(self.source);
         let responds = view.serves_as_leader(leader)
-            && client.is_none_or(|it| view.network.reaches(it.clone(), leader.broker));
+            && client.is_none_or(|node| view.network.reaches(node.clone(), leader.broker));
         responds.then(|| reading((log.high_watermark - self.base).max(0), clients.cx.now))
     }
 
@@ -69,11 +82,19 @@ impl MirrorPartition {
         formula: MirrorFormula,
         clients: &mut MirrorClients<'_>,
     ) {
-        let (now, meters) = (clients.cx.now.into(), self.meters.each_mut());
+        let now = clients.cx.now.into();
+        let was_used = self.meters.each_mut().map(|meter| {
+            if meter.formula() == formula {
+                meter.sampled(end, now)
+            } else {
+                false
+            }
+        });
+
         let event = MirrorEvent::EndOffsetRead {
             end: end.offset,
             is_poll: false,
-            was_used: meters.map(|it| it.formula() == formula && it.sampled(end, now)),
+            was_used,
         };
         self.emit(event, clients);
     }

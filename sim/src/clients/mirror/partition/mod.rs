@@ -1,8 +1,11 @@
 //! A task's progress on one source partition.
 //!
 //! A "simulated offset" is an offset in the simulator's log, which continues when the source topic
-//! is recreated. A "source offset" then restarts at 0.
-//! The producer numbers its records from 0; see [`Stream`].
+//! is recreated. A "source offset" then restarts at 0. For example, if the topic is recreated after 100 committed
+//! records, source offset 5 is simulated offset 105.
+//!
+//! The producer numbers its records from 0; see [`Stream`]. A record is "in flight" from its poll until the
+//! target has acknowledged it and all earlier ones. A "gap" is an offset of the source without a record.
 
 mod meters;
 
@@ -20,42 +23,47 @@ use crate::protocol::node::PollResult;
 use crate::protocol::{Offset, TermId, TimeMs, UNKNOWN_OFFSET};
 use crate::spec::{Gaps, MirrorSpec};
 
+/// The state of copying one source partition to its target.
 #[derive(Clone, Debug)]
 pub(super) struct MirrorPartition {
     id: ReaderPartition,
     pub source: PartitionIndex,
     /// The records that the producer sends to the target.
     pub stream: Stream,
+    /// The read position and the records in flight, in source offsets.
     pub task: SourceTask,
     /// When the leader last omitted the partition from a response, because it had no more records.
     /// The formulas get only the first and last of consecutive such polls, so idle partitions cost little.
     empty_poll_at: Option<SimTime>,
-    /// Nothing has happened since such a poll, so another one changes no lag.
+    /// Whether nothing has happened since the last poll without records. Another one then changes no lag.
     is_idle: bool,
+    /// The size of each copy; `None` keeps the size that the record has in the source.
     record_bytes: Option<u32>,
     /// The source offset that the task last flushed. A restarted task resumes after it.
     flushed_offset: Option<Offset>,
     /// The source offset that the current flush will store.
     flushing_offset: Option<Offset>,
-    /// That flush waits for the records with lower numbers than this.
+    /// The current flush waits for the records with lower numbers than this.
     flushing_end: u64,
     /// The number of the next record that the task sends.
     next_record: u64,
     /// The source has replaced the records in flight that have these numbers.
     replaced: BTreeSet<u64>,
     gaps: Gaps,
+    /// The state of each formula that computes the lag.
     meters: ByFormula<LagMeter>,
     /// The simulated offset that is offset 0 of the source.
     base: Offset,
     /// The task will never read again.
-    has_ended: bool,
+    pub has_ended: bool,
 }
 
 impl MirrorPartition {
     pub(super) fn new(
         id: ReaderPartition,
         spec: &MirrorSpec,
-        (source, stream): (PartitionIndex, Stream),
+        source: PartitionIndex,
+        stream: Stream,
     ) -> Self {
         MirrorPartition {
             id,
@@ -102,14 +110,19 @@ impl MirrorPartition {
         }
     }
 
+    /// Deletes and recreates the source. The task keeps its position, which now refers to the new topic.
     pub(super) fn recreate(&mut self, clients: &mut MirrorClients<'_>) {
         self.take_empty_poll(clients);
         self.base = clients.cx.view().committed(self.source).end;
         self.emit(MirrorEvent::Recreated(self.base), clients);
         self.mark_replaced(0, clients);
-        clients
-            .consumer
-            .seek(self.source, self.base + self.task.position());
+        self.seek_to_position(clients);
+    }
+
+    /// Moves the consumer to the next offset that the task expects.
+    fn seek_to_position(&self, clients: &mut MirrorClients<'_>) {
+        let offset = self.base + self.task.position();
+        clients.consumer.seek(self.source, offset);
     }
 
     /// Sends polled records to the target. Returns whether the consumer only reset its position.
@@ -122,21 +135,20 @@ impl MirrorPartition {
         let PollResult { offsets, term, .. } = polled;
         self.take_empty_poll(clients);
         self.is_idle = false;
-        if offsets.start - self.base != self.task.position() {
-            self.on_reset(offsets.start - self.base, clients);
+
+        let source_start = offsets.start - self.base;
+        if source_start != self.task.position() {
+            self.on_reset(source_start, clients);
             if offsets.is_empty() {
                 return true;
             }
         }
+
         let log_end = reading(polled.high_watermark - self.base, read_at);
         self.take_poll(offsets.end - self.base, log_end, clients);
-        for span in clients
-            .cx
-            .arena
-            .records
-            .history
-            .spans(term, offsets.clone())
-        {
+
+        let history = &clients.cx.arena.records.history;
+        for span in history.spans(term, offsets.clone()) {
             self.forward(span, clients);
         }
         self.send(term, offsets, clients);
@@ -149,13 +161,16 @@ impl MirrorPartition {
         if to < 0 {
             clients.consumer.seek(self.source, self.base);
         }
+
         let to = to.max(0);
         if to < self.task.position() {
             self.mark_replaced(to, clients);
         } else if to > self.task.position() {
-            let (offsets, has_sent) = (self.task.position()..to, self.next_record > 0);
+            let offsets = self.task.position()..to;
+            let has_sent = self.next_record > 0;
             self.emit(MirrorEvent::Skipped { offsets, has_sent }, clients);
         }
+
         self.task.reset(to);
         clients.cx.emit(RecordEvent::MirrorMoved {
             stream: self.stream,
@@ -168,6 +183,7 @@ impl MirrorPartition {
         let is_gap = |offset| self.gaps.contains(offset - self.base);
         let mut start = span.start;
         while start < span.end {
+            // A run consists only of records, or only of gaps. Gaps get no numbers.
             let end = (start..span.end)
                 .find(|&offset| is_gap(offset) != is_gap(start))
                 .unwrap_or(span.end);
@@ -178,6 +194,7 @@ impl MirrorPartition {
                 first,
                 span: run,
             });
+
             if let Some(first) = first {
                 let now = clients.cx.now;
                 if let Some(timestamps) = clients.timestamps(self.stream) {
@@ -196,7 +213,8 @@ impl MirrorPartition {
             let records = self
                 .gaps
                 .records_in(offsets.start - self.base..end - self.base);
-            let (target, bytes) = (self.stream.partition.0, self.record_bytes.unwrap_or(bytes));
+            let PartitionIndex(target) = self.stream.partition;
+            let bytes = self.record_bytes.unwrap_or(bytes);
             clients
                 .producer
                 .send(target, records as u32, bytes, &mut clients.cx);
@@ -216,8 +234,10 @@ impl MirrorPartition {
 
     /// Records that the source has other records from `offset` on.
     fn mark_replaced(&mut self, offset: Offset, clients: &mut MirrorClients<'_>) {
-        for (record, (at, is_acknowledged)) in self.in_flight().zip(self.task.in_flight_records()) {
-            if at >= offset && !is_acknowledged {
+        for (record, (source_offset, is_acknowledged)) in
+            self.in_flight().zip(self.task.in_flight_records())
+        {
+            if source_offset >= offset && !is_acknowledged {
                 self.replaced.insert(record);
             }
         }
@@ -228,6 +248,7 @@ impl MirrorPartition {
     pub(super) fn acknowledge(&mut self, records: Range<u64>, clients: &mut MirrorClients<'_>) {
         self.take_empty_poll(clients);
         self.is_idle = false;
+
         let now = clients.cx.now.into();
         for record in records {
             let index = self.index_of(record);
@@ -239,25 +260,36 @@ impl MirrorPartition {
             };
             self.emit(event, clients);
             self.task.acknowledged_at(index);
-            for it in &mut self.meters {
-                it.replicated(offset, now);
+            for meter in &mut self.meters {
+                meter.replicated(offset, now);
             }
         }
         self.emit(MirrorEvent::MayCommit, clients);
     }
 
-    /// Chooses the last sent offset if the flush `waits`, and else the last that it can store now.
-    pub(super) fn begin_flush(&mut self, waits: bool) {
-        (self.flushing_offset, self.flushing_end) = match self.task.in_flight().checked_sub(1) {
-            Some(last) if waits => (Some(self.task.in_flight_offset(last)), self.next_record),
-            _ => (self.task.committable(), 0),
-        };
+    /// Begins a flush that stores the last sent offset, and so waits for the records in flight.
+    pub(super) fn begin_flush_of_sent(&mut self) {
+        match self.task.in_flight().checked_sub(1) {
+            Some(last) => {
+                self.flushing_offset = Some(self.task.in_flight_offset(last));
+                self.flushing_end = self.next_record;
+            }
+            None => self.begin_flush_of_acknowledged(),
+        }
     }
 
+    /// Begins a flush of the last offset that can be stored without waiting.
+    pub(super) fn begin_flush_of_acknowledged(&mut self) {
+        self.flushing_offset = self.task.committable();
+        self.flushing_end = 0;
+    }
+
+    /// Whether the target has acknowledged all records that the current flush waits for.
     pub(super) fn can_flush(&self) -> bool {
         self.in_flight().start >= self.flushing_end
     }
 
+    /// Stores the offset that was chosen when the flush began.
     pub(super) fn flush(&mut self, clients: &mut MirrorClients<'_>) {
         self.emit(MirrorEvent::MayCommit, clients);
         self.flushed_offset = self.flushing_offset;
@@ -267,31 +299,29 @@ impl MirrorPartition {
     }
 
     /// Forgets the records in flight, which the producer has dropped.
-    pub(super) fn stop(&mut self, is_final: bool, clients: &mut MirrorClients<'_>) {
+    pub(super) fn stop(&mut self, clients: &mut MirrorClients<'_>) {
         self.take_empty_poll(clients);
         // The response to a fetch in flight must not count as read.
-        clients
-            .consumer
-            .seek(self.source, self.base + self.task.position());
-        self.next_record = clients
-            .producer
-            .client
-            .records_accepted(self.stream.partition.0);
+        self.seek_to_position(clients);
+
+        let PartitionIndex(target) = self.stream.partition;
+        self.next_record = clients.producer.client.records_accepted(target);
         self.replaced.clear();
         self.emit(MirrorEvent::Stopped, clients);
-        self.has_ended = is_final;
         self.task = SourceTask::start(self.flushed_offset, 0);
     }
 
-    pub(super) fn start(&mut self, at_end: bool, clients: &mut MirrorClients<'_>) {
+    /// Resumes after the flushed offset. Without one, it starts at 0, or lets the consumer reset if `starts_at_end`.
+    pub(super) fn start(&mut self, starts_at_end: bool, clients: &mut MirrorClients<'_>) {
         for meter in &mut self.meters {
             meter.task_started(self.flushed_offset, clients.cx.now.into());
         }
         self.is_idle = false;
         self.emit(MirrorEvent::Started, clients);
+
         let offset = match self.flushed_offset {
             // No log has this offset, so the consumer resets it.
-            None if at_end => UNKNOWN_OFFSET,
+            None if starts_at_end => UNKNOWN_OFFSET,
             _ => self.base + self.task.position(),
         };
         clients.consumer.seek(self.source, offset);

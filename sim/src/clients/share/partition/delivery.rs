@@ -1,15 +1,18 @@
 //! The leader acquires records for members, and applies their acknowledgements.
+//!
+//! To *acquire* a record is to lock it for one member. That member then accepts it, rejects it, or *releases* it
+//! for another delivery. The scenario decides this by the record's offset; see [`acknowledgement_batches`].
 
 use std::ops::Range;
 
-use super::{ClientContext, Partition};
+use super::{ClientContext, Partition, TracedRecords};
 use crate::engine::SimTime;
 use crate::event::reader::SharePartitionEvent;
 use crate::protocol::Offset;
 use crate::protocol::controller::BrokerIndex;
 use crate::protocol::node::{ShareRecords, ShareResponse};
 use crate::protocol::share::{AcknowledgeBatch, MemberId, OffsetRange};
-use crate::spec::is_every_nth;
+use crate::spec::{ShareGroupSpec, is_every_nth};
 
 // Kafka's ids of the acknowledgement types (KIP-932).
 const ACCEPT: i8 = 1;
@@ -29,19 +32,34 @@ impl Partition {
             return None;
         }
         self.awaits_reset = false;
+
         // The leader notices deleted records only when it tries to read them
         // (`ShareFetchUtils.processFetchResponse`).
         if self.leader.next_fetch_offset() < self.log_start() {
             self.leader.log_start_moved(self.log_start());
         }
+
         // After an unclean election this can be above the log's end. The group then waits, and skips
         // the new records below it: `SharePartition.updateCacheAndOffsets` never lowers an offset.
         let from = self.leader.next_fetch_offset();
         (from >= self.log_start()).then_some(from..self.log.high_watermark)
     }
 
+    /// Returns the size of the records at these offsets in the leader's log.
     pub(crate) fn bytes(&self, offsets: Range<Offset>, cx: &ClientContext<'_>) -> u64 {
-        cx.arena.records.fit(self.log.term, offsets, u64::MAX).1
+        let (_, bytes) = cx.arena.records.fit(self.log.term, offsets, u64::MAX);
+        bytes
+    }
+
+    /// Returns how many more records the leader may acquire for a response.
+    #[inline]
+    fn records_left(&self, response: &ShareResponse) -> u32 {
+        if !self.spec.settings.rules.fetch_has_record_limit() {
+            return u32::MAX;
+        }
+        let ranges = response.acquired.iter();
+        let taken: Offset = ranges.map(|range| range.last + 1 - range.first).sum();
+        self.spec.max_records.saturating_sub(taken as u32)
     }
 
     /// Reads up to `max_bytes` at the offset `from`, and adds the acquired records to a response.
@@ -54,55 +72,63 @@ impl Partition {
         response: &mut ShareResponse,
         cx: &mut ClientContext<'_>,
     ) {
-        let (rules, log, records) = (self.spec.settings.rules, self.log, &cx.arena.records);
-        let taken = response.acquired.iter().map(|it| it.last + 1 - it.first);
-        let max_records = if rules.fetch_has_record_limit() {
-            self.spec
-                .max_records
-                .saturating_sub(taken.sum::<Offset>() as u32)
-        } else {
-            u32::MAX
-        };
+        let log = self.log;
+        let records = &cx.arena.records;
         let end = log.high_watermark;
         let (count, _) = records.fit(log.term, from..end, max_bytes);
         if count == 0 && response.bytes > 0 {
             return;
         }
+
+        // The leader reads whole batches, and at least one.
         let batch_last = |offset| records.batch(log.term, offset, end).end - 1;
-        let last = batch_last(from + count.max(1) - 1);
-        let fetched = OffsetRange::new(records.batch(log.term, from, end).start, last);
+        let last_read = batch_last(from + count.max(1) - 1);
+        let fetched = OffsetRange::new(records.batch(log.term, from, end).start, last_read);
+        let max_records = self.records_left(response);
         let acquired =
             self.leader
                 .acquire_within(member, max_records, fetched, &batch_last, cx.now.into());
-        let Some(last) = acquired.last().map(|it| it.range.last) else {
+        let Some(last) = acquired.last().map(|locked| locked.range.last) else {
             return;
         };
+
         // The response has whole batches, even if the member gets only a part of one.
         let sent = fetched.first..batch_last(last) + 1;
         let bytes = self.bytes(sent.clone(), cx);
         response.bytes += bytes;
-        let behind = (bytes / (sent.end - sent.start) as u64).saturating_mul((end - from) as u64);
-        if behind > cx.config.partitions[self.index].cached_bytes {
+
+        // The page cache holds only the latest records. A member that is further behind needs the disk.
+        let bytes_per_record = bytes / (sent.end - sent.start) as u64;
+        let bytes_behind = bytes_per_record.saturating_mul((end - from) as u64);
+        if bytes_behind > cx.config.partitions[self.index].cached_bytes {
             response.uncached_bytes += bytes;
         }
+
         response
             .acquired
-            .extend(acquired.iter().map(|it| ShareRecords {
+            .extend(acquired.iter().map(|locked| ShareRecords {
                 partition: self.index,
-                first: it.range.first,
-                last: it.range.last,
-                delivery_count: it.delivery_count,
+                first: locked.range.first,
+                last: locked.range.last,
+                delivery_count: locked.delivery_count,
                 term: log.term,
                 high_watermark: end,
             }));
-        for records in &acquired {
+
+        for locked in &acquired {
             cx.report(|monitor, out| {
-                monitor.on_share_delivery(self.id, &self.leader, records.range, out)
+                monitor.on_share_delivery(self.id, &self.leader, locked.range, out)
             });
         }
-        self.trace("fetch", Some((member, (from, last))), cx);
+        let traced = TracedRecords {
+            member,
+            first: from,
+            last,
+        };
+        self.trace("fetch", Some(traced), cx);
+
         self.schedule_lock_check(cx.now);
-        self.flush(cx);
+        self.schedule_steps(cx);
     }
 
     /// Releases the records of a member whose connection to a broker has closed.
@@ -116,7 +142,7 @@ impl Partition {
             && let Some(write) = self.leader.release_member(member)
         {
             self.send(write, cx);
-            self.flush(cx);
+            self.schedule_steps(cx);
         }
     }
 
@@ -127,42 +153,63 @@ impl Partition {
         records: &[ShareRecords],
         cx: &mut ClientContext<'_>,
     ) -> SimTime {
-        let offsets = (records[0].first, records[records.len() - 1].last);
-        self.trace("acknowledge", Some((member, offsets)), cx);
-        let spec = &self.spec;
-        let mut batches: Vec<AcknowledgeBatch> = Vec::new();
-        for acquired in records {
-            let offsets = acquired.first..=acquired.last;
-            for offset in offsets.filter(|&offset| !is_every_nth(spec.forget_every, offset)) {
-                let ack_type = if is_every_nth(spec.reject_every, offset) {
-                    REJECT
-                } else if is_every_nth(spec.release_every, offset)
-                    && u32::from(acquired.delivery_count) <= spec.release_times
-                {
-                    RELEASE
-                } else {
-                    ACCEPT
-                };
-                match batches.last_mut() {
-                    Some(batch) if batch.range.last + 1 == offset && batch.types == [ack_type] => {
-                        batch.range.last = offset;
-                    }
-                    _ => batches.push(AcknowledgeBatch::all(offset, offset, ack_type)),
-                }
-            }
-        }
+        let traced = TracedRecords {
+            member,
+            first: records[0].first,
+            last: records[records.len() - 1].last,
+        };
+        self.trace("acknowledge", Some(traced), cx);
+        let batches = acknowledgement_batches(&self.spec, records);
+
         // The acknowledgement fails if the lock has expired or the leader has changed.
         let Ok(Some(write)) = self.leader.acknowledge(member, &batches) else {
-            self.counts.refused += batches.iter().map(|it| it.range.len() as u64).sum::<u64>();
+            for batch in &batches {
+                self.counts.refused += batch.range.len() as u64;
+            }
             return cx.now;
         };
+
         for batch in batches.iter().filter(|batch| batch.types != [RELEASE]) {
             self.counts.acknowledged += batch.range.len() as u64;
             let offsets = batch.range.first..batch.range.last + 1;
             self.emit(SharePartitionEvent::Processed(offsets), cx);
         }
+
         self.send(write, cx);
-        self.flush(cx);
+        self.schedule_steps(cx);
         self.last_arrival + self.spec.write_latency
     }
+}
+
+/// Returns the application's decisions on these records. Consecutive offsets with the same decision share a batch.
+#[inline]
+fn acknowledgement_batches(
+    spec: &ShareGroupSpec,
+    records: &[ShareRecords],
+) -> Vec<AcknowledgeBatch> {
+    let mut batches: Vec<AcknowledgeBatch> = Vec::new();
+    for acquired in records {
+        let may_release = u32::from(acquired.delivery_count) <= spec.release_times;
+        for offset in acquired.first..=acquired.last {
+            if is_every_nth(spec.forget_every, offset) {
+                continue;
+            }
+
+            let ack_type = if is_every_nth(spec.reject_every, offset) {
+                REJECT
+            } else if is_every_nth(spec.release_every, offset) && may_release {
+                RELEASE
+            } else {
+                ACCEPT
+            };
+
+            match batches.last_mut() {
+                Some(batch) if batch.range.last + 1 == offset && batch.types == [ack_type] => {
+                    batch.range.last = offset;
+                }
+                _ => batches.push(AcknowledgeBatch::all(offset, offset, ack_type)),
+            }
+        }
+    }
+    batches
 }

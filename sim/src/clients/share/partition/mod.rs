@@ -1,7 +1,11 @@
 //! One partition of a share group: its leader, the share coordinator and the group coordinator.
 //!
-//! A "write" sends the state of records from the leader to the share coordinator, which persists
-//! it.
+//! - The *leader* keeps the state of each record in memory. It delivers records to members; see [`delivery`].
+//! - The *share coordinator* persists that state. A *write* sends it there, and a new leader reads it back.
+//! - The *group coordinator* computes the lag from two reads: the persisted summary, and then the log's end offset.
+//!
+//! The messages between the three are [`Step`]s in a timer queue, and do not use the simulated network.
+//! Brokers do not notify the group of elections. [`Partition::find_leader`] looks for a new leader before each step.
 
 mod delivery;
 
@@ -30,10 +34,12 @@ use crate::summary::ShareCounts;
 /// A pending step of a partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Step {
+    /// A write is due at the share coordinator. `failure` is the fault that was active when it was sent.
     WriteArrives {
         write: StateWrite,
         failure: Option<WriteFault>,
     },
+    /// The leader learns the result of a write.
     WriteResponse {
         write: StateWrite,
         error: Option<PersisterError>,
@@ -42,18 +48,21 @@ enum Step {
     LockCheck,
     /// To compute the lag, the group coordinator reads the state summary, and later the end offset.
     FirstRead,
+    /// The group coordinator reads the end offset. It got `summary` at the time `read_at`.
     SecondRead {
         read_at: SimTime,
         summary: StateSummary,
     },
+    /// The scenario makes the leader lose its memory, and read the persisted state.
     FailOver,
+    /// The scenario raises the log start offset, only for this group.
     MoveLogStart(Offset),
     /// An administrator sets the group's start offset (AlterShareGroupOffsets).
     Alter(Offset),
 }
 
 impl Step {
-    /// Its name in traces.
+    /// Returns the name of the step in traces.
     fn name(&self) -> &'static str {
         match self {
             Step::WriteArrives { .. } => "write-arrives",
@@ -76,6 +85,37 @@ struct Log {
     high_watermark: Offset,
 }
 
+/// A broker between one start and the next. A restarted broker has lost the state of the records.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Process {
+    broker: BrokerIndex,
+    incarnation: Generation,
+}
+
+/// The records that a member fetches or acknowledges, for a trace.
+#[derive(Clone, Copy)]
+struct TracedRecords {
+    member: MemberId,
+    first: Offset,
+    last: Offset,
+}
+
+/// The values whose change in a step makes the leader retry its waiting fetches.
+/// An offset is `None` if this version of Kafka does not react to it.
+///
+/// From 4.2 on, a written release changes none of them. So in an idle partition, the record is
+/// delivered again only after `fetch.max.wait.ms`.
+#[derive(PartialEq)]
+struct RetryTriggers {
+    leader_epoch: i32,
+    state_epoch: i32,
+    /// The number of writes so far. Only an expired lock sends one in a step.
+    writes: u64,
+    start_offset: Option<Offset>,
+    next_fetch_offset: Option<Offset>,
+}
+
+/// The state that the brokers keep for one share group in one partition.
 #[derive(Clone, Debug)]
 pub(super) struct Partition {
     id: ReaderPartition,
@@ -86,12 +126,12 @@ pub(super) struct Partition {
     leader: SharePartition,
     leader_epoch: i32,
     /// The process that leads the partition.
-    led_by: (BrokerIndex, Generation),
+    led_by: Process,
     /// The state that the share coordinator has stored.
     persisted: ShareState,
     /// The log of the last leader that the group reached.
     log: Log,
-    /// See [`ShareView::stored_write`].
+    /// The number of this leader's last write that the share coordinator has stored, or 0.
     stored_write: u64,
     /// The log start offset that `spec.log_starts` has set, only for this group.
     moved_log_start: Offset,
@@ -99,14 +139,14 @@ pub(super) struct Partition {
     pub has_started: bool,
     /// Whether a new leader has found no start offset, and has had no fetch yet.
     awaits_reset: bool,
-    /// See [`ShareView::first_offset`].
+    /// The first offset that the group is meant to read; see [`ShareView::first_offset`].
     first_offset: Offset,
     /// The last fetch offset, whose position in the log the leader has cached.
     pub cached_offset: Option<Offset>,
     /// The time of the next check for expired locks, if any.
     lock_check_at: Option<SimTime>,
     pub counts: ShareCounts,
-    /// See [`ShareView::finished`].
+    /// The number of records that were accepted or rejected, or that reached the delivery limit.
     finished: u64,
     /// The active faults of writes to the share coordinator.
     pub faults: WriteFaults,
@@ -123,11 +163,13 @@ impl Partition {
         describe_at: SimTime,
         cx: &mut ClientContext<'_>,
     ) -> Self {
+        // The environment retries the group's fetches when the partition's high watermark moves.
         cx.environment
             .share_groups
             .entry(index)
             .or_default()
             .push(id.reader as u16);
+
         let persisted = if spec.offset_reset.is_some() {
             ShareState::initialized(0, UNINITIALIZED_OFFSET)
         } else if spec.written_before_upgrade {
@@ -135,17 +177,18 @@ impl Partition {
         } else {
             ShareState::initialized(0, 0)
         };
-        let mut this = Partition {
+
+        let mut partition = Partition {
             id,
             spec: spec.clone(),
             index,
             timers: TimerQueue::default(),
             leader: SharePartition::new(spec.settings, 0),
             leader_epoch: -1,
-            led_by: (
-                cx.config.partitions[index].hosts[0].broker,
-                Generation::default(),
-            ),
+            led_by: Process {
+                broker: cx.config.partitions[index].hosts[0].broker,
+                incarnation: Generation::default(),
+            },
             persisted,
             log: Log {
                 term: TermId::EMPTY,
@@ -164,23 +207,24 @@ impl Partition {
             faults: WriteFaults::default(),
             last_arrival: SimTime::ZERO,
         };
-        this.take_over(cx);
-        this.timers.add(describe_at, Step::FirstRead);
+        partition.take_over(cx);
+
+        partition.timers.add(describe_at, Step::FirstRead);
         for &at in &spec.fail_overs {
-            this.timers.add(at, Step::FailOver);
+            partition.timers.add(at, Step::FailOver);
         }
         for &(at, offset) in &spec.log_starts {
-            this.timers.add(at, Step::MoveLogStart(offset));
+            partition.timers.add(at, Step::MoveLogStart(offset));
         }
         for &(at, offset) in &spec.alterations {
-            this.timers.add(at, Step::Alter(offset));
+            partition.timers.add(at, Step::Alter(offset));
         }
-        this.flush(cx);
-        this
+        partition.schedule_steps(cx);
+        partition
     }
 
-    /// Schedules the new steps.
-    fn flush(&mut self, cx: &mut ClientContext<'_>) {
+    /// Gives the scheduler an event for each step that was added since the last call.
+    fn schedule_steps(&mut self, cx: &mut ClientContext<'_>) {
         for at in self.timers.unscheduled.drain(..) {
             cx.schedule(
                 at,
@@ -212,29 +256,32 @@ impl Partition {
     fn trace(
         &self,
         kind: &'static str,
-        records: Option<(MemberId, (Offset, Offset))>,
+        records: Option<TracedRecords>,
         cx: &mut ClientContext<'_>,
     ) {
-        let (member, offsets) = records.unzip();
         let event = Event::Share {
             kind,
             actor: &self.spec.name,
             partition: self.index,
-            member,
-            offsets,
+            member: records.map(|records| records.member),
+            offsets: records.map(|records| (records.first, records.last)),
         };
         cx.trace(event);
     }
 
     /// Moves to the newest leader and its log. Returns its broker, unless it no longer leads.
     pub(super) fn find_leader(&mut self, cx: &mut ClientContext<'_>) -> Option<BrokerIndex> {
-        let (host, last) = cx.view().latest_leader(self.index);
+        let (host, latest_log) = cx.view().latest_leader(self.index);
         let broker = &cx.brokers[host.broker.index()];
         let replica = broker.replica(host.replica);
         let is_leading = broker.is_serving() && replica.state().is_leading();
-        let end = last.high_watermark;
+
+        let end = latest_log.high_watermark;
         if is_leading {
-            let process = (host.broker, broker.incarnation());
+            let process = Process {
+                broker: host.broker,
+                incarnation: broker.incarnation(),
+            };
             self.set_leader(process, replica, replica.log().high_watermark, cx);
         } else if replica.term() == self.log.term && end > self.log.high_watermark {
             // It committed more records before it stopped.
@@ -243,14 +290,15 @@ impl Partition {
         is_leading.then_some(host.broker)
     }
 
-    /// A new process reads the persisted state.
+    /// Adopts a leader's log up to `high_watermark`. If its process is new, it reads the persisted state.
     fn set_leader(
         &mut self,
-        process: (BrokerIndex, Generation),
+        process: Process,
         leader: &Replica,
         high_watermark: Offset,
         cx: &mut ClientContext<'_>,
     ) {
+        // A log with another last term may lack records that the group has seen as committed.
         if leader.term() != self.log.term {
             let end = self.log.high_watermark.min(leader.log().log_end_offset);
             let difference = cx
@@ -258,25 +306,28 @@ impl Partition {
                 .records
                 .history
                 .difference(self.log.term, leader.term(), end);
-            let kept = difference.map_or(end, |it| it.start);
+            let kept = difference.map_or(end, |offsets| offsets.start);
             if kept < self.log.high_watermark {
                 self.emit(SharePartitionEvent::Truncated(kept), cx);
                 self.first_offset = self.first_offset.min(kept);
             }
         }
-        let log_start = self.log_start();
+
+        let old_log_start = self.log_start();
         self.log = Log {
             term: leader.term(),
             start: leader.log_start_offset(),
             high_watermark,
         };
-        if std::mem::replace(&mut self.led_by, process) != process {
+
+        if self.led_by != process {
+            self.led_by = process;
             self.take_over(cx);
             self.awaits_reset = self.persisted.start_offset() == UNINITIALIZED_OFFSET;
         } else if !self.has_started || self.awaits_reset {
             // The reset policy applies to the log at the time of the first fetch.
             self.read_state(cx);
-        } else if self.log_start() > log_start {
+        } else if self.log_start() > old_log_start {
             self.emit(SharePartitionEvent::Moved, cx);
         }
     }
@@ -317,6 +368,7 @@ impl Partition {
         self.leader = SharePartition::new(self.spec.settings, self.leader_epoch);
         self.cached_offset = None;
         self.stored_write = 0;
+
         // `SharePartition.startOffsetDuringInitialization`
         let reset_offset = match self.spec.offset_reset {
             Some(OffsetReset::Latest) => self.log.high_watermark,
@@ -326,6 +378,7 @@ impl Partition {
         self.leader
             .initialize(read, reset_offset)
             .expect("the persisted state is sound");
+
         cx.report(|monitor, _| monitor.on_share_load(self.id, &self.leader, &self.persisted));
         if !self.has_started {
             self.first_offset = self.leader.start_offset();
@@ -338,8 +391,9 @@ impl Partition {
     fn coordinator_reaches(leader: BrokerIndex, cx: &ClientContext<'_>) -> bool {
         let mut others = (0..cx.brokers.len() as u16)
             .map(BrokerIndex)
-            .filter(|&it| it != leader);
-        cx.brokers.len() == 1 || others.any(|it| !cx.environment.network.cannot_fetch(it, leader))
+            .filter(|&broker| broker != leader);
+        cx.brokers.len() == 1
+            || others.any(|broker| !cx.environment.network.cannot_fetch(broker, leader))
     }
 
     /// Takes the next step, or postpones it until the leader responds. Returns the broker that
@@ -347,15 +401,16 @@ impl Partition {
     pub(super) fn on_timer(&mut self, cx: &mut ClientContext<'_>) -> Option<BrokerIndex> {
         let leader = self
             .find_leader(cx)
-            .filter(|&it| !cx.environment.machines[it].is_paused());
+            .filter(|&broker| !cx.environment.machines[broker].is_paused());
         let step = self.timers.next()?;
         let is_possible = match step {
             Step::LockCheck => leader.is_some(),
             Step::FirstRead | Step::SecondRead { .. } => {
-                leader.is_some_and(|it| Self::coordinator_reaches(it, cx))
+                leader.is_some_and(|broker| Self::coordinator_reaches(broker, cx))
             }
             _ => true,
         };
+
         let before = self.retry_triggers();
         if is_possible {
             self.trace(step.name(), None, cx);
@@ -363,27 +418,27 @@ impl Partition {
         } else {
             self.timers.add(cx.now + RETRY_BACKOFF, step);
         }
-        self.flush(cx);
-        leader.filter(|_| before != self.retry_triggers())
+        self.schedule_steps(cx);
+
+        let leader = leader?;
+        let must_retry = self.retry_triggers() != before;
+        must_retry.then_some(leader)
     }
 
-    /// Returns the values whose change in a step makes the leader retry its waiting fetches.
-    ///
-    /// From 4.2 on, a written release changes none of them. So in an idle partition, the record is
-    /// delivered again only after `fetch.max.wait.ms`.
-    fn retry_triggers(&self) -> impl PartialEq + use<> {
-        let (leader, rules) = (&self.leader, self.spec.settings.rules);
-        (
-            leader.epochs(),
-            // Only an expired lock sends a write in a step.
-            self.counts.writes,
-            rules
+    fn retry_triggers(&self) -> RetryTriggers {
+        let rules = self.spec.settings.rules;
+        let (leader_epoch, state_epoch) = self.leader.epochs();
+        RetryTriggers {
+            leader_epoch,
+            state_epoch,
+            writes: self.counts.writes,
+            start_offset: rules
                 .retries_when_start_moves()
-                .then(|| leader.start_offset()),
-            rules
+                .then(|| self.leader.start_offset()),
+            next_fetch_offset: rules
                 .redelivers_after_write()
-                .then(|| leader.next_fetch_offset()),
-        )
+                .then(|| self.leader.next_fetch_offset()),
+        }
     }
 
     fn step(&mut self, step: Step, cx: &mut ClientContext<'_>) {
@@ -396,14 +451,9 @@ impl Partition {
                     Step::WriteResponse { write, error },
                 );
             }
-            Step::WriteResponse { write, error } => {
-                if self.complete_write(&write, error.is_none(), cx)
-                    && error == Some(PersisterError::FencedStateEpoch)
-                {
-                    self.read_state(cx);
-                }
-            }
+            Step::WriteResponse { write, error } => self.complete_write(&write, error, cx),
             Step::LockCheck => self.expire_locks(cx),
+
             Step::FirstRead => {
                 self.emit(SharePartitionEvent::SummaryRead, cx);
                 self.timers.add(
@@ -422,6 +472,7 @@ impl Partition {
                     Step::FirstRead,
                 );
             }
+
             Step::FailOver => self.take_over(cx),
             Step::MoveLogStart(offset) => {
                 self.moved_log_start = self.moved_log_start.max(offset);
@@ -456,23 +507,27 @@ impl Partition {
         error.or(unavailable)
     }
 
-    /// Passes the result of a write to the leader, and returns true.
-    ///
-    /// Ignores the result and returns false if the leader epoch or the state epoch has changed.
-    /// Write numbers restart in each epoch, so the number could now identify a different write.
+    /// Passes the result of a write to the leader. If its state epoch was fenced, it reads the persisted state again.
     fn complete_write(
         &mut self,
         write: &StateWrite,
-        written: bool,
+        error: Option<PersisterError>,
         cx: &mut ClientContext<'_>,
-    ) -> bool {
+    ) {
         self.emit(SharePartitionEvent::WriteReturned, cx);
+
+        // Write numbers restart in each epoch, so an old number could now identify a different write.
         let is_current = (write.leader_epoch, write.state_epoch) == self.leader.epochs();
-        if is_current {
-            self.leader.complete_write(write.number, written);
-            self.emit(SharePartitionEvent::WriteCompleted, cx);
+        if !is_current {
+            return;
         }
-        is_current
+
+        let is_written = error.is_none();
+        self.leader.complete_write(write.number, is_written);
+        self.emit(SharePartitionEvent::WriteCompleted, cx);
+        if error == Some(PersisterError::FencedStateEpoch) {
+            self.read_state(cx);
+        }
     }
 
     /// The group coordinator has read the summary and the end offset, and reports the lag.
@@ -499,11 +554,18 @@ impl Partition {
                 self.finished += batch.range.len() as u64;
             }
         }
-        let (failure, extra) = (self.faults.failure(), self.faults.extra());
+
+        let failure = self.faults.failure();
+        let extra = self.faults.extra();
         let will_fail = failure.is_some();
         self.emit(SharePartitionEvent::WriteSent { will_fail }, cx);
-        self.counts.writes_failed += u64::from(will_fail);
-        self.counts.writes_late += u64::from(!extra.is_zero());
+        if will_fail {
+            self.counts.writes_failed += 1;
+        }
+        if !extra.is_zero() {
+            self.counts.writes_late += 1;
+        }
+
         // No write overtakes another.
         let arrives = self
             .last_arrival
@@ -513,6 +575,7 @@ impl Partition {
             .add(arrives, Step::WriteArrives { write, failure });
     }
 
+    /// Adds a check at the time when the next lock expires, unless one is due by then.
     fn schedule_lock_check(&mut self, now: SimTime) {
         let Some(expiry) = self.leader.next_expiry() else {
             return;
