@@ -23,12 +23,14 @@ def shipped_packages():
     """Returns isrlab and its dependencies, without those of tests and build scripts."""
     metadata = json.loads(output("cargo metadata --locked --format-version 1"))
     dependencies = {node["id"]: node["deps"] for node in metadata["resolve"]["nodes"]}
-    shipped = [it["id"] for it in metadata["packages"] if it["name"] == "isrlab"]
+    shipped = [package["id"] for package in metadata["packages"] if package["name"] == "isrlab"]
     for package in shipped:
-        for it in dependencies[package]:
-            if it["pkg"] not in shipped and any(use["kind"] is None for use in it["dep_kinds"]):
-                shipped.append(it["pkg"])
-    return [it for it in metadata["packages"] if it["id"] in shipped]
+        for dependency in dependencies[package]:
+            if dependency["pkg"] not in shipped and any(
+                use["kind"] is None for use in dependency["dep_kinds"]
+            ):
+                shipped.append(dependency["pkg"])
+    return [package for package in metadata["packages"] if package["id"] in shipped]
 
 
 def notices(package):
@@ -36,9 +38,9 @@ def notices(package):
     folder = Path(package["manifest_path"]).parent
     # Our own folders also hold the tools of tests.
     files = folder.glob("**/*" if package["source"] else "web/vendor/*")
-    files = [it for it in sorted(files) if it.is_file() and NOTICE.search(it.name)]
+    files = [path for path in sorted(files) if path.is_file() and NOTICE.search(path.name)]
     if files or not package["source"]:
-        return {it.relative_to(folder).as_posix(): it for it in files}
+        return {path.relative_to(folder).as_posix(): path for path in files}
     for name in ["Apache-2.0", "MIT"]:
         if name in re.split(" OR |/", package["license"] or ""):
             authors = ", ".join(package["authors"]) or "its authors"

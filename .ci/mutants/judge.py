@@ -89,7 +89,9 @@ def run(program, command, mutant="", exit_codes=(0, 1)):
 @functools.cache
 def documented_bounds_ms():
     rows = csv.reader((FOLDER / "../../models/expected/isr.csv").read_text().splitlines())
-    return {(model, name): int(it[:-3]) for model, name, _, it in rows if it.endswith(" ms")}
+    return {
+        (model, name): int(bound[:-3]) for model, name, _, bound in rows if bound.endswith(" ms")
+    }
 
 
 def guarantee_cells(output):
@@ -98,7 +100,11 @@ def guarantee_cells(output):
 
 def violations(output):
     """Returns the violated guarantees, and `NAME:bound` for each exceeded time bound."""
-    found = {it["property"] for it in output.get("findings", []) if it["kind"] == "guarantee"}
+    found = {
+        finding["property"]
+        for finding in output.get("findings", [])
+        if finding["kind"] == "guarantee"
+    }
     for cell in guarantee_cells(output):
         if cell["verdict"] == "violated":
             found.add(cell["property"])
@@ -111,7 +117,9 @@ def violations(output):
 def judge(program, row):
     """Returns the command that shows the row's violations, or raises `Failure`."""
     wanted = set(row.guarantees)
-    sizes = [("--seeds", str(it)) for it in SEEDS] if row.command[0] == "fuzz" else [()]
+    sizes = (
+        [("--seeds", str(seed_count)) for seed_count in SEEDS] if row.command[0] == "fuzz" else [()]
+    )
     for size in sizes:
         command = row.command + size
         found = violations(run(program, command, row.mutant))

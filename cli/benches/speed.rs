@@ -1,4 +1,7 @@
 //! Measures whole commands, and prints the figures for `docs/reference/performance.md`.
+//!
+//! Each row of the table is one piece of [`Work`]. A *baseline* is another build of isrlab to compare with.
+//! A *round* measures the work once with each build, and a row shows the medians of its rounds.
 
 use std::error::Error;
 use std::io::{BufRead, BufReader, Write};
@@ -12,10 +15,18 @@ use clap::Parser;
 use wait4::Wait4;
 
 type Result<T> = std::result::Result<T, Box<dyn Error>>;
-/// CPU seconds, wall seconds, peak memory in MB, and the states of a model check that prints JSON.
-type Cost = [f64; 4];
+
+/// The resources that one command used.
+struct Cost {
+    cpu_s: f64,
+    wall_s: f64,
+    peak_mb: f64,
+    /// The distinct states of a model check that prints JSON; 0 for other commands.
+    states: f64,
+}
 
 const CHECKOUT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
+/// The commands that are measured by default. Their scenario files are in `workloads`, except for `mine.toml`.
 const COMMANDS: [&str; 12] = [
     "replay kafka-4485",
     "replay kafka-4485 --profile post-4485",
@@ -30,6 +41,7 @@ const COMMANDS: [&str; 12] = [
     "check share-lag",
     "check timestamps",
 ];
+/// The commands that `--more` adds.
 const MORE_COMMANDS: [&str; 10] = [
     "replay rolling.toml",
     "logs server.log",
@@ -65,9 +77,10 @@ struct Options {
     bench: bool,
 }
 
+/// The work that one row measures.
 enum Work {
-    /// Arguments and threads.
-    Command(&'static str, usize),
+    /// A command line without the program's name.
+    Command { line: &'static str, threads: usize },
     /// The text of a scenario to replay.
     Replay(String),
     /// The text of a scenario for the playground's server.
@@ -85,22 +98,26 @@ fn cluster(brokers: u32, partitions: u32, rate: u32) -> (String, String) {
         assert!(text.contains(old), "the scenario lacks {old}");
         text = text.replace(old, &new);
     }
+
     text +=
         "[[fault]]\nname = 'kill'\nkind = 'crash'\nbroker = 1\nat = '30s'\nrestart.after = '30s'";
     let name = format!("{brokers} brokers, {partitions} partitions, {rate} records/s");
     (name, text)
 }
 
+/// Returns the name and the work of each row that the options select.
 fn rows(options: &Options) -> Vec<(String, Work)> {
     let (name, text) = cluster(100, 10_000, 300);
     let mut rows = vec![(format!("click: {name}"), Work::Click(text))];
-    let command = |line| (format!("`{line}`"), Work::Command(line, 1));
+    let command = |line| (format!("`{line}`"), Work::Command { line, threads: 1 });
     rows.extend(COMMANDS.map(command));
+
     for threads in (1..=isrlab_runner::cores().ilog2()).map(|power| 1 << power) {
         let line = "sweep map.toml";
         let name = format!("`{line}`, {threads} threads");
-        rows.push((name, Work::Command(line, threads)));
+        rows.push((name, Work::Command { line, threads }));
     }
+
     for (what, (name, text)) in [
         ("base", cluster(10, 1_000, 300)),
         ("more records", cluster(10, 1_000, 1_500)),
@@ -111,38 +128,49 @@ fn rows(options: &Options) -> Vec<(String, Work)> {
     ] {
         rows.push((format!("{what}: {name}"), Work::Replay(text)));
     }
+
     if options.more {
         rows.extend(MORE_COMMANDS.map(command));
     }
     let filters = &options.filters;
-    rows.retain(|(name, _)| filters.is_empty() || filters.iter().any(|it| name.contains(it)));
+    rows.retain(|(name, _)| {
+        filters.is_empty() || filters.iter().any(|filter| name.contains(filter))
+    });
     rows
 }
 
 /// Returns the exit code and the cost of a process with its children.
 fn wait(child: Child, start: Instant) -> Result<(Option<i32>, Cost)> {
     let wait4::ResUse { status, rusage } = child.wait4()?;
-    let [cpu, wall] = [rusage.utime + rusage.stime, start.elapsed()].map(|it| it.as_secs_f64());
-    Ok((status.code(), [cpu, wall, rusage.maxrss as f64 / 1e6, 0.0]))
+    let cost = Cost {
+        cpu_s: (rusage.utime + rusage.stime).as_secs_f64(),
+        wall_s: start.elapsed().as_secs_f64(),
+        peak_mb: rusage.maxrss as f64 / 1e6,
+        states: 0.0,
+    };
+    Ok((status.code(), cost))
 }
 
 /// Runs a command with its output in `log`. Fails unless it exits with one of `codes`.
 fn run(command: &mut Command, codes: &[i32], log: &Path) -> Result<Cost> {
-    let (file, start) = (fs::File::create(log)?, Instant::now());
+    let file = fs::File::create(log)?;
+    let start = Instant::now();
     let child = command.stdout(file.try_clone()?).stderr(file).spawn()?;
     let (code, mut cost) = wait(child, start)?;
     if !code.is_some_and(|code| codes.contains(&code)) {
         eprintln!("{}", fs::read_to_string(log)?);
         return Err(format!("{command:?} exited with {code:?}").into());
     }
+
     for line in fs::read_to_string(log)?.lines() {
         if let Some(states) = line.trim().strip_prefix("\"distinct_states\": ") {
-            cost[3] += states.trim_end_matches(',').parse::<f64>()?;
+            cost.states += states.trim_end_matches(',').parse::<f64>()?;
         }
     }
     Ok(cost)
 }
 
+/// Runs Cargo with the arguments in `line`, and with the checkout's own `target` folder.
 fn cargo(checkout: &Path, line: &str) -> Result<Cost> {
     let mut cargo = Command::new("cargo");
     cargo.args(line.split(' ')).current_dir(checkout);
@@ -156,10 +184,14 @@ fn click(server: &mut Child, text: &str) -> Result<()> {
     BufReader::new(server.stdout.as_mut().ok_or("no pipe")?).read_line(&mut line)?;
     let (_, url) = line.trim().split_once("http://").ok_or("no URL")?;
     let (host, path) = url.split_once('/').ok_or("no path")?;
+
     let body = serde_json::json!({ "type": "run", "name": "mine", "profiles": [], "text": text });
-    let (mut stream, length) = (TcpStream::connect(host)?, body.to_string().len());
+    let mut stream = TcpStream::connect(host)?;
+    let length = body.to_string().len();
     let head = format!("POST /{path}request HTTP/1.1\r\nHost: {host}\r\nContent-Length: {length}");
     stream.write_all(format!("{head}\r\n\r\n{body}").as_bytes())?;
+
+    // The fencing of the killed broker shows that the simulation ran.
     match io::read_to_string(stream)? {
         response if response.contains(r#""fenced"]"#) => Ok(()),
         response => Err(format!("the playground responded with {response:.500}").into()),
@@ -181,20 +213,28 @@ fn write_log(path: &Path) -> Result<()> {
     Ok(file.flush()?)
 }
 
+/// Does `work` once with this build of isrlab, in a new folder.
 fn measure(program: &Path, work: &Work) -> Result<Cost> {
     let folder = tempfile::tempdir()?;
-    let [mine, log] = ["mine.toml", "log"].map(|name| folder.path().join(name));
+    let mine = folder.path().join("mine.toml");
+    let log = folder.path().join("log");
     let mut isrlab = Command::new(program);
     isrlab.current_dir(&folder);
+
     let (line, threads) = match work {
         Work::Click(text) => {
             isrlab.args(["play", "--port", "0"]).stderr(Stdio::null());
-            let (start, mut server) = (Instant::now(), isrlab.stdout(Stdio::piped()).spawn()?);
+            let start = Instant::now();
+            let mut server = isrlab.stdout(Stdio::piped()).spawn()?;
             let clicked = click(&mut server, text);
             server.kill()?;
-            return clicked.and(Ok(wait(server, start)?.1));
+            let (_, cost) = wait(server, start)?;
+            return clicked.map(|()| cost);
         }
-        Work::Command(line @ "logs server.log", _) => {
+        Work::Command {
+            line: line @ "logs server.log",
+            ..
+        } => {
             write_log(&folder.path().join("server.log"))?;
             return run(isrlab.args(line.split(' ')), &[0], &log);
         }
@@ -202,7 +242,7 @@ fn measure(program: &Path, work: &Work) -> Result<Cost> {
             fs::write(mine, text)?;
             ("replay mine.toml", 1)
         }
-        Work::Command(line, threads) => {
+        Work::Command { line, threads } => {
             let template = ["show", "gc-pause"];
             run(Command::new(program).args(template), &[0], &mine)?;
             for file in fs::read_dir(format!("{CHECKOUT}/cli/benches/workloads"))? {
@@ -212,42 +252,73 @@ fn measure(program: &Path, work: &Work) -> Result<Cost> {
             (*line, *threads)
         }
     };
+
     let line = format!("{line} --threads {threads}");
     isrlab.args(line.split(' '));
     // A search exits with 1 if it finds a bug of Kafka.
-    let codes = [0, i32::from(line.starts_with("fuzz"))];
-    run(&mut isrlab, &codes, &log)
+    let codes: &[i32] = if line.starts_with("fuzz") {
+        &[0, 1]
+    } else {
+        &[0]
+    };
+    run(&mut isrlab, codes, &log)
 }
 
-/// `rounds` has the cost of each build, this one first.
-fn print_row(name: &str, rounds: &[Vec<Cost>]) {
-    let medians = |build: usize| {
-        [0, 1, 2, 3].map(|column| {
-            let mut values = Vec::from_iter(rounds.iter().map(|round| round[build][column]));
-            values.sort_by(f64::total_cmp);
-            values[values.len() / 2]
-        })
+/// Returns the median of each field over all rounds, for the build with this index.
+fn median_cost(rounds: &[Vec<Cost>], build: usize) -> Cost {
+    let median = |field: fn(&Cost) -> f64| {
+        let mut values = Vec::from_iter(rounds.iter().map(|round| field(&round[build])));
+        values.sort_by(f64::total_cmp);
+        values[values.len() / 2]
     };
-    let [cpu, wall, memory, states] = medians(0);
+    Cost {
+        cpu_s: median(|cost| cost.cpu_s),
+        wall_s: median(|cost| cost.wall_s),
+        peak_mb: median(|cost| cost.peak_mb),
+        states: median(|cost| cost.states),
+    }
+}
+
+/// Prints one row of the table. Each round has the cost of this build, and then that of any baseline.
+fn print_row(name: &str, rounds: &[Vec<Cost>]) {
+    let Cost {
+        cpu_s,
+        wall_s,
+        peak_mb,
+        states,
+    } = median_cost(rounds, 0);
+    let baselines = Vec::from_iter((1..rounds[0].len()).map(|build| median_cost(rounds, build)));
+
     print!("| {name}");
     if states > 0.0 {
         print!(": {states} states");
-        (1..rounds[0].len()).for_each(|build| print!(", baseline {}", medians(build)[3]));
+        for baseline in &baselines {
+            print!(", baseline {}", baseline.states);
+        }
     }
-    print!(" | {cpu:.2} | {wall:.2} | {memory:.0} |");
-    for [other, _, memory, _] in (1..rounds[0].len()).map(medians) {
-        print!(" {other:.2} | {memory:.0} | {:.2} |", other / cpu);
+
+    print!(" | {cpu_s:.2} | {wall_s:.2} | {peak_mb:.0} |");
+    for baseline in &baselines {
+        let speedup = baseline.cpu_s / cpu_s;
+        print!(
+            " {:.2} | {:.0} | {speedup:.2} |",
+            baseline.cpu_s, baseline.peak_mb
+        );
     }
     println!();
 }
 
+/// Prints the rows of `--builds`, for a fresh clone of each checkout.
 fn measure_builds(checkouts: &[PathBuf]) -> Result<()> {
     let folder = tempfile::tempdir()?;
-    let clones = Vec::from_iter((0..checkouts.len()).map(|it| folder.path().join(it.to_string())));
+    let clones =
+        Vec::from_iter((0..checkouts.len()).map(|index| folder.path().join(index.to_string())));
     for (checkout, clone) in checkouts.iter().zip(&clones) {
-        let (mut git, log) = (Command::new("git"), folder.path().join("log"));
+        let mut git = Command::new("git");
+        let log = folder.path().join("log");
         run(git.arg("clone").args([checkout, clone]), &[0], &log)?;
     }
+
     for line in [
         "run -- replay kafka-4485",
         "test --workspace",
@@ -265,6 +336,7 @@ fn main() -> Result<()> {
     if rows.is_empty() && !options.builds {
         return Err("no row matches; try click, replay, fuzz, sweep, check or more".into());
     }
+
     let mut checkouts = vec![PathBuf::from(CHECKOUT)];
     let mut programs = vec![PathBuf::from(env!("CARGO_BIN_EXE_isrlab"))];
     let mut header = String::from("| work | CPU s | wall s | peak MB |");
@@ -282,9 +354,15 @@ fn main() -> Result<()> {
             return Err("--baseline needs a checkout, or without --builds a program".into());
         }
     }
+
     println!("{header}\n| --- |{}", " --: |".repeat(3 * programs.len()));
     for (name, work) in rows {
-        let round = |_| programs.iter().map(|it| measure(it, &work)).collect();
+        let round = |_| {
+            programs
+                .iter()
+                .map(|program| measure(program, &work))
+                .collect()
+        };
         let rounds: Result<Vec<_>> = (0..options.rounds.get()).map(round).collect();
         print_row(&name, &rounds?);
     }

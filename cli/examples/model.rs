@@ -2,16 +2,22 @@
 
 use isrlab::model::{Checker, Limits, Model, Property, Verdict};
 use isrlab::protocol::{
-    Acks, IsrProfile, LeaderSettings, PartitionLeader, Profile, ReplicaSet, TimeMs,
+    Acks, IsrProfile, LeaderSettings, PartitionLeader, Profile, ReplicaSet, ReplicaSlot, TimeMs,
 };
 
+// These bounds keep the number of states finite.
 const RECORDS_MAX: i64 = 3;
 const TIME_MAX: TimeMs = TimeMs(4);
 
-/// A leader in slot 0, and a follower in slot 1.
+// A slot is the index of a replica in its partition's assignment.
+const LEADER: ReplicaSlot = 0;
+const FOLLOWER: ReplicaSlot = 1;
+
+/// The state of a partition with two replicas.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct State {
     leader: PartitionLeader<2>,
+    /// The follower's log end offset.
     follower_leo: i64,
     now: TimeMs,
 }
@@ -24,16 +30,19 @@ enum Action {
     Tick,
 }
 
+/// The model. It holds what is the same in all states.
 #[derive(Clone)]
-struct Partition(LeaderSettings<'static>);
+struct Partition {
+    settings: LeaderSettings<'static>,
+}
 
 impl Model for Partition {
     type State = State;
     type Action = Action;
 
     fn init_states(&self) -> Vec<State> {
-        let mut leader = PartitionLeader::new(2, 0, TimeMs::ZERO);
-        leader.become_leader(&self.0, ReplicaSet::first(2), TimeMs::ZERO);
+        let mut leader = PartitionLeader::new(2, LEADER, TimeMs::ZERO);
+        leader.become_leader(&self.settings, ReplicaSet::first(2), TimeMs::ZERO);
         vec![State {
             leader,
             follower_leo: 0,
@@ -43,18 +52,24 @@ impl Model for Partition {
 
     fn actions(&self, state: &State, actions: &mut Vec<Action>) {
         actions.extend([Action::Fetch, Action::CheckIsr]);
-        actions.extend((state.leader.log_end_offset() < RECORDS_MAX).then_some(Action::Append));
-        actions.extend((state.now < TIME_MAX).then_some(Action::Tick));
+        if state.leader.log_end_offset() < RECORDS_MAX {
+            actions.push(Action::Append);
+        }
+        if state.now < TIME_MAX {
+            actions.push(Action::Tick);
+        }
     }
 
     fn next_state(&self, state: &State, action: Action) -> Option<State> {
-        let (settings, mut next) = (&self.0, state.clone());
+        let settings = &self.settings;
+        let mut next = state.clone();
         match action {
             Action::Append => {
                 next.leader.append(settings, 1, Acks::All, next.now).ok()?;
             }
             Action::Fetch => {
-                next.leader.fetch(settings, 1, next.follower_leo, next.now);
+                next.leader
+                    .fetch(settings, FOLLOWER, next.follower_leo, next.now);
                 next.follower_leo = next.leader.log_end_offset();
             }
             Action::CheckIsr => {
@@ -68,7 +83,7 @@ impl Model for Partition {
     fn properties(&self) -> Vec<Property<Self>> {
         vec![
             Property::always("a member has all committed records", |_, state: &State| {
-                !state.leader.isr().contains(1)
+                !state.leader.isr().contains(FOLLOWER)
                     || state.follower_leo >= state.leader.high_watermark()
             }),
             Property::always(
@@ -82,7 +97,7 @@ impl Model for Partition {
 fn main() -> Result<(), isrlab::Error> {
     let mut settings = LeaderSettings::built_in(&Profile::of_isr(IsrProfile::EqualLeo));
     settings.lag.time_max = TimeMs(2);
-    let report = Checker::new(Partition(settings))?.run(&Limits::default(), &mut |_| ());
+    let report = Checker::new(Partition { settings })?.run(&Limits::default(), &mut |_| ());
 
     println!("{} states", report.distinct_states);
     for property in &report.properties {

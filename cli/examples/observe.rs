@@ -13,10 +13,9 @@ impl Observer for IsrLog {
     fn event(&mut self, at: SimTime, event: &Event<'_>) {
         if let Event::Change(Change::Isr(change)) = event {
             for replica in &change.replicas {
-                let (broker, cause) = (replica.broker, replica.cause);
                 println!(
-                    "{}: {:?}, broker {broker}, cause {cause:?}",
-                    at, change.kind
+                    "{at}: {:?}, broker {}, cause {:?}",
+                    change.kind, replica.broker, replica.cause
                 );
             }
             self.kinds.push(change.kind);

@@ -3,6 +3,11 @@
 use isrlab::Scenario;
 use isrlab::rule::{FollowerView, IsrRule, RuleState, TimeMs};
 
+/// The silence that is always tolerated, so that a short delay does not remove a follower that fetches very often.
+const SILENCE_MS_MIN: f64 = 1_000.0;
+/// The weight of the latest gap in the moving average. A higher one adapts sooner, but also follows outliers.
+const GAP_WEIGHT: f64 = 0.2;
+
 /// Gives up on a follower that has been silent for `factor` times as long as usual.
 #[derive(Debug)]
 struct AdaptiveTimeout {
@@ -12,7 +17,7 @@ struct AdaptiveTimeout {
 impl AdaptiveTimeout {
     fn is_silent(&self, follower: &FollowerView) -> bool {
         let [mean_gap_ms, ..] = follower.state;
-        let limit_ms = (self.factor * mean_gap_ms).max(1_000.0);
+        let limit_ms = (self.factor * mean_gap_ms).max(SILENCE_MS_MIN);
         mean_gap_ms > 0.0 && follower.since_fetch.as_millis() as f64 > limit_ms
     }
 }
@@ -27,14 +32,13 @@ impl IsrRule for AdaptiveTimeout {
         // The first fetch has no earlier one, so its gap is very long.
         let gap = follower.since_fetch.min(follower.limits.time_max);
         let [mean_gap_ms, ..] = follower.state;
-        [
-            0.8 * mean_gap_ms + 0.2 * gap.as_millis() as f64,
-            0.0,
-            0.0,
-            0.0,
-        ]
+        let mean_gap_ms = (1.0 - GAP_WEIGHT) * mean_gap_ms + GAP_WEIGHT * gap.as_millis() as f64;
+
+        // A rule can store four numbers for each follower. This one needs only the first.
+        [mean_gap_ms, 0.0, 0.0, 0.0]
     }
 
+    /// Removes a silent follower from the ISR. `base` is the decision of Kafka's own rule.
     fn leaves(&self, follower: &FollowerView, base: bool) -> bool {
         base || self.is_silent(follower)
     }
@@ -44,6 +48,7 @@ impl IsrRule for AdaptiveTimeout {
         follower.in_isr || (base && !self.is_silent(follower))
     }
 
+    /// Checks the ISR several times within the shortest limit, so that a removal is not much delayed.
     fn check_period(&self, _lag_time_max: TimeMs, _base: TimeMs) -> TimeMs {
         TimeMs(250)
     }

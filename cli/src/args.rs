@@ -1,4 +1,4 @@
-//! Options that several commands share.
+//! Options that several commands share. clap turns the doc comments of their fields into the text of `--help`.
 
 use std::path::{Path, PathBuf};
 
@@ -17,6 +17,7 @@ pub(crate) enum Format {
 }
 
 impl Format {
+    /// Returns the text to print for `document`.
     pub(crate) fn render(self, document: &Document) -> String {
         match self {
             Format::Text => document.text(),
@@ -76,6 +77,7 @@ pub(crate) struct GateArgs {
 }
 
 impl GateArgs {
+    /// Returns the rules by which `--require` and `--allow` change the outcomes of checks.
     pub(crate) fn to_gate(&self) -> Gate {
         Gate {
             require: self.require.clone(),

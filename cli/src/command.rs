@@ -14,7 +14,7 @@ use crate::runs::{ReplayArgs, SweepArgs};
 use crate::shrink::ShrinkArgs;
 use crate::trace::TraceArgs;
 
-/// Shown below the help of every command.
+/// The text below the help of each command that has no exit codes of its own.
 const EXIT_CODES: &str = "\
 Exit codes:
   0  success: nothing was violated, except as expected or allowed
@@ -25,7 +25,7 @@ Exit codes:
   4  nothing ran
   5  a self-check failed: this is a bug in isrlab";
 
-/// Shown below the help of `logs`.
+/// The text below the help of `logs`.
 const LOGS_EXIT_CODES: &str = "\
 Exit codes:
   0  the logs were read
@@ -33,7 +33,7 @@ Exit codes:
   3  a file could not be read or written
   4  the logs have no known event, no warning and no error";
 
-/// Shown below the help of `play`.
+/// The text below the help of `play`.
 const PLAY_EXIT_CODES: &str = "\
 Exit codes:
   0  the page was exported
@@ -61,26 +61,32 @@ const GROUPS: [(&str, &[&str]); 6] = [
     ("Other", &["completions"]),
 ];
 
+/// Returns the layout of `--help`. clap cannot group subcommands, so this template lists them.
+fn help_template(command: &clap::Command) -> String {
+    let mut template = "{about}\n\n{usage-heading} {usage}\n".to_owned();
+    let header = *command.get_styles().get_header();
+    for (heading, names) in GROUPS {
+        template += &format!("\n{header}{heading}:{header:#}\n");
+        for subcommand in names
+            .iter()
+            .filter_map(|name| command.find_subcommand(name))
+        {
+            template += &format!(
+                "  {:<13}{}\n",
+                subcommand.get_name(),
+                subcommand.get_about().unwrap_or_default()
+            );
+        }
+    }
+    template += &format!("\n{header}Options:{header:#}\n{{options}}{{after-help}}");
+    template
+}
+
 impl Cli {
-    /// Parses the command line. clap cannot group subcommands, so a template lists them.
+    /// Parses the command line. Ends the process after printing the help, the version or a usage error.
     pub(crate) fn matches() -> ArgMatches {
         let command = Self::command();
-        let mut template = "{about}\n\n{usage-heading} {usage}\n".to_owned();
-        let header = *command.get_styles().get_header();
-        for (heading, names) in GROUPS {
-            template += &format!("\n{header}{heading}:{header:#}\n");
-            for subcommand in names
-                .iter()
-                .filter_map(|name| command.find_subcommand(name))
-            {
-                template += &format!(
-                    "  {:<13}{}\n",
-                    subcommand.get_name(),
-                    subcommand.get_about().unwrap_or_default()
-                );
-            }
-        }
-        template += &format!("\n{header}Options:{header:#}\n{{options}}{{after-help}}");
+        let template = help_template(&command);
 
         // People write the names of tickets in capitals, and clap cannot ignore the case of a subcommand.
         let mut arguments = Vec::from_iter(std::env::args_os());
@@ -93,6 +99,8 @@ impl Cli {
         let matches = command
             .help_template(template)
             .try_get_matches_from(arguments);
+
+        // If this command fails, CI must not read the report of an earlier one.
         let shows_help = matches.as_ref().is_err_and(|error| !error.use_stderr());
         if !shows_help {
             paths::invalidate_junit();

@@ -1,10 +1,16 @@
-//! Saves and shrinks the examples of a search.
+//! Saves and shrinks the examples of `isrlab fuzz`.
+//!
+//! An *example* is a random scenario that shows one finding. Its *story* explains that finding in sentences.
+//! The names of its files share a *stem*:
+//!
+//! - `STEM.found.toml` is the scenario as the fuzzer drew it.
+//! - `STEM.toml` is the shrunk scenario, and `STEM.story.md` has the story of that.
 
 use std::collections::BTreeMap;
 
-use isrlab_reports::story::{Story, write_shrunk};
+use isrlab_reports::story::{Story, Violations, write_shrunk};
 use isrlab_runner::folder::{Folder, is_plain_name};
-use isrlab_runner::fuzz::Example;
+use isrlab_runner::fuzz::{Example, Shrinking};
 use isrlab_runner::shrink::{Shrunk, checks, shrink};
 use isrlab_runner::{CheckId, CheckKind, Finding, Plan, Results, RunError, parallel};
 use isrlab_scenarios::file::ScenarioFile;
@@ -13,106 +19,150 @@ use isrlab_sim::engine::SimDuration;
 
 use crate::interrupt;
 
-/// The end of the name of an example as it was drawn.
+/// The end of the file name of an example that is not shrunk.
 pub(crate) const FOUND: &str = ".found.toml";
 
-/// Writes each example, and adds its files and its story to `results`. An example that cannot be shrunk only gets a `note`.
+/// Writes each example, and adds its files and its story to `results`.
+/// An example that cannot be shrunk only gets a `note`.
 ///
-/// Examples with the same scenario share one file. It has the name and the story of the first.
+/// Examples with the same scenario share one file, which has the name and the story of the first.
 ///
 /// # Errors
 /// If a file cannot be written.
 pub(crate) fn save(
     results: &mut Results,
     folder: &mut Folder,
-    shrinks: bool,
+    shrinking: Shrinking,
     note: &(dyn Fn(&str) + Sync),
 ) -> Result<(), RunError> {
     let plan = &results.plan;
-    let shrinks = shrinks && results.is_complete();
+    let shrinks = shrinking == Shrinking::On && results.is_complete();
     let Some(examples) = results.search.as_mut().map(|search| &mut search.examples) else {
         return Ok(());
     };
+
+    let stems = file_stems(examples);
+    write_found(plan, examples, &stems, folder)?;
+    copy_inputs(plan, folder)?;
+
+    if shrinks {
+        let shrunk = shrink_all(plan, examples, note)?;
+        write_all_shrunk(examples, &shrunk, &stems, folder)?;
+    }
+    Ok(())
+}
+
+/// Names each example after its finding. A repeated name gets `-2`, `-3` and so on.
+fn file_stems(examples: &[Example]) -> Vec<String> {
     let mut counts: BTreeMap<String, usize> = BTreeMap::new();
     let mut stems = Vec::new();
-    let mut found_files: BTreeMap<String, String> = BTreeMap::new();
-    for example in examples.iter_mut() {
-        let told = add_story(plan, example);
-        let Example {
-            finding,
-            profile,
-            text,
-            ..
-        } = &*example;
-        let mut stem = match finding.kind {
+    for Example { finding, .. } in examples {
+        let name = match finding.kind {
             CheckKind::Guarantee | CheckKind::AllowedLoss => &finding.detail,
             _ => &finding.property,
-        }
-        .replace(|c: char| !c.is_ascii_alphanumeric(), "-");
+        };
+        let mut stem = name.replace(|c: char| !c.is_ascii_alphanumeric(), "-");
+
         let count = counts.entry(stem.clone()).or_default();
         *count += 1;
         if *count > 1 {
             stem += &format!("-{count}");
         }
-        let name = format!("{stem}{FOUND}");
         stems.push(stem);
-        if let Some(shared) = found_files.get(text) {
+    }
+    stems
+}
+
+/// Writes each scenario as the fuzzer drew it, with its story if it has one.
+fn write_found(
+    plan: &Plan,
+    examples: &mut [Example],
+    stems: &[String],
+    folder: &mut Folder,
+) -> Result<(), RunError> {
+    let mut files_by_text: BTreeMap<String, String> = BTreeMap::new();
+    for (example, stem) in examples.iter_mut().zip(stems) {
+        // This can change the example's text, so it comes before the comparison.
+        let text_with_story = add_story(plan, example);
+        if let Some(shared) = files_by_text.get(&example.text) {
             example.files.push(shared.clone());
             continue;
         }
-        found_files.insert(text.clone(), name.clone());
-        let text = told.unwrap_or_else(|_| text.clone());
-        folder.write(
-            &name,
-            format!(
-                "# isrlab fuzz drew this for {} under {profile}.\n{text}",
-                example.origin()
-            )
-            .as_bytes(),
-        )?;
+
+        let name = format!("{stem}{FOUND}");
+        let text = text_with_story.unwrap_or_else(|_| example.text.clone());
+        let content = format!(
+            "# isrlab fuzz drew this for {} under {}.\n{text}",
+            example.origin(),
+            example.profile
+        );
+        folder.write(&name, content.as_bytes())?;
+
+        files_by_text.insert(example.text.clone(), name.clone());
         example.files.push(name);
     }
-    // The examples need the recorded files that the scenario reads.
-    for input in plan
-        .scenario
-        .inputs()
-        .iter()
-        .filter(|input| is_plain_name(&input.name))
-    {
-        if !folder.file(&input.name).exists() {
+    Ok(())
+}
+
+/// Copies the recorded files that the scenario reads, because the examples need them too.
+fn copy_inputs(plan: &Plan, folder: &mut Folder) -> Result<(), RunError> {
+    for input in plan.scenario.inputs() {
+        if is_plain_name(&input.name) && !folder.file(&input.name).exists() {
             folder.write(&input.name, input.text.as_bytes())?;
         }
     }
-    let shrunk = parallel(
-        plan.threads,
-        if shrinks { examples.len() } else { 0 },
-        |index| {
-            let example = &examples[index];
-            let file = &example.files[0];
-            note(&format!("minimising {file} for {}", example.finding));
-            let shrunk = load(plan, example).and_then(|it| {
-                shrink(
-                    &it,
-                    &it.profiles()[0],
-                    &example.finding_in_text(plan),
-                    interrupt::control(),
-                )
-            });
-            let shrunk = shrunk
-                .inspect_err(|error| note(&format!("note: {file} is not minimised: {error}")));
-            Ok((!interrupt::is_caught()).then_some(shrunk.ok()))
-        },
-    )?;
-    for (index, (example, smallest)) in examples.iter_mut().zip(&shrunk).enumerate() {
+    Ok(())
+}
+
+/// Shrinks the examples in parallel. A failed attempt gives `None`, and an interrupt ends the list early.
+fn shrink_all(
+    plan: &Plan,
+    examples: &[Example],
+    note: &(dyn Fn(&str) + Sync),
+) -> Result<Vec<Option<Shrunk>>, RunError> {
+    parallel(plan.threads, examples.len(), |index| {
+        let example = &examples[index];
+        // So far, the only file is that of `write_found`.
+        let file = &example.files[0];
+        note(&format!("minimising {file} for {}", example.finding));
+
+        let shrunk = load(plan, example).and_then(|scenario| {
+            let profile = &scenario.profiles()[0];
+            let finding = example.finding_in_text(plan);
+            shrink(&scenario, profile, &finding, interrupt::control())
+        });
+        if let Err(error) = &shrunk {
+            note(&format!("note: {file} is not minimised: {error}"));
+        }
+
+        if interrupt::is_caught() {
+            return Ok(None);
+        }
+        Ok(Some(shrunk.ok()))
+    })
+}
+
+/// Writes each distinct shrunk scenario, and makes it the first file of its examples.
+fn write_all_shrunk(
+    examples: &mut [Example],
+    shrunk: &[Option<Shrunk>],
+    stems: &[String],
+    folder: &mut Folder,
+) -> Result<(), RunError> {
+    for (index, (example, smallest)) in examples.iter_mut().zip(shrunk).enumerate() {
         let Some(smallest) = smallest else { continue };
+
         let is_same = |other: &Shrunk| untitled(other) == untitled(smallest);
-        let earlier = (shrunk[..index].iter()).position(|it| it.as_ref().is_some_and(is_same));
+        let earlier = shrunk[..index]
+            .iter()
+            .position(|other| other.as_ref().is_some_and(is_same));
         let stem = &stems[earlier.unwrap_or(index)];
         let name = format!("{stem}.toml");
         if earlier.is_none() {
             folder.add(&format!("{stem}.story.md"))?;
-            write_shrunk(smallest, &folder.add(&name)?, false)?;
+            write_shrunk(smallest, &folder.add(&name)?, Violations::Unexpected)?;
         }
+
         example.files.insert(0, name);
         example.story = Story::of_shrunk(smallest)?.paragraphs;
         example.other_seeds = smallest.other_seeds;
@@ -129,10 +179,12 @@ fn untitled(shrunk: &Shrunk) -> ScenarioFile {
     }
 }
 
+/// Parses the scenario of an example. Refuses an example whose run panics.
 fn load(plan: &Plan, example: &Example) -> Result<Scenario, RunError> {
     if let CheckId::Panic(_) = example.finding.id {
         return Err(RunError::refused("its run does not reach the end"));
     }
+    // The origin is the `.found.toml` file, which is the last in the list. `add_story` runs before it exists.
     let origin = example.files.last().map_or("example.toml", String::as_str);
     Scenario::from_layers(
         &[Layer::scenario(origin, &example.text)],
@@ -147,20 +199,22 @@ fn add_story(plan: &Plan, example: &mut Example) -> Result<String, RunError> {
     let mut scenario = load(plan, example)?;
     let profile = &scenario.profiles()[0].clone();
     let finding = example.finding_in_text(plan);
-    let mut results = checks(&scenario, profile)?;
-    if !Finding::all_in(&results).contains(&finding) {
+
+    let mut run_checks = checks(&scenario, profile)?;
+    if !Finding::all_in(&run_checks).contains(&finding) {
         // The search ended the load early, and later events hide the finding.
         let mut file = scenario.file().clone();
         file.duration = SimDuration::from_nanos(example.duration_ns).into();
         scenario = scenario.with_file(file).map_err(RunError::refused)?;
         example.text = scenario.source_text().to_owned();
-        results = checks(&scenario, profile)?;
+        run_checks = checks(&scenario, profile)?;
     }
+
     let story = Story::of(
         &scenario,
         profile,
         &finding,
-        &results,
+        &run_checks,
         example.fails_without_faults,
     )?;
     let file = ScenarioFile {

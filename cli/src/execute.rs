@@ -1,4 +1,7 @@
-//! The options and steps that `replay`, `sweep` and `fuzz` share: claim a folder, open its parts, and report the results.
+//! The options and steps that `replay`, `sweep` and `fuzz` share: claim a folder, open its parts, and report.
+//!
+//! To *claim* a folder is to lock it for the command's output. A *part* is a range of runs that is saved as one
+//! file, so that repeating an interrupted command continues it.
 
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
@@ -55,6 +58,15 @@ pub(crate) struct Remote {
     pub scheduler: Option<String>,
 }
 
+/// The effect of running the same command again.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum Rerun {
+    /// The command line decides all results.
+    SameResults,
+    /// The results depend on the wall clock, as with `fuzz --budget`.
+    MayDiffer,
+}
+
 impl RunOptions {
     /// Returns the plan of a replay.
     pub(crate) fn plan(&self, scenario: Scenario, seeds: u64) -> Plan {
@@ -73,51 +85,56 @@ impl RunOptions {
     }
 
     /// Claims `--out`, or else the scenario's default folder with `suffix`; `None` with `--no-files`.
-    /// `is_repeatable` says whether `command` always gives the same results.
     pub(crate) fn claim_folder(
         &self,
         plan: &Plan,
         command: String,
         suffix: &str,
-        is_repeatable: bool,
+        rerun: Rerun,
     ) -> Result<Option<Folder>, RunError> {
         if self.no_files {
             return Ok(None);
         }
+
         let manifest = Manifest::of(plan, command);
         // A new search may not find the examples of a finished one again.
-        let has_examples = |path: &PathBuf| {
-            Manifest::find(path).ok().flatten().is_some_and(|earlier| {
-                let is_same = earlier.plan_sha256 == manifest.plan_sha256 && is_repeatable;
-                !self.output.overwrite.force
-                    && !is_same
-                    && earlier.exit_code.is_some()
-                    && earlier
-                        .files
-                        .iter()
-                        .any(|file| file.ends_with(examples::FOUND))
-            })
+        let is_protected = |path: &PathBuf| {
+            let Ok(Some(earlier)) = Manifest::find(path) else {
+                return false;
+            };
+            let is_finished = earlier.exit_code.is_some();
+            let has_examples = earlier
+                .files
+                .iter()
+                .any(|file| file.ends_with(examples::FOUND));
+            let finds_them_again =
+                earlier.plan_sha256 == manifest.plan_sha256 && rerun == Rerun::SameResults;
+            is_finished && has_examples && !finds_them_again && !self.output.overwrite.force
         };
+
+        // A protected default folder is skipped in favour of `NAME-2`, `NAME-3` and so on.
         let default = format!("{}{suffix}", default_folder(&plan.scenario).display());
         let numbered = (2..).map(|number| format!("{default}-{number}").into());
         let mut defaults = std::iter::once(PathBuf::from(&default)).chain(numbered);
-        let path = self
-            .out
-            .clone()
-            .or_else(|| defaults.find(|path| !has_examples(path)))
-            .expect("some number is free");
-        if has_examples(&path) {
+        let path = match &self.out {
+            Some(out) => out.clone(),
+            None => defaults
+                .find(|path| !is_protected(path))
+                .expect("some number is free"),
+        };
+        if is_protected(&path) {
             return Err(RunError::refused(format!(
                 "{} holds the examples of another search; nothing was changed: replace them with --force, or choose another folder with --out",
                 path.display()
             )));
         }
+
         paths::check_output(&path)?;
         let replace = self.output.overwrite.in_folder(self.out.as_deref());
         Folder::claim(&path, manifest, replace).map(Some)
     }
 
-    /// Like [`Parts::open`], with a note if an earlier command has finished runs.
+    /// Calls [`Parts::open`], and prints a note if an earlier command has finished runs.
     pub(crate) fn open_parts<'a, F: Finished>(
         &self,
         plan: &'a Plan,
@@ -139,7 +156,7 @@ impl RunOptions {
         identity: Identity<'_>,
         results: Results,
         details: &Details,
-        document: impl FnOnce(&Results, &[Figure], Option<&Folder>) -> Document,
+        build_document: impl FnOnce(&Results, &[Figure], Option<&Folder>) -> Document,
     ) -> Result<ExitCode, output::Error> {
         let mut figures = Vec::new();
         if let Some(folder) = &mut folder {
@@ -149,18 +166,22 @@ impl RunOptions {
             for (name, svg) in figures.iter().map(Figure::svg_file) {
                 folder.write(&name, svg.as_bytes())?;
             }
+            // List the page before it is built, so that the document finds it among the files.
             folder.add(REPORT_FILE)?;
         }
-        let mut document = document(&results, &figures, folder.as_ref());
+
+        let mut document = build_document(&results, &figures, folder.as_ref());
         if let Some(folder) = &mut folder {
             document.link_files(&folder.manifest.files);
             folder.write(REPORT_FILE, document.page().as_bytes())?;
             folder.write("plan.json", results.plan.to_json().as_bytes())?;
             if results.is_complete() && !interrupt::is_caught() {
+                // The command can have changed: a finished search names its `--seeds` in place of its `--budget`.
                 folder.manifest.command.clone_from(&results.command);
                 folder.finish(results.outcome().exit_code())?;
             }
         }
+
         let data = json!({ "event_limit_reached_ns": details.cut_at() });
         Ok(self
             .output
@@ -180,18 +201,19 @@ pub(crate) fn parts_path(folder: Option<&Folder>) -> Result<(PathBuf, Option<Tem
 
 /// `isrlab worker` reads a plan and a part, one line each, and prints the continued part.
 pub(crate) fn worker() -> Result<ExitCode, RunError> {
-    let [plan, part] = [(); 2].map(|()| {
-        std::io::stdin()
-            .lines()
-            .next()
-            .and_then(Result::ok)
-            .unwrap_or_default()
-    });
+    let read_line = || {
+        let line = std::io::stdin().lines().next();
+        line.and_then(Result::ok).unwrap_or_default()
+    };
+    let plan = read_line();
+    let part = read_line();
+
     // Standard input closes if the Dask worker that started this process dies.
     std::thread::spawn(|| {
         let _ = std::io::copy(&mut std::io::stdin(), &mut std::io::sink());
         std::process::exit(ExitCode::Inconclusive as i32)
     });
+
     Ok(output::result(
         &(dask::work(&plan, &part)? + "\n"),
         ExitCode::Held,

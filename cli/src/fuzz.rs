@@ -1,4 +1,6 @@
-//! `isrlab fuzz`.
+//! `isrlab fuzz`: runs random scenarios, and saves an example of each failure that it finds.
+//!
+//! A search ends after a number of seeds, or else after a *budget* of wall time. [`Fuzzer`] does the search itself.
 
 use std::time::Duration;
 
@@ -6,13 +8,13 @@ use clap::Args;
 use isrlab_reports::document;
 use isrlab_reports::run_log::Details;
 use isrlab_reports::table::Identity;
-use isrlab_runner::fuzz::{Fuzzer, heavy_load, random_cluster};
+use isrlab_runner::fuzz::{Fuzzer, Shrinking, heavy_load, random_cluster};
 use isrlab_runner::{Control, ExitCode, Progress, RunError, dask};
 use isrlab_scenarios::ByDefault;
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::protocol::Profile;
 
-use crate::execute::{Remote, RunOptions, parts_path};
+use crate::execute::{Remote, Rerun, RunOptions, parts_path};
 use crate::output::Error;
 use crate::progress::with_progress;
 use crate::scenario::{apply, print_notes};
@@ -42,6 +44,7 @@ pub(crate) struct FuzzArgs {
     remote: Remote,
 }
 
+/// Loads the scenario, and sets up the search that the options describe.
 fn fuzzer(args: &FuzzArgs) -> Result<Fuzzer, Error> {
     let mut input = args.run.input.clone();
     if args.all_profiles {
@@ -51,41 +54,65 @@ fn fuzzer(args: &FuzzArgs) -> Result<Fuzzer, Error> {
         Some(_) => input.load(ByDefault::Rules)?,
         None => apply(random_cluster(), &input, ByDefault::Rules)?,
     };
+
     if args.remote.on.is_some() && args.seeds.is_none() {
         let reason = "--on needs --seeds, because a budget cannot be split between machines";
         return Err(RunError::refused(reason).into());
     }
+
+    // With a budget, `Fuzzer::new` replaces the number of seeds.
     let plan = args.run.plan(scenario, args.seeds.unwrap_or(1));
-    let budget = Duration::from_millis(args.budget.as_millis());
-    let budget = args.seeds.is_none().then_some(budget);
-    Ok(Fuzzer::new(plan, budget, !args.no_shrink))
+    let budget = match args.seeds {
+        Some(_) => None,
+        None => Some(Duration::from_millis(args.budget.as_millis())),
+    };
+    let shrinking = if args.no_shrink {
+        Shrinking::Off
+    } else {
+        Shrinking::On
+    };
+    Ok(Fuzzer::new(plan, budget, shrinking))
 }
 
+/// Does the search, saves its examples, and reports the results.
 pub(crate) fn fuzz(args: &FuzzArgs) -> Result<ExitCode, Error> {
     let fuzzer = fuzzer(args)?;
-    let (run, plan, budget) = (&args.run, &fuzzer.plan, fuzzer.budget);
+    let options = &args.run;
+    let plan = &fuzzer.plan;
+    let budget = fuzzer.budget;
+
     print_notes(&plan.scenario, &[]);
     fuzzer.check(interrupt::control())?;
     if let Some(advice) = heavy_load(plan) {
-        run.output.note(&format!("note: {advice}"));
+        options.output.note(&format!("note: {advice}"));
     }
-    let mut folder = run.claim_folder(plan, fuzzer.command(), "-fuzz", budget.is_none())?;
-    let mut results = with_progress(!run.output.quiet, |Control { stop, progress }| {
-        let progress = &|it: &Progress| progress(&Progress { budget, ..*it });
+
+    let rerun = match budget {
+        Some(_) => Rerun::MayDiffer,
+        None => Rerun::SameResults,
+    };
+    let mut folder = options.claim_folder(plan, fuzzer.command(), "-fuzz", rerun)?;
+
+    let mut results = with_progress(!options.output.quiet, |Control { stop, progress }| {
+        // The display needs the budget to estimate the remaining time.
+        let progress = &|current: &Progress| progress(&Progress { budget, ..*current });
         let (path, _temporary) = parts_path(folder.as_ref())?;
-        let parts = run.open_parts(plan, &path, Control { stop, progress })?;
+        let parts = options.open_parts(plan, &path, Control { stop, progress })?;
         if args.remote.on.is_none() {
             return fuzzer.run(&parts);
         }
         dask::run(&parts, args.remote.scheduler.as_deref())?;
         fuzzer.results(&parts)
     })?;
+
     if let Some(folder) = &mut folder {
-        let note = |line: &str| run.output.note(line);
-        examples::save(&mut results, folder, fuzzer.shrinks, &note)?;
+        let note = |line: &str| options.output.note(line);
+        examples::save(&mut results, folder, fuzzer.shrinking, &note)?;
     }
-    let (identity, details) = (Identity::by_profile(plan), Details::default());
-    run.report(folder, identity, results, &details, |results, _, folder| {
+
+    let identity = Identity::by_profile(plan);
+    let details = Details::default();
+    options.report(folder, identity, results, &details, |results, _, folder| {
         document::search(results, folder)
     })
 }

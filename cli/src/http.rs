@@ -16,20 +16,26 @@ use hyper::header::{CONTENT_TYPE, HOST};
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
-use tokio::sync::{Semaphore, mpsc};
+use tokio::net::TcpStream;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::task::{JoinError, spawn_blocking};
 use tokio::time::{sleep, timeout};
 
+/// Limits the open connections, each of which can occupy a thread. Further ones are closed immediately.
 const CONNECTIONS_MAX: usize = 64;
+/// Limits the memory for the headers of one request.
 const HEADER_BYTES_MAX: usize = 16 * 1024;
 /// Time limit for receiving the headers, and again for the body.
 const READ_TIMEOUT: Duration = Duration::from_secs(5);
 /// Time limit for sending the response.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
+/// The pause after a failure to accept a connection, which keeps the loop from spinning.
+const ACCEPT_BACKOFF: Duration = Duration::from_millis(10);
 
+/// A complete `GET` or `POST` request for this machine.
 pub(crate) struct Request {
     pub method: String,
-    /// Without the query string.
+    /// The path of the URL, without the query string.
     pub path: String,
     pub body: Bytes,
 }
@@ -60,6 +66,7 @@ pub(crate) fn serve(
 ) -> io::Result<()> {
     let handler = Arc::new(handler);
     let connections = Arc::new(Semaphore::new(CONNECTIONS_MAX));
+
     let mut server = http1::Builder::new();
     server
         .timer(TokioTimer::new())
@@ -67,80 +74,96 @@ pub(crate) fn serve(
     server.max_buf_size(HEADER_BYTES_MAX).keep_alive(false);
     // A client that disconnects must count as a connection until its handler has returned.
     server.half_close(true);
+
     listener.set_nonblocking(true)?;
-    let mut runtime = tokio::runtime::Builder::new_current_thread();
-    runtime
+    let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .max_blocking_threads(CONNECTIONS_MAX)
-        .build()?
-        .block_on(async {
-            let listener = tokio::net::TcpListener::from_std(listener)?;
-            loop {
-                let Ok((stream, _)) = listener.accept().await else {
-                    // The process may be out of file descriptors.
-                    sleep(Duration::from_millis(10)).await;
-                    continue;
-                };
-                let Ok(permit) = connections.clone().try_acquire_owned() else {
-                    continue;
-                };
-                let handler = handler.clone();
-                let (response_ready, mut on_response) = mpsc::channel(1);
-                let service = service_fn(move |request| {
-                    let response = respond(request, body_bytes_max, handler.clone());
-                    let response_ready = response_ready.clone();
-                    async move {
-                        let response = response.await;
-                        let _ = response_ready.try_send(());
-                        response
-                    }
-                });
-                let mut connection =
-                    tokio::spawn(server.serve_connection(TokioIo::new(stream), service));
-                tokio::spawn(async move {
-                    // This also returns if the connection ends without a request.
-                    on_response.recv().await;
-                    // An error only affects this client.
-                    let _ = timeout(WRITE_TIMEOUT, &mut connection).await;
-                    connection.abort();
-                    drop(permit);
-                });
+        .build()?;
+
+    runtime.block_on(async {
+        let listener = tokio::net::TcpListener::from_std(listener)?;
+        loop {
+            let Ok((stream, _)) = listener.accept().await else {
+                // The process may be out of file descriptors.
+                sleep(ACCEPT_BACKOFF).await;
+                continue;
+            };
+            if let Ok(permit) = connections.clone().try_acquire_owned() {
+                spawn_connection(&server, stream, permit, body_bytes_max, handler.clone());
             }
-        })
+        }
+    })
 }
 
+/// Serves one connection in the background, and holds its `permit` until it ends.
+fn spawn_connection(
+    server: &http1::Builder,
+    stream: TcpStream,
+    permit: OwnedSemaphorePermit,
+    body_bytes_max: usize,
+    handler: Arc<impl Fn(Request) -> Response + Send + Sync + 'static>,
+) {
+    let (response_ready, mut on_response) = mpsc::channel(1);
+    let service = service_fn(move |request| {
+        let response = respond(request, body_bytes_max, handler.clone());
+        let response_ready = response_ready.clone();
+        async move {
+            let response = response.await;
+            let _ = response_ready.try_send(());
+            response
+        }
+    });
+    let mut connection = tokio::spawn(server.serve_connection(TokioIo::new(stream), service));
+
+    // The handler may take any time, so the limit for writing starts only when the response is ready.
+    tokio::spawn(async move {
+        // This also returns if the connection ends without a request.
+        on_response.recv().await;
+        // An error only affects this client.
+        let _ = timeout(WRITE_TIMEOUT, &mut connection).await;
+        connection.abort();
+        drop(permit);
+    });
+}
+
+/// Validates a request and reads its body. Then calls `handler` on a thread that may block.
 async fn respond(
     request: hyper::Request<Incoming>,
     body_bytes_max: usize,
     handler: Arc<impl Fn(Request) -> Response + Send + Sync + 'static>,
 ) -> Result<Response, JoinError> {
+    let refuse = |status| Ok(response(status, "text/plain", ""));
+
     let (head, body) = request.into_parts();
     let path = head.uri.path();
-    if ![Method::GET, Method::POST].contains(&head.method)
-        || !path.starts_with('/')
-        || !path.is_ascii()
-    {
-        return Ok(response(StatusCode::BAD_REQUEST, "text/plain", ""));
+    let is_known_method = [Method::GET, Method::POST].contains(&head.method);
+    let is_plain_path = path.starts_with('/') && path.is_ascii();
+    if !is_known_method || !is_plain_path {
+        return refuse(StatusCode::BAD_REQUEST);
     }
-    let host = head.headers.get(HOST).and_then(|host| host.to_str().ok());
-    let status = match timeout(READ_TIMEOUT, Limited::new(body, body_bytes_max).collect()).await {
-        Ok(Ok(_)) if !host.is_some_and(is_local) => {
-            let help = "Use the URL that isrlab printed.\n";
-            return Ok(response(StatusCode::FORBIDDEN, "text/plain", help));
+
+    let body = match timeout(READ_TIMEOUT, Limited::new(body, body_bytes_max).collect()).await {
+        Ok(Ok(body)) => body,
+        Ok(Err(error)) if error.is::<LengthLimitError>() => {
+            return refuse(StatusCode::PAYLOAD_TOO_LARGE);
         }
-        Ok(Ok(body)) => {
-            let request = Request {
-                method: head.method.to_string(),
-                path: path.to_owned(),
-                body: body.to_bytes(),
-            };
-            return spawn_blocking(move || handler(request)).await;
-        }
-        Ok(Err(error)) if error.is::<LengthLimitError>() => StatusCode::PAYLOAD_TOO_LARGE,
-        Ok(Err(_)) => StatusCode::BAD_REQUEST,
-        Err(_) => StatusCode::REQUEST_TIMEOUT,
+        Ok(Err(_)) => return refuse(StatusCode::BAD_REQUEST),
+        Err(_) => return refuse(StatusCode::REQUEST_TIMEOUT),
     };
-    Ok(response(status, "text/plain", ""))
+
+    let host = head.headers.get(HOST).and_then(|host| host.to_str().ok());
+    if !host.is_some_and(is_local) {
+        let help = "Use the URL that isrlab printed.\n";
+        return Ok(response(StatusCode::FORBIDDEN, "text/plain", help));
+    }
+
+    let request = Request {
+        method: head.method.to_string(),
+        path: path.to_owned(),
+        body: body.to_bytes(),
+    };
+    spawn_blocking(move || handler(request)).await
 }
 
 /// Whether a `Host` header names this machine. A tunnel may change the port.

@@ -1,4 +1,4 @@
-//! `isrlab init`.
+//! `isrlab init`: writes a short scenario that a user can start from.
 
 use std::fs::{self, File};
 use std::io::{ErrorKind, Write};
@@ -16,6 +16,7 @@ pub(crate) struct InitArgs {
     file: PathBuf,
 }
 
+/// Creates the file, and prints the command that runs it. Never replaces an existing file.
 pub(crate) fn init(InitArgs { file: path }: &InitArgs) -> Result<ExitCode, RunError> {
     let name = path.display().to_string();
     let refuse = |problem| {
@@ -23,10 +24,12 @@ pub(crate) fn init(InitArgs { file: path }: &InitArgs) -> Result<ExitCode, RunEr
             "{name} {problem}; give a new name, as in `isrlab init orders.toml`"
         ))
     };
+
     // Other commands could take a bare name for a built-in scenario.
     if !name.ends_with(".toml") {
         return Err(refuse("does not end in .toml"));
     }
+
     let mut file = File::create_new(path).map_err(|source| match source.kind() {
         ErrorKind::AlreadyExists => refuse("already exists"),
         _ => RunError::io("create", path)(source),
@@ -36,6 +39,7 @@ pub(crate) fn init(InitArgs { file: path }: &InitArgs) -> Result<ExitCode, RunEr
         let _ = fs::remove_file(path);
         return Err(RunError::io("write", path)(source));
     }
+
     let text = format!(
         "Wrote {name}. Run it with\n  isrlab replay {} --strict\n",
         quoted(&name)

@@ -5,9 +5,11 @@ use std::sync::{Arc, LazyLock};
 
 use isrlab_runner::Control;
 
+/// The flag that the first signal sets. The first use of this static installs the signal handler.
 static STOP: LazyLock<Arc<AtomicBool>> = LazyLock::new(|| {
     let installed = ctrlc::set_handler(|| {
-        if STOP.swap(true, Ordering::Relaxed) {
+        let was_stopping = STOP.swap(true, Ordering::Relaxed);
+        if was_stopping {
             std::process::exit(isrlab_runner::ExitCode::Inconclusive as i32);
         }
         crate::output::note("stopping; press Ctrl-C again to exit immediately");
@@ -23,7 +25,7 @@ pub(crate) fn catch() -> Arc<AtomicBool> {
     Arc::clone(&STOP)
 }
 
-/// Like [`catch`], for work that shows no progress.
+/// Returns a control that stops at a signal, for work that shows no progress.
 pub(crate) fn control() -> Control<'static> {
     Control::without_progress(&STOP)
 }

@@ -1,4 +1,6 @@
-//! The commands that read scenarios without running them.
+//! `isrlab list`, `show` and `validate`: the commands that read scenarios and rules without running them.
+//!
+//! The *library* is the set of scenarios and rules that are built into the program.
 
 use std::path::PathBuf;
 
@@ -7,7 +9,8 @@ use clap::builder::NonEmptyStringValueParser;
 use isrlab_runner::ExitCode;
 use isrlab_scenarios::file::Settings;
 use isrlab_scenarios::{
-    FileKind, LibraryEntry, LoadError, RuleFile, Scenario, library, library_groups, rule_library,
+    FileKind, LibraryEntry, LoadError, OutsideFiles, RuleFile, Scenario, library, library_groups,
+    rule_library,
 };
 use isrlab_sim::protocol::formula::{Formula, ReaderKind};
 use isrlab_sim::protocol::profile::{Defect, Profile};
@@ -16,7 +19,7 @@ use serde_json::{Value, json};
 
 use crate::args::Format;
 use crate::output::{self, Error};
-use crate::scenario::{print_releases, read};
+use crate::scenario::{outside_files, print_releases, read};
 
 #[derive(Debug, Args)]
 pub(crate) struct ListArgs {
@@ -62,9 +65,31 @@ fn print(format: Format, text: &str, data: &Value, code: ExitCode) -> ExitCode {
     }
 }
 
+/// The output of `list` in both formats.
+struct Listing {
+    text: String,
+    /// One JSON object for each scenario, profile, rule or formula.
+    entries: Vec<Value>,
+}
+
+impl Listing {
+    /// Gives each entry a line with its `name` and `about`.
+    fn of(entries: Vec<Value>) -> Self {
+        let lines = entries.iter().map(|entry| {
+            let field = |key: &str| entry[key].as_str().unwrap_or_default();
+            format!("{:15}  {}\n", field("name"), field("about"))
+        });
+        Listing {
+            text: lines.collect(),
+            entries,
+        }
+    }
+}
+
+/// Prints the profiles, the built-in rules and formulas, or by default the built-in scenarios.
 pub(crate) fn list(args: &ListArgs) -> Result<ExitCode, Error> {
-    let (text, entries) = if args.profiles {
-        with_lines(Profile::all().map(describe_profile).collect())
+    let Listing { text, entries } = if args.profiles {
+        Listing::of(Profile::all().map(describe_profile).collect())
     } else if args.rules {
         rules()?
     } else {
@@ -73,24 +98,20 @@ pub(crate) fn list(args: &ListArgs) -> Result<ExitCode, Error> {
     Ok(print(args.format, &text, &entries.into(), ExitCode::Held))
 }
 
-/// Adds a text with the `name` and `about` of each entry.
-fn with_lines(entries: Vec<Value>) -> (String, Vec<Value>) {
-    let lines = entries.iter().map(|entry| {
-        let text = |key: &str| entry[key].as_str().unwrap_or_default();
-        format!("{:15}  {}\n", text("name"), text("about"))
-    });
-    (lines.collect(), entries)
-}
-
 /// Describes the scenarios of the library as text and as JSON.
-fn scenarios() -> Result<(String, Vec<Value>), LoadError> {
-    let (mut groups, mut entries) = (Vec::new(), Vec::new());
+fn scenarios() -> Result<Listing, LoadError> {
+    let mut groups = Vec::new();
+    let mut entries = Vec::new();
     for (heading, group) in library_groups() {
-        let width = group.iter().map(|it| it.name.len()).max().unwrap_or(0);
+        let width = group
+            .iter()
+            .map(|entry| entry.name.len())
+            .max()
+            .unwrap_or(0);
         let mut text = format!("{heading}:\n");
         for LibraryEntry { name, .. } in *group {
             let scenario = Scenario::from_library(name)?;
-            let profiles = Vec::from_iter(scenario.profiles().iter().map(|it| it.name()));
+            let profiles = Vec::from_iter(scenario.profiles().iter().map(|profile| profile.name()));
             text += &format!("{name:width$}  {}\n", scenario.title());
             entries.push(json!({
                 "name": name,
@@ -102,11 +123,15 @@ fn scenarios() -> Result<(String, Vec<Value>), LoadError> {
         }
         groups.push(text);
     }
+
     groups.push(format!(
         "Next, run one: isrlab replay {}\n",
         library()[0].name
     ));
-    Ok((groups.join("\n"), entries))
+    Ok(Listing {
+        text: groups.join("\n"),
+        entries,
+    })
 }
 
 fn describe_profile(profile: Profile) -> Value {
@@ -131,8 +156,10 @@ fn describe_rule(entry: &LibraryEntry) -> Result<Value, LoadError> {
     Ok(json!({ "name": entry.name, "about": about, "text": entry.text }))
 }
 
+/// Describes a formula for a lag. The field `text` is a rule file with that formula.
 fn describe_formula(formula: &Formula) -> Value {
-    let (about, lag) = (formula.about(), formula.text());
+    let about = formula.about();
+    let lag = formula.text();
     let text = format!(
         "# {about}\n# With --rule, a copy gets the inputs of the recommended formula.\nlag = \"{lag}\"\n"
     );
@@ -140,34 +167,32 @@ fn describe_formula(formula: &Formula) -> Value {
 }
 
 /// Describes the built-in ISR rules and formulas as text and as JSON.
-fn rules() -> Result<(String, Vec<Value>), LoadError> {
-    let (lines, mut entries) = with_lines(rule_library().iter().map(describe_rule).try_collect()?);
-    let mut text = format!("ISR rules:\n{lines}");
+fn rules() -> Result<Listing, LoadError> {
+    let isr_rules = Listing::of(rule_library().iter().map(describe_rule).try_collect()?);
+    let mut text = format!("ISR rules:\n{}", isr_rules.text);
+    let mut entries = isr_rules.entries;
+
     for kind in ReaderKind::ALL {
-        let (lines, formulas) = with_lines(
-            Formula::all(kind, &[])
-                .iter()
-                .map(describe_formula)
-                .collect(),
-        );
-        text += &format!("\nFormulas for the lag of a {kind}:\n{lines}");
-        entries.extend(formulas);
+        let formulas = Formula::all(kind, &[]);
+        let listing = Listing::of(formulas.iter().map(describe_formula).collect());
+        text += &format!("\nFormulas for the lag of a {kind}:\n{}", listing.text);
+        entries.extend(listing.entries);
     }
-    Ok((text, entries))
+    Ok(Listing { text, entries })
 }
 
+/// Prints the file of a rule, a formula or a scenario.
 pub(crate) fn show(args: &ShowArgs) -> Result<ExitCode, Error> {
     let name = args.scenario.as_str();
-    let rule = rule_library().iter().find(|it| it.name == name);
+    let rule = rule_library().iter().find(|entry| entry.name == name);
     // A scenario can have the name of the formula that it is about.
-    let is_scenario = library().iter().any(|it| it.name == name);
-    let formula = Formula::built_in(name).filter(|_| !is_scenario);
-    let data = match (rule, formula) {
+    let is_scenario = library().iter().any(|entry| entry.name == name);
+
+    let data = match (rule, Formula::built_in(name)) {
         (Some(entry), _) => describe_rule(entry)?,
-        (_, Some(formula)) => describe_formula(&formula),
+        (_, Some(formula)) if !is_scenario => describe_formula(&formula),
         _ => {
-            let allow_outside_files = false;
-            let scenario = read(&args.scenario, allow_outside_files)?;
+            let scenario = read(&args.scenario, OutsideFiles::Refuse)?;
             json!({
                 "name": scenario.name(),
                 "title": scenario.title(),
@@ -176,6 +201,7 @@ pub(crate) fn show(args: &ShowArgs) -> Result<ExitCode, Error> {
             })
         }
     };
+
     let text = data["text"].as_str().unwrap_or_default();
     Ok(print(args.format, text, &data, ExitCode::Held))
 }
@@ -187,7 +213,7 @@ pub(crate) fn validate(args: &ValidateArgs) -> ExitCode {
     let mut entries = Vec::new();
     for file in &args.files {
         let name = file.display().to_string();
-        let result = validate_file(&name, args.allow_outside_files);
+        let result = validate_file(&name, outside_files(args.allow_outside_files));
         let error = result.as_ref().err().map(Error::json);
         entries.push(json!({ "file": name, "valid": result.is_ok(), "error": error }));
         match result {
@@ -200,23 +226,28 @@ pub(crate) fn validate(args: &ValidateArgs) -> ExitCode {
             }
         }
     }
+
     print(args.format, &text, &entries.into(), code)
 }
 
 /// Checks a scenario or a rule file, prints its notes, and returns its kind and title.
-fn validate_file(name: &str, allow_outside_files: bool) -> Result<String, Error> {
+fn validate_file(name: &str, outside: OutsideFiles) -> Result<String, Error> {
     let is_built_in_rule = rule_library().iter().any(|entry| entry.name == name);
     if is_built_in_rule || FileKind::of(name.as_ref()) == Some(FileKind::Rule) {
         return Ok(format!("rule: {}", RuleFile::load(name)?.table().name()));
     }
-    let scenario = read(name, allow_outside_files)?;
+
+    let scenario = read(name, outside)?;
     print_releases(&scenario, &[]);
+
+    // Each value of a sweep must give a valid scenario. Combinations of values are not tried.
     let axes = scenario.sweep().map_or(&[][..], |sweep| &sweep.axes);
     for axis in axes {
         for value in 0..axis.values().len() {
             scenario.at(&[(axis, value)])?;
         }
     }
+
     for note in scenario.notes(axes) {
         output::note(&format!("{name}: note: {note}"));
     }

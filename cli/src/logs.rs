@@ -1,4 +1,4 @@
-//! `isrlab logs`.
+//! `isrlab logs`: reports the ISR changes, elections and truncations in the logs of real brokers.
 
 use std::path::PathBuf;
 
@@ -31,6 +31,7 @@ pub(crate) struct LogsArgs {
     verbose: bool,
 }
 
+/// Reads the logs, writes the files of `--out`, and prints the report.
 pub(crate) fn logs(args: &LogsArgs) -> Result<ExitCode, Error> {
     isrlab_scenarios::FileKind::Log.check_any(&args.files)?;
     let logs = Logs::read(&args.files)?;
@@ -39,14 +40,19 @@ pub(crate) fn logs(args: &LogsArgs) -> Result<ExitCode, Error> {
     } else {
         ExitCode::Held
     };
+
     if let Some(folder) = &args.out {
-        let mut names = args.files.iter().map(|it| quoted(&it.to_string_lossy()));
+        let mut names = args
+            .files
+            .iter()
+            .map(|file| quoted(&file.to_string_lossy()));
         let command = format!("isrlab logs {}", names.join(" "));
         let mut folder = Folder::claim(
             folder,
             Manifest::new(CommandKind::Logs, "", command),
             args.overwrite.in_folder(Some(folder)),
         )?;
+
         for (name, content) in document::logs_files(&logs) {
             folder.write(&name, &content)?;
         }
@@ -56,6 +62,7 @@ pub(crate) fn logs(args: &LogsArgs) -> Result<ExitCode, Error> {
             folder.path().display()
         ));
     }
+
     let document = document::logs(&logs);
     let text = match args.format {
         Format::Text if args.verbose => document.verbose_text(),

@@ -26,36 +26,47 @@ mod shrink;
 mod trace;
 
 use args::Format;
-use clap::{CommandFactory, FromArgMatches};
+use clap::{ArgMatches, CommandFactory, FromArgMatches};
 use command::{Cli, Command};
 use isrlab_runner::ExitCode;
 
 fn main() -> std::process::ExitCode {
     let matches = Cli::matches();
     let cli = Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
+
+    // The options are those of the innermost subcommand, such as `isr` in `check isr`.
     let mut options = &matches;
     while let Some((_, inner)) = options.subcommand() {
         options = inner;
     }
-    let checked = paths::check_arguments(options, matches!(cli.command, Command::Shrink(_)));
-    let result = checked.map_err(Into::into).and_then(|()| run(cli.command));
-    let code = result.unwrap_or_else(|error| {
-        output::error(&error.to_string());
-        let code = error.exit_code();
-        // After invalid input, the path of `--junit` may be that of an input.
-        if code != ExitCode::BadInput
-            && let Ok(Some(path)) = options.try_get_one::<std::path::PathBuf>("junit")
-            && let Err(error) = paths::write_unfinished(path, &error.to_string())
-        {
-            output::error(&error.to_string());
-        }
-        if matches!(options.try_get_one("format"), Ok(Some(Format::Json))) {
-            let document = serde_json::json!({ "error": error.json(), "exit_code": code as u8 });
-            output::result(&format!("{document:#}\n"), code);
-        }
-        code
-    });
+
+    let is_shrink = matches!(cli.command, Command::Shrink(_));
+    let result = match paths::check_arguments(options, is_shrink) {
+        Ok(()) => run(cli.command),
+        Err(error) => Err(error.into()),
+    };
+    let code = result.unwrap_or_else(|error| report_failure(&error, options));
     std::process::ExitCode::from(code as u8)
+}
+
+/// Prints why a command failed, also as JUnit XML or JSON if the `options` ask for that. Returns the exit code.
+fn report_failure(error: &output::Error, options: &ArgMatches) -> ExitCode {
+    output::error(&error.to_string());
+    let code = error.exit_code();
+
+    // After invalid input, the path of `--junit` may be that of an input.
+    if code != ExitCode::BadInput
+        && let Ok(Some(path)) = options.try_get_one::<std::path::PathBuf>("junit")
+        && let Err(error) = paths::write_unfinished(path, &error.to_string())
+    {
+        output::error(&error.to_string());
+    }
+
+    if matches!(options.try_get_one("format"), Ok(Some(Format::Json))) {
+        let document = serde_json::json!({ "error": error.json(), "exit_code": code as u8 });
+        output::result(&format!("{document:#}\n"), code);
+    }
+    code
 }
 
 fn run(command: Command) -> Result<ExitCode, output::Error> {

@@ -1,4 +1,4 @@
-//! Results go to standard output, everything else to standard error.
+//! Prints the text of all commands. Results go to standard output, everything else to standard error.
 //!
 //! Text from logs and scenarios can contain terminal control codes, and commands for GitHub Actions.
 //! This module escapes them in all that it prints.
@@ -17,7 +17,9 @@ pub(crate) enum Error {
     Runner(#[from] RunError),
     Scenario(#[from] isrlab_scenarios::LoadError),
     Logs(#[from] logs::Error),
+    /// A run on real brokers failed.
     Real(#[from] isrlab_validation::Error),
+    /// The command chose the exit code and the message itself.
     #[error("{1}")]
     Other(ExitCode, String),
 }
@@ -78,7 +80,8 @@ impl Write for Stdout {
     }
 }
 
-/// Prints a result and returns `code`. A reader that closed the pipe is not an error.
+/// Prints a result and returns `code`, or [`ExitCode::Inconclusive`] if printing fails.
+/// A reader that closed the pipe is not an error.
 pub(crate) fn result(text: &str, code: ExitCode) -> ExitCode {
     match Stdout
         .write_all(text.as_bytes())

@@ -1,4 +1,7 @@
-//! Keeps outputs from replacing inputs and other files of the user, and an earlier JUnit report from outliving a failed command.
+//! Checks the paths that a command writes to. This prevents two accidents:
+//!
+//! - An output replaces an input, or another file of the user.
+//! - A command fails, and CI reads the JUnit report of an earlier one.
 
 use std::fs::File;
 use std::path::{Component, Path, PathBuf};
@@ -7,7 +10,7 @@ use std::sync::{Mutex, OnceLock};
 use clap::ArgMatches;
 use isrlab_reports::ci::write_junit;
 use isrlab_runner::folder::{OutputKind, is_any_junit};
-use isrlab_runner::{Check, CheckTotal, Fact, RunError};
+use isrlab_runner::{Check, CheckTotal, Fact, RunError, Strictness};
 use isrlab_scenarios::library;
 
 /// The canonical paths of the files and folders that the command reads.
@@ -25,29 +28,35 @@ pub(crate) fn check_arguments(matches: &ArgMatches, is_shrink: bool) -> Result<(
     } else {
         &["junit", "out", "save"]
     };
+    // An id is the name of a field in the arguments of some command. Other commands have no paths for it.
     let paths = |ids: &[&str]| -> Vec<PathBuf> {
         let values = ids.iter().filter_map(|id| matches.try_get_raw(id).ok()?);
         values.flatten().map(PathBuf::from).collect()
     };
     OUTPUTS.get_or_init(|| paths(outputs));
-    if let ([junit], [out]) = (&paths(&["junit"])[..], &paths(&["out"])[..])
+
+    if let [junit] = &paths(&["junit"])[..]
+        && let [out] = &paths(&["out"])[..]
         && resolve(junit).starts_with(resolve(out))
-        && junit.extension().is_none_or(|it| it != "xml")
+        && junit.extension().is_none_or(|extension| extension != "xml")
     {
         return Err(RunError::refused(
             "--junit could replace a file in the folder of --out; use a name that ends with .xml",
         ));
     }
+
     let mut inputs = paths(&["scenario", "rule", "invariants"]);
     // These options also take built-in names, which an output may share.
-    inputs.retain(|path| path.is_file() && library().iter().all(|it| path != Path::new(it.name)));
-    add_inputs(inputs.into_iter().chain(paths(&[
+    let is_built_in = |path: &Path| library().iter().any(|entry| path == Path::new(entry.name));
+    inputs.retain(|path| path.is_file() && !is_built_in(path));
+    inputs.extend(paths(&[
         "properties",
         "module",
         "files",
         "kafka",
         "classpath",
-    ])))?;
+    ]));
+    add_inputs(inputs.into_iter())?;
 
     let force = matches!(matches.try_get_one("force"), Ok(Some(true)));
     for (id, kind) in [("junit", OutputKind::Junit), ("save", OutputKind::Stamped)] {
@@ -106,16 +115,19 @@ fn resolve(path: &Path) -> PathBuf {
 /// Replaces an earlier report at `--junit` with an error. Reads the raw arguments, because clap may reject them.
 pub(crate) fn invalidate_junit() {
     let args = Vec::from_iter(std::env::args_os());
-    let paths = args.windows(2).filter_map(|pair| {
-        let joined = pair[1].to_str().and_then(|it| it.strip_prefix("--junit="));
-        let separate = (pair[0] == "--junit").then(|| Path::new(&pair[1]));
-        joined.map(Path::new).or(separate)
-    });
+    let mut paths = Vec::new();
+    for [previous, arg] in args.array_windows() {
+        if let Some(path) = arg.to_str().and_then(|text| text.strip_prefix("--junit=")) {
+            paths.push(Path::new(path));
+        } else if previous == "--junit" {
+            paths.push(Path::new(arg));
+        }
+    }
 
-    // Any other file stays until the end, because it may turn out to be an input.
+    // Only reports are replaced now. Any other file stays until the end, because it may turn out to be an input.
     let force = args.iter().any(|arg| arg == "--force");
     let is_outdated = |path: &&Path| OutputKind::Junit.is_at(path) || (force && is_any_junit(path));
-    for path in paths.filter(is_outdated) {
+    for path in paths.into_iter().filter(is_outdated) {
         let evidence = "isrlab failed or was killed; see its standard error";
         if write_unfinished(path, evidence).is_err() {
             // Emptying the file also works on a full disk and in a read-only folder.
@@ -127,5 +139,9 @@ pub(crate) fn invalidate_junit() {
 /// Writes a JUnit report with one error, for a command that has no results.
 pub(crate) fn write_unfinished(path: &Path, evidence: &str) -> Result<(), RunError> {
     let check = Check::not_tested(Fact::CommandFinishes, evidence);
-    write_junit(path, "unfinished", &[CheckTotal::new(check, true)])
+    write_junit(
+        path,
+        "unfinished",
+        &[CheckTotal::new(check, Strictness::Strict)],
+    )
 }

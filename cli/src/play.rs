@@ -1,4 +1,7 @@
 //! `isrlab play`: serves the playground, or exports it as a static site.
+//!
+//! The page asks the server for whole runs and for clips. A *clip* is a part of a run that is simulated again in
+//! more detail. An exported site does both in the browser, with a WebAssembly build of the simulator.
 
 use std::hash::{BuildHasher, RandomState};
 use std::net::{Ipv4Addr, TcpListener};
@@ -17,12 +20,13 @@ use crate::output::{self, Error};
 use crate::paths::check_file;
 use crate::scenario::{ScenarioArgs, apply, print_notes};
 
+/// Limits the memory for the body of a request, which includes the text of a scenario.
 const REQUEST_BYTES_MAX: usize = 8 * 1024 * 1024;
 /// The page of an exported site.
 const INDEX: &str = "index.html";
 /// The file name of the simulator's WebAssembly build.
 const MODULE: &str = "isrlab_playground.wasm";
-/// The licence notices of its dependencies, which are in the same folder.
+/// The file with the licence notices of the dependencies. It is in the same folder as [`MODULE`].
 const NOTICES: &str = "isrlab-licenses.txt";
 
 #[derive(Debug, clap::Args)]
@@ -46,6 +50,7 @@ pub(crate) struct PlayArgs {
     overwrite: Overwrite,
 }
 
+/// Builds the page for the scenario, and serves or exports it.
 pub(crate) fn play(args: &PlayArgs) -> Result<ExitCode, Error> {
     let input = args.input.with_seed_as_key();
     let scenario = match input.scenario {
@@ -56,13 +61,16 @@ pub(crate) fn play(args: &PlayArgs) -> Result<ExitCode, Error> {
             ByDefault::Compared,
         )?,
     };
+
     print_notes(&scenario, &[]);
     if scenario.drops_expectations([]) {
         output::note(
             "note: the built-in scenario dropped expectations, because the options change it",
         );
     }
-    let start = Start::of(&scenario, !input.profile.is_empty())?;
+
+    let shows_all_profiles = !input.profile.is_empty();
+    let start = Start::of(&scenario, shows_all_profiles)?;
     Ok(match &args.export {
         Some(folder) => export(folder, args, &page(Backend::Wasm, &start)),
         None => serve(args.port, page(Backend::Server, &start)),
@@ -80,6 +88,8 @@ fn serve(port: u16, page: String) -> Result<ExitCode, RunError> {
     };
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).map_err(cannot_listen)?;
     let address = listener.local_addr().map_err(cannot_listen)?;
+
+    // The standard library takes the keys of its hashers from the operating system's randomness.
     let random = || RandomState::new().hash_one(0);
     let root = format!("/{:016x}{:016x}/", random(), random());
     output::result(
@@ -87,8 +97,10 @@ fn serve(port: u16, page: String) -> Result<ExitCode, RunError> {
         ExitCode::Held,
     );
     output::note("Press Ctrl-C to stop.");
+
     // Clips have their own slot, so that they never stop the run of a scenario.
-    let (runs, clips) = (Runs::default(), Runs::default());
+    let runs = RunSlot::default();
+    let clips = RunSlot::default();
     let handler = move |Request { method, path, body }| {
         let json = match (method.as_str(), path.strip_prefix(&root)) {
             ("GET", Some("")) => {
@@ -115,30 +127,34 @@ fn serve(port: u16, page: String) -> Result<ExitCode, RunError> {
         };
         http::response(StatusCode::OK, "application/json", json)
     };
+
     http::serve(listener, REQUEST_BYTES_MAX, handler).map_err(cannot_listen)?;
     Ok(ExitCode::Held)
 }
 
 /// Keeps one simulation running at a time: a new request stops the previous one.
 #[derive(Default)]
-struct Runs {
+struct RunSlot {
     /// The flag that stops the current run. Each run gets a new one.
     stop_flag: Mutex<Arc<AtomicBool>>,
     percent_done: AtomicU32,
 }
 
-impl Runs {
+impl RunSlot {
     /// Asks the current run to stop, and returns a new stop flag for the next run.
     fn stop_current(&self) -> Arc<AtomicBool> {
         let mut flag = self
             .stop_flag
             .lock()
             .unwrap_or_else(PoisonError::into_inner);
-        std::mem::take(&mut *flag).store(true, Ordering::Relaxed);
+        // `take` leaves a new flag that is not set.
+        let previous_flag = std::mem::take(&mut *flag);
+        previous_flag.store(true, Ordering::Relaxed);
         self.percent_done.store(0, Ordering::Relaxed);
         flag.clone()
     }
 
+    /// Stops the current run, and handles a JSON request of the page.
     fn respond(&self, request: &str) -> String {
         let progress = &|progress: &Progress| {
             self.percent_done
@@ -187,7 +203,7 @@ fn export(folder: &Path, args: &PlayArgs, page: &str) -> Result<ExitCode, RunErr
         )),
     }
 
-    // The copies have no stamp. They belong to isrlab if the page beside them does.
+    // A stamp is a comment that marks a file as isrlab's. The copies have none, so the page beside them decides.
     let force = args.overwrite.force;
     let is_own_site = OutputKind::Stamped.is_at(&folder.join(INDEX));
     for (name, _) in &texts {

@@ -1,18 +1,19 @@
-//! Progress: a bar on a terminal, lines elsewhere, and nothing for short runs.
+//! Shows progress: a bar on a terminal, lines elsewhere, and nothing for short runs.
 
 use std::sync::{Mutex, Once};
 use std::time::Duration;
 
 use indicatif::{ProgressBar, ProgressStyle};
-use isrlab_runner::{Control, Progress};
+use isrlab_runner::{ClassicsProgress, Control, Progress};
 
 /// The time before the bar first appears.
 const BAR_DELAY: Duration = Duration::from_secs(1);
 const REDRAW_INTERVAL: Duration = Duration::from_millis(100);
 /// How often a line is written without a terminal, as in the log of a CI system.
 const LINE_INTERVAL: Duration = Duration::from_secs(10);
-/// More runs or more virtual time than this are long work. Wall time would make any work long on a busy machine.
+/// Work with more runs is long enough to suggest a release build. By wall time, all work is long on a busy machine.
 const SHORT_RUNS_MAX: usize = 20;
+/// Work with more virtual time than this hour is long too.
 const SHORT_VIRTUAL_NS_MAX: u64 = 3_600 * 1_000_000_000;
 
 /// Calls `run` with a progress display, and with Ctrl-C as its request to stop.
@@ -22,6 +23,7 @@ pub(crate) fn with_progress<T>(is_shown: bool, run: impl FnOnce(Control<'_>) -> 
         if progress.runs > SHORT_RUNS_MAX || progress.virtual_ns > SHORT_VIRTUAL_NS_MAX {
             display.suggest_release_build();
         }
+
         display.update(|elapsed| {
             let (done, message) = describe(progress, elapsed);
             display.bar.set_position((done * 100.0) as u64);
@@ -35,6 +37,7 @@ pub(crate) fn with_progress<T>(is_shown: bool, run: impl FnOnce(Control<'_>) -> 
             line
         });
     };
+
     run(Control {
         stop: &crate::interrupt::catch(),
         progress,
@@ -45,21 +48,25 @@ pub(crate) fn with_progress<T>(is_shown: bool, run: impl FnOnce(Control<'_>) -> 
 pub(crate) struct Display {
     is_shown: bool,
     bar: ProgressBar,
+    /// The least time between two updates.
     interval: Duration,
     /// The time of the next update, from the start.
     due: Mutex<Duration>,
 }
 
 impl Display {
-    /// `template` is indicatif's layout for a terminal.
+    /// Creates a display. `template` is indicatif's layout for a terminal.
     pub(crate) fn new(is_shown: bool, template: &str) -> Self {
         let style = ProgressStyle::with_template(template).expect("the template is valid");
         let bar = ProgressBar::new(100).with_style(style);
-        let interval = match bar.is_hidden() {
-            false => REDRAW_INTERVAL,
+        let is_terminal = !bar.is_hidden();
+        let interval = if is_terminal {
+            REDRAW_INTERVAL
+        } else if std::env::var_os("ISRLAB_FREQUENT_PROGRESS").is_some() {
             // The Python package draws its own bar from the lines.
-            true if std::env::var_os("ISRLAB_FREQUENT_PROGRESS").is_some() => BAR_DELAY,
-            true => LINE_INTERVAL,
+            BAR_DELAY
+        } else {
+            LINE_INTERVAL
         };
         Display {
             is_shown,
@@ -87,6 +94,7 @@ impl Display {
 
     /// Shows the `line` for the elapsed time, if an update is due. Most calls do nothing.
     pub(crate) fn update(&self, line: impl FnOnce(Duration) -> String) {
+        // If another thread is updating the line, this one need not wait for it.
         let Ok(mut due) = self.due.try_lock() else {
             return;
         };
@@ -109,7 +117,9 @@ fn describe(progress: &Progress, elapsed: Duration) -> (f64, String) {
         runs, runs_done, ..
     } = *progress;
     let elapsed_s = elapsed.as_secs_f64();
-    if let Some((done, all)) = progress.classics {
+
+    // The fuzzer runs its classic fault sequences before the random ones.
+    if let Some(ClassicsProgress { done, total: all }) = progress.classics {
         // Without a budget, the time of the random runs is still unknown.
         let share = progress
             .budget
@@ -122,6 +132,7 @@ fn describe(progress: &Progress, elapsed: Duration) -> (f64, String) {
             fraction(elapsed_s, budget.as_secs_f64()),
             format!("{runs_done} runs"),
         ),
+        // The virtual time of random runs is not known in advance.
         None if progress.virtual_ns == 0 => (
             fraction(runs_done as f64, runs as f64),
             format!("{runs_done} of {runs} runs"),

@@ -3,7 +3,7 @@
 use isrlab_reports::ci::{annotations, write_junit};
 use isrlab_reports::document::Document;
 use isrlab_runner::folder::Folder;
-use isrlab_runner::{Check, CheckTotal, ExitCode, Fact, Outcome, Results, RunError};
+use isrlab_runner::{Check, CheckTotal, ExitCode, Fact, Outcome, Results, RunError, Strictness};
 use serde_json::{Value, json};
 
 use crate::args::{Format, OutputOptions};
@@ -17,7 +17,7 @@ impl OutputOptions {
         }
     }
 
-    /// Like [`report`](Self::report). JSON has the `results`, and the fields of `extra`.
+    /// Calls [`report`](Self::report) for the `results` of runs. JSON output also gets the fields of `extra`.
     pub(crate) fn report_runs(
         &self,
         mut document: Document,
@@ -28,13 +28,14 @@ impl OutputOptions {
         if self.quiet && self.format == Format::Text {
             document
                 .sections
-                .retain(|it| ["findings", "checks"].contains(&it.id));
+                .retain(|section| ["findings", "checks"].contains(&section.id));
         }
+
         if self.format == Format::Json {
             let command = json!({
                 "scenario": results.plan.scenario.name(),
                 "version": isrlab_runner::VERSION,
-                "folder": folder.map(|it| it.path().display().to_string()),
+                "folder": folder.map(|folder| folder.path().display().to_string()),
             });
             for mut fields in [json!(results), command, extra] {
                 for (name, value) in fields.as_object_mut().into_iter().flatten() {
@@ -42,6 +43,7 @@ impl OutputOptions {
                 }
             }
         }
+
         self.report(document, results.checks)
     }
 
@@ -57,10 +59,11 @@ impl OutputOptions {
                 .remarks
                 .push("The JUnit file could not be written.".to_owned());
         }
+
         let outcome = Outcome::of(&checks);
         let code = outcome.exit_code();
         let text = match self.format {
-            Format::Text if self.quiet && outcome <= Outcome::Tolerated => String::new(),
+            Format::Text if self.quiet && outcome.is_pass() => String::new(),
             Format::Text if self.verbose => document.verbose_text(),
             Format::Text => document.text(),
             Format::Json => {
@@ -74,12 +77,15 @@ impl OutputOptions {
                 format!("{data:#}\n")
             }
         };
+
         let printed = output::result(&text, code);
         if std::env::var_os("GITHUB_ACTIONS").is_some_and(|value| value == "true") {
             annotations(&document.name, &checks)
                 .lines()
                 .for_each(output::annotation);
         }
+
+        // The JUnit report was written before printing failed, so it lacks that failure.
         if printed != code {
             paths::invalidate_junit();
         }
@@ -92,11 +98,11 @@ pub(crate) fn unwritten(error: &RunError) -> CheckTotal {
     let name = "all files are written";
     let evidence = error.to_string();
     output::error(&evidence);
-    CheckTotal::new(
-        Check {
-            name: name.into(),
-            ..Check::not_tested(Fact::MissingRuns, evidence)
-        },
-        false,
-    )
+
+    // A missing file has the same effect as missing runs, so it shares their id.
+    let check = Check {
+        name: name.into(),
+        ..Check::not_tested(Fact::MissingRuns, evidence)
+    };
+    CheckTotal::new(check, Strictness::Lenient)
 }

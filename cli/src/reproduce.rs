@@ -1,4 +1,8 @@
-//! `isrlab reproduce`.
+//! `isrlab reproduce`: runs a scenario on real brokers, and compares the worst run with simulations.
+//!
+//! - A *build* is the Kafka under test: a release or a folder of jars, with any patches.
+//! - The *trigger* is the faults, ISR changes and elections without which a run has not tested its scenario.
+//! - The *prediction* is the result of simulating the same scenario with several seeds.
 
 use std::mem::discriminant;
 use std::path::{Path, PathBuf};
@@ -9,7 +13,7 @@ use isrlab_reports::table::{Identity, RunTables, logs_tables, write_checks};
 use isrlab_reports::{document, figure};
 use isrlab_runner::folder::{AtomicFile, CommandKind, Folder, Manifest, REPORT_FILE, RUN_PREFIX};
 use isrlab_runner::{ExitCode, Plan, Reproduction, Results, RunError, RunRecord, options};
-use isrlab_scenarios::{ByDefault, key_value};
+use isrlab_scenarios::{ByDefault, OutsideFiles, key_value};
 use isrlab_validation::compare::{Prediction, SEEDS};
 use isrlab_validation::{self as real, Build, Kafka, Monitor, Phase, RealRun, Trigger};
 use serde_json::json;
@@ -20,6 +24,7 @@ use crate::progress::Display;
 use crate::scenario::{self, ScenarioArgs};
 use crate::{interrupt, output, paths};
 
+/// The text below the help of `reproduce`.
 pub(crate) const EXIT_CODES: &str = "\
 Exit codes:
   0  the build violated no guarantee that the run tested
@@ -66,11 +71,13 @@ pub(crate) struct ReproduceArgs {
 }
 
 impl ReproduceArgs {
+    /// Finds the build, and plans the runs under the profile of its version.
     fn plan(&self) -> Result<(Plan, Build), Error> {
-        let written = scenario::read(&self.scenario, false)?;
+        let written = scenario::read(&self.scenario, OutsideFiles::Refuse)?;
         let profile = self.profile.as_ref().map(|name| written.profile(name));
         let profile = profile.transpose().map_err(RunError::refused)?;
         let build = Build::find(&self.kafka, &self.classpath, profile)?.with_fixes(&self.fixed)?;
+
         let input = ScenarioArgs {
             profile: vec![build.version.profile.name().to_owned()],
             seed: self.seed,
@@ -79,32 +86,45 @@ impl ReproduceArgs {
         };
         let scenario = scenario::apply(written, &input.with_seed_as_key(), ByDefault::First)?;
         scenario::print_notes(&scenario, &[]);
+
         let mut plan = Plan::replay(scenario, &self.scenario);
         plan.kind = CommandKind::Reproduce;
+        // A plan counts its runs in seeds, although all repetitions use the same one.
         plan.seeds.count = self.repeat;
         plan.strict = self.strict;
         Ok((plan, build))
     }
 
+    /// Returns the command line that repeats these runs.
     fn command(&self, plan: &Plan) -> String {
         plan.command(&[
             options("--kafka", [&self.kafka]),
-            options("--classpath", self.classpath.iter().map(|it| it.display())),
+            options(
+                "--classpath",
+                self.classpath.iter().map(|path| path.display()),
+            ),
             options("--fixed", &self.fixed),
             options("--repeat", (self.repeat > 1).then_some(self.repeat)),
         ])
     }
 
+    /// Claims the output folder, and writes the scenario to it.
+    ///
     /// The default folder names the build, so that a run with a patch keeps the logs of the run without it.
-    fn claim_folder(&self, plan: &Plan, real: &Reproduction) -> Result<Folder, RunError> {
+    fn claim_folder(&self, plan: &Plan, reproduction: &Reproduction) -> Result<Folder, RunError> {
         let mut default = scenario::default_folder(&plan.scenario).into_os_string();
-        let patched = if real.is_patched { "-patched" } else { "" };
-        default.push(format!("-{}{patched}", real.kafka));
-        for name in &real.fixed {
+        let patched = if reproduction.is_patched {
+            "-patched"
+        } else {
+            ""
+        };
+        default.push(format!("-{}{patched}", reproduction.kafka));
+        for name in &reproduction.fixed {
             default.push(format!("-fixed-{name}"));
         }
         let path = self.out.clone().unwrap_or(default.into());
         paths::check_output(&path)?;
+
         let manifest = Manifest::of(plan, self.command(plan));
         let replace = self.output.overwrite.in_folder(self.out.as_deref());
         let mut folder = Folder::claim(&path, manifest, replace)?;
@@ -114,54 +134,65 @@ impl ReproduceArgs {
     }
 }
 
+/// Does the real runs, simulates the prediction, and reports both.
 pub(crate) fn reproduce(args: &ReproduceArgs) -> Result<ExitCode, Error> {
     let stop = &interrupt::catch();
     let (plan, build) = args.plan()?;
-    let staged = real::Plan::new(&plan.scenario, &build.version)?;
-    for note in &staged.notes {
+    let real_plan = real::Plan::new(&plan.scenario, &build.version)?;
+    for note in &real_plan.notes {
         args.output.note(&format!("note: {note}"));
     }
+
+    // The plan has one profile and varies no key, so this is its only cell.
     let cell = plan.prepare(0)?.without_excuses();
     // Only the prediction has the fixes. A fixed build must still go through the steps that trigger the bug.
     let fixed = (!build.fixes.is_empty()).then(|| ("fixed".to_owned(), build.fixes.join(",")));
     let predicted = plan.scenario.with_overrides(fixed.as_slice())?;
     let trigger = Trigger::new(&cell, interrupt::is_caught)?;
+
     let progress = &progress(&args.output, &plan);
     // This can refuse the command, so it comes before an earlier result is removed.
-    let kafka = Kafka::open(&build, &staged, Monitor { stop, progress })?;
-    let mut real = Reproduction {
+    let kafka = Kafka::open(&build, &real_plan, Monitor { stop, progress })?;
+    let mut reproduction = Reproduction {
         kafka: build.version.name,
         is_patched: !args.classpath.is_empty(),
         fixed: build.fixes,
         ..Reproduction::default()
     };
-    let mut folder = args.claim_folder(&plan, &real)?;
+
+    let mut folder = args.claim_folder(&plan, &reproduction)?;
     let hashes = kafka.hashes.iter();
     let lines = hashes.map(|(path, hash)| format!("{hash}  {}\n", path.display()));
     folder.write("jars.sha256", String::from_iter(lines).as_bytes())?;
 
-    let (results, worst) = repeat(args, &plan, &mut folder, &mut real, |path| {
-        let mut run = real::record(&kafka, &staged, path)?;
+    let (results, worst) = repeat(args, &plan, &mut folder, &mut reproduction, |path| {
+        let mut run = real::record(&kafka, &real_plan, path)?;
         write_run(&mut run, &plan, path)?;
         Ok((trigger.judge(&run), run))
     })?;
+
     if let Some(run) = &worst {
-        let (setup, threads) = (&run.recording.setup, isrlab_runner::cores());
+        let setup = &run.recording.setup;
+        let threads = isrlab_runner::cores();
         let startup_ms = setup.startup.unwrap_or_default().broker_ms;
         args.output.note(&format!(
             "simulating {SEEDS} seeds, with this machine's start-up time of {startup_ms} ms"
         ));
         match Prediction::new(&predicted, &cell.spec.profile, setup, threads, stop) {
-            Ok(Some(prediction)) => real.comparison = prediction.compare(&run.recording.observed),
+            Ok(Some(prediction)) => {
+                reproduction.comparison = prediction.compare(&run.recording.observed)
+            }
             Ok(None) => {}
             Err(error) => output::note(&format!("note: the simulation failed: {error}")),
         }
-        real.simulated = trigger.violation;
-        real.late_faults = run.recording.late_faults();
+        reproduction.simulated = trigger.violation;
+        reproduction.late_faults = run.recording.late_faults();
     }
+
     let figures = Vec::from_iter(worst.and_then(|run| figure::observed(&run.logs)));
+    // List the page before it is built, so that the document sees all files of the folder.
     folder.add(REPORT_FILE)?;
-    let mut document = document::reproduction(&results, &real, &figures, Some(&folder));
+    let mut document = document::reproduction(&results, &reproduction, &figures, Some(&folder));
     document.link_files(&folder.manifest.files);
     folder.write(REPORT_FILE, document.page().as_bytes())?;
     if results.is_complete() {
@@ -169,16 +200,18 @@ pub(crate) fn reproduce(args: &ReproduceArgs) -> Result<ExitCode, Error> {
     }
     Ok(args
         .output
-        .report_runs(document, results, Some(&folder), json!(real)))
+        .report_runs(document, results, Some(&folder), json!(reproduction)))
 }
 
-/// Prints each new phase, and the time of the scenario.
+/// Returns a callback that prints each new phase of a run, and the elapsed time of the scenario.
 fn progress(options: &OutputOptions, plan: &Plan) -> impl Fn(Phase) {
     let display = Display::new(!options.quiet, "{msg}");
-    let (last, length) = (std::cell::Cell::new(None), plan.scenario.duration());
+    let last_kind = std::cell::Cell::new(None);
+    let length = plan.scenario.duration();
     move |phase| {
         let kind = Some(discriminant(&phase));
-        if last.replace(kind) != kind {
+        if last_kind.get() != kind {
+            last_kind.set(kind);
             display.suspend(|| options.note(&phase.to_string()));
         } else if let Phase::Running { elapsed_ms } = phase {
             display.update(|_| format!("{}s of {length}", elapsed_ms / 1_000));
@@ -191,17 +224,20 @@ fn repeat(
     args: &ReproduceArgs,
     plan: &Plan,
     folder: &mut Folder,
-    real: &mut Reproduction,
+    reproduction: &mut Reproduction,
     run_in: impl Fn(&Path) -> real::Result<(RunRecord, RealRun)>,
 ) -> Result<(Results, Option<RealRun>), Error> {
-    let (mut records, mut worst) = (Vec::new(), None);
+    let mut records = Vec::new();
+    let mut worst = None;
     let mut failed_run = None;
     for number in 1..=args.repeat {
         if args.repeat > 1 {
             args.output
                 .note(&format!("run {number} of {}", args.repeat));
         }
-        let (record, run) = match run_in(&folder.add(&format!("{RUN_PREFIX}{number}"))?) {
+
+        let subfolder = folder.add(&format!("{RUN_PREFIX}{number}"))?;
+        let (record, run) = match run_in(&subfolder) {
             Ok(finished) => finished,
             Err(real::Error::Interrupted) => break,
             Err(error) if records.is_empty() => return Err(error.into()),
@@ -212,16 +248,22 @@ fn repeat(
                 break;
             }
         };
-        let outcome = record.outcome(plan.strict);
-        if real.outcomes.iter().all(|earlier| outcome > *earlier) {
+
+        let outcome = record.outcome(plan.strictness());
+        let is_worst_so_far = reproduction
+            .outcomes
+            .iter()
+            .all(|earlier| outcome > *earlier);
+        if is_worst_so_far {
             worst = Some(run);
-            real.compared_run = number;
+            reproduction.compared_run = number;
         }
-        real.outcomes.push(outcome);
+        reproduction.outcomes.push(outcome);
         records.push(record);
     }
+
     let mut tables = RunTables::without_producers(folder, Identity::by_profile(plan), None)?;
-    let records = records.into_iter().map(|it| tables.add(it));
+    let records = records.into_iter().map(|record| tables.add(record));
     let mut results = Results::of_real(plan, args.command(plan), records)?;
     if let Some(number) = failed_run {
         results.explain_missing_runs(&format!("the harness failed in run {number}"));
@@ -231,18 +273,21 @@ fn repeat(
     Ok((results, worst))
 }
 
-/// Adds the recording, the tables and the timeline to the logs of a run. Their times count from the scenario's start.
+/// Adds the recording, the tables and the timeline to the folder of a run. Times count from the scenario's start.
 fn write_run(run: &mut RealRun, plan: &Plan, folder: &Path) -> Result<(), RunError> {
     run.logs.input.period = Some(Period {
         first_ms: run.start_ms,
         last_ms: run.start_ms + plan.scenario.duration().as_millis() as i64,
     });
+
     let mut files = logs_tables(&run.logs);
-    let timeline = figure::observed(&run.logs).map(|it| it.svg_file());
+    let timeline = figure::observed(&run.logs).map(|figure| figure.svg_file());
     files.extend(timeline.map(|(name, svg)| (name, svg.into())));
     files.push(("recording.json".into(), run.recording.to_json().into()));
     files.push(("offsets.csv".into(), run.offsets.clone().into()));
-    files
-        .iter()
-        .try_for_each(|(name, content)| AtomicFile::write(&folder.join(name), content))
+
+    for (name, content) in &files {
+        AtomicFile::write(&folder.join(name), content)?;
+    }
+    Ok(())
 }

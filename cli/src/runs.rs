@@ -1,4 +1,8 @@
 //! `isrlab replay` and `isrlab sweep`. A replay is a sweep that varies no key, and records the events of its runs.
+//!
+//! A *cell* is one profile with one value for each varied key. It runs once with each seed. Every run leaves a
+//! *record* with its metrics and checks. A replay also needs the *details* of one seed: the changes and samples
+//! from which its figures and stories are made.
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;
@@ -16,7 +20,7 @@ use isrlab_scenarios::ByDefault;
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{NoObserver, Observer, Tee};
 
-use crate::execute::{Remote, RunOptions, parts_path};
+use crate::execute::{Remote, Rerun, RunOptions, parts_path};
 use crate::interrupt;
 use crate::output::Error;
 use crate::progress::with_progress;
@@ -50,45 +54,56 @@ pub(crate) struct SweepArgs {
     remote: Remote,
 }
 
+/// Loads the scenario, and plans a run for each profile and seed.
 fn plan(args: &ReplayArgs) -> Result<Plan, Error> {
     let scenario = args.run.input.load(ByDefault::Compared)?;
     Ok(args.run.plan(scenario, args.seeds.unwrap_or(1)))
 }
 
+/// Runs the scenario under each profile, and reports the results with the details of the worst seed.
 pub(crate) fn replay(args: &ReplayArgs) -> Result<ExitCode, Error> {
-    let (run, plan) = (&args.run, &plan(args)?);
+    let options = &args.run;
+    let plan = &plan(args)?;
     print_notes(&plan.scenario, &[]);
     plan.check(interrupt::control())?;
-    let mut folder = run.claim_folder(plan, plan.replay_command(), "", true)?;
-    let (results, details) = with_progress(!run.output.quiet, |control| {
-        run_observed(run, plan, folder.as_mut(), control)
+
+    let mut folder = options.claim_folder(plan, plan.replay_command(), "", Rerun::SameResults)?;
+    let (results, details) = with_progress(!options.output.quiet, |control| {
+        run_observed(options, plan, folder.as_mut(), control)
     })?;
+
     let identity = Identity::by_profile(plan);
-    run.report(
+    options.report(
         folder,
         identity,
         results,
         &details,
-        |it, figures, folder| document::replay(it, &details, figures, folder),
+        |results, figures, folder| document::replay(results, &details, figures, folder),
     )
 }
 
+/// Runs each cell, on this machine or on Dask, and reports how the cells differ.
 pub(crate) fn sweep(args: &SweepArgs) -> Result<ExitCode, Error> {
-    let run = &args.replay.run;
+    let options = &args.replay.run;
     let mut plan = plan(&args.replay)?.into_sweep(&args.vary, args.replay.seeds)?;
     plan.plots.clone_from(&args.plot);
     print_notes(&plan.scenario, &plan.axes);
     plan.check(interrupt::control())?;
-    let mut folder = run.claim_folder(&plan, plan.sweep_command(), "-sweep", true)?;
+
+    let mut folder =
+        options.claim_folder(&plan, plan.sweep_command(), "-sweep", Rerun::SameResults)?;
     let identity = Identity::by_cell(&plan);
-    let results = with_progress(!run.output.quiet, |control| {
+    let results = with_progress(!options.output.quiet, |control| {
         let (path, _temporary) = parts_path(folder.as_ref())?;
-        let parts: Parts<'_> = run.open_parts(&plan, &path, control)?;
+        let parts: Parts<'_> = options.open_parts(&plan, &path, control)?;
         match args.remote.on {
             Some(_) => dask::run(&parts, args.remote.scheduler.as_deref())?,
             None => parts.run(&run_unobserved)?,
         }
-        let tables = (folder.as_mut()).map(|it| RunTables::create(it, identity, None));
+
+        let tables = folder
+            .as_mut()
+            .map(|folder| RunTables::create(folder, identity, None));
         let mut results = tabulate(&parts, tables.transpose()?, |records| {
             Results::of_sweep(&plan, records)
         })?;
@@ -98,10 +113,12 @@ pub(crate) fn sweep(args: &SweepArgs) -> Result<ExitCode, Error> {
         }
         Ok::<_, RunError>(results)
     })?;
+
     let details = Details::default();
-    run.report(folder, identity, results, &details, document::sweep)
+    options.report(folder, identity, results, &details, document::sweep)
 }
 
+/// The records of the finished runs, as they are read from their parts.
 type Records<'a> = &'a mut dyn Iterator<Item = Result<RunRecord, RunError>>;
 
 /// Writes the finished runs to `tables` while `add_up` reads them, so that each part is read once.
@@ -131,52 +148,60 @@ fn run_observed(
         identity,
         parts: &path,
     });
+
     // The first seed is often the only one. Its details are kept, so that it need not run again.
-    let kept = Mutex::new(BTreeMap::new());
-    let kept = || kept.lock().expect("no thread has panicked");
-    let drawn_log = |cell: &Cell| {
-        RunLog::new(cell.layout.clone()).with_samples(cell.spec.duration, plan.profiles.len())
-    };
+    let kept_runs = Mutex::new(BTreeMap::new());
+    let lock_kept_runs = || kept_runs.lock().expect("no thread has panicked");
     parts.run(&|cell, seed, keep_going| {
         let is_kept = seed == plan.seeds.first;
         let log = if is_kept {
-            drawn_log(cell)
+            log_with_samples(plan, cell)
         } else {
             RunLog::new(cell.layout.clone())
         };
         let run = observe(cell, seed, events.as_ref(), log, keep_going)?;
         let record = run.as_ref().map(|run| run.record.clone());
-        kept().extend(
-            run.filter(|_| is_kept)
-                .map(|run| ((cell.number, seed), run)),
-        );
+        if is_kept && let Some(run) = run {
+            lock_kept_runs().insert((cell.number, seed), run);
+        }
         Ok(record)
     })?;
-    let tables = folder.map(|it| RunTables::create(it, identity, events.as_ref()));
-    let results = tabulate(&parts, tables.transpose()?, |it| Results::of(plan, it))?;
+
+    let tables = folder.map(|folder| RunTables::create(folder, identity, events.as_ref()));
+    let results = tabulate(&parts, tables.transpose()?, |records| {
+        Results::of(plan, records)
+    })?;
+
     let seed = match results.worst_cell() {
         Some(cell) if results.is_complete() => cell.worst_seed,
         _ => return Ok((results, Details::default())),
     };
     let runs = parallel(plan.threads, plan.cells(), |cell| {
-        let first = kept().remove(&(cell, seed));
+        let kept_run = lock_kept_runs().remove(&(cell, seed));
         // Following every record is slow, so a run is repeated for that only if a story needs it.
         let mut totals = results.checks.iter();
         let needs_writes =
             totals.any(|total| total.cell == Some(cell) && story::needs_writes(&total.check));
-        if first.is_some() && !needs_writes {
-            return Ok(first);
+        if kept_run.is_some() && !needs_writes {
+            return Ok(kept_run);
         }
-        drop(first);
+
+        // Free the memory of the old log before the new one grows.
+        drop(kept_run);
         let cell = plan.prepare(cell)?;
-        let log = drawn_log(&cell);
+        let log = log_with_samples(plan, &cell);
         let log = if needs_writes { log.with_writes() } else { log };
         observe(&cell, seed, None, log, &mut |_| !control.is_stopped())
     })?;
     Ok((results, Details { runs }))
 }
 
-/// Does one run of a replay; `None` after an interrupt.
+/// Returns an empty log that also keeps the samples for figures.
+fn log_with_samples(plan: &Plan, cell: &Cell) -> RunLog {
+    RunLog::new(cell.layout.clone()).with_samples(cell.spec.duration, plan.profiles.len())
+}
+
+/// Does one run of a replay, and passes its events to `log` and `files`. Returns `None` after an interrupt.
 fn observe(
     cell: &Cell,
     seed: u64,
@@ -184,8 +209,8 @@ fn observe(
     mut log: RunLog,
     keep_going: &mut dyn FnMut(SimTime) -> bool,
 ) -> Result<Option<RunDetails>, RunError> {
-    let run = |rows: &mut dyn Observer, has_failed: &dyn Fn() -> bool| {
-        let keep_going = &mut |now| !has_failed() && keep_going(now);
+    let run_with = |rows: &mut dyn Observer, has_write_failed: &dyn Fn() -> bool| {
+        let keep_going = &mut |now| !has_write_failed() && keep_going(now);
         let run = isrlab_runner::run(
             cell,
             seed,
@@ -195,8 +220,9 @@ fn observe(
         )?;
         Ok(run.map(|run| RunDetails::new(cell, run, log)))
     };
+
     match files {
-        Some(files) => files.write(cell, seed, run),
-        None => run(&mut NoObserver, &|| false),
+        Some(files) => files.write(cell, seed, run_with),
+        None => run_with(&mut NoObserver, &|| false),
     }
 }

@@ -1,11 +1,14 @@
-//! Loads the scenario that the command line names.
+//! Loads the scenario that the command line names, and applies options such as `--profile` and `--set` to it.
+//!
+//! A *reference* is the name of a built-in scenario, or the path of a file.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use clap::builder::NonEmptyStringValueParser;
 use isrlab_runner::folder::Manifest;
-use isrlab_scenarios::{Axis, ByDefault, Changes, LoadError, Scenario, key_value};
+use isrlab_scenarios::file::ProfileName;
+use isrlab_scenarios::{Axis, ByDefault, Changes, LoadError, OutsideFiles, Scenario, key_value};
 
 use crate::output;
 
@@ -55,45 +58,66 @@ impl ScenarioArgs {
     /// Loads the scenario, and applies all options but `--seed`. The caller calls [`print_notes`].
     pub(crate) fn load(&self, default: ByDefault) -> Result<Scenario, LoadError> {
         let reference = self.reference();
-        let written = read(reference, self.allow_outside_files)?;
+        let written = read(reference, outside_files(self.allow_outside_files))?;
         let scenario = apply(written, self, default)?;
-        let recorded = scenario.inputs().iter();
-        crate::paths::add_inputs(recorded.map(|file| {
+
+        // No output may replace a recorded file that the scenario reads.
+        let recorded = scenario.inputs().iter().map(|file| {
             if is_temporary(reference) {
                 Path::new(&file.name).to_owned()
             } else {
                 Path::new(reference).with_file_name(&file.name)
             }
-        }))
-        .map_err(|error| LoadError::in_file(reference, error.to_string(), None))?;
+        });
+        crate::paths::add_inputs(recorded)
+            .map_err(|error| LoadError::in_file(reference, error.to_string(), None))?;
         Ok(scenario)
     }
 
     /// Turns `--seed` into `--set`, for the commands whose result is a scenario.
     pub(crate) fn with_seed_as_key(&self) -> Self {
         let mut args = self.clone();
-        args.set
-            .extend(self.seed.map(|seed| ("seed".to_owned(), seed.to_string())));
+        if let Some(seed) = self.seed {
+            args.set.push(("seed".to_owned(), seed.to_string()));
+        }
         args
     }
 }
 
-/// Whether the Python package wrote this file from a dictionary or a text. Its paths start from the working folder.
+/// Whether the Python package wrote this file from a dictionary or a text. Paths in it start from the working folder.
 fn is_temporary(reference: &str) -> bool {
     std::env::var_os("ISRLAB_TEMPORARY_SCENARIO").is_some_and(|path| path == reference)
 }
 
-/// Like [`Scenario::load`], with a better error for an output folder, or its plan or manifest.
-pub(crate) fn read(reference: &str, allow_outside_files: bool) -> Result<Scenario, LoadError> {
+/// Converts the flag `--allow-outside-files`.
+pub(crate) fn outside_files(is_allowed: bool) -> OutsideFiles {
+    if is_allowed {
+        OutsideFiles::Allow
+    } else {
+        OutsideFiles::Refuse
+    }
+}
+
+/// Calls [`Scenario::load`], with a better error for an output folder, or its plan or manifest.
+pub(crate) fn read(reference: &str, outside: OutsideFiles) -> Result<Scenario, LoadError> {
     if is_temporary(reference) {
-        return Scenario::from_path_in(reference.as_ref(), ".".as_ref(), allow_outside_files);
+        return Scenario::from_path_in(reference.as_ref(), ".".as_ref(), outside);
     }
 
-    Scenario::load(reference, allow_outside_files).map_err(|error| {
-        let folder = reference.trim_end_matches("plan.json").trim_end_matches("manifest.json");
-        let Ok(Some(_)) = Manifest::find(Path::new(folder)) else { return error; };
-        let help = "`command` in manifest.json repeats the runs; plan.json has the text of their input files";
-        LoadError::in_file(reference, "is a result, not a scenario file", Some(help.into()))
+    let help =
+        "`command` in manifest.json repeats the runs; plan.json has the text of their input files";
+    Scenario::load(reference, outside).map_err(|error| {
+        let folder = reference
+            .trim_end_matches("plan.json")
+            .trim_end_matches("manifest.json");
+        let Ok(Some(_)) = Manifest::find(Path::new(folder)) else {
+            return error;
+        };
+        LoadError::in_file(
+            reference,
+            "is a result, not a scenario file",
+            Some(help.into()),
+        )
     })
 }
 
@@ -104,11 +128,9 @@ pub(crate) fn apply(
     default: ByDefault,
 ) -> Result<Scenario, LoadError> {
     let mut overrides = args.set.clone();
-    overrides.extend(
-        args.duration
-            .clone()
-            .map(|duration| ("duration".to_owned(), duration)),
-    );
+    if let Some(duration) = &args.duration {
+        overrides.push(("duration".to_owned(), duration.clone()));
+    }
     let changes = Changes {
         profiles: args.profile.clone(),
         rules: args.rule.clone(),
@@ -117,6 +139,7 @@ pub(crate) fn apply(
         properties: args.properties.clone(),
         overrides,
     };
+
     let (scenario, notes) = changes.apply(scenario, default)?;
     for note in notes {
         output::note(&format!("note: {note}"));
@@ -128,9 +151,15 @@ pub(crate) fn apply(
 /// Prints the profile that each release selects, such as kafka-3.9.1. `given` are the names of `--profile`.
 pub(crate) fn print_releases(scenario: &Scenario, given: &[String]) {
     let file = scenario.file();
-    let compared = file.compare.iter().filter(|_| given.is_empty());
-    let in_file = compared.chain(file.expectations.iter().flat_map(|it| &it.under));
-    for name in BTreeSet::from_iter(in_file.map(|name| &name.0).chain(given)) {
+    let mut names = BTreeSet::from_iter(given);
+    if given.is_empty() {
+        names.extend(file.compare.iter().map(|ProfileName(name)| name));
+    }
+    for expectation in &file.expectations {
+        names.extend(expectation.under.iter().map(|ProfileName(name)| name));
+    }
+
+    for name in names {
         if let Ok(profile) = scenario.profile(name) {
             print_selected(name, profile.name());
         }
@@ -146,8 +175,7 @@ pub(crate) fn print_selected(name: &str, profile: &str) {
     }
 }
 
-/// `isrlab-out/NAME`. Characters that a file system may reject, or that lead out of the folder, are
-/// replaced.
+/// Returns `isrlab-out/NAME`. Characters that a file system may reject, or that lead out of the folder, become `_`.
 pub(crate) fn default_folder(scenario: &Scenario) -> PathBuf {
     let sanitize = |c: char| {
         if c.is_alphanumeric() || "-_.".contains(c) {
@@ -158,8 +186,8 @@ pub(crate) fn default_folder(scenario: &Scenario) -> PathBuf {
     };
     let name: String = scenario.name().chars().map(sanitize).collect();
     let visible = name.trim_start_matches('.');
-    let dots = "_".repeat(name.len() - visible.len());
-    Path::new("isrlab-out").join(dots + visible)
+    let replaced_dots = "_".repeat(name.len() - visible.len());
+    Path::new("isrlab-out").join(replaced_dots + visible)
 }
 
 /// Warns about values on the command line that have no effect, or a surprising one.

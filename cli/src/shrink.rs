@@ -1,11 +1,14 @@
-//! `isrlab shrink`.
+//! `isrlab shrink`: minimises a failing scenario, and writes it with an explanation.
+//!
+//! A *finding* identifies one failure, such as a violated property with its cause. A scenario can have several.
+//! The command chooses one, and accepts only the simplifications that keep it.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use isrlab_reports::document;
 use isrlab_reports::human::listed;
-use isrlab_reports::story::{ShrunkFiles, write_shrunk};
+use isrlab_reports::story::{ShrunkFiles, Violations, write_shrunk};
 use isrlab_runner::folder::OutputKind;
 use isrlab_runner::shrink::{self, checks};
 use isrlab_runner::{CheckKind, ExitCode, Finding, RunError, Status};
@@ -17,7 +20,7 @@ use crate::output::{self, Error};
 use crate::progress::with_progress;
 use crate::scenario::{ScenarioArgs, default_folder, print_notes};
 
-/// Shown below the help of `shrink`.
+/// The text below the help of `shrink`.
 pub(crate) const EXIT_CODES: &str = "\
 Exit codes:
   0  the minimised scenario was written
@@ -49,10 +52,12 @@ pub(crate) struct ShrinkArgs {
     quiet: bool,
 }
 
+/// Shrinks the scenario, writes the result, and prints how it fails.
 pub(crate) fn shrink(args: &ShrinkArgs) -> Result<ExitCode, Error> {
     let scenario = args.input.with_seed_as_key().load(ByDefault::Rules)?;
     print_notes(&scenario, &[]);
     let path = output_path(args, &scenario)?;
+
     let (profile, finding) = choose_finding(&scenario, args.finding.as_deref())?;
     if args.expect && finding.kind == CheckKind::Expectation {
         return Err(RunError::refused(format!(
@@ -62,10 +67,18 @@ pub(crate) fn shrink(args: &ShrinkArgs) -> Result<ExitCode, Error> {
         ))
         .into());
     }
+
     let shrunk = with_progress(!args.quiet, |control| {
         shrink::shrink(&scenario, &profile, &finding, control)
     })?;
-    let files = write_shrunk(&shrunk, &path, args.expect)?;
+    let violations = if args.expect {
+        Violations::Expected
+    } else {
+        Violations::Unexpected
+    };
+    let files = write_shrunk(&shrunk, &path, violations)?;
+
+    // Only an interrupt leaves the result without runs of other seeds.
     let code = match shrunk.other_seeds {
         Some(_) => ExitCode::Held,
         None => ExitCode::Inconclusive,
@@ -79,6 +92,7 @@ fn output_path(args: &ShrinkArgs, scenario: &Scenario) -> Result<PathBuf, RunErr
     let mut default = default_folder(scenario).into_os_string();
     default.push("-shrunk.toml");
     let default = PathBuf::from(default);
+
     let path = match &args.out {
         Some(file) if file.extension() == Some("toml".as_ref()) && !file.is_dir() => file.clone(),
         Some(file) if file.is_file() => {
@@ -90,31 +104,54 @@ fn output_path(args: &ShrinkArgs, scenario: &Scenario) -> Result<PathBuf, RunErr
         Some(folder) => folder.join(default.file_name().unwrap_or_default()),
         None => default,
     };
+
     for file in [&path, &ShrunkFiles::page_of(&path)] {
         crate::paths::check_file(file, OutputKind::Stamped, args.overwrite.force)?;
     }
     Ok(path)
 }
 
-/// Returns the finding to keep. Those that fail a replay come first, then expected violations, then
-/// allowed losses.
+/// A finding that shrinking could keep.
+struct Candidate {
+    finding: Finding,
+    /// The profile under which the scenario has the finding.
+    profile: Profile,
+    /// Whether the finding is a loss that the settings allow.
+    is_allowed_loss: bool,
+    /// Whether the scenario expects or allows the violation.
+    is_expected: bool,
+}
+
+/// Returns the most serious finding with this `name`, or of all. Findings that fail a replay come first, then
+/// expected violations, then allowed losses.
 fn choose_finding(scenario: &Scenario, name: Option<&str>) -> Result<(Profile, Finding), RunError> {
     let mut found = Vec::new();
     for profile in scenario.selected() {
         for check in checks(scenario, profile)? {
-            let rank = (
-                check.kind == CheckKind::AllowedLoss,
-                check.status == Status::Allowed,
-            );
-            found.extend(Finding::of(&check).map(|finding| (rank, profile.clone(), finding)));
+            if let Some(finding) = Finding::of(&check) {
+                found.push(Candidate {
+                    finding,
+                    profile: profile.clone(),
+                    is_allowed_loss: check.kind == CheckKind::AllowedLoss,
+                    is_expected: check.status == Status::Allowed,
+                });
+            }
         }
     }
-    found.sort_by_key(|(rank, _, finding)| (*rank, finding.clone()));
+    found.sort_by_key(|candidate| {
+        (
+            candidate.is_allowed_loss,
+            candidate.is_expected,
+            candidate.finding.clone(),
+        )
+    });
+
     let is_wanted = |finding: &Finding| name.is_none_or(|name| finding.is_named(name));
-    if let Some((_, profile, finding)) = found.iter().find(|(.., finding)| is_wanted(finding)) {
-        return Ok((profile.clone(), finding.clone()));
+    if let Some(chosen) = found.iter().find(|candidate| is_wanted(&candidate.finding)) {
+        return Ok((chosen.profile.clone(), chosen.finding.clone()));
     }
-    let names = BTreeSet::from_iter(found.iter().map(|(.., finding)| finding.to_string()));
+
+    let names = BTreeSet::from_iter(found.iter().map(|candidate| candidate.finding.to_string()));
     Err(RunError::refused(match name {
         Some(name) if !names.is_empty() => format!(
             "--finding: the scenario has no finding \"{name}\"; it has {}",

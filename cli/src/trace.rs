@@ -1,4 +1,7 @@
 //! `isrlab trace`: prints the events in a time window of one run.
+//!
+//! The command simulates the run, and prints a line for each event that passes a [`Filter`]. By default it prints
+//! only *changes*, such as elections and ISR changes, and not the frequent events such as messages.
 
 use std::cell::Cell;
 use std::io::{BufWriter, ErrorKind, Write};
@@ -65,7 +68,7 @@ pub(crate) struct TraceArgs {
 }
 
 impl TraceArgs {
-    /// Returns `None` for standard output.
+    /// Returns the output file, or `None` for standard output.
     fn file(&self) -> Option<&Path> {
         self.out.as_deref().filter(|path| *path != Path::new("-"))
     }
@@ -77,7 +80,7 @@ pub(crate) enum TraceFormat {
     Jsonl,
 }
 
-/// Shown below the help.
+/// The text below the help of `trace`.
 pub(crate) const EXIT_CODES: &str = "\
 Exit codes:
   0  the trace was written, even if it shows a violation
@@ -86,6 +89,7 @@ Exit codes:
   4  no line matches, or the event of --around never happens
   5  a self-check failed: this is a bug in isrlab";
 
+/// Traces the run under the first selected profile.
 pub(crate) fn trace(args: &TraceArgs) -> Result<ExitCode, Error> {
     let scenario = args.input.load(ByDefault::First)?;
     if let Some(file) = args.file() {
@@ -106,6 +110,7 @@ pub(crate) fn trace(args: &TraceArgs) -> Result<ExitCode, Error> {
             offered[1..].iter().map(|other| other.name()).join(", ")
         ));
     }
+
     let run = Run {
         spec: scenario.cluster_spec(profile)?,
         seed: args.input.seed.unwrap_or(scenario.seed()),
@@ -119,6 +124,7 @@ fn fail<T>(code: ExitCode, message: String) -> Result<T, Error> {
     Err(Error::Other(code, message))
 }
 
+/// The inputs of the traced run. Each simulation of them gives the same events.
 struct Run {
     spec: ClusterSpec,
     seed: u64,
@@ -135,46 +141,66 @@ impl Run {
         }
     }
 
-    /// Passes the selected lines to `on_line` until it returns `false`. Fails if there is no line.
+    /// Simulates the run, and passes the selected lines to `on_line` until it returns `false`.
+    ///
+    /// Fails after an interrupt or a failed self-check, and if [`Self::report_no_match`] does.
     fn trace(&self, filter: &Filter, mut on_line: impl FnMut(Line) -> bool) -> Result<(), Error> {
-        let (wants_more, mut is_empty) = (Cell::new(true), true);
-        let mut on_line = |line| {
+        let wants_more = Cell::new(true);
+        let mut is_empty = true;
+        let mut forward_line = |line| {
             is_empty = false;
-            wants_more.set(wants_more.get() && on_line(line));
+            if wants_more.get() {
+                wants_more.set(on_line(line));
+            }
         };
-        let mut tracer = Tracer::new(&self.spec, filter, &mut on_line);
+
+        let mut tracer = Tracer::new(&self.spec, filter, &mut forward_line);
         let mut keep_going = |_| wants_more.get() && !interrupt::is_caught();
-        let run = match simulate(&self.spec, self.seed, None, &mut tracer, &mut keep_going)? {
-            Some(run) => run,
+        let summary = match simulate(&self.spec, self.seed, None, &mut tracer, &mut keep_going)? {
+            Some(summary) => summary,
             None if wants_more.get() => {
                 return fail(
                     ExitCode::Inconclusive,
                     "interrupted: later events are missing".into(),
                 );
             }
+            // `on_line` has ended the run itself.
             None => return Ok(()),
         };
-        tracer.add_violations(&run);
-        let missing = Vec::from_iter(filter.kinds.iter().filter(|it| !tracer.kinds.contains(*it)));
+
+        tracer.add_violations(&summary);
+        let unmatched_kinds = Vec::from_iter(
+            filter
+                .kinds
+                .iter()
+                .filter(|kind| !tracer.kinds.contains(*kind)),
+        );
         let kinds = tracer.kinds.iter().join(", ");
-        if let Some(failure) = run
-            .history
-            .self_check_failure()
-            .filter(|_| wants_more.get())
+
+        if let Some(failure) = summary.history.self_check_failure()
+            && wants_more.get()
         {
-            let (name, at) = (failure.property.name(), failure.at);
-            let note = run.history.repetition_note(", ");
+            let name = failure.property.name();
+            let at = failure.at;
+            let note = summary.history.repetition_note(", ");
             return fail(
                 ExitCode::Bug,
                 format!("{name} is violated at {at}{note}; this is a bug in isrlab"),
             );
         }
-        if !is_empty {
-            for kind in missing {
-                output::note(&format!("note: no event matches --kind {kind}"));
-            }
-            return Ok(());
+
+        if is_empty {
+            return self.report_no_match(filter, &kinds);
         }
+        for kind in unmatched_kinds {
+            output::note(&format!("note: no event matches --kind {kind}"));
+        }
+        Ok(())
+    }
+
+    /// Explains an empty trace. That is an error, unless the filter selects changes of every kind.
+    /// `kinds` lists the kinds that do occur.
+    fn report_no_match(&self, filter: &Filter, kinds: &str) -> Result<(), Error> {
         let from = filter.window.start();
         let to = self.end_of(filter);
         let noun = if filter.only_changes {
@@ -188,6 +214,7 @@ impl Run {
             format!("these kinds occur: {kinds}")
         };
         let message = format!("no {noun} matches from {from} to {to}; {hint}");
+
         // A healthy run has no changes.
         if filter.only_changes && filter.kinds.is_empty() {
             output::note(&format!("note: {message}"));
@@ -203,10 +230,11 @@ fn indexes(
     wanted: &[impl ToString],
     accepted: impl Iterator<Item = impl ToString>,
 ) -> Result<Vec<usize>, Error> {
-    let accepted = Vec::from_iter(accepted.map(|it| it.to_string()));
+    let accepted = Vec::from_iter(accepted.map(|value| value.to_string()));
     let more = (accepted.len() > NAMES_MAX).then(|| "…".to_owned());
     let listed = accepted.iter().take(NAMES_MAX).chain(&more).join(", ");
-    let index = |name: String| match accepted.iter().position(|it| *it == name) {
+
+    let index = |name: String| match accepted.iter().position(|known| *known == name) {
         Some(index) => Ok(index),
         None => fail(
             ExitCode::BadInput,
@@ -239,16 +267,15 @@ fn filter(args: &TraceArgs, run: &Run) -> Result<Filter, Error> {
             ),
         );
     }
-    indexes(
-        "broker",
-        &args.broker,
-        run.spec.brokers.iter().map(|it| it.id),
-    )?;
+
+    // The filter takes brokers by id, so their indexes only show that they exist.
+    let broker_ids = run.spec.brokers.iter().map(|broker| broker.id);
+    indexes("broker", &args.broker, broker_ids)?;
+
+    let has_window = args.from.is_some() || args.to.is_some() || args.around.is_some();
     let mut filter = Filter {
         window: SimTime::ZERO + from..=SimTime::ZERO + to,
-        only_changes: args.from.or(args.to).is_none()
-            && args.around.is_none()
-            && args.kind.is_empty(),
+        only_changes: !has_window && args.kind.is_empty(),
         partitions: indexes(
             "partition",
             &args.partition,
@@ -257,6 +284,7 @@ fn filter(args: &TraceArgs, run: &Run) -> Result<Filter, Error> {
         brokers: args.broker.clone(),
         kinds: args.kind.clone(),
     };
+
     if let Some(kind) = &args.around {
         let anchor = Filter {
             only_changes: true,
@@ -266,6 +294,7 @@ fn filter(args: &TraceArgs, run: &Run) -> Result<Filter, Error> {
         run.trace(&anchor, |Line { at, .. }| {
             output::note(&format!("note: the first {kind} is at {at}"));
             filter.window = at - args.window..=(at + args.window).min(SimTime::ZERO + duration);
+            // Only the first match is needed.
             false
         })?;
     }
@@ -276,16 +305,16 @@ fn filter(args: &TraceArgs, run: &Run) -> Result<Filter, Error> {
 fn write(args: &TraceArgs, scenario: &str, mut run: Run, filter: &Filter) -> Result<(), Error> {
     let (from, to) = filter.window.clone().into_inner();
     // The end of a run closes all open periods, so an early end must be outside the window.
-    run.spec.duration = run
-        .spec
-        .duration
-        .min(to - SimTime::ZERO + SimDuration::from_nanos(1));
+    let just_after_window = to - SimTime::ZERO + SimDuration::from_nanos(1);
+    run.spec.duration = run.spec.duration.min(just_after_window);
+
     let path = args.file();
     let mut file = path.map(AtomicFile::create).transpose()?;
     let out: &mut dyn Write = match &mut file {
         Some(file) => file,
         None => &mut BufWriter::new(output::Stdout),
     };
+
     let diagram = Diagram::new(&run.spec, filter);
     let profile = run.spec.profile.name();
     let seed = run.seed;
@@ -294,23 +323,28 @@ fn write(args: &TraceArgs, scenario: &str, mut run: Run, filter: &Filter) -> Res
         run.end_of(filter),
         diagram.header()
     );
-    let (mut written, mut lines) = (Ok(()), 0_u64);
+
+    let mut write_result = Ok(());
+    let mut lines = 0_u64;
     let traced = run.trace(filter, |line| {
         lines += 1;
-        written = match args.format {
+        write_result = match args.format {
             TraceFormat::Text => {
+                // The header comes with the first line, so an empty trace has none.
                 writeln!(out, "{}{}", std::mem::take(&mut header), diagram.line(line))
             }
             TraceFormat::Jsonl => writeln!(out, "{}", line.json()),
         };
-        written.is_ok()
+        write_result.is_ok()
     });
-    if let Err(error) = written.and_then(|()| out.flush())
+    if let Err(error) = write_result.and_then(|()| out.flush())
         && error.kind() != ErrorKind::BrokenPipe
     {
         let path = path.unwrap_or(Path::new("standard output"));
         return Err(RunError::io("write", path)(error).into());
     }
+
+    // Keep the lines of a failed trace, but do not replace a file if there are none.
     if let Some((file, path)) = file.zip(path)
         && (lines > 0 || traced.is_ok())
     {

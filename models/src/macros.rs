@@ -27,7 +27,10 @@ macro_rules! describe_properties {
             let results = $of(self).map(|property| {
                 let is_tested = (property.premise)(self, state);
                 let is_violated = !(property.holds)(self, state);
-                (is_tested, is_violated)
+                isrlab_checker::Evaluation {
+                    is_tested,
+                    is_violated,
+                }
             });
             isrlab_checker::PropertyResults::of(results)
         }

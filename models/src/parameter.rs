@@ -36,7 +36,7 @@ pub struct Parameter {
 }
 
 /// The part of a check that a parameter changes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Selects {
     /// The parameter only adds documented results.
     Nothing,
@@ -322,6 +322,7 @@ impl Values {
     /// Whether `name` has an argument after all those of `other`.
     pub(crate) fn is_given_after(&self, name: &str, other: &str) -> bool {
         let last = |name| self.arguments.iter().rposition(|(given, _)| *given == name);
+        // `None`, for a parameter without arguments, is below every position.
         last(name) > last(other)
     }
 
@@ -369,7 +370,7 @@ impl Values {
     /// Whether no argument selects a profile or a bound.
     pub(crate) fn is_survey(&self) -> bool {
         let selects = |parameter: &Parameter| {
-            parameter.selects > Selects::Nothing && self.is_given(parameter.name)
+            parameter.selects != Selects::Nothing && self.is_given(parameter.name)
         };
         !self.parameters.iter().any(selects)
     }

@@ -1,4 +1,6 @@
-//! Turns the `about` of a scenario into steps that the page shows one by one.
+//! Turns the `about` of a scenario, its description in Markdown, into steps that the page shows one by one.
+//!
+//! For example, `All is well. At 2 s, broker 1 stops. It stays down.` has two steps. The second has the time 2 s.
 
 use isrlab_reports::document::{Mark, Verdict};
 use isrlab_runner::Results;
@@ -7,9 +9,10 @@ use serde::Serialize;
 
 use crate::ms;
 
+/// One or more sentences that the page shows together.
 #[derive(Debug, Serialize)]
 pub(crate) struct Step {
-    /// In milliseconds. `None` if the step has no time.
+    /// The virtual time in milliseconds; `None` if the step has no time.
     at: Option<f64>,
     /// One line without Markdown.
     text: String,
@@ -35,25 +38,36 @@ pub(crate) fn steps(about: &str) -> Vec<Step> {
 /// Joins the lines, and removes the marks of code and emphasis.
 fn plain(markdown: &str) -> String {
     let mut is_emphasized = false;
-    let words = markdown.split_whitespace().map(|word| {
+    let mut words = Vec::new();
+    for word in markdown.split_whitespace() {
+        // A star opens emphasis only directly before a word, so `2 * 3` stays.
         let rest = word.trim_start_matches('*');
-        is_emphasized |= rest != word && rest.starts_with(char::is_alphanumeric);
+        if word.starts_with('*') && rest.starts_with(char::is_alphanumeric) {
+            is_emphasized = true;
+        }
+
         let marks: &[char] = if is_emphasized { &['`', '*'] } else { &['`'] };
-        is_emphasized &= !rest.contains('*');
-        word.replace(marks, "")
-    });
-    Vec::from_iter(words).join(" ")
+        words.push(word.replace(marks, ""));
+
+        if rest.contains('*') {
+            is_emphasized = false;
+        }
+    }
+    words.join(" ")
 }
 
+/// Returns the time of a sentence that begins like `At 12.5 s, `, in milliseconds.
+///
 /// Also reads the sentence that ends the story of a failure: `So a-0 violates "…", first at 90 s.`
 fn time_of(sentence: &str) -> Option<f64> {
-    let time = match sentence.strip_prefix("So ") {
-        Some(rest) => rest
+    let time = if let Some(rest) = sentence.strip_prefix("So ") {
+        let (_, time) = rest
             .split_once(", first at ")
-            .or(rest.split_once(", found at "))?
-            .1
-            .trim_end_matches(['.', ' ']),
-        None => sentence.strip_prefix("At ")?.split_once(", ")?.0,
+            .or(rest.split_once(", found at "))?;
+        time.trim_end_matches(['.', ' '])
+    } else {
+        let (time, _) = sentence.strip_prefix("At ")?.split_once(", ")?;
+        time
     };
     let time: SimDuration = time.replace([' ', ','], "").parse().ok()?;
     Some(ms(time.as_nanos()))

@@ -22,10 +22,11 @@ pub(crate) const SETTING_TABLES: [&str; 4] =
 #[derive(Deserialize)]
 #[serde(tag = "type", rename_all = "snake_case")]
 pub(crate) enum Edit {
-    /// Appends a number to the fault's name if the name is taken.
+    /// Adds a fault. A number is appended to its name if the name is taken.
     AddFault { fault: Box<Fault> },
-    /// `index` counts the scenario's faults from 0, in the order of the text.
+    /// Removes a fault. `index` counts the scenario's faults from 0, in the order of the text.
     RemoveFault { index: usize },
+    /// Sets one key of the fault with this `index`.
     SetFaultKey {
         index: usize,
         key: String,
@@ -47,34 +48,35 @@ pub(crate) struct Outline {
     settings: BTreeMap<&'static str, BTreeMap<String, String>>,
 }
 
-/// Times are in milliseconds.
+/// The start and the length of a fault, in milliseconds.
 #[derive(Serialize)]
 struct FaultTiming {
     name: String,
     at: f64,
-    /// 0 for an instantaneous fault; `None` if the broker never restarts.
+    /// The length is 0 for an instantaneous fault, and `None` if the broker never restarts.
     length: Option<f64>,
     /// The TOML key that holds `length`: `for` or `restart.after`.
     length_key: &'static str,
 }
 
 impl Outline {
+    /// Reads the outline from the text of a scenario. Fails only if that is not TOML.
     pub(crate) fn of(text: &str) -> Result<Self, Error> {
         let document = &mut text.parse()?;
         let faults = tables(document, "fault")
             .into_iter()
             .map(|table| FaultTiming::of(table))
             .collect();
-        let mut settings = BTreeMap::from(SETTING_TABLES.map(|header| {
-            let tables = tables(document, table_name(header));
-            (
-                header,
-                tables
-                    .into_iter()
-                    .flat_map(|table| values(table))
-                    .collect::<BTreeMap<_, _>>(),
-            )
-        }));
+
+        let mut settings = BTreeMap::new();
+        for header in SETTING_TABLES {
+            let mut merged = BTreeMap::new();
+            for table in tables(document, table_name(header)) {
+                merged.extend(values(table));
+            }
+            settings.insert(header, merged);
+        }
+
         // A topic's value overrides the broker setting.
         let overrides = settings["[[topic]]"].clone();
         settings.entry("[settings]").or_default().extend(overrides);
@@ -92,14 +94,19 @@ impl FaultTiming {
                 .ok()
                 .map(|duration| ms(duration.as_nanos()))
         };
-        let kind = FaultKind::all().iter().find(|it| it.name() == text("kind"));
+
+        let kind = FaultKind::all()
+            .iter()
+            .find(|kind| kind.name() == text("kind"));
         let (length_key, default_length) = match kind {
             Some(kind) if kind.accepts("restart.after") => {
-                ("restart.after", (!kind.stops_a_node()).then_some(0.0))
+                let default_length = if kind.stops_a_node() { None } else { Some(0.0) };
+                ("restart.after", default_length)
             }
             _ => ("for", Some(0.0)),
         };
         let length = millis(length_key).or(default_length);
+
         FaultTiming {
             name: text("name").to_owned(),
             at: millis("at").unwrap_or(0.0),
@@ -109,7 +116,7 @@ impl FaultTiming {
     }
 }
 
-/// Returns the text of a built-in scenario for editing. It allows the violations that it expected.
+/// Returns the text of a built-in scenario for editing. The violations that it expected become allowed.
 pub(crate) fn without_expectations(scenario: &Scenario) -> Result<String, Error> {
     let mut document: DocumentMut = scenario.source_text().parse()?;
     document.remove("expect");
@@ -117,6 +124,7 @@ pub(crate) fn without_expectations(scenario: &Scenario) -> Result<String, Error>
     if !allowed.is_empty() {
         document["allow"] = Value::from_iter(allowed).into();
     }
+
     let name = scenario.name();
     Ok(format!(
         "# Changed from {name}, without its expectations.\n{document}"
@@ -128,73 +136,68 @@ impl Edit {
     pub(crate) fn apply(self, text: &str) -> Result<String, Error> {
         let document: &mut DocumentMut = &mut text.parse()?;
         match self {
-            Edit::AddFault { mut fault } => {
-                let names = Vec::from_iter(
-                    tables(document, "fault")
-                        .into_iter()
-                        .map(|table| FaultTiming::of(table).name),
-                );
-                let stem = fault.name.clone();
-                for number in 2.. {
-                    if !names.contains(&fault.name) {
-                        break;
-                    }
-                    fault.name = format!("{stem}-{number}");
-                }
-                push_table(
-                    document,
-                    "fault",
-                    fault
-                        .serialize(ValueSerializer::new())
-                        .expect("a fault is a table"),
-                );
-            }
-            Edit::RemoveFault { index } => match document.get_mut("fault") {
-                Some(Item::ArrayOfTables(faults)) if index < faults.len() => {
-                    drop(faults.remove(index))
-                }
-                Some(Item::Value(Value::Array(faults))) if index < faults.len() => {
-                    drop(faults.remove(index))
-                }
-                _ => return Err(Error::NoSuchFault),
-            },
+            Edit::AddFault { fault } => add_fault(document, *fault),
+            Edit::RemoveFault { index } => remove_fault(document, index)?,
             Edit::SetFaultKey { index, key, value } => {
-                set(
-                    tables(document, "fault")
-                        .into_iter()
-                        .nth(index)
-                        .ok_or(Error::NoSuchFault)?,
-                    &key,
-                    &value,
-                );
+                let fault = tables(document, "fault").into_iter().nth(index);
+                set(fault.ok_or(Error::NoSuchFault)?, &key, &value);
             }
-            Edit::SetSetting {
-                table: header,
-                key,
-                value,
-            } => {
-                let name = table_name(&header);
-                if name == "settings" {
-                    document.entry(name).or_insert(Table::new().into());
-                    // A topic's value would override the new one.
-                    for topic in tables(document, "topic")
-                        .into_iter()
-                        .filter(|topic| values(*topic).contains_key(&key))
-                    {
-                        set(topic, &key, &value);
-                    }
-                } else if tables(document, name).is_empty() {
-                    push_table(document, name, Value::InlineTable(Default::default()));
-                }
-                tables(document, name)
-                    .into_iter()
-                    .for_each(|table| set(table, &key, &value));
-            }
+            Edit::SetSetting { table, key, value } => set_setting(document, &table, &key, &value),
         }
         Ok(document.to_string())
     }
 }
 
+fn add_fault(document: &mut DocumentMut, mut fault: Fault) {
+    let existing = tables(document, "fault").into_iter();
+    let taken_names = Vec::from_iter(existing.map(|table| FaultTiming::of(table).name));
+    let stem = fault.name.clone();
+    let mut number = 1;
+    while taken_names.contains(&fault.name) {
+        number += 1;
+        fault.name = format!("{stem}-{number}");
+    }
+
+    let table = fault
+        .serialize(ValueSerializer::new())
+        .expect("a fault is a table");
+    push_table(document, "fault", table);
+}
+
+fn remove_fault(document: &mut DocumentMut, index: usize) -> Result<(), Error> {
+    match document.get_mut("fault") {
+        Some(Item::ArrayOfTables(faults)) if index < faults.len() => {
+            faults.remove(index);
+        }
+        Some(Item::Value(Value::Array(faults))) if index < faults.len() => {
+            faults.remove(index);
+        }
+        _ => return Err(Error::NoSuchFault),
+    }
+    Ok(())
+}
+
+/// Sets `key` in every table with this `header`. Adds a table if there is none.
+fn set_setting(document: &mut DocumentMut, header: &str, key: &str, value: &str) {
+    let name = table_name(header);
+    if name == "settings" {
+        document.entry(name).or_insert(Table::new().into());
+        // A topic's value would override the new one.
+        for topic in tables(document, "topic") {
+            if values(topic).contains_key(key) {
+                set(topic, key, value);
+            }
+        }
+    } else if tables(document, name).is_empty() {
+        push_table(document, name, Value::InlineTable(Default::default()));
+    }
+
+    for table in tables(document, name) {
+        set(table, key, value);
+    }
+}
+
+/// Returns the name in a header, such as `topic` for `[[topic]]`.
 fn table_name(header: &str) -> &str {
     header.trim_matches(['[', ']'])
 }
@@ -214,10 +217,8 @@ fn tables<'a>(document: &'a mut DocumentMut, name: &str) -> Vec<&'a mut dyn Tabl
 
 /// Appends an inline table to the array of tables under a top-level key, in the array's notation.
 fn push_table(document: &mut DocumentMut, name: &str, table: Value) {
-    match (
-        document.entry(name).or_insert(ArrayOfTables::new().into()),
-        table,
-    ) {
+    let array = document.entry(name).or_insert(ArrayOfTables::new().into());
+    match (array, table) {
         (Item::ArrayOfTables(tables), Value::InlineTable(table)) => tables.push(table.into_table()),
         (Item::Value(Value::Array(array)), table) => array.push(table),
         // The key has another type. Running the scenario will report that error.
@@ -247,6 +248,7 @@ fn values(table: &dyn TableLike) -> BTreeMap<String, String> {
 
 /// Sets `key` to `text`, which is TOML or an unquoted string. An empty `text` removes the key.
 fn set(mut table: &mut dyn TableLike, key: &str, text: &str) {
+    // An unquoted `restart.after` is the key `after` in a nested table. An existing key keeps its notation.
     let existing = table
         .get_values()
         .into_iter()
@@ -261,10 +263,12 @@ fn set(mut table: &mut dyn TableLike, key: &str, text: &str) {
             .and_then(Item::as_table_like_mut)
             .expect("the path exists");
     }
+
     let mut value: Value = text.parse().unwrap_or_else(|_| text.into());
     if text.is_empty() {
         table.remove(&leaf);
     } else if let Some(old) = table.get_mut(&leaf).and_then(Item::as_value_mut) {
+        // The decor is the whitespace and the comment around a value.
         *value.decor_mut() = old.decor().clone();
         *old = value;
     } else {

@@ -1,4 +1,4 @@
-//! Converts what changes continuously in a run: logs, timers and messages.
+//! Prepares the data for the page's animation: the logs, timers and messages of a run.
 //!
 //! A *frame* is the state of all logs at one sampling time. A *clip* is a part of a run that is
 //! simulated again, with more frames and with its messages. The page plays it in about 30 s.
@@ -9,17 +9,22 @@ use isrlab_reports::run_log::{RunLog, Window};
 use isrlab_runner::layout::Layout;
 use isrlab_runner::{Control, simulate};
 use isrlab_sim::engine::{SimDuration, SimTime};
-use isrlab_sim::event::SentMessage;
+use isrlab_sim::event::{ReplicaSample, SentMessage};
 use isrlab_sim::protocol::node::Body;
 use isrlab_sim::protocol::{Offset, TimeMs};
 use isrlab_sim::spec::{ClusterSpec, Node};
 use serde::{Deserialize, Serialize};
 
-use crate::{Error, SAMPLES_MAX, ms};
+use crate::{Error, PARTITION_SAMPLES_MIN, SAMPLES_MAX, ms};
 
+const NANOS_PER_MS: f64 = 1e6;
+
+/// Limits the frames of a run or a clip. A clip that plays for 30 s then has 40 frames per second.
 const FRAMES_MAX: usize = 1_200;
 /// Limits the frames of a whole run, summed over the partitions that the page gets.
 const PARTITION_FRAMES_MAX: usize = 20_000;
+/// Limits the samples of a clip, summed over all partitions. More would be smoother, but take longer to simulate.
+const CLIP_SAMPLES_MAX: usize = 2 * SAMPLES_MAX;
 /// Limits the messages of a clip, for each kind and each direction of a link.
 const MESSAGES_MAX: u64 = 100;
 
@@ -28,7 +33,7 @@ const MESSAGES_MAX: u64 = 100;
 #[serde(rename_all = "lowercase")]
 pub(crate) enum DrawnNode {
     Clients,
-    /// In a fault of links: clients that do not include all producers.
+    /// One side of a fault of links, if it has clients but not all producers.
     #[serde(rename = "some clients")]
     SomeClients,
     Controller,
@@ -46,34 +51,82 @@ impl From<&Node> for DrawnNode {
     }
 }
 
-/// The log end offset, the high watermark, the milliseconds since the replica was caught up, the
-/// offsets at which its log differs from the leader's, and its part in a reassignment: 1 if it is
-/// being added, plus 2 if it is being removed.
-type ReplicaFrame = (Offset, Offset, Option<TimeMs>, Option<(Offset, Offset)>, u8);
+/// The state of one replica in a frame.
+struct ReplicaFrame {
+    leo: Offset,
+    high_watermark: Offset,
+    /// The time since the replica was last caught up.
+    lag_ms: Option<TimeMs>,
+    /// The first offset and the exclusive end of the records that the leader's log lacks.
+    diverged: Option<(Offset, Offset)>,
+    /// The replica's part in a reassignment, as the bits [`Self::ADDING`] and [`Self::REMOVING`].
+    reassignment: u8,
+}
+serialize_as_array!(ReplicaFrame: leo, high_watermark, lag_ms, diverged, reassignment);
 
-/// Times are milliseconds.
+impl ReplicaFrame {
+    const ADDING: u8 = 1;
+    const REMOVING: u8 = 2;
+
+    fn of(replica: &ReplicaSample) -> Self {
+        let mut reassignment = 0;
+        if replica.is_adding {
+            reassignment |= Self::ADDING;
+        }
+        if replica.is_removing {
+            reassignment |= Self::REMOVING;
+        }
+
+        ReplicaFrame {
+            leo: replica.leo,
+            high_watermark: replica.high_watermark,
+            lag_ms: replica.lag_ms,
+            diverged: replica.diverged,
+            reassignment,
+        }
+    }
+}
+
+/// The frames of a run or a clip. All times are in milliseconds.
 #[derive(Default, Serialize)]
 pub(crate) struct Frames {
     times: Vec<f64>,
-    /// By partition index: for each time, each replica in the order of the assignment.
+    /// The replicas of each partition, by its index: those of the first frame in the order of the assignment, then
+    /// those of the second frame, and so on.
     logs: BTreeMap<usize, Vec<ReplicaFrame>>,
-    /// By partition index: the largest difference in any frame between the ends of its logs, the
-    /// offsets at which they diverge, and its high watermark.
+    /// The largest [`spread`] of each partition in any frame, by its index.
     spreads: BTreeMap<usize, Offset>,
-    /// By broker id: sampling times, and at each the time since the controller last heard from it.
-    sessions: BTreeMap<i32, (Vec<f64>, Vec<TimeMs>)>,
-    /// In the order in which they were sent.
+    /// The session of each broker, by its id.
+    sessions: BTreeMap<i32, Session>,
+    /// The messages of a clip, in the order in which they were sent.
     messages: Vec<Message>,
 }
 
-/// When it was sent, when it arrived if it did, its sender, its receiver and its kind.
-type Message = (f64, Option<f64>, DrawnNode, DrawnNode, &'static str);
+/// Samples of a broker's session with the controller.
+struct Session {
+    times: Vec<f64>,
+    /// The time since the controller last heard from the broker, at each of `times`.
+    silences: Vec<TimeMs>,
+}
+serialize_as_array!(Session: times, silences);
+
+/// A message that the page draws on its way between two nodes.
+struct Message {
+    sent: f64,
+    /// The time of arrival; `None` if the message did not arrive.
+    arrived: Option<f64>,
+    from: DrawnNode,
+    to: DrawnNode,
+    css_class: &'static str,
+}
+serialize_as_array!(Message: sent, arrived, from, to, css_class);
 
 /// The part of a run that the page wants to play.
 #[derive(Deserialize)]
 pub(crate) struct Clip {
-    /// Milliseconds.
+    /// The start, in milliseconds of virtual time.
     from: f64,
+    /// The end, in milliseconds of virtual time.
     until: f64,
     /// Only messages between these brokers, the clients and the controller are recorded.
     brokers: Vec<i32>,
@@ -92,35 +145,22 @@ impl Clip {
         seed: u64,
         control: Control<'_>,
     ) -> Result<Frames, Error> {
-        let until = spec.duration.as_nanos().min((self.until * 1e6) as u64);
-        let from = until.min((self.from * 1e6) as u64);
+        let until = spec
+            .duration
+            .as_nanos()
+            .min((self.until * NANOS_PER_MS) as u64);
+        let from = until.min((self.from * NANOS_PER_MS) as u64);
         spec.duration = SimDuration::from_nanos(until.max(1));
+
         let layout = Layout::of(&spec);
-        let frames = (2 * SAMPLES_MAX / layout.partitions.len().max(1)).clamp(15, FRAMES_MAX);
+        let frames = (CLIP_SAMPLES_MAX / layout.partitions.len().max(1))
+            .clamp(PARTITION_SAMPLES_MIN, FRAMES_MAX);
         let every = SimDuration::from_nanos((until - from) / frames as u64);
-        let brokers = self.brokers.clone();
-        let mut next_ns = BTreeMap::new();
-        let select = move |at: SimTime, message: &SentMessage<'_>| {
-            let ends = [message.from, message.to].map(DrawnNode::from);
-            let kind = kind_of(message.body);
-            if ends
-                .iter()
-                .any(|end| matches!(end, DrawnNode::Broker(id) if !brokers.contains(id)))
-            {
-                return None;
-            }
-            let next_ns = next_ns.entry((ends, kind)).or_insert(0);
-            (at.as_nanos() >= *next_ns).then(|| {
-                *next_ns = at.as_nanos() + (until - from) / MESSAGES_MAX;
-                kind
-            })
-        };
+        let runs = 1;
         let mut log = RunLog::new(layout.into())
-            .with_samples(spec.duration, 1)
-            .with_window(Window {
-                time: SimTime::from_nanos(from)..SimTime::from_nanos(until),
-                messages: Box::new(select),
-            });
+            .with_samples(spec.duration, runs)
+            .with_window(self.message_window(from, until));
+
         // The page does not show how the run settles.
         simulate(&spec, seed, Some(every), &mut log, &mut |now| {
             now <= spec.end_of_load() && !control.is_stopped()
@@ -128,8 +168,41 @@ impl Clip {
         if control.is_stopped() {
             return Err(Error::Stopped);
         }
+
         log.sessions.retain(|id, _| self.brokers.contains(id));
-        Ok(Frames::new(&log, &self.partitions, usize::MAX))
+        // The sampling interval has already limited the frames, so none is dropped.
+        let frames_max = usize::MAX;
+        Ok(Frames::new(&log, &self.partitions, frames_max))
+    }
+
+    /// Selects the messages to draw. Messages of one kind on one link keep a distance in time, so that the
+    /// [`MESSAGES_MAX`] of them cover the whole clip.
+    fn message_window(&self, from_ns: u64, until_ns: u64) -> Window {
+        let brokers = self.brokers.clone();
+        let gap_ns = (until_ns - from_ns) / MESSAGES_MAX;
+        let mut next_ns_by_stream = BTreeMap::new();
+
+        let select = move |at: SimTime, message: &SentMessage<'_>| {
+            let ends = [message.from, message.to].map(DrawnNode::from);
+            let is_hidden =
+                |end: &DrawnNode| matches!(end, DrawnNode::Broker(id) if !brokers.contains(id));
+            if ends.iter().any(is_hidden) {
+                return None;
+            }
+
+            let kind = kind_of(message.body);
+            let next_ns = next_ns_by_stream.entry((ends, kind)).or_insert(0);
+            if at.as_nanos() < *next_ns {
+                return None;
+            }
+            *next_ns = at.as_nanos() + gap_ns;
+            Some(kind)
+        };
+
+        Window {
+            time: SimTime::from_nanos(from_ns)..SimTime::from_nanos(until_ns),
+            messages: Box::new(select),
+        }
     }
 }
 
@@ -152,44 +225,52 @@ impl Frames {
     fn new(log: &RunLog, partitions: &[usize], frames_max: usize) -> Frames {
         let mut frames = Frames::default();
         let time = |at: SimTime| ms(at.as_nanos());
-        for (index, samples) in log
-            .samples
-            .iter()
-            .enumerate()
-            .filter(|it| partitions.contains(&it.0))
-        {
+
+        for (index, samples) in log.samples.iter().enumerate() {
+            if !partitions.contains(&index) {
+                continue;
+            }
             let samples = thinned(samples.evenly_spaced(), frames_max);
-            frames.times = samples.clone().map(|it| time(it.at)).collect();
+            // All partitions are sampled at the same times, so any of them can set these.
+            frames.times = samples.clone().map(|sample| time(sample.at)).collect();
             for sample in samples {
-                let replicas = sample.replicas.iter().map(|it| {
-                    let change = u8::from(it.is_adding) + 2 * u8::from(it.is_removing);
-                    (it.leo, it.high_watermark, it.lag_ms, it.diverged, change)
-                });
+                let replicas = sample.replicas.iter().map(ReplicaFrame::of);
                 frames.logs.entry(index).or_default().extend(replicas);
-                let assigned = sample.replicas.iter().filter(|it| it.is_assigned);
-                let shared = assigned
-                    .clone()
-                    .map(|it| it.diverged.map_or(it.leo, |(from, _)| from));
-                let lowest = shared.fold(sample.high_watermark, Ord::min);
-                let spread = frames.spreads.entry(index).or_default();
-                *spread = assigned.map(|it| it.leo - lowest).fold(*spread, Ord::max);
+                let largest = frames.spreads.entry(index).or_default();
+                *largest = spread(&sample.replicas, sample.high_watermark).max(*largest);
             }
         }
-        for (&broker, silences) in &log.sessions {
-            let points = thinned(silences.evenly_spaced(), frames_max).map(|it| (time(it.0), it.1));
-            frames.sessions.insert(broker, points.unzip());
+
+        for (&broker, samples) in &log.sessions {
+            let (times, silences) = thinned(samples.evenly_spaced(), frames_max)
+                .map(|&(at, silence)| (time(at), silence))
+                .unzip();
+            frames.sessions.insert(broker, Session { times, silences });
         }
-        frames.messages.extend(log.messages.iter().map(|it| {
-            (
-                time(it.sent),
-                it.arrived.map(time),
-                (&it.from).into(),
-                (&it.to).into(),
-                it.kind,
-            )
-        }));
+
+        let messages = log.messages.iter().map(|message| Message {
+            sent: time(message.sent),
+            arrived: message.arrived.map(time),
+            from: DrawnNode::from(&message.from),
+            to: DrawnNode::from(&message.to),
+            css_class: message.kind,
+        });
+        frames.messages.extend(messages);
         frames
     }
+}
+
+/// Returns the number of offsets from the end of the committed records that all replicas share to the end of the
+/// longest log. With logs that end at 100 and 90, and the high watermark 80, that is 20.
+fn spread(replicas: &[ReplicaSample], high_watermark: Offset) -> Offset {
+    let assigned = replicas.iter().filter(|replica| replica.is_assigned);
+    let shared_ends = assigned
+        .clone()
+        .map(|replica| replica.diverged.map_or(replica.leo, |(from, _)| from));
+    let lowest = shared_ends.fold(high_watermark, Ord::min);
+    assigned
+        .map(|replica| replica.leo - lowest)
+        .fold(0, Ord::max)
 }
 
 /// Returns the CSS class of a message.

@@ -3,6 +3,17 @@
 //! [`page()`] returns the page. The page sends JSON requests, and [`respond`] handles them: behind the HTTP server
 //! of `isrlab play`, or in the browser as WebAssembly. The crate must not use files or start threads.
 
+/// Serialises a struct as a JSON array of the listed fields. The page reads them by position.
+macro_rules! serialize_as_array {
+    ($name:ident: $($field:ident),+) => {
+        impl serde::Serialize for $name {
+            fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+                serde::Serialize::serialize(&($(&self.$field),+), serializer)
+            }
+        }
+    };
+}
+
 mod about;
 mod edit;
 mod frames;
@@ -36,13 +47,21 @@ pub const DEFAULT_SCENARIO: &str = include_str!("../web/start.toml");
 
 /// Limits the samples of a run, summed over all partitions.
 const SAMPLES_MAX: usize = 150_000;
+/// The samples that each partition gets even if their sum then exceeds the limit, so that the drawing still moves.
+const PARTITION_SAMPLES_MIN: usize = 15;
+/// Two runs differ if the longest wait of one is more than this many times that of the other.
+/// A lower factor would draw more runs side by side that look alike.
+const DIFFERENT_WAIT_FACTOR: u64 = 2;
 /// Limits the profiles that run side by side.
 const PROFILES_MAX: usize = 4;
 /// The width of the large figures in pixels, before the page scales them.
 const FIGURE_WIDTH: f64 = 900.0;
 /// The factor by which the page enlarges the drawing behind the slider.
 const SLIDER_ZOOM: f64 = 1.09;
+/// A range of time that covers any run.
+const WHOLE_RUN: Span = (0.0, f64::MAX);
 
+/// A request of the page. `text` is always the TOML of the scenario.
 #[derive(Deserialize)]
 #[serde(tag = "type", rename_all = "lowercase")]
 enum Request {
@@ -50,16 +69,18 @@ enum Request {
     Options,
     /// Loads a scenario of the library, or the default scenario if `name` is empty.
     Open { name: String },
+    /// Applies an edit, and returns the new text.
     Edit {
         text: String,
         edit: Edit,
         /// The name of the built-in scenario, if this is its first edit.
         built_in: Option<String>,
     },
+    /// Simulates the scenario, and returns a [`RunResponse`].
     Run {
         text: String,
         name: String,
-        /// Set if the user chose this built-in scenario and has not edited it. It replaces `text`.
+        /// The name of a built-in scenario that the user chose and has not edited. That scenario replaces `text`.
         built_in: Option<String>,
         /// If empty, the first and the last built-in profile of the scenario are run, and its own rules.
         profiles: Vec<String>,
@@ -79,12 +100,13 @@ enum Request {
 struct View {
     /// The times that the large figures show, in milliseconds; `None` for the whole run.
     range: Option<Span>,
-    /// In pixels.
+    /// The width of the time slider, in pixels.
     slider_width: f64,
     /// The room for the large figures, in pixels.
     figure_width: f64,
 }
 
+/// Everything that the page shows about the runs of a scenario.
 #[derive(Serialize)]
 struct RunResponse {
     title: String,
@@ -92,9 +114,9 @@ struct RunResponse {
     /// A step can also describe the events of this many milliseconds after its time.
     step_window_ms: f64,
     duration_ms: f64,
-    /// HTML.
+    /// The verdict, as HTML.
     verdict: String,
-    /// HTML tables.
+    /// The tables of results, as HTML.
     results: String,
     /// Names of faults without effect, such as the crash of a broker that is not running.
     ineffective_faults: Vec<String>,
@@ -110,9 +132,9 @@ struct RunResponse {
     /// The names of the scenario's own ISR rules, alone and on top of each profile that runs.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     rules: BTreeSet<String>,
-    /// Whether the profiles' results differ enough to draw them side by side.
+    /// Whether to draw the profiles side by side: their results differ enough, or the scenario has its own rules.
     results_differ: bool,
-    /// One for each profile.
+    /// The run under each profile.
     playbacks: Vec<Playback>,
     outline: Outline,
 }
@@ -160,19 +182,7 @@ pub fn percent_done(progress: &Progress) -> u32 {
 
 fn try_respond(request: &str, threads: usize, control: Control<'_>) -> Result<String, Error> {
     let response = match serde_json::from_str(request)? {
-        Request::Options => {
-            let title =
-                |name| Scenario::from_library(name).map(|scenario| scenario.title().to_owned());
-            let groups = library_groups().iter().map(|(group, entries)| {
-                let titles = entries.iter().map(|it| (it.name, title(it.name).ok()));
-                (group, Vec::from_iter(titles))
-            });
-            json!({
-                "scenarios": Vec::from_iter(groups),
-                "profiles": Vec::from_iter(Profile::all().map(|profile| profile.base_name())),
-                "settings": SETTING_TABLES.map(|header| (header, keys_of(header))),
-            })
-        }
+        Request::Options => menu_options(),
         Request::Open { name } if name.is_empty() => json!({ "text": DEFAULT_SCENARIO }),
         Request::Open { name } => {
             let entry = library()
@@ -191,6 +201,7 @@ fn try_respond(request: &str, threads: usize, control: Control<'_>) -> Result<St
             }
             json!({ "text": edit.apply(&text)? })
         }
+
         // These responses can be large, so they are not built as trees first.
         Request::Clip {
             text,
@@ -215,12 +226,27 @@ fn try_respond(request: &str, threads: usize, control: Control<'_>) -> Result<St
                 Some(name) => (Scenario::from_library(&name)?, name),
                 None => (Scenario::parse(&text, &origin)?, origin),
             };
-            return Ok(serde_json::to_string(&run_scenario(
-                scenario, &reference, &profiles, &view, threads, control,
-            )?)?);
+            let response = run_scenario(scenario, &reference, &profiles, &view, threads, control)?;
+            return Ok(serde_json::to_string(&response)?);
         }
     };
     Ok(response.to_string())
+}
+
+/// Returns the response to [`Request::Options`].
+fn menu_options() -> serde_json::Value {
+    let title = |name| Scenario::from_library(name).map(|scenario| scenario.title().to_owned());
+    let groups = library_groups().iter().map(|(group, entries)| {
+        let titles = entries
+            .iter()
+            .map(|entry| (entry.name, title(entry.name).ok()));
+        (group, Vec::from_iter(titles))
+    });
+    json!({
+        "scenarios": Vec::from_iter(groups),
+        "profiles": Vec::from_iter(Profile::all().map(|profile| profile.base_name())),
+        "settings": SETTING_TABLES.map(|header| (header, keys_of(header))),
+    })
 }
 
 fn profile_of(scenario: &Scenario, name: &str) -> Result<Profile, Error> {
@@ -228,6 +254,7 @@ fn profile_of(scenario: &Scenario, name: &str) -> Result<Profile, Error> {
     profile.map_err(|_| Error::NoSuchProfile(name.to_owned()))
 }
 
+/// Handles [`Request::Run`]. `reference` is the scenario's name or path on a command line.
 fn run_scenario(
     scenario: Scenario,
     reference: &str,
@@ -242,10 +269,11 @@ fn run_scenario(
     } else {
         let names = profiles.iter().take(PROFILES_MAX);
         plan.profiles = names
-            .map(|it| profile_of(&plan.scenario, it))
+            .map(|name| profile_of(&plan.scenario, name))
             .try_collect()?;
     }
     plan.threads = threads;
+
     let details = record(&plan, control)?;
     let results =
         Results::of::<Error>(&plan, details.runs.iter().map(|run| Ok(run.record.clone())))?;
@@ -254,102 +282,132 @@ fn run_scenario(
     document.verdict.remarks.clear();
     about::add_model_violation(&results, &mut document.verdict);
     let is_shown = |section: &&Section| !["metrics", "reproduce", "stories"].contains(&section.id);
+    let sections = document.sections.iter().filter(is_shown);
+
+    let first_run = &details.runs[0];
     let playbacks = details.runs.iter().map(|run| Playback::of(run, &plan));
-    let faults = details
-        .runs
-        .iter()
-        .flat_map(|run| &run.summary.exercised.faults);
-    let RunDetails {
-        spec,
-        faults: periods,
-        ..
-    } = &details.runs[0];
-    let repetitions = periods.iter().flat_map(|it| it.iter().skip(1));
-    let fault_starts_ms = periods
-        .iter()
-        .zip(&spec.faults)
-        .filter(|(_, fault)| !fault.can_repeat())
-        .filter_map(|(periods, fault)| Some((fault.name.clone(), ms(periods.first()?.period.0))))
-        .collect();
-    let mut rules = BTreeSet::new();
-    for own in plan.scenario.rules() {
-        rules.insert(own.alone().name().to_owned());
-        rules.extend(
-            plan.profiles
-                .iter()
-                .map(|profile| own.on(profile).name().to_owned()),
-        );
-    }
-    let figures = figure::figures(&results, &details).into_iter();
-    // The page draws the current time into each figure, so it needs a time axis.
-    let figures = figures.filter(|figure| figure.name != "latency");
+    let rules = rule_names(&plan);
     Ok(RunResponse {
         results_differ: !rules.is_empty() || results_differ(&details),
         rules,
-        fault_starts_ms,
-        fault_repetitions_ms: repetitions
-            .map(|it| (ms(it.period.0), ms(it.period.1)))
-            .collect(),
+        fault_starts_ms: fault_starts_ms(first_run),
+        fault_repetitions_ms: fault_repetitions_ms(first_run),
         outline: Outline::of(plan.scenario.source_text())?,
-        ineffective_faults: faults
-            .filter(|(_, count)| *count == 0)
-            .map(|(name, _)| name.clone())
-            .collect(),
+        ineffective_faults: ineffective_faults(&details),
         title: plan.scenario.title().to_owned(),
         step_window_ms: ms(SENTENCE_WINDOW.as_nanos()),
         story: about::steps(plan.scenario.file().about()),
-        duration_ms: ms(spec.duration.as_nanos()),
+        duration_ms: ms(first_run.spec.duration.as_nanos()),
         verdict: document.verdict.markup().into_string(),
-        results: document
-            .sections
-            .iter()
-            .filter(is_shown)
-            .map(Section::html)
-            .collect(),
+        results: sections.map(Section::html).collect(),
         playbacks: playbacks.collect(),
-        figures: figures
-            .map(|it| DrawnFigure {
-                drawing: it.draw(
-                    view.figure_width.min(FIGURE_WIDTH),
-                    view.range.unwrap_or(it.x_range),
-                ),
-                name: it.name,
-                title: it.title,
-            })
-            .collect(),
-        slider: figure::slider(&details).draw(view.slider_width / SLIDER_ZOOM, (0.0, f64::MAX)),
+        figures: draw_figures(&results, &details, view),
+        slider: figure::slider(&details).draw(view.slider_width / SLIDER_ZOOM, WHOLE_RUN),
     })
 }
 
-/// Keeps the custom rules, and the first and the last built-in profile. It prefers Kafka releases to ISR profiles.
+/// Returns the names of the scenario's own ISR rules, alone and on top of each profile that runs.
+fn rule_names(plan: &Plan) -> BTreeSet<String> {
+    let mut names = BTreeSet::new();
+    for rule in plan.scenario.rules() {
+        names.insert(rule.alone().name().to_owned());
+        for profile in &plan.profiles {
+            names.insert(rule.on(profile).name().to_owned());
+        }
+    }
+    names
+}
+
+/// Returns the start of each fault that cannot repeat, such as one that waits for an event.
+fn fault_starts_ms(run: &RunDetails) -> BTreeMap<String, f64> {
+    let mut starts = BTreeMap::new();
+    for (fault, occurrences) in run.spec.faults.iter().zip(&run.faults) {
+        if !fault.can_repeat()
+            && let Some(first) = occurrences.first()
+        {
+            let (start_ns, _) = first.period;
+            starts.insert(fault.name.clone(), ms(start_ns));
+        }
+    }
+    starts
+}
+
+/// Returns the periods of all faults, without the first occurrence of each.
+fn fault_repetitions_ms(run: &RunDetails) -> Vec<Span> {
+    let repetitions = run
+        .faults
+        .iter()
+        .flat_map(|occurrences| occurrences.iter().skip(1));
+    playback::windows_ms(repetitions.map(|occurrence| &occurrence.period))
+}
+
+/// Returns the name of a fault for each run in which it had no effect.
+fn ineffective_faults(details: &Details) -> Vec<String> {
+    details
+        .runs
+        .iter()
+        .flat_map(|run| &run.summary.exercised.faults)
+        .filter(|(_, count)| *count == 0)
+        .map(|(name, _)| name.clone())
+        .collect()
+}
+
+/// Draws the figures that have a time axis, because the page marks the current time in each.
+fn draw_figures(results: &Results, details: &Details, view: &View) -> Vec<DrawnFigure> {
+    let width = view.figure_width.min(FIGURE_WIDTH);
+    figure::figures(results, details)
+        .into_iter()
+        .filter(|figure| figure.name != "latency")
+        .map(|figure| DrawnFigure {
+            drawing: figure.draw(width, view.range.unwrap_or(figure.x_range)),
+            name: figure.name,
+            title: figure.title,
+        })
+        .collect()
+}
+
+/// Keeps the custom rules, and the first and the last built-in profile. Prefers Kafka releases to ISR profiles.
 fn keep_default_profiles(profiles: &mut Vec<Profile>) {
+    // A release describes its changes since the previous one. A bare ISR profile has no such text.
     let is_release = |profile: &Profile| !profile.changes.is_empty();
     if profiles.iter().any(is_release) {
-        profiles.retain(|it| is_release(it) || it.custom.is_some());
+        profiles.retain(|profile| is_release(profile) || profile.custom.is_some());
     }
-    let mut built_in = profiles.iter().filter(|it| it.custom.is_none()).cloned();
-    let ends = [built_in.next(), built_in.next_back()];
-    profiles.retain(|it| it.custom.is_some() || ends.iter().flatten().any(|end| end == it));
+
+    let mut built_in = profiles
+        .iter()
+        .filter(|profile| profile.custom.is_none())
+        .cloned();
+    let first = built_in.next();
+    let last = built_in.next_back();
+    profiles.retain(|profile| {
+        profile.custom.is_some()
+            || first.as_ref() == Some(profile)
+            || last.as_ref() == Some(profile)
+    });
     profiles.truncate(PROFILES_MAX);
 }
 
-/// Does the run of each profile.
+/// Does the run of each profile. Progress is the sum of their virtual times.
 fn record(plan: &Plan, control: Control<'_>) -> Result<Details, Error> {
-    let (seed, done_ns) = (plan.seeds.first, AtomicU64::new(0));
+    let seed = plan.seeds.first;
+    let done_ns = AtomicU64::new(0);
     let virtual_ns = plan
         .scenario
         .duration()
         .as_nanos()
         .saturating_mul(plan.cells() as u64);
+
     let runs = parallel(plan.threads, plan.cells(), |number| {
-        let (cell, mut last_ns) = (plan.prepare(number)?, 0);
+        let cell = plan.prepare(number)?;
         let mut log = RunLog::new(cell.layout.clone())
             .with_writes()
             .with_samples(cell.spec.duration, plan.profiles.len());
+
+        let mut last_ns = 0;
         let run = isrlab_runner::run(&cell, seed, Sampling::Always, &mut log, &mut |now| {
-            let step_ns = now
-                .as_nanos()
-                .saturating_sub(std::mem::replace(&mut last_ns, now.as_nanos()));
+            let step_ns = now.as_nanos().saturating_sub(last_ns);
+            last_ns = now.as_nanos();
             let virtual_ns_done = done_ns.fetch_add(step_ns, Ordering::Relaxed) + step_ns;
             (control.progress)(&Progress {
                 virtual_ns,
@@ -360,6 +418,7 @@ fn record(plan: &Plan, control: Control<'_>) -> Result<Details, Error> {
         })?;
         Ok(run.map(|run| RunDetails::new(&cell, run, log)))
     })?;
+
     if runs.len() < plan.cells() {
         return Err(Error::Stopped);
     }
@@ -367,15 +426,21 @@ fn record(plan: &Plan, control: Control<'_>) -> Result<Details, Error> {
 }
 
 /// Returns whether only some runs have a violation, an ISR change or harmed records, or their longest
-/// waits differ by more than a factor of two.
+/// waits differ by more than [`DIFFERENT_WAIT_FACTOR`].
 fn results_differ(details: &Details) -> bool {
+    // Waits below the threshold of an outage count as equal.
     let wait_ns = |run: &RunDetails| {
         let outages = &run.summary.history.outages;
         outages.wait_max.max(outages.threshold).as_nanos()
     };
     let symptoms = |run: &RunDetails| {
-        let (record, summary) = (&run.record, run.end_of_load());
-        let violations = record.checks.iter().flat_map(|it| &it.violation).count();
+        let record = &run.record;
+        let summary = run.end_of_load();
+        let violations = record
+            .checks
+            .iter()
+            .flat_map(|check| &check.violation)
+            .count();
         let has_isr_changes = summary.isr_shrinks + summary.isr_expands > 0;
         let unhealthy = summary.history.health.unhealthy;
         let harms = [
@@ -386,16 +451,20 @@ fn results_differ(details: &Details) -> bool {
         .map(|id| record.value(id) > Some(0.0));
         (violations, has_isr_changes, unhealthy, harms)
     };
-    let differ = |a, b| symptoms(a) != symptoms(b) || wait_ns(a) / 2 > wait_ns(b);
+
+    let differ = |one, other| {
+        symptoms(one) != symptoms(other) || wait_ns(one) / DIFFERENT_WAIT_FACTOR > wait_ns(other)
+    };
     let runs = &details.runs;
-    runs.iter().any(|a| runs.iter().any(|b| differ(a, b)))
+    runs.iter()
+        .any(|one| runs.iter().any(|other| differ(one, other)))
 }
 
 /// Lengthens the sampling interval of a large cluster, in which sampling would take most of the time.
 fn limit_samples(scenario: Scenario) -> Result<Scenario, Error> {
     let spec = scenario.cluster_spec(&scenario.profiles()[0])?;
     let partitions = spec.partitions().count();
-    let samples = (SAMPLES_MAX / partitions.max(1)).max(15) as u64;
+    let samples = (SAMPLES_MAX / partitions.max(1)).max(PARTITION_SAMPLES_MIN) as u64;
     let every_ms = scenario.duration().as_millis() / samples;
     if every_ms <= scenario.sample_every().as_millis() {
         return Ok(scenario);
@@ -567,7 +636,8 @@ mod tests {
 
     #[test]
     fn a_clip_has_the_offsets_of_the_run_and_the_messages_of_its_trace() {
-        let (name, profile) = ("kafka-4485", "pre-4485");
+        let name = "kafka-4485";
+        let profile = "pre-4485";
         let clip = json!({ "from": 7000, "until": 7060, "brokers": [1, 2], "partitions": [0] });
         let clip = send(
             json!({ "type": "clip", "text": text_of(name), "profile": profile, "clip": clip }),
@@ -580,21 +650,34 @@ mod tests {
         };
         assert_eq!(logs_at_7s(&clip), logs_at_7s(&whole));
 
-        type Message = (f64, Option<f64>, Value, Value, String);
+        #[derive(Debug, Deserialize)]
+        struct Message {
+            sent: f64,
+            arrived: Option<f64>,
+            from: Value,
+            to: Value,
+            kind: String,
+        }
         let messages: Vec<Message> = serde_json::from_value(clip["messages"].clone()).unwrap();
-        assert!(messages.iter().all(|it| it.2 != 3 && it.3 != 3));
         assert!(
             messages
                 .iter()
-                .any(|it| it.2 == "clients" && it.4 == "records")
+                .all(|message| message.from != 3 && message.to != 3)
         );
+        assert!(
+            messages
+                .iter()
+                .any(|message| message.from == "clients" && message.kind == "records")
+        );
+
         // A fetch and its response take about 2.5 ms each, and each follows the other.
-        let exchange = Vec::from_iter(messages.iter().filter(|it| it.2.is_i64() && it.3.is_i64()));
+        let is_between_brokers = |message: &&Message| message.from.is_i64() && message.to.is_i64();
+        let exchange = Vec::from_iter(messages.iter().filter(is_between_brokers));
         assert!((20..28).contains(&exchange.len()), "{exchange:?}");
         for [one, next] in exchange.array_windows() {
-            assert_eq!(one.3, next.2);
+            assert_eq!(one.to, next.from);
             assert!(
-                (0.0..0.5).contains(&(next.0 - one.1.unwrap())),
+                (0.0..0.5).contains(&(next.sent - one.arrived.unwrap())),
                 "{one:?} {next:?}"
             );
         }

@@ -9,7 +9,7 @@ use crate::{DEFAULT_SCENARIO, PROFILES_MAX};
 /// The content of `worker.js`, which [`Backend::Wasm`] needs.
 pub const WORKER: &str = include_str!("../web/worker.js");
 
-/// Every page is a copy of the library, so it includes the licence.
+/// The Preact library. Every page contains a copy, so it includes the licence.
 const PREACT: &str = concat!(
     "/* Preact\n",
     include_str!("../web/vendor/preact.LICENSE"),
@@ -20,20 +20,20 @@ const PREACT: &str = concat!(
 /// The place where the page's simulations run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Backend {
-    /// In `isrlab play`, which serves the page.
+    /// The simulations run in `isrlab play`, which serves the page.
     Server,
-    /// In the browser. `isrlab.wasm` and `worker.js` must be next to the page.
+    /// The simulations run in the browser. `isrlab.wasm` and `worker.js` must be next to the page.
     Wasm,
 }
 
 /// The scenario that a page opens. The default is a healthy cluster of three brokers.
 #[derive(Debug, Default)]
 pub struct Start {
-    /// Empty if `isrlab replay NAME` would run something else.
+    /// The scenario's name; empty if `isrlab replay NAME` would run something else.
     name: String,
-    /// Empty for a built-in scenario, which the page opens by its name.
+    /// The scenario's TOML; empty for a built-in scenario, which the page opens by its name.
     text: String,
-    /// If empty, the page chooses among those of the text.
+    /// The profiles to run. If there are none, the page chooses among those of the text.
     profiles: Vec<String>,
 }
 
@@ -44,16 +44,19 @@ impl Start {
     /// # Errors
     /// If there are too many profiles, or no single text describes the runs under all of them.
     pub fn of(scenario: &Scenario, shows_all: bool) -> Result<Self, LoadError> {
-        let shown = scenario.selected().iter().filter(|_| shows_all);
-        let mut start = Start {
-            profiles: shown.map(|profile| profile.name().to_owned()).collect(),
-            ..Start::default()
-        };
+        let mut start = Start::default();
+        if shows_all {
+            let selected = scenario.selected().iter();
+            start.profiles = selected.map(|profile| profile.name().to_owned()).collect();
+        }
         if start.profiles.len() > PROFILES_MAX {
             let message = format!("the playground shows at most {PROFILES_MAX} profiles");
             return Err(LoadError::in_file("--profile", message, None));
         }
-        if scenario.layers().len() > 1 {
+
+        // The first layer is the scenario's own text. The default scenario needs neither a name nor a text.
+        let has_overrides = scenario.layers().len() > 1;
+        if has_overrides {
             start.text = scenario.merged_text()?;
         } else if scenario.is_built_in() {
             start.name = scenario.name().to_owned();
@@ -67,6 +70,7 @@ impl Start {
 
 /// Returns the HTML of the page.
 pub fn page(backend: Backend, start: &Start) -> String {
+    // Each backend needs its own additions to the page's Content Security Policy.
     let (backend, extra_policy) = match backend {
         Backend::Server => ("server", "; connect-src 'self'"),
         Backend::Wasm => (
@@ -74,7 +78,8 @@ pub fn page(backend: Backend, start: &Start) -> String {
             " 'wasm-unsafe-eval'; connect-src 'self'; worker-src 'self'",
         ),
     };
-    let frame = PageTemplate {
+
+    let template = PageTemplate {
         kind: "play",
         title: "isrlab play".to_owned(),
         header: html! {
@@ -112,5 +117,5 @@ pub fn page(backend: Backend, start: &Start) -> String {
         ],
         extra_policy,
     };
-    frame.page()
+    template.page()
 }

@@ -1,6 +1,10 @@
 //! The data from which the page draws the cluster at any time of a run (`web/cluster-state.js`).
+//!
+//! [`Playback::of`] converts a finished run, and the page gets the result as JSON. All times are milliseconds of
+//! virtual time. Brokers are named by their `broker.id`.
 
 use std::cmp::Reverse;
+use std::collections::BTreeMap;
 
 use isrlab_reports::figure::Span;
 use isrlab_reports::human::capitalized;
@@ -18,11 +22,12 @@ use crate::ms;
 /// The maximum number of partitions whose logs the page gets.
 const PARTITIONS_MAX: usize = 256;
 
-/// One run. All times are milliseconds.
+/// One run, under one profile.
 #[derive(Serialize)]
 pub(crate) struct Playback {
     profile: String,
     has_zookeeper: bool,
+    /// A copy of [`Profile::counts_added_replicas`](isrlab_sim::protocol::Profile::counts_added_replicas).
     counts_added_replicas: bool,
     session_timeout: f64,
     /// `replica.lag.time.max.ms`; `None` if the ISR profile counts records.
@@ -36,14 +41,21 @@ pub(crate) struct Playback {
     traffic: Vec<Traffic>,
     controller_outages: Vec<Span>,
     link_states: Vec<LinkState>,
-    /// The time, the partition's index and the number of acknowledged records.
-    losses: Vec<(f64, PartitionIndex, u64)>,
-    /// Large clusters only keep the logs of the partitions with the most changes.
+    losses: Vec<Loss>,
+    /// The logs over time. Large clusters only keep those of the partitions with the most changes.
     frames: Frames,
     events: Vec<Event>,
 }
 
-/// A step of the narrator.
+/// A loss of acknowledged records.
+struct Loss {
+    at: f64,
+    partition: PartitionIndex,
+    records: u64,
+}
+serialize_as_array!(Loss: at, partition, records);
+
+/// Something that happened in the run, as the narrator ([`explain`]) words it.
 #[derive(Serialize)]
 struct Event {
     at: f64,
@@ -68,33 +80,56 @@ struct Broker {
     rack: Option<String>,
     /// Times and names of its state changes, such as `fenced`.
     changes: Vec<(f64, &'static str)>,
-    /// Start, end and name of each problem that leaves it running, such as `slow disk`.
-    degradations: Vec<(f64, f64, &'static str)>,
+    degradations: Vec<Degradation>,
 }
+
+/// A period with a problem that leaves a broker running.
+struct Degradation {
+    from: f64,
+    until: f64,
+    /// The problem in words, such as `slow disk`.
+    label: &'static str,
+}
+serialize_as_array!(Degradation: from, until, label);
 
 #[derive(Serialize)]
 struct Partition {
     name: String,
-    /// The first broker is the initial leader.
+    /// The brokers with a replica. The first is the initial leader.
     brokers: Vec<i32>,
-    /// Large clusters omit it for partitions without changes.
+    /// Large clusters omit the history of partitions without changes.
     #[serde(skip_serializing_if = "Option::is_none")]
     history: Option<History>,
 }
 
+/// The leaders, outages and ISR of one partition over time.
 #[derive(Serialize)]
 struct History {
     /// Each leader, with the time of its election.
     leaders: Vec<(f64, Option<i32>)>,
-    /// Intervals in which a replaced leader still acted as the leader, with its broker id.
-    stale_leaders: Vec<(f64, f64, i32)>,
-    /// Intervals in which producers could not write, with the reason, and whether some of them
-    /// still could because of their `acks`.
-    outages: Vec<(f64, f64, String, bool)>,
-    /// For each of [`Partition::brokers`]: its ISR membership from each time on; `None` while it
-    /// has no replica.
+    stale_leaders: Vec<StaleLeader>,
+    outages: Vec<Outage>,
+    /// The ISR membership of each of [`Partition::brokers`] from each time on; `None` while it has no replica.
     isr: Vec<Vec<(f64, Option<bool>)>>,
 }
+
+/// A period in which a replaced leader still acted as the leader.
+struct StaleLeader {
+    from: f64,
+    until: f64,
+    broker: i32,
+}
+serialize_as_array!(StaleLeader: from, until, broker);
+
+/// A period in which producers could not write to a partition.
+struct Outage {
+    from: f64,
+    until: f64,
+    reason: String,
+    /// Whether some producers could still write because of their `acks`.
+    is_partial: bool,
+}
+serialize_as_array!(Outage: from, until, reason, is_partial);
 
 /// An abnormal state of the links from one group of nodes to another.
 #[derive(Serialize)]
@@ -102,12 +137,22 @@ struct LinkState {
     from: Vec<DrawnNode>,
     to: Vec<DrawnNode>,
     both_ways: bool,
-    /// `cut`, `slow`, `lossy` or `saturated`.
-    state: &'static str,
+    state: LinkProblem,
+    /// The periods in which the links have this state.
     windows: Vec<Span>,
 }
 
-fn windows_ms<'a>(windows_ns: impl IntoIterator<Item = &'a (u64, u64)>) -> Vec<Span> {
+#[derive(Serialize)]
+#[serde(rename_all = "lowercase")]
+enum LinkProblem {
+    Cut,
+    Slow,
+    Lossy,
+    Saturated,
+}
+
+/// Converts periods from nanoseconds to milliseconds.
+pub(crate) fn windows_ms<'a>(windows_ns: impl IntoIterator<Item = &'a (u64, u64)>) -> Vec<Span> {
     let windows = windows_ns.into_iter();
     windows
         .map(|&(from, until)| (ms(from), ms(until)))
@@ -116,28 +161,10 @@ fn windows_ms<'a>(windows_ns: impl IntoIterator<Item = &'a (u64, u64)>) -> Vec<S
 
 impl Playback {
     pub(crate) fn of(run: &RunDetails, plan: &Plan) -> Playback {
-        let log = &run.log;
         let spec = &run.spec;
         let summary = &run.summary;
-        let histories = &run.partitions;
-        let mut kept = Vec::from_iter(0..histories.len());
-        kept.sort_by_key(|&index| Reverse(histories[index].changes()));
-        kept.truncate(PARTITIONS_MAX);
-        let weak = spec
-            .producers
-            .iter()
-            .filter(|it| it.settings.acks != Acks::All);
-        let weak_topics = Vec::from_iter(weak.map(|it| &spec.topics[it.topic].name));
-        let partitions = log.layout.partitions.iter().zip(histories).enumerate();
-        let partitions = partitions.map(|(index, (name, history))| Partition {
-            name: name.to_string(),
-            brokers: name.brokers.clone(),
-            history: (history.changes() > 0
-                || !history.outages.is_empty()
-                || kept.contains(&index))
-            .then(|| History::of(history, weak_topics.contains(&&name.topic))),
-        });
-        let faults = spec.faults.iter().zip(&run.faults);
+        let kept = most_changed(&run.partitions);
+
         let events = explain(run.logged(plan), None)
             .into_iter()
             .map(|step| Event {
@@ -146,24 +173,18 @@ impl Playback {
                 causes: step.causes,
                 tone: step.tone,
             });
-        let failovers = faults
-            .clone()
-            .filter(|(fault, _)| matches!(fault.effect, Effect::Controller(..)))
-            .flat_map(|it| it.1)
-            .map(|it| &it.period);
-        let quorum_outages = log.quorum_outages(summary.duration_ns);
-        let saturations = log.series.utilisation().into_iter().filter_map(|series| {
-            LinkState::of_resource(spec, &series.resource, windows_ms(&series.full_spans()))
-        });
-        let link_faults =
-            faults.filter_map(|(fault, all)| LinkState::of_fault(spec, &fault.effect, all));
         let traffic = summary.history.overview.iter().map(|(_, totals)| Traffic {
             acknowledged: totals.acknowledged,
             errors: totals.errors,
             wait_max: ms(totals.wait_max.as_nanos()),
             consumed: totals.read,
         });
-        let losses = summary.history.losses.iter();
+        let losses = summary.history.losses.iter().map(|loss| Loss {
+            at: ms(loss.at.as_nanos()),
+            partition: loss.partition,
+            records: loss.records,
+        });
+
         Playback {
             profile: spec.profile.name().to_owned(),
             counts_added_replicas: spec.profile.counts_added_replicas,
@@ -172,87 +193,173 @@ impl Playback {
             lag_time_max: (spec.profile.isr_profile != IsrProfile::MaxMessages)
                 .then(|| ms(spec.replication.replica_lag_time_max.as_nanos())),
             brokers: brokers(run, plan),
-            partitions: partitions.collect(),
-            producers: spec.producers.iter().map(|it| it.name.clone()).collect(),
+            partitions: partitions(run, &kept),
+            producers: spec
+                .producers
+                .iter()
+                .map(|producer| producer.name.clone())
+                .collect(),
             consumers: spec.reader_names().cloned().collect(),
             interval: ms(summary.history.overview.interval.as_nanos()),
             traffic: traffic.collect(),
-            link_states: link_faults.chain(saturations).collect(),
-            controller_outages: windows_ms(failovers.chain(quorum_outages.iter().map(|it| &it.0))),
-            losses: losses
-                .map(|it| (ms(it.at.as_nanos()), it.partition, it.records))
-                .collect(),
+            link_states: link_states(run),
+            controller_outages: controller_outages(run),
+            losses: losses.collect(),
             events: events.collect(),
-            frames: Frames::of_run(log, &kept),
+            frames: Frames::of_run(&run.log, &kept),
         }
     }
 }
 
+/// Returns the indexes of the [`PARTITIONS_MAX`] partitions with the most changes.
+fn most_changed(histories: &[PartitionHistory]) -> Vec<usize> {
+    let mut indexes = Vec::from_iter(0..histories.len());
+    indexes.sort_by_key(|&index| Reverse(histories[index].changes()));
+    indexes.truncate(PARTITIONS_MAX);
+    indexes
+}
+
+/// Lists all partitions. One without changes and outages has a history only if its index is in `kept`.
+fn partitions(run: &RunDetails, kept: &[usize]) -> Vec<Partition> {
+    let mut topics_with_weak_acks = Vec::new();
+    for producer in &run.spec.producers {
+        if producer.settings.acks != Acks::All {
+            topics_with_weak_acks.push(&run.spec.topics[producer.topic].name);
+        }
+    }
+
+    let histories = run.log.layout.partitions.iter().zip(&run.partitions);
+    let partitions = histories.enumerate().map(|(index, (partition, history))| {
+        let has_history =
+            history.changes() > 0 || !history.outages.is_empty() || kept.contains(&index);
+        let has_weak_acks = topics_with_weak_acks.contains(&&partition.topic);
+        Partition {
+            name: partition.to_string(),
+            brokers: partition.brokers.clone(),
+            history: has_history.then(|| History::of(history, has_weak_acks)),
+        }
+    });
+    partitions.collect()
+}
+
+/// Returns the faults of links, and then the saturated links.
+fn link_states(run: &RunDetails) -> Vec<LinkState> {
+    let spec = &run.spec;
+    let mut states = Vec::new();
+    for (fault, occurrences) in spec.faults.iter().zip(&run.faults) {
+        states.extend(LinkState::of_fault(spec, &fault.effect, occurrences));
+    }
+    for series in run.log.series.utilisation() {
+        let windows = windows_ms(&series.full_spans());
+        states.extend(LinkState::of_resource(spec, &series.resource, windows));
+    }
+    states
+}
+
+/// Returns the periods of controller failovers, and then the outages of the controller quorum.
+fn controller_outages(run: &RunDetails) -> Vec<Span> {
+    let mut periods = Vec::new();
+    for (fault, occurrences) in run.spec.faults.iter().zip(&run.faults) {
+        if matches!(fault.effect, Effect::Controller(..)) {
+            periods.extend(occurrences.iter().map(|occurrence| occurrence.period));
+        }
+    }
+    for (period, _) in run.log.quorum_outages(run.summary.duration_ns) {
+        periods.push(period);
+    }
+    windows_ms(&periods)
+}
+
+/// Lists the brokers with their changes. A broker begins healthy, so the changes of a first start are skipped.
 fn brokers(run: &RunDetails, plan: &Plan) -> Vec<Broker> {
     use BrokerChangeKind::{Registered, Started, Unfenced};
-    let (mut changes, mut degradations) = (Vec::new(), Vec::new());
+
+    let mut changes = Vec::new();
     for (at, change) in &run.log.changes {
         if let Change::Broker(change) = change {
             changes.push((ms(at.as_nanos()), change));
         }
     }
+
+    let mut degradations = degradations_by_broker(run, plan);
+    let brokers = run.spec.brokers.iter().map(|broker| Broker {
+        id: broker.id,
+        rack: broker.rack.clone(),
+        changes: changes
+            .iter()
+            .filter(|(_, change)| change.broker == broker.id)
+            .skip_while(|(_, change)| matches!(change.kind, Started | Registered | Unfenced))
+            .map(|&(at, change)| (at, change.kind.name()))
+            .collect(),
+        degradations: degradations.remove(&broker.id).unwrap_or_default(),
+    });
+    brokers.collect()
+}
+
+/// Collects the degradations that faults cause, and those of saturated network cards and disks.
+fn degradations_by_broker(run: &RunDetails, plan: &Plan) -> BTreeMap<i32, Vec<Degradation>> {
+    let mut by_broker: BTreeMap<i32, Vec<Degradation>> = BTreeMap::new();
+    let mut add = |id: i32, (from_ns, until_ns): (u64, u64), label: &'static str| {
+        by_broker.entry(id).or_default().push(Degradation {
+            from: ms(from_ns),
+            until: ms(until_ns),
+            label,
+        });
+    };
+
     for (fault, occurrences) in plan.scenario.file().faults.iter().zip(&run.faults) {
-        for it in occurrences {
-            if let (Some(name), Scope::Brokers(ids)) = (fault.kind.symptom(), &it.scope) {
-                degradations.extend(ids.iter().map(|&id| (id, it.period, name)));
+        for occurrence in occurrences {
+            if let Some(label) = fault.kind.symptom()
+                && let Scope::Brokers(ids) = &occurrence.scope
+            {
+                for &id in ids.iter() {
+                    add(id, occurrence.period, label);
+                }
             }
         }
     }
+
     for series in run.log.series.utilisation() {
-        let (id, name) = match series.resource {
+        let (id, label) = match series.resource {
             Resource::Inbound(Node::Broker(id)) | Resource::Outbound(Node::Broker(id)) => {
                 (id, "network saturated")
             }
             Resource::Disk(id) => (id, "disk saturated"),
             _ => continue,
         };
-        degradations.extend(series.full_spans().into_iter().map(|it| (id, it, name)));
+        for period in series.full_spans() {
+            add(id, period, label);
+        }
     }
-    let brokers = run.spec.brokers.iter().map(|broker| Broker {
-        id: broker.id,
-        rack: broker.rack.clone(),
-        changes: (changes.iter().filter(|it| it.1.broker == broker.id))
-            .skip_while(|it| matches!(it.1.kind, Started | Registered | Unfenced))
-            .map(|&(at, change)| (at, change.kind.name()))
-            .collect(),
-        degradations: (degradations.iter().filter(|it| it.0 == broker.id))
-            .map(|&(_, (from, until), name)| (ms(from), ms(until), name))
-            .collect(),
-    });
-    brokers.collect()
+    by_broker
 }
 
 impl History {
+    /// Converts a history. `has_weak_acks` says whether a producer writes to the topic without `acks=all`.
     fn of(history: &PartitionHistory, has_weak_acks: bool) -> History {
         let isr = history
             .isr
             .iter()
             .map(|steps| Vec::from_iter(steps.iter().map(|&(at, is_in)| (ms(at), is_in))));
-        let outages = history.outages.iter().map(|it| {
-            let is_partial = has_weak_acks && blocks_only_acks_all(it.reason);
-            (
-                ms(it.from_ns),
-                ms(it.until_ns),
-                describe_outage(it.reason),
-                is_partial,
-            )
+        let outages = history.outages.iter().map(|outage| Outage {
+            from: ms(outage.from_ns),
+            until: ms(outage.until_ns),
+            reason: describe_outage(outage.reason),
+            is_partial: has_weak_acks && blocks_only_acks_all(outage.reason),
         });
+        let stale_leaders = history.stale_leaders.iter().map(|leader| StaleLeader {
+            from: ms(leader.from_ns),
+            until: ms(leader.until_ns),
+            broker: leader.broker,
+        });
+
         History {
             leaders: history
                 .leaders
                 .iter()
                 .map(|&(at, leader)| (ms(at), leader))
                 .collect(),
-            stale_leaders: history
-                .stale_leaders
-                .iter()
-                .map(|it| (ms(it.from_ns), ms(it.until_ns), it.broker))
-                .collect(),
+            stale_leaders: stale_leaders.collect(),
             outages: outages.collect(),
             isr: isr.collect(),
         }
@@ -266,10 +373,11 @@ fn broker_nodes(spec: &ClusterSpec, rack: Option<&String>) -> Vec<DrawnNode> {
     brokers.map(|broker| DrawnNode::Broker(broker.id)).collect()
 }
 
-/// Converts one side of a fault.
+/// Returns the nodes of the drawing for one side of a fault of links.
 fn drawn_nodes(spec: &ClusterSpec, nodes: &[Node]) -> Vec<DrawnNode> {
     let mut producers = spec.producers.iter();
-    let has_all_producers = producers.all(|it| nodes.contains(&Node::Client(it.name.clone())));
+    let has_all_producers =
+        producers.all(|producer| nodes.contains(&Node::Client(producer.name.clone())));
     let drawn = nodes.iter().map(|node| match node {
         Node::Client(_) if !has_all_producers => DrawnNode::SomeClients,
         _ => node.into(),
@@ -283,40 +391,54 @@ fn brokers_and_clients(spec: &ClusterSpec) -> Vec<DrawnNode> {
 }
 
 impl LinkState {
-    fn of_fault(spec: &ClusterSpec, effect: &Effect, all: &[Occurrence]) -> Option<LinkState> {
-        let (
-            Effect::Links(_, how, _),
-            Scope::Links {
-                from,
-                to,
-                both_ways,
-                ..
-            },
-        ) = (effect, &all.first()?.scope)
+    /// Returns the state that a fault causes; `None` if it does not affect links, or never occurred.
+    fn of_fault(
+        spec: &ClusterSpec,
+        effect: &Effect,
+        occurrences: &[Occurrence],
+    ) -> Option<LinkState> {
+        let Effect::Links {
+            how: impairment, ..
+        } = effect
         else {
             return None;
         };
-        let drawn = |side: &Option<Vec<Node>>| side.as_ref().map(|it| drawn_nodes(spec, it));
+        let Scope::Links {
+            from,
+            to,
+            both_ways,
+            ..
+        } = &occurrences.first()?.scope
+        else {
+            return None;
+        };
+
+        // A side that the fault does not name stands for all nodes that can be on that side.
+        let drawn = |side: &Option<Vec<Node>>| side.as_ref().map(|nodes| drawn_nodes(spec, nodes));
         Some(LinkState {
             from: drawn(from).unwrap_or_else(|| brokers_and_clients(spec)),
             to: drawn(to).unwrap_or_else(|| broker_nodes(spec, None)),
             both_ways: *both_ways,
-            state: match how {
-                Impairment::Stall | Impairment::Drop => "cut",
-                Impairment::Delay(_) => "slow",
-                Impairment::Loss(_) => "lossy",
+            state: match impairment {
+                Impairment::Stall | Impairment::Drop => LinkProblem::Cut,
+                Impairment::Delay(_) => LinkProblem::Slow,
+                Impairment::Loss(_) => LinkProblem::Lossy,
             },
-            windows: windows_ms(all.iter().map(|it| &it.period)),
+            windows: windows_ms(occurrences.iter().map(|occurrence| &occurrence.period)),
         })
     }
 
-    /// `windows` are the times in which the resource is full. `from` sends the records.
+    /// Returns the links that share a resource, in the direction of the records. The resource is full in `windows`.
+    /// Returns `None` if it never is, and for disks and socket buffers.
     fn of_resource(
         spec: &ClusterSpec,
         resource: &Resource,
         windows: Vec<Span>,
     ) -> Option<LinkState> {
-        windows.first()?;
+        if windows.is_empty() {
+            return None;
+        }
+
         let [from, to] = match resource {
             Resource::Inbound(node) => [brokers_and_clients(spec), vec![node.into()]],
             Resource::Outbound(node) => [vec![node.into()], brokers_and_clients(spec)],
@@ -329,7 +451,7 @@ impl LinkState {
             from,
             to,
             both_ways: false,
-            state: "saturated",
+            state: LinkProblem::Saturated,
             windows,
         })
     }

@@ -9,6 +9,7 @@ use isrlab_runner::Control;
 
 #[link(wasm_import_module = "page")]
 unsafe extern "C" {
+    /// Tells the page how much of the run is done, from 0 to 100.
     safe fn progress(percent: u32);
 }
 
@@ -32,7 +33,8 @@ pub extern "C" fn respond() -> usize {
         stop: &AtomicBool::new(false),
         progress: &|done| progress(crate::percent_done(done)),
     };
-    *buffer = crate::respond(&request, 1, control).into_bytes();
+    let threads = 1;
+    *buffer = crate::respond(&request, threads, control).into_bytes();
     buffer.len()
 }
 

@@ -6,7 +6,7 @@
 use std::path::Path;
 
 use isrlab_runner::folder::AtomicFile;
-use isrlab_runner::{CheckKind, CheckTotal, Fact, Outcome, RunError};
+use isrlab_runner::{CheckKind, CheckTotal, Fact, Outcome, RunError, Status};
 use isrlab_scenarios::printable::escape;
 use itertools::Itertools;
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
@@ -30,6 +30,7 @@ pub fn write_junit(path: &Path, name: &str, checks: &[CheckTotal]) -> Result<(),
         .iter()
         .filter(|total| total.check.kind != CheckKind::Harm && !total.check.is(Fact::RunsCutShort));
     for (profile, checks) in grouped(checks.map(|total| (total.profile.as_str(), total))) {
+        // A check about the whole command has no profile.
         let profile = if profile.is_empty() {
             "command"
         } else {
@@ -92,7 +93,7 @@ fn test_case(class: &str, total: &CheckTotal) -> TestCase {
     };
 
     status.set_message(message(total));
-    if total.outcome >= Outcome::Failed {
+    if total.outcome.is_failure() {
         let mut description = evidence(&total.check);
         if !total.command.is_empty() {
             description += &format!("\nrepeat it: {}", total.command);
@@ -102,9 +103,8 @@ fn test_case(class: &str, total: &CheckTotal) -> TestCase {
 
     let mut test = TestCase::new(title(total), status);
     test.set_classname(class);
-    let is_harmless_violation =
-        total.check.status >= isrlab_runner::Status::Allowed && total.outcome < Outcome::Failed;
-    if is_harmless_violation {
+    let is_violated = matches!(total.check.status, Status::Allowed | Status::Violated);
+    if is_violated && !total.outcome.is_failure() {
         test.set_system_out(message(total));
     } else if total.check.kind == CheckKind::Premise && total.runs > 0 {
         test.set_system_out(counted(total.runs, "run"));
@@ -120,15 +120,12 @@ fn test_case(class: &str, total: &CheckTotal) -> TestCase {
 /// skipped one. Each level lists its ten worst checks, and counts the others.
 pub fn annotations(name: &str, checks: &[CheckTotal]) -> String {
     let mut out = String::new();
-    for (level, outcomes) in [
-        ("error", Outcome::Incomplete..=Outcome::Bug),
-        ("warning", Outcome::Skipped..=Outcome::Skipped),
-    ] {
-        let checks = checks
+    for level in ["error", "warning"] {
+        let mut worst_first = checks
             .iter()
-            .filter(|total| outcomes.contains(&total.outcome));
-        let mut checks = checks.sorted_by_key(|total| std::cmp::Reverse(total.outcome));
-        for total in checks.by_ref().take(SHOWN_MAX) {
+            .filter(|total| annotation_level(total.outcome) == Some(level))
+            .sorted_by_key(|total| std::cmp::Reverse(total.outcome));
+        for total in worst_first.by_ref().take(SHOWN_MAX) {
             let place = place_properties(&total.check.place);
             let run = joined(name, " under ", &total.profile);
             let title = escape_property(&format!("{run}: {}", title(total)));
@@ -138,7 +135,7 @@ pub fn annotations(name: &str, checks: &[CheckTotal]) -> String {
             );
         }
 
-        let more = checks.count();
+        let more = worst_first.count();
         if more > 0 {
             out += &format!(
                 "::{level} title={}::and {more} more like it\n",
@@ -147,6 +144,17 @@ pub fn annotations(name: &str, checks: &[CheckTotal]) -> String {
         }
     }
     out
+}
+
+/// Returns GitHub's name for the level of an outcome; `None` if it gets no annotation.
+fn annotation_level(outcome: Outcome) -> Option<&'static str> {
+    if outcome.fails_command() {
+        Some("error")
+    } else if outcome == Outcome::Skipped {
+        Some("warning")
+    } else {
+        None
+    }
 }
 
 /// Converts `FILE:LINE` to the properties of an annotation. Returns an empty string if GitHub cannot show the place.
@@ -176,7 +184,7 @@ fn escape_property(text: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use isrlab_runner::{Check, CheckId, Status};
+    use isrlab_runner::{Check, CheckId, Strictness};
 
     use super::*;
 
@@ -189,7 +197,7 @@ mod tests {
                 place: "my:dir/s.toml:12".into(),
                 ..check
             },
-            false,
+            Strictness::Lenient,
         );
         let text = annotations("s", &vec![total; 25]);
         let first = "::error file=my%3Adir/s.toml,line=12,title=s%3A a%2C%0A%3A%3Ab::\

@@ -61,6 +61,14 @@ enum Place {
     },
 }
 
+/// How a [`Filter`] treats an event that names no partition, or no broker.
+#[derive(Clone, Copy, PartialEq)]
+enum Unnamed {
+    /// The event concerns all of them, like a change of the controller.
+    MatchesAll,
+    MatchesNone,
+}
+
 /// Passes each selected event to a function. Its memory does not grow with the window.
 pub struct Tracer<'a> {
     spec: &'a ClusterSpec,
@@ -120,10 +128,8 @@ impl<'a> Tracer<'a> {
         violations.retain(|(at, _)| self.filter.window.contains(at));
         violations.sort_by_key(|(at, _)| *at);
         for (at, fields) in violations {
-            let mut description = self.describe(&json!({"violation": fields}));
-            // A violation names no broker, so it matches every broker.
-            description.brokers.clone_from(&self.filter.brokers);
-            self.select(at, Place::At(None), description);
+            let description = self.describe(&json!({"violation": fields}));
+            self.select(at, Place::At(None), description, Unnamed::MatchesAll);
         }
     }
 
@@ -132,9 +138,11 @@ impl<'a> Tracer<'a> {
     }
 
     /// Passes on a line if its partitions, brokers and kind match the filter.
-    fn select(&mut self, at: SimTime, place: Place, description: Description) {
-        fn matches<T: PartialEq>(wanted: &[T], found: &[T]) -> bool {
-            wanted.is_empty() || found.iter().any(|value| wanted.contains(value))
+    fn select(&mut self, at: SimTime, place: Place, description: Description, unnamed: Unnamed) {
+        fn matches<T: PartialEq>(wanted: &[T], found: &[T], unnamed: Unnamed) -> bool {
+            wanted.is_empty()
+                || (found.is_empty() && unnamed == Unnamed::MatchesAll)
+                || found.iter().any(|value| wanted.contains(value))
         }
 
         let Filter {
@@ -143,7 +151,9 @@ impl<'a> Tracer<'a> {
             kinds,
             ..
         } = self.filter;
-        if matches(partitions, &description.partitions) && matches(brokers, &description.brokers) {
+        if matches(partitions, &description.partitions, unnamed)
+            && matches(brokers, &description.brokers, unnamed)
+        {
             self.kinds.insert(description.kind.clone());
             if kinds.is_empty() || kinds.contains(&description.kind) {
                 (self.on_line)(Line {
@@ -193,7 +203,7 @@ impl<'a> Tracer<'a> {
             to: message.to.clone(),
             has_arrived: matches!(event, Event::MessageArrived { .. }),
         };
-        self.select(at, place, description);
+        self.select(at, place, description, Unnamed::MatchesNone);
     }
 
     /// Traces an event that is not a message.
@@ -217,15 +227,11 @@ impl<'a> Tracer<'a> {
         }
         let place = Place::At(subject(event, &description));
 
-        // A change that names no partition or no broker matches all of them.
-        let is_change = matches!(event, Event::Change(_));
-        if is_change && description.partitions.is_empty() {
-            description.partitions.clone_from(&self.filter.partitions);
-        }
-        if is_change && description.brokers.is_empty() {
-            description.brokers.clone_from(&self.filter.brokers);
-        }
-        self.select(at, place, description);
+        let unnamed = match event {
+            Event::Change(_) => Unnamed::MatchesAll,
+            _ => Unnamed::MatchesNone,
+        };
+        self.select(at, place, description, unnamed);
     }
 }
 
@@ -403,6 +409,7 @@ impl Diagram {
 
     /// Returns the legend and the headings.
     pub fn header(&self) -> String {
+        // Each label is cut so that a space remains, and is then padded to the width of its column.
         let labels = self
             .columns
             .iter()
@@ -421,6 +428,7 @@ impl Diagram {
         let fields = Field::Object(line.description.fields);
         let fields = match line.place {
             Place::At(_) => format!("{fields}"),
+            // The alternate form omits empty fields.
             Place::Message { .. } => format!("{fields:#}"),
         };
         self.row(

@@ -2,6 +2,8 @@
 //! `cargo bench -p isrlab-runner --bench defects --profile release [-- DEFECT…]`.
 //!
 //! With names of defects it only prints their rows. All rows take up to one CPU hour.
+//!
+//! A *defect* is a known bug of Kafka that a profile can have. Each is searched for with both kinds of [`Strategy`].
 
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
@@ -21,6 +23,7 @@ const HEADER: &str = "| defect | version | guided: runs | CPU s | uniform: runs 
 
 /// The first seeds of the three searches for each defect.
 const FIRST_SEEDS: [u64; 3] = [1, 10_000_001, 20_000_001];
+/// The limit for a guided search.
 const CPU_TIME_MAX: Duration = Duration::from_secs(60);
 /// The limit without guidance. It is lower, so that the table takes less than one CPU hour.
 const UNIFORM_CPU_TIME_MAX: Duration = Duration::from_secs(20);
@@ -46,6 +49,15 @@ const WITHOUT_VIOLATION: [Defect; 10] = [
     Defect::Kafka19996,
     Defect::ProduceStall,
 ];
+
+/// How a search draws its scenarios.
+#[derive(Clone, Copy, PartialEq)]
+enum Strategy {
+    /// The search also continues the scenarios in its corpus, which reached new states. `isrlab fuzz` does that.
+    Guided,
+    /// The corpus stays empty, so all scenarios are independent.
+    Uniform,
+}
 
 /// One row of the table.
 struct Target {
@@ -77,14 +89,17 @@ impl Target {
         if finding.cause == Some(Cause::Defect(self.defect)) {
             return true;
         }
+
         // These findings are frequent, and any change of timing can hide them.
-        let mut own = self.profile.defects.iter();
-        if own.any(|own| finding.cause == Some(Cause::Defect(own)))
-            || self.profile.controller.has_zookeeper()
-                && matches!(finding.cause, Some(Cause::PowerLoss | Cause::DiskLoss))
-        {
+        let mut known_defects = self.profile.defects.iter();
+        let names_other_defect =
+            known_defects.any(|defect| finding.cause == Some(Cause::Defect(defect)));
+        let is_loss_under_zookeeper = self.profile.controller.has_zookeeper()
+            && matches!(finding.cause, Some(Cause::PowerLoss | Cause::DiskLoss));
+        if names_other_defect || is_loss_under_zookeeper {
             return false;
         }
+
         let mut file = scenario.file().clone();
         file.fixed = std::mem::take(&mut file.defects);
         let without = scenario.with_file(file).expect("a valid scenario");
@@ -101,11 +116,12 @@ struct Hit {
     scenario: Scenario,
 }
 
-fn limit(target: &Target, uniform: bool) -> Duration {
-    match (uniform, DEEP.contains(&target.defect)) {
-        (true, _) => UNIFORM_CPU_TIME_MAX,
-        (false, true) => DEEP_CPU_TIME_MAX,
-        (false, false) => CPU_TIME_MAX,
+/// Returns the CPU time after which one search gives up.
+fn limit(target: &Target, strategy: Strategy) -> Duration {
+    match strategy {
+        Strategy::Uniform => UNIFORM_CPU_TIME_MAX,
+        Strategy::Guided if DEEP.contains(&target.defect) => DEEP_CPU_TIME_MAX,
+        Strategy::Guided => CPU_TIME_MAX,
     }
 }
 
@@ -116,26 +132,30 @@ fn thread_cpu_time() -> Duration {
 /// Does what `isrlab fuzz --profile P --set defects=D --seed FIRST --threads 1` does.
 ///
 /// The command keeps only the first scenario of each finding, and [`Target::explains`] needs all.
-fn search(target: &Target, first: u64, uniform: bool, limit: Duration) -> Option<Hit> {
+fn search(target: &Target, first: u64, strategy: Strategy, limit: Duration) -> Option<Hit> {
     let mut file = random_cluster().file().clone();
-    (file.compare, file.defects) = (vec![target.profile.name().into()], vec![target.defect]);
+    file.compare = vec![target.profile.name().into()];
+    file.defects = vec![target.defect];
     let base = Scenario::from_values(file, "random").expect("the defect occurs in the version");
-    let (generator, started) = (Generator::new(&base, &target.profile), thread_cpu_time());
-    let (mut corpus, mut next) = (Corpus::default(), Corpus::default());
+    let generator = Generator::new(&base, &target.profile);
+
+    let started = thread_cpu_time();
+    let mut corpus = Corpus::default();
+    let mut next_corpus = Corpus::default();
     let hit = (0..)
         .take_while(|_| thread_cpu_time() - started <= limit)
         .find_map(|index| {
+            // Each campaign starts with an empty corpus. Discoveries are used from the next batch on.
             if index % CAMPAIGN_SEEDS == 0 {
-                next = Corpus::default();
+                next_corpus = Corpus::default();
             }
-            if index % BATCH_SEEDS == 0 && !uniform {
-                corpus = next.clone();
+            if index % BATCH_SEEDS == 0 && strategy == Strategy::Guided {
+                corpus = next_corpus.clone();
             }
+
             let drawn = generator.scenario(first + index as u64, &corpus).ok()?;
-            let (mut cell, mut coverage) = (
-                Plan::replay(drawn, "").prepare(0).ok()?,
-                Coverage::default(),
-            );
+            let mut cell = Plan::replay(drawn, "").prepare(0).ok()?;
+            let mut coverage = Coverage::default();
             shorten(&mut cell, index as u64);
             let run = run(
                 &cell,
@@ -145,10 +165,12 @@ fn search(target: &Target, first: u64, uniform: bool, limit: Duration) -> Option
                 &mut |_| true,
             )
             .ok()??;
-            let visits = next.discoveries(&coverage);
+
+            let visits = next_corpus.discoveries(&coverage);
             if !visits.is_empty() {
-                next.add(cell.scenario.file().clone(), &visits);
+                next_corpus.add(cell.scenario.file().clone(), &visits);
             }
+
             let mut found = Finding::all_in(&run.record.checks).into_iter();
             Some(Hit {
                 runs: index + 1,
@@ -157,7 +179,9 @@ fn search(target: &Target, first: u64, uniform: bool, limit: Duration) -> Option
                 scenario: cell.scenario,
             })
         });
+
     let outcome = hit.as_ref().map(|hit| (hit.runs, hit.finding.to_string()));
+    let uniform = strategy == Strategy::Uniform;
     eprintln!(
         "{}, seed {first}, uniform {uniform}: {outcome:?}",
         target.defect
@@ -166,26 +190,33 @@ fn search(target: &Target, first: u64, uniform: bool, limit: Duration) -> Option
 }
 
 /// Returns the search with the median CPU time; `None` if two of the three reach the limit.
-fn median(target: &Target, uniform: bool) -> Option<Hit> {
+fn median(target: &Target, strategy: Strategy) -> Option<Hit> {
     let mut hits: Vec<Hit> = Vec::new();
     for (done, first) in FIRST_SEEDS.into_iter().enumerate() {
-        if done - hits.len() == 2 {
+        let misses = done - hits.len();
+        if misses == 2 {
             break;
         }
         // A third search that takes longer than both others does not change the median.
-        let limit = (hits.get(1)).map_or(limit(target, uniform), |slower| slower.cpu_time);
-        hits.extend(search(target, first, uniform, limit));
+        let limit = match hits.get(1) {
+            Some(slower) => slower.cpu_time,
+            None => limit(target, strategy),
+        };
+        hits.extend(search(target, first, strategy, limit));
         hits.sort_by_key(|hit| hit.cpu_time);
     }
     hits.into_iter().nth(1)
 }
 
+/// Searches with both strategies, shrinks one scenario that was found, and prints the results.
 fn print_row(target: &Target) {
-    let (guided, uniform) = (median(target, false), median(target, true));
-    let effort = |hit: &Option<Hit>, uniform| match hit {
+    let guided = median(target, Strategy::Guided);
+    let uniform = median(target, Strategy::Uniform);
+    let effort = |hit: &Option<Hit>, strategy| match hit {
         Some(hit) => format!("{} | {:.1}", hit.runs, hit.cpu_time.as_secs_f64()),
-        None => format!("– | over {}", limit(target, uniform).as_secs()),
+        None => format!("– | over {}", limit(target, strategy).as_secs()),
     };
+
     let example = guided.as_ref().or(uniform.as_ref()).map(|hit| {
         let stop = &AtomicBool::new(false);
         let shrunk = shrink(
@@ -195,19 +226,19 @@ fn print_row(target: &Target) {
             Control::without_progress(stop),
         )
         .expect("it fails");
-        let (before, after) = (shrunk.before, shrunk.after);
         let property = &hit.finding.property;
         format!(
             "{property} | {} → {} | {}",
-            before.faults, after.faults, after.brokers
+            shrunk.before.faults, shrunk.after.faults, shrunk.after.brokers
         )
     });
+
     println!(
         "| {} | {} | {} | {} | {} |",
         target.defect,
         target.profile.name().trim_start_matches("kafka-"),
-        effort(&guided, false),
-        effort(&uniform, true),
+        effort(&guided, Strategy::Guided),
+        effort(&uniform, Strategy::Uniform),
         example.as_deref().unwrap_or("not found | – | –"),
     );
 }
@@ -219,13 +250,15 @@ fn main() {
     let named: Vec<Defect> = names
         .map(|name| name.parse().unwrap_or_else(|error| panic!("{error}")))
         .collect();
-    let any = Defect::ALL
+
+    let findable = Defect::ALL
         .into_iter()
         .filter(|defect| !WITHOUT_VIOLATION.contains(defect));
-    let targets: Vec<Target> = any
+    let targets: Vec<Target> = findable
         .map(Target::of)
         .filter(|target| named.is_empty() || named.contains(&target.defect))
         .collect();
+
     println!("{HEADER}");
     parallel(cores(), targets.len(), |index| {
         print_row(&targets[index]);

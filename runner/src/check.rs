@@ -46,6 +46,26 @@ impl Outcome {
         worst.map_or(Outcome::NothingRan, |worst| worst.max(Outcome::Passed))
     }
 
+    /// Whether nothing failed and nothing is missing. A tolerated violation is a pass, but a skipped check is not.
+    pub fn is_pass(self) -> bool {
+        self <= Outcome::Tolerated
+    }
+
+    /// Whether something is known to be wrong, in the cluster or in isrlab.
+    pub fn is_failure(self) -> bool {
+        matches!(self, Outcome::Failed | Outcome::Bug)
+    }
+
+    /// Whether the exit code is not 0, because of a failure or of missing results.
+    pub fn fails_command(self) -> bool {
+        self > Outcome::Skipped
+    }
+
+    /// Whether a report must show at least a warning.
+    pub fn needs_attention(self) -> bool {
+        self > Outcome::Passed
+    }
+
     /// Returns the exit code of a command with this outcome. It is 0 up to `Skipped`.
     pub fn exit_code(self) -> ExitCode {
         match self {
@@ -58,6 +78,15 @@ impl Outcome {
             Outcome::Bug => ExitCode::Bug,
         }
     }
+}
+
+/// Whether a command has the option `--strict`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Strictness {
+    /// An untested check is skipped, and a loss that the settings allow is tolerated.
+    Lenient,
+    /// An untested check makes the command incomplete, and a loss that the settings allow fails it.
+    Strict,
 }
 
 /// The effect of a [`Gate`](crate::Gate) on a check.
@@ -107,6 +136,22 @@ pub struct Check {
     /// The details, if the history of a run violates a property or an invariant.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub violation: Option<Box<Violation>>,
+}
+
+/// The parts of a [`Check`] that identify it in other runs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct CheckKey<'a> {
+    id: &'a CheckId,
+    cause: Option<Cause>,
+    place: &'a str,
+    allowed_by: Option<&'a str>,
+}
+
+/// The sort key of [`Check::rank`]. The fields are compared from first to last.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Rank {
+    status: Status,
+    is_required_but_false: bool,
 }
 
 /// Stores a cause as its name, and no cause as an empty text.
@@ -169,6 +214,7 @@ impl SuspectRule {
     pub(crate) fn of(spec: &ClusterSpec, property: Property) -> Option<Self> {
         spec.profile.custom_rule()?;
 
+        // The name is `kafka-4.4+hybrid` for a rule on top of a profile, and `hybrid` for a rule alone.
         let profile = spec.profile.name();
         let (base, name) = profile
             .split_once('+')
@@ -279,42 +325,60 @@ impl Check {
         self.was_false && self.is_required()
     }
 
-    /// Orders the results of one check in several runs. A run in which a required property was false
-    /// outranks those in which it held.
-    pub(crate) fn rank(&self) -> (Status, bool) {
-        if self.is_required_but_false() {
-            (Status::Held, true)
+    /// Whether the check is violated, even if that is expected or allowed.
+    pub(crate) fn has_violation(&self) -> bool {
+        matches!(self.status, Status::Allowed | Status::Violated)
+    }
+
+    /// Orders the results of one check in several runs. From lowest to highest: not tested, held, required but false,
+    /// allowed, violated.
+    pub(crate) fn rank(&self) -> Rank {
+        let is_required_but_false = self.is_required_but_false();
+        let status = if is_required_but_false {
+            Status::Held
         } else {
-            (self.status, false)
+            self.status
+        };
+        Rank {
+            status,
+            is_required_but_false,
         }
     }
 
-    /// Returns the effect of the check on its command. `strict` is the option `--strict`.
-    pub(crate) fn outcome(&self, strict: bool) -> Outcome {
+    /// Returns the effect of the check on its command.
+    pub(crate) fn outcome(&self, strictness: Strictness) -> Outcome {
         use {CheckKind::*, Status::*};
+        let is_strict = strictness == Strictness::Strict;
+
+        // The first arm that matches decides: kinds with a fixed outcome, then violations, then untested checks.
         match (self.kind, self.status) {
             (_, Held) | (Probe, Allowed | Violated) => Outcome::Passed,
             (SelfCheck, Allowed | Violated) => Outcome::Bug,
             (Start, _) => Outcome::NothingRan,
             (Completion, _) => Outcome::Incomplete,
             _ if self.is_required_but_false() => Outcome::Incomplete,
-            (AllowedLoss, Violated) if !strict && !self.is_required() => Outcome::Tolerated,
+            (AllowedLoss, Violated) if !is_strict && !self.is_required() => Outcome::Tolerated,
             (_, Allowed) => Outcome::Tolerated,
             (_, Violated) => Outcome::Failed,
             (SelfCheck | Guarantee | Probe, NotTested) => Outcome::NotApplicable,
             (_, NotTested) if self.policy == Some(Policy::Replaced) => Outcome::NotApplicable,
-            (_, NotTested) if strict => Outcome::Incomplete,
+            (_, NotTested) if is_strict => Outcome::Incomplete,
             (_, NotTested) => Outcome::Skipped,
         }
     }
 
     /// Identifies the same check in other runs.
-    pub fn key(&self) -> (&CheckId, Option<Cause>, &str, Option<&str>) {
+    pub fn key(&self) -> CheckKey<'_> {
         let allowed_by = self
             .violation
             .as_ref()
             .and_then(|violation| violation.allowed_by.as_deref());
-        (&self.id, self.cause, &self.place, allowed_by)
+        CheckKey {
+            id: &self.id,
+            cause: self.cause,
+            place: &self.place,
+            allowed_by,
+        }
     }
 
     /// Returns the statement of a built-in property or of a violated invariant; otherwise it is empty.
@@ -356,7 +420,7 @@ impl Check {
                 let Some(cause) = self.cause else {
                     return String::new();
                 };
-                let (_, explanation) = cause.describe();
+                let explanation = cause.explanation();
                 explanation.to_owned()
             }
         }
@@ -392,14 +456,34 @@ enum QuotedFailure {
     FurthestBeyondLimit,
 }
 
+impl QuotedFailure {
+    /// Whether to quote the `new` run in place of the `old` one, which has the same rank.
+    ///
+    /// A margin is the distance from a limit, on either side. So the worst pass has the smallest margins, and the
+    /// worst failure has the largest.
+    fn prefers(self, new: &Check, old: &Check) -> bool {
+        if new.status == Status::Held {
+            return !new.margins.is_empty()
+                && (old.margins.is_empty() || new.margins < old.margins);
+        }
+        match self {
+            QuotedFailure::First => false,
+            // An infinite value has no margin, and is the furthest of all.
+            QuotedFailure::FurthestBeyondLimit => {
+                !old.margins.is_empty() && (new.margins.is_empty() || new.margins > old.margins)
+            }
+        }
+    }
+}
+
 impl CheckTotal {
     /// Creates the total of a check that belongs to no run.
-    pub fn new(check: Check, strict: bool) -> Self {
+    pub fn new(check: Check, strictness: Strictness) -> Self {
         CheckTotal {
             cell: None,
             profile: String::new(),
             settings: String::new(),
-            outcome: check.outcome(strict),
+            outcome: check.outcome(strictness),
             check,
             seed: None,
             runs: 0,
@@ -408,11 +492,11 @@ impl CheckTotal {
     }
 
     /// Creates the total of a single run.
-    pub(crate) fn of_run(check: Check, seed: u64, strict: bool) -> Self {
+    pub(crate) fn of_run(check: Check, seed: u64, strictness: Strictness) -> Self {
         CheckTotal {
             seed: Some(seed),
             runs: 1,
-            ..CheckTotal::new(check, strict)
+            ..CheckTotal::new(check, strictness)
         }
     }
 
@@ -445,16 +529,7 @@ impl CheckTotal {
             Some(total) if rank(total) == rank(&self) => {
                 total.runs += self.runs;
 
-                // Quote the run that came closest to its limit, or that exceeded it most.
-                let new = &self.check.margins;
-                let old = &total.check.margins;
-                let is_worse = match self.check.status {
-                    Status::Held => !new.is_empty() && (old.is_empty() || new < old),
-                    _ if quoted == QuotedFailure::First => false,
-                    // An infinite value has no margin.
-                    _ => !old.is_empty() && (new.is_empty() || new > old),
-                };
-                if is_worse {
+                if quoted.prefers(&self.check, &total.check) {
                     total.check = self.check;
                     total.seed = self.seed;
                 }

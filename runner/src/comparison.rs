@@ -8,10 +8,8 @@ use std::collections::BTreeMap;
 use serde::{Serialize, Serializer};
 use serde_json::json;
 
-use crate::parts::Reader;
-use crate::results::trim_metrics;
 use crate::stats::Pairs;
-use crate::{Parts, Results, RunError, RunRecord, Statistic};
+use crate::{RunRecord, Statistic};
 
 /// One profile against the baseline, with one value of each varied key.
 #[derive(Clone, Debug, Serialize)]
@@ -56,7 +54,7 @@ impl Comparison {
     }
 
     /// Adds a pair of runs to each metric that has a value in both.
-    fn add(&mut self, baseline: &RunRecord, other: &RunRecord) {
+    pub(crate) fn add(&mut self, baseline: &RunRecord, other: &RunRecord) {
         for (metric, value) in other.values() {
             if let Some(baseline_value) = baseline.statistic(metric) {
                 self.metrics
@@ -65,60 +63,5 @@ impl Comparison {
                     .add(baseline_value, value);
             }
         }
-    }
-}
-
-impl Results {
-    /// Fills [`differences`](Self::differences) from the finished pairs. It holds two parts in memory at a time.
-    ///
-    /// `write` gets each comparison with all its metrics, of which a large sweep then keeps only some.
-    ///
-    /// # Errors
-    /// If a part cannot be read, or `write` fails.
-    pub fn compare(
-        &mut self,
-        parts: &Parts<'_>,
-        mut write: impl FnMut(&Comparison) -> Result<(), RunError>,
-    ) -> Result<(), RunError> {
-        let plan = &self.plan;
-        let mut baselines = Reader::new(parts);
-        let mut others = Reader::new(parts);
-
-        for cell in 0..plan.cells() {
-            // The cells with the same varied values are consecutive, in the order of the profiles.
-            let baseline = cell - cell % plan.profiles.len();
-            if cell == baseline || self.cell(cell).is_none() {
-                continue;
-            }
-
-            let settings = plan.point(cell).into_iter().map(|(axis, value)| {
-                (
-                    axis.key().to_owned(),
-                    axis.values()[value].text().to_owned(),
-                )
-            });
-            let mut comparison = Comparison {
-                cell,
-                profile: plan.profile(cell).name().to_owned(),
-                baseline: plan.profile(baseline).name().to_owned(),
-                settings: settings.collect(),
-                metrics: BTreeMap::new(),
-            };
-
-            for (baseline_run, run) in plan.runs_of(baseline).zip(plan.runs_of(cell)) {
-                let baseline_record = baselines.get(baseline_run)?;
-                let record = others.get(run)?;
-                if let Some(baseline_record) = baseline_record
-                    && let Some(record) = record
-                {
-                    comparison.add(baseline_record, record);
-                }
-            }
-
-            write(&comparison)?;
-            trim_metrics(plan, &mut comparison.metrics);
-            self.differences.push(comparison);
-        }
-        Ok(())
     }
 }

@@ -16,6 +16,15 @@ use crate::RunError;
 /// Limits the memory that a mistyped `--threads` takes.
 const THREADS_MAX: usize = 1_024;
 
+/// The progress of a search's classic fault sequences under one profile.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ClassicsProgress {
+    /// The number of finished runs.
+    pub done: usize,
+    /// The number of all runs.
+    pub total: usize,
+}
+
 /// The progress of a plan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub struct Progress {
@@ -23,8 +32,8 @@ pub struct Progress {
     pub runs: usize,
     /// The number of finished runs, including those of an earlier, interrupted command.
     pub runs_done: usize,
-    /// While a search runs its classic fault sequences: their finished runs, and all their runs under this profile.
-    pub classics: Option<(usize, usize)>,
+    /// Set while a search runs its classic fault sequences.
+    pub classics: Option<ClassicsProgress>,
     /// The wall time after which a search ends. `runs` is then only an upper limit.
     pub budget: Option<Duration>,
     /// Total virtual time of the runs that this process has to do; 0 if it is unknown.

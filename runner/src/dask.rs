@@ -46,7 +46,9 @@ enum Message<F> {
 /// If Dask cannot be reached, or a part keeps failing. The finished runs are saved.
 pub fn run<F: Finished>(parts: &Parts<'_, F>, scheduler: Option<&str>) -> Result<(), RunError> {
     let mut client = Client::<F>::start(scheduler, parts.plan.threads)?;
-    if client.receive(parts.control)?.is_none() {
+    // The first message is `Connected`.
+    let is_interrupted = client.receive(parts.control)?.is_none();
+    if is_interrupted {
         // While the client connects, it does not notice that its input closes.
         drop(client.child.kill());
         return Ok(());
@@ -71,6 +73,7 @@ pub fn run<F: Finished>(parts: &Parts<'_, F>, scheduler: Option<&str>) -> Result
             submitted -= 1;
             part
         } else {
+            // All parts are done, or an interrupt has ended the wait.
             return Ok(());
         };
 
@@ -85,19 +88,20 @@ pub fn run<F: Finished>(parts: &Parts<'_, F>, scheduler: Option<&str>) -> Result
 ///
 /// # Errors
 /// If the input is invalid or of another version, or a cell cannot be simulated.
-pub fn work(plan: &str, part: &str) -> Result<String, RunError> {
-    let plan = Plan::from_json(plan)?;
+pub fn work(plan_json: &str, part_json: &str) -> Result<String, RunError> {
+    let plan = Plan::from_json(plan_json)?;
 
     // The text does not name the type of the part, so try both.
     let continued =
-        resume::<Vec<RunRecord>>(&plan, part).or_else(|| resume::<Campaign>(&plan, part));
+        resume::<Vec<RunRecord>>(&plan, part_json).or_else(|| resume::<Campaign>(&plan, part_json));
     continued.ok_or_else(|| RunError::refused("the second line is not a part of the plan"))?
 }
 
 /// Continues a part, and returns it as JSON. Returns `None` unless the text is a part of this type and plan.
-fn resume<F: Finished>(plan: &Plan, part: &str) -> Option<Result<String, RunError>> {
+fn resume<F: Finished>(plan: &Plan, part_json: &str) -> Option<Result<String, RunError>> {
+    // A worker neither loads nor saves a part, so it needs no folder.
     let parts = Parts::<F>::new(plan, Path::new(""), Control::default());
-    let mut part = serde_json::from_str::<Part<F>>(part)
+    let mut part = serde_json::from_str::<Part<F>>(part_json)
         .ok()
         .filter(|part| part.number < parts.count())?;
 

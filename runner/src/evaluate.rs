@@ -91,7 +91,7 @@ pub(crate) fn excuse_known_risk(check: &mut Check) {
 
 /// Reports a property that was violated at one moment, unless the history shows a violation too.
 fn add_expected_violation(checks: &mut Vec<Check>, property: Property, at: SimTime) {
-    checks.retain(|check| !check.is(property) || check.status >= Status::Allowed);
+    checks.retain(|check| !check.is(property) || check.has_violation());
     if !checks.iter().any(|check| check.is(property)) {
         checks.push(Check::new(property, Status::Allowed, format!("at {at}")));
     }
@@ -167,7 +167,7 @@ fn violated_properties(cell: &Cell, summary: &RunSummary) -> Vec<Check> {
         }
     }
 
-    // A harm comes before the risk that led to it.
+    // Violations that affect records come first. A loss comes before the risk that led to it (`candidates-complete`).
     checks.sort_by_key(|check| {
         let has_no_records = check
             .violation
@@ -246,15 +246,15 @@ fn invariant_status(
         return (Status::NotTested, reason.to_owned());
     }
 
-    let known = if result.was_unknown {
+    let qualifier = if result.was_unknown {
         " while its quantities were known"
     } else {
         ""
     };
     if result.is_tested {
-        (Status::Held, format!("{} held{known}", result.text))
+        (Status::Held, format!("{} held{qualifier}", result.text))
     } else {
-        let reason = format!("the situation that it describes never occurred{known}");
+        let reason = format!("the situation that it describes never occurred{qualifier}");
         (Status::NotTested, reason)
     }
 }
@@ -296,7 +296,8 @@ fn harms(cell: &Cell, summary: &RunSummary) -> impl Iterator<Item = CheckId> {
         (applies && value(harm.trigger)? > harm.threshold).then_some(CheckId::Harm(headline.metric))
     });
 
-    // A consumer backfills if it starts late, or if its topic starts with records. Those of mirrors do not count.
+    // A consumer backfills if it starts late, or if its topic starts with records.
+    // Each task of a mirror has a consumer at the end of the list. Those do not count.
     let mut consumers = spec.consumers.iter().rev().skip(spec.lag.tasks());
     let has_backfill = consumers.any(|consumer| {
         consumer.start.as_nanos() > 0 || spec.topics[consumer.topic].storage.records > 0
@@ -337,6 +338,7 @@ fn harms(cell: &Cell, summary: &RunSummary) -> impl Iterator<Item = CheckId> {
 /// Whether more than one second of the load is waiting at the end.
 fn is_backed_up(summary: &RunSummary) -> bool {
     let records = &summary.history.records;
+    // This is `pending > offered / seconds`, without a division.
     records.pending > 1
         && records.pending as f64 * summary.duration_ns as f64
             > records.offered as f64 * SECOND_NS as f64

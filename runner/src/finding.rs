@@ -35,9 +35,9 @@ impl Finding {
     /// Returns the finding of a violated property, invariant or expectation, even if the violation is expected or
     /// allowed. Returns `None` for any other check.
     pub fn shown_by(check: &Check) -> Option<Finding> {
-        let is_violated = check.status >= Status::Allowed;
-        let can_be_finding = check.kind <= CheckKind::AllowedLoss;
-        if !is_violated || !can_be_finding {
+        let can_be_finding = check.kind.is_property()
+            || matches!(check.kind, CheckKind::SelfCheck | CheckKind::Expectation);
+        if !check.has_violation() || !can_be_finding {
             return None;
         }
 
@@ -58,6 +58,7 @@ impl Finding {
     /// Like [`Finding::shown_by`], but without a violation that only `violates` with `at` shows.
     /// A changed run cannot be searched for that.
     pub fn of(check: &Check) -> Option<Finding> {
+        // `evaluate::add_expected_violation` creates these checks.
         let is_momentary = check.kind == CheckKind::Guarantee
             && check.status == Status::Allowed
             && check.cause.is_none();

@@ -8,6 +8,7 @@
 
 mod check;
 mod check_id;
+mod command_kind;
 mod comparison;
 mod control;
 pub mod dask;
@@ -17,6 +18,7 @@ mod exit;
 mod finding;
 pub mod folder;
 pub mod fuzz;
+mod fuzz_results;
 mod gate;
 mod headline;
 pub mod layout;
@@ -35,17 +37,18 @@ mod sweep;
 mod unvalidated;
 
 pub use check::{
-    Check, CheckTotal, InvariantFacts, Margin, Outcome, Policy, Status, SuspectRule, Violation,
+    Check, CheckKey, CheckTotal, InvariantFacts, Margin, Outcome, Policy, Status, Strictness,
+    SuspectRule, Violation,
 };
 pub use check_id::{CheckId, CheckKind, Fact};
 pub use comparison::Comparison;
-pub use control::{Control, Progress, parallel};
+pub use control::{ClassicsProgress, Control, Progress, parallel};
 pub use error::RunError;
 pub use exit::ExitCode;
 pub use finding::Finding;
 pub use gate::Gate;
 pub use headline::{HEADLINES, Harm, Headline};
-pub use parts::{Finished, Parts};
+pub use parts::{Finished, PartSizes, Parts};
 pub use plan::{Cell, Plan, Seeds, options, quoted};
 pub use real::{Reproduction, Row};
 pub use results::{CellResult, Results};

@@ -32,10 +32,19 @@ type RunOne<'a> = dyn Fn(&Cell, u64, &mut dyn FnMut(SimTime) -> bool) -> Result<
     + Sync
     + 'a;
 
+/// How the runs of a plan are divided into groups and parts.
+#[derive(Clone, Copy, Debug)]
+pub struct PartSizes {
+    /// The most runs in a part.
+    pub part_size: usize,
+    /// The number of runs in a group. No part crosses the end of a group.
+    pub group_size: usize,
+}
+
 /// The finished runs of a part: a record of each, or a campaign. They are always its first ones.
 pub trait Finished: Default + Serialize + DeserializeOwned + Send + 'static {
-    /// Returns the most runs in a part, and the number of runs in a group. No part crosses the end of a group.
-    fn sizes(plan: &Plan) -> (usize, usize);
+    /// Returns how the runs of `plan` are divided.
+    fn sizes(plan: &Plan) -> PartSizes;
 
     /// Returns the virtual time of one run in nanoseconds; 0 if it is unknown.
     fn run_ns(_: &Plan) -> u64 {
@@ -114,6 +123,7 @@ impl<'a, F: Finished> Parts<'a, F> {
         for number in 0..parts.count() {
             parts.runs_resumed += parts.load(number)?.finished.count();
         }
+        // No run is new, but the progress must show the resumed ones.
         parts.report(0, 0);
         Ok(parts)
     }
@@ -133,14 +143,20 @@ impl<'a, F: Finished> Parts<'a, F> {
 
     /// Returns the number of parts.
     pub(crate) fn count(&self) -> usize {
-        let (part_size, group_size) = F::sizes(self.plan);
+        let PartSizes {
+            part_size,
+            group_size,
+        } = F::sizes(self.plan);
         let groups = self.plan.runs() / group_size;
         groups * group_size.div_ceil(part_size)
     }
 
     /// Returns the runs of the plan that belong to a part.
     pub(crate) fn runs(&self, number: usize) -> Range<usize> {
-        let (part_size, group_size) = F::sizes(self.plan);
+        let PartSizes {
+            part_size,
+            group_size,
+        } = F::sizes(self.plan);
         let parts_per_group = group_size.div_ceil(part_size);
 
         let group_start = number / parts_per_group * group_size;
@@ -205,8 +221,11 @@ impl<'a, F: Finished> Parts<'a, F> {
 }
 
 impl Finished for Vec<RunRecord> {
-    fn sizes(plan: &Plan) -> (usize, usize) {
-        (plan.runs().div_ceil(PARTS).min(PART_RUNS_MAX), plan.runs())
+    fn sizes(plan: &Plan) -> PartSizes {
+        PartSizes {
+            part_size: plan.runs().div_ceil(PARTS).min(PART_RUNS_MAX),
+            group_size: plan.runs(),
+        }
     }
 
     fn run_ns(plan: &Plan) -> u64 {
@@ -249,6 +268,7 @@ impl Parts<'_> {
                 self.advance(&mut part.finished, self.runs(number), deadline, run_one)?;
                 self.save(&part)?;
             }
+            // After an interrupt, `None` keeps `parallel` from starting further parts.
             Ok(self.is_done(&part).then_some(()))
         };
         parallel(self.plan.threads, self.count(), finish).map(drop)
@@ -322,9 +342,10 @@ impl<'a> Reader<'a> {
     /// Returns the record of a run; `None` if the run has not finished.
     pub(crate) fn get(&mut self, run: usize) -> Result<Option<&RunRecord>, RunError> {
         if !self.runs.contains(&run) {
-            let (size, _) = Vec::<RunRecord>::sizes(self.parts.plan);
-            self.records = self.parts.load(run / size)?.finished;
-            self.runs = self.parts.runs(run / size);
+            // Records have only one group, so every part but the last is full.
+            let number = run / Vec::<RunRecord>::sizes(self.parts.plan).part_size;
+            self.records = self.parts.load(number)?.finished;
+            self.runs = self.parts.runs(number);
         }
         Ok(self.records.get(run - self.runs.start))
     }

@@ -18,9 +18,11 @@ use isrlab_sim::spec::ClusterSpec;
 use itertools::Itertools;
 use serde::{Deserialize, Serialize};
 
-use crate::folder::CommandKind;
+use crate::command_kind::CommandKind;
 use crate::layout::Layout;
-use crate::{Check, CheckTotal, Control, Gate, RunError, Statistic, Status, VERSION, parallel};
+use crate::{
+    Check, CheckTotal, Control, Gate, RunError, Statistic, Status, Strictness, VERSION, parallel,
+};
 
 /// The trace of a violated invariant begins this long before the violation.
 const TRACE_LEAD_MS: u64 = 50;
@@ -83,7 +85,7 @@ struct StoredPlan {
     gate: Gate,
 }
 
-/// One combination of values under one profile, ready to run.
+/// One value for each varied key under one profile, ready to run.
 pub struct Cell {
     /// The position of the cell in its plan, from 0.
     pub number: usize,
@@ -137,7 +139,7 @@ impl Plan {
         }
     }
 
-    /// The number of combinations of the varied values.
+    /// The number of ways to choose one value for each varied key. It saturates.
     pub fn points(&self) -> usize {
         self.axes
             .iter()
@@ -158,9 +160,10 @@ impl Plan {
         };
 
         // The key may omit the name of the only rule.
-        let is_only = self.scenario.file().rules.len() == 1;
+        let is_only_rule = self.scenario.file().rules.len() == 1;
         let mut names = self.scenario.rules().iter().map(|own| own.rule.name());
-        let Some(name) = names.find(|name| is_only || path.starts_with(&format!("{name}."))) else {
+        let Some(name) = names.find(|name| is_only_rule || path.starts_with(&format!("{name}.")))
+        else {
             return true;
         };
 
@@ -180,9 +183,9 @@ impl Plan {
 
     /// Counts the combinations of `axes` under the profiles with these indexes.
     fn combinations_of(&self, profiles: impl Iterator<Item = usize>, axes: &[Axis]) -> usize {
-        let of_profile = |profile| {
+        let of_profile = |profile: usize| {
             axes.iter()
-                .filter(|axis| self.affects(axis, self.profile(profile)))
+                .filter(|axis| self.affects(axis, &self.profiles[profile]))
                 .map(|axis| axis.values().len())
                 .fold(1, usize::saturating_mul)
         };
@@ -193,7 +196,10 @@ impl Plan {
     ///
     /// The number of a point has one digit for each axis. This finds the digits from the left, by counting the
     /// combinations that each value of a digit covers.
-    fn combination(&self, mut index: usize) -> usize {
+    ///
+    /// In the example of this module, the combinations 0 to 3 are the cells 0, 1, 3 and 5. The cells 2 and 4 belong to
+    /// the first profile, so they share the runs of cell 0.
+    fn cell_of_combination(&self, mut index: usize) -> usize {
         let mut profiles = Vec::from_iter(0..self.profiles.len());
         let mut point = 0;
         for (position, axis) in self.axes.iter().enumerate() {
@@ -201,12 +207,12 @@ impl Plan {
             point *= axis.values().len();
 
             // All profiles run with the first value of a key. Only those that it affects run with the others.
-            let with_first = self.combinations_of(profiles.iter().copied(), later);
-            if let Some(rest) = index.checked_sub(with_first) {
-                profiles.retain(|&profile| self.affects(axis, self.profile(profile)));
-                let with_each = self.combinations_of(profiles.iter().copied(), later);
-                point += 1 + rest / with_each;
-                index = rest % with_each;
+            let count_with_first_value = self.combinations_of(profiles.iter().copied(), later);
+            if let Some(rest) = index.checked_sub(count_with_first_value) {
+                profiles.retain(|&profile| self.affects(axis, &self.profiles[profile]));
+                let count_per_later_value = self.combinations_of(profiles.iter().copied(), later);
+                point += 1 + rest / count_per_later_value;
+                index = rest % count_per_later_value;
             }
         }
         point * self.profiles.len() + profiles[index]
@@ -235,7 +241,7 @@ impl Plan {
     pub fn run(&self, run: usize) -> (usize, u64) {
         let seeds = self.seeds.count as usize;
         (
-            self.combination(run / seeds),
+            self.cell_of_combination(run / seeds),
             self.seeds.first + (run % seeds) as u64,
         )
     }
@@ -247,7 +253,7 @@ impl Plan {
         let mut candidates = 0..self.combinations();
         while candidates.len() > 1 {
             let middle = candidates.start.midpoint(candidates.end);
-            if self.combination(middle) <= source {
+            if self.cell_of_combination(middle) <= source {
                 candidates.start = middle;
             } else {
                 candidates.end = middle;
@@ -395,6 +401,15 @@ impl Plan {
         options("--require", &self.gate.require) + &options("--allow", &self.gate.allow)
     }
 
+    /// Returns the strictness that `--strict` selects.
+    pub fn strictness(&self) -> Strictness {
+        if self.strict {
+            Strictness::Strict
+        } else {
+            Strictness::Lenient
+        }
+    }
+
     fn strict_option(&self) -> &str {
         if self.strict { " --strict" } else { "" }
     }
@@ -416,8 +431,9 @@ impl Plan {
             Some(scenario) => scenario.unused_settings(&[]),
             None => self.scenario.unused_settings(&self.axes),
         };
-        let is_needed = unused.iter().any(|setting| !setting.place.is_empty());
-        if is_needed { files } else { &[] }
+        // Only a setting from a file has a place.
+        let has_unused_in_file = unused.iter().any(|setting| !setting.place.is_empty());
+        if has_unused_in_file { files } else { &[] }
     }
 
     /// Returns `isrlab VERB` with the scenario, the profiles, the overrides, and the varied values of `cell`.
@@ -440,6 +456,7 @@ impl Plan {
 
         // `--rule` would put the rule on top of profiles that have none.
         let has_rule = profiles.iter().any(|profile| profile.custom.is_some());
+        // The values of a settings file become `--set` options, unless the command names the file itself.
         let layers = self
             .scenario
             .layers()
@@ -457,13 +474,14 @@ impl Plan {
         command += &options("--properties", files);
 
         // Without the ISR rule, its parameters must go too. Those of lag formulas have the same prefix, and stay.
-        let is_for_formula = |setting: &str| {
+        let is_formula_parameter = |setting: &str| {
             let mut formulas = self.scenario.formulas().iter();
             self.scenario.rules().is_empty()
                 || formulas.any(|formula| setting.starts_with(&format!("rule.{}.", formula.name)))
         };
-        settings
-            .retain(|setting| has_rule || !setting.starts_with("rule.") || is_for_formula(setting));
+        settings.retain(|setting| {
+            has_rule || !setting.starts_with("rule.") || is_formula_parameter(setting)
+        });
 
         command += &options("--profile", profiles.iter().map(Profile::name));
         command + &options("--set", settings)
@@ -561,19 +579,23 @@ impl Plan {
     /// Refuses a key that is varied twice, that `--set` would override, or that has an option of its own.
     fn check_axes(&self) -> Result<(), RunError> {
         let refuse = |message: String| Err(RunError::refused(message));
+        // One key has several spellings: with or without the wildcard `*`, and with or without a prefix.
+        let without_wildcard = |key: &str| key.replace(".*.", ".");
+        let bare = |key: &str| {
+            without_wildcard(
+                key.trim_start_matches("properties.")
+                    .trim_start_matches("settings."),
+            )
+        };
+
         let mut keys = BTreeSet::new();
         for key in self.axes.iter().map(Axis::key) {
-            if !keys.insert(key.replace(".*.", ".")) {
+            if !keys.insert(without_wildcard(key)) {
                 return refuse(format!(
                     "{key} is varied twice; use --vary once for each key"
                 ));
             }
 
-            let bare = |key: &str| {
-                key.trim_start_matches("properties.")
-                    .trim_start_matches("settings.")
-                    .replace(".*.", ".")
-            };
             let is_set = |layer: &Layer| {
                 layer.kind() == LayerKind::Set && layer.key().map(bare) == Some(bare(key))
             };
@@ -670,6 +692,7 @@ impl Plan {
         let scenario = Scenario::from_layers(&stored.layers, inputs.collect(), &stored.profiles)
             .map_err(invalid)?;
 
+        let scenario_layer = &stored.layers[0];
         let plan = Plan {
             kind: stored.kind,
             axes: stored
@@ -680,7 +703,7 @@ impl Plan {
             seeds: stored.seeds,
             strict: stored.strict,
             gate: stored.gate,
-            ..Plan::replay(scenario, stored.layers[0].origin())
+            ..Plan::replay(scenario, scenario_layer.origin())
         };
         plan.check_options().map(|()| plan)
     }

@@ -105,6 +105,7 @@ impl Results {
         } else {
             let name = profile.name();
             let reason = format!("none of the scenario's expectations applies to {name}");
+            // One check is enough to say that.
             let first = results.unchecked().next();
             Vec::from_iter(first.map(|expectation| results.skipped(expectation, reason)))
         };
@@ -116,8 +117,10 @@ impl RunRecord {
     /// Evaluates a run on real brokers. No violated guarantee counts as expected, and nothing unobserved passes.
     pub fn real(cell: &Cell, summary: RunSummary) -> Self {
         let scenario = &cell.scenario;
+        // Real brokers send no events to an observer. The expectations that need events are skipped below.
         let observer = ExpectationObserver::default();
-        let ideal = scenario.evaluate(&cell.spec.profile, &observer, &without_harm(&summary));
+        let ideal_verdicts =
+            scenario.evaluate(&cell.spec.profile, &observer, &without_harm(&summary));
         let mut record = Run::new(cell, scenario.seed(), &observer, summary).record;
 
         for (value, metric) in record.metrics.iter_mut().zip(METRICS) {
@@ -133,7 +136,8 @@ impl RunRecord {
         let expectations = checks
             .iter_mut()
             .filter(|check| check.kind == CheckKind::Expectation);
-        for (check, ideal) in expectations.zip(ideal) {
+        // Both lists come from `Scenario::evaluate` under the same profile, so they have the same order.
+        for (check, ideal) in expectations.zip(ideal_verdicts) {
             let expectation = &scenario.expectations()[ideal.index];
             let violates = &scenario.file().expectations[ideal.index].violates;
             let metrics = expectation.metrics();
@@ -145,6 +149,7 @@ impl RunRecord {
                 check.status == Status::Violated && ideal.status == Status::Violated;
 
             if violates.as_ref().is_some_and(|name| name != "nothing") {
+                // An untested probe does not affect the outcome, even with `--strict`.
                 check.kind = CheckKind::Probe;
                 skip(check, "no build has to violate a property");
             } else if is_unobserved {
@@ -207,6 +212,7 @@ fn keep_observed(check: &mut Check) -> bool {
         CheckKind::Harm => {
             return matches!(check.id, CheckId::Harm(id) if is_observed(id.metric()));
         }
+        // This also fails a violation that the scenario expects.
         CheckKind::Guarantee if check.violation.is_some() => check.status = Status::Violated,
         CheckKind::Guarantee if !PROPERTIES.iter().any(|&property| check.is(property)) => {
             skip(check, NOT_OBSERVED)

@@ -10,11 +10,12 @@ use isrlab_scenarios::{COUNTEREXAMPLE_MARK, Expectation};
 use serde::{Serialize, Serializer};
 use serde_json::json;
 
-use crate::fuzz::Search;
+use crate::fuzz_results::Search;
+use crate::parts::Reader;
 use crate::stats::Moments;
 use crate::{
-    Check, CheckId, CheckKind, CheckTotal, Comparison, Fact, HEADLINES, Outcome, Plan, RunRecord,
-    Statistic, Status,
+    Check, CheckId, CheckKind, CheckTotal, Comparison, Fact, HEADLINES, Outcome, Parts, Plan,
+    RunError, RunRecord, Statistic, Status, Strictness,
 };
 
 /// The most cells for which all results stay in memory. A larger sweep keeps only the metrics that summaries show,
@@ -75,7 +76,7 @@ pub struct CellResult {
     metrics: BTreeMap<Statistic, Moments>,
     /// The severity of the worst run. A search has none.
     #[serde(skip)]
-    worst: Option<Severity>,
+    worst_severity: Option<Severity>,
 }
 
 /// Orders runs by how bad they are. The fields are compared from first to last.
@@ -89,7 +90,7 @@ struct Severity {
 }
 
 impl Severity {
-    fn of(record: &RunRecord, outcome: Outcome, strict: bool) -> Self {
+    fn of(record: &RunRecord, outcome: Outcome, strictness: Strictness) -> Self {
         let checks = &record.checks;
         let headline_values = HEADLINES.iter().map(|headline| {
             let is_its_harm = |check: &Check| check.is(CheckId::Harm(headline.metric));
@@ -105,9 +106,9 @@ impl Severity {
             matches!(
                 check.kind,
                 CheckKind::Completion | CheckKind::Settling | CheckKind::Premise
-            ) && check.outcome(strict) >= Outcome::Skipped
+            ) && !check.outcome(strictness).is_pass()
         });
-        let outcome = if outcome >= Outcome::Failed || is_unfinished {
+        let outcome = if outcome.is_failure() || is_unfinished {
             outcome
         } else {
             Outcome::Passed
@@ -115,7 +116,7 @@ impl Severity {
 
         let failed = checks
             .iter()
-            .filter(|check| check.outcome(strict) >= Outcome::Failed);
+            .filter(|check| check.outcome(strictness).is_failure());
         Severity {
             outcome,
             failed_checks: failed.count(),
@@ -153,20 +154,20 @@ impl CellResult {
     }
 
     /// Adds a run to the counts and the statistics, and stores its seed if it is the worst so far.
-    fn add(&mut self, record: &RunRecord, strict: bool) {
-        let outcome = record.outcome(strict);
+    fn add(&mut self, record: &RunRecord, strictness: Strictness) {
+        let outcome = record.outcome(strictness);
         self.cell = record.cell;
         self.runs += 1;
-        if outcome >= Outcome::Failed {
+        if outcome.is_failure() {
             self.runs_failed += 1;
         }
         for (metric, value) in record.values() {
             self.metrics.entry(metric).or_default().add(value);
         }
 
-        let severity = Some(Severity::of(record, outcome, strict));
-        if severity > self.worst {
-            self.worst = severity;
+        let severity = Some(Severity::of(record, outcome, strictness));
+        if severity > self.worst_severity {
+            self.worst_severity = severity;
             self.worst_seed = record.seed;
         }
     }
@@ -208,21 +209,24 @@ impl Results {
             }
         }
 
-        // The checks of a cell begin with the most serious kind. In reverse, its seed is stored last, and stays.
-        for total in results.checks.iter().rev() {
-            if total.outcome >= Outcome::Failed
-                && let Some(cell) = total.cell
-                && let Some(seed) = total.seed
-                && let Ok(index) = results
-                    .cells
-                    .binary_search_by_key(&cell, |result| result.cell)
-            {
-                results.cells[index].worst_seed = seed;
-            }
-        }
+        results.use_seeds_of_failures();
 
         let untested = results.untested(results.unchecked(), no_run_uses);
         Ok(results.finish(Some(plan.runs()), untested))
+    }
+
+    /// Sets the worst seed of each failed cell to the seed that its most serious failure quotes.
+    fn use_seeds_of_failures(&mut self) {
+        // `add_cell` has put the most serious kind first. In reverse, its seed is stored last, and stays.
+        for total in self.checks.iter().rev() {
+            if total.outcome.is_failure()
+                && let Some(cell) = total.cell
+                && let Some(seed) = total.seed
+                && let Ok(index) = self.cells.binary_search_by_key(&cell, |result| result.cell)
+            {
+                self.cells[index].worst_seed = seed;
+            }
+        }
     }
 
     /// Returns a check of `cell`. If it suspects a custom rule, it gets the result of the profile without that rule.
@@ -243,16 +247,18 @@ impl Results {
         let first_of_point = cell - cell % profiles.len();
         let base = self.cell(first_of_point + position)?;
 
+        // The checks are sorted by cell, and those without a cell come last.
         let first = self
             .checks
             .partition_point(|total| total.cell.is_some_and(|cell| cell < base.cell));
         let totals = self.checks[first..]
             .iter()
             .take_while(|total| total.cell == Some(base.cell));
-        let statuses = totals
+        let has_violation = totals
             .filter(|total| total.check.id == *id)
-            .map(|total| total.check.status);
-        let has_violation = statuses.max() > Some(Status::Held);
+            .any(|total| total.check.has_violation());
+
+        // One run can show a violation, but only all runs can show its absence.
         (has_violation || base.runs == self.plan.seeds.count).then_some(has_violation)
     }
 
@@ -271,11 +277,11 @@ impl Results {
             if record.cell != cell.cell {
                 results.add_cell(std::mem::take(&mut cell), std::mem::take(&mut totals));
             }
-            cell.add(&record, plan.strict);
+            cell.add(&record, plan.strictness());
             results.not_validated.extend(record.not_validated);
             results.not_simulated.extend(record.not_simulated);
             for check in record.checks {
-                CheckTotal::of_run(check, record.seed, plan.strict).add_seed_to(&mut totals);
+                CheckTotal::of_run(check, record.seed, plan.strictness()).add_seed_to(&mut totals);
             }
         }
 
@@ -297,7 +303,8 @@ impl Results {
         }
     }
 
-    /// Stores a cell and the totals of its checks. Each violation gets the command that repeats all runs.
+    /// Stores a cell and the totals of its checks, unless it is empty.
+    /// Each violation gets the command that repeats all runs.
     pub(crate) fn add_cell(&mut self, mut cell: CellResult, mut totals: Vec<CheckTotal>) {
         if cell.runs == 0 && totals.is_empty() {
             return;
@@ -320,34 +327,24 @@ impl Results {
         if cell.runs < plan.seeds.count {
             let evidence = format!("{} runs of this combination finished", cell.runs);
             let check = Check::not_tested(Fact::MissingRuns, evidence);
-            totals.push(CheckTotal::new(check, plan.strict));
+            totals.push(CheckTotal::new(check, plan.strictness()));
         }
 
         // A producer is unused only if the user wrote it, and no run used it.
+        // In a run, only `needs_records::unused_producers` creates checks of the kind `Setting`.
         let has_own_producers = !plan.scenario.file().producers.is_empty();
         totals.retain(|total| {
             total.check.kind != CheckKind::Setting || (has_own_producers && total.runs >= cell.runs)
         });
         cell.outcome = Outcome::of(&totals);
-        cell.is_cut_short = totals.iter().any(|total| {
-            total.check.kind == CheckKind::Settling && total.outcome >= Outcome::Skipped
-        });
-
-        let is_large = plan.cells() > FULL_CELLS_MAX;
-        trim_metrics(plan, &mut cell.metrics);
-
-        // A property that one run violates has not held.
-        let violated = totals
+        cell.is_cut_short = totals
             .iter()
-            .filter(|total| total.check.violation.is_some());
-        let violated = Vec::from_iter(violated.map(|total| total.check.id.clone()));
-        totals.retain(|CheckTotal { check, outcome, .. }| {
-            let is_built_in_pass =
-                check.kind <= CheckKind::Guarantee && *outcome <= Outcome::Passed;
-            let is_dropped = is_built_in_pass && (is_large || violated.contains(&check.id));
-            !is_dropped
-        });
+            .any(|total| total.check.kind == CheckKind::Settling && !total.outcome.is_pass());
 
+        trim_metrics(plan, &mut cell.metrics);
+        trim_passed_properties(plan, &mut totals);
+
+        // Kinds are ordered from the most serious to the least.
         totals.sort_by_key(|total| total.check.kind);
         self.checks
             .extend(totals.into_iter().map(|total| CheckTotal {
@@ -437,7 +434,7 @@ impl Results {
         self.checks.extend(
             checks
                 .into_iter()
-                .map(|check| CheckTotal::new(check, plan.strict)),
+                .map(|check| CheckTotal::new(check, plan.strictness())),
         );
         self
     }
@@ -492,17 +489,88 @@ impl Results {
             .iter()
             .filter(|cell| is_wanted(cell))
             .reduce(|worst, cell| {
-                if cell.worst > worst.worst {
+                if cell.worst_severity > worst.worst_severity {
                     cell
                 } else {
                     worst
                 }
             })
     }
+
+    /// Fills [`differences`](Self::differences) from the finished pairs. It holds two parts in memory at a time.
+    ///
+    /// `write` gets each comparison with all its metrics, of which a large sweep then keeps only some.
+    ///
+    /// # Errors
+    /// If a part cannot be read, or `write` fails.
+    pub fn compare(
+        &mut self,
+        parts: &Parts<'_>,
+        mut write: impl FnMut(&Comparison) -> Result<(), RunError>,
+    ) -> Result<(), RunError> {
+        let plan = &self.plan;
+        let mut baselines = Reader::new(parts);
+        let mut others = Reader::new(parts);
+
+        for cell in 0..plan.cells() {
+            // The cells with the same varied values are consecutive, in the order of the profiles.
+            let baseline = cell - cell % plan.profiles.len();
+            if cell == baseline || self.cell(cell).is_none() {
+                continue;
+            }
+
+            let settings = plan.point(cell).into_iter().map(|(axis, value)| {
+                (
+                    axis.key().to_owned(),
+                    axis.values()[value].text().to_owned(),
+                )
+            });
+            let mut comparison = Comparison {
+                cell,
+                profile: plan.profile(cell).name().to_owned(),
+                baseline: plan.profile(baseline).name().to_owned(),
+                settings: settings.collect(),
+                metrics: BTreeMap::new(),
+            };
+
+            for (baseline_run, run) in plan.runs_of(baseline).zip(plan.runs_of(cell)) {
+                let baseline_record = baselines.get(baseline_run)?;
+                let record = others.get(run)?;
+                if let Some(baseline_record) = baseline_record
+                    && let Some(record) = record
+                {
+                    comparison.add(baseline_record, record);
+                }
+            }
+
+            write(&comparison)?;
+            trim_metrics(plan, &mut comparison.metrics);
+            self.differences.push(comparison);
+        }
+        Ok(())
+    }
+}
+
+/// Removes the pass of a built-in property that another run of the cell violated.
+/// A large plan loses the passes of all built-in properties.
+fn trim_passed_properties(plan: &Plan, totals: &mut Vec<CheckTotal>) {
+    let is_large = plan.cells() > FULL_CELLS_MAX;
+    let violated = totals
+        .iter()
+        .filter(|total| total.check.violation.is_some());
+    let violated_ids = Vec::from_iter(violated.map(|total| total.check.id.clone()));
+
+    totals.retain(|CheckTotal { check, outcome, .. }| {
+        let is_built_in = matches!(check.kind, CheckKind::SelfCheck | CheckKind::Guarantee);
+        if !is_built_in || outcome.needs_attention() {
+            return true;
+        }
+        !is_large && !violated_ids.contains(&check.id)
+    });
 }
 
 /// Removes the metrics that no summary shows, if the plan is large.
-pub(crate) fn trim_metrics<T>(plan: &Plan, metrics: &mut BTreeMap<Statistic, T>) {
+fn trim_metrics<T>(plan: &Plan, metrics: &mut BTreeMap<Statistic, T>) {
     if plan.cells() > FULL_CELLS_MAX {
         let asked = plan.asked_metrics();
         metrics.retain(|statistic, _| {

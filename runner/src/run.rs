@@ -14,7 +14,8 @@ use isrlab_sim::{RunEnd, RunOptions, Simulation};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Cell, Check, Outcome, RunError, Statistic, evaluate, needs_records, settling, unvalidated,
+    Cell, Check, Outcome, RunError, Statistic, Strictness, evaluate, needs_records, settling,
+    unvalidated,
 };
 
 /// A run that reached its end.
@@ -84,6 +85,7 @@ impl ProducerRecord {
         let producers = cell.spec.producers.iter().zip(&summary.history.producers);
         let records = producers.enumerate().map(|(index, (producer, findings))| {
             let topic = &cell.spec.topics[producer.topic];
+            // The partitions of a topic have consecutive indexes, so a producer outside this range has more topics.
             let first = cell.spec.partition_index((producer.topic, 0)).0;
             let end = first + topic.partitions.len() as u32;
             let has_one_topic =
@@ -133,6 +135,7 @@ pub struct RunRecord {
 impl RunRecord {
     /// Returns the exact value of a metric; `None` if it has none.
     pub fn metric(&self, id: MetricId) -> Option<MetricValue> {
+        // `METRICS` is in the order of `MetricId`.
         *self.metrics.get(id as usize)?
     }
 
@@ -154,11 +157,11 @@ impl RunRecord {
         }
     }
 
-    /// Returns the worst outcome of its checks, and at least `Passed`. `strict` is the option `--strict`.
-    pub fn outcome(&self, strict: bool) -> Outcome {
+    /// Returns the worst outcome of its checks, and at least `Passed`.
+    pub fn outcome(&self, strictness: Strictness) -> Outcome {
         self.checks
             .iter()
-            .map(|check| check.outcome(strict))
+            .map(|check| check.outcome(strictness))
             .fold(Outcome::Passed, Ord::max)
     }
 }

@@ -16,8 +16,8 @@ use crate::{Cell, Check, CheckId, Fact, Status};
 ///
 /// `checks` are the other checks of the run, after `--allow` and `--require` are applied.
 pub(crate) fn check(cell: &Cell, summary: &RunSummary, checks: &[Check]) -> Check {
-    let rising = cell.scenario.rising_metric(&cell.spec.profile, summary);
-    let rising = rising.map(|id| CutShort::Rising(id.metric().name));
+    let rising_metric = cell.scenario.rising_metric(&cell.spec.profile, summary);
+    let rising = rising_metric.map(|id| CutShort::Rising(id.metric().name));
     let mut reasons = summary.cut_short.iter().chain(&rising);
     let reason = reasons.find(|reason| !is_excused(reason, cell, summary, checks));
 
@@ -39,6 +39,7 @@ pub(crate) fn check(cell: &Cell, summary: &RunSummary, checks: &[Check]) -> Chec
 
 /// Returns an end of the load that leaves the cluster time to recover from the latest reason.
 fn suggested_end(cell: &Cell, summary: &RunSummary) -> SimTime {
+    // A reason such as an outage that never ended has no time. If none has one, try twice the duration.
     let latest = summary.cut_short.iter().filter_map(CutShort::at).max();
     let doubled = cell.spec.end_of_load() + cell.spec.duration;
     latest.unwrap_or(doubled) + cell.spec.quiet_time()
@@ -88,7 +89,10 @@ fn follows_from(
         .partition()
         .map_or(is_quiet, |affected| affected == partition);
     let came_first = reason.at().is_none_or(|reason_at| violated_at <= reason_at);
-    is_related && came_first && summary.last_fault <= Some(violated_at)
+    let has_later_fault = summary
+        .last_fault
+        .is_some_and(|fault_at| fault_at > violated_at);
+    is_related && came_first && !has_later_fault
 }
 
 /// Returns a reason as a clause.

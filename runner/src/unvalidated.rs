@@ -28,17 +28,17 @@ const HANDOVER: &str = "the number of records lost in a handover";
 pub(crate) fn not_simulated(spec: &ClusterSpec, summary: &RunSummary) -> BTreeSet<String> {
     let mut missing = BTreeSet::new();
 
-    let fetcher = "the wait for a fetcher to stop. Before Kafka 1.1, a follower of a silent leader \
+    let fetcher_note = "the wait for a fetcher to stop. Before Kafka 1.1, a follower of a silent leader \
         can block until its fetch times out, by default after 30 s (KAFKA-6051). It announces the \
         new leader only then, so a real failover can take that long.";
     let waits_for_fetcher = spec.profile.waits_for_fetchers()
         && summary.leader_changes > 0
         && started_faults(spec, summary).any(|fault| silences_broker(spec, &fault.effect));
     if waits_for_fetcher {
-        missing.insert(fetcher.to_owned());
+        missing.insert(fetcher_note.to_owned());
     }
 
-    let metadata = "the loss of a voter's metadata with its disk. If a majority of the voters \
+    let metadata_note = "the loss of a voter's metadata with its disk. If a majority of the voters \
         lose their disks, a real cluster can forget its topics.";
     let has_combined_nodes =
         (spec.quorum.voters.iter()).any(|voter| matches!(voter.node, Node::Broker(_)));
@@ -49,7 +49,7 @@ pub(crate) fn not_simulated(spec: &ClusterSpec, summary: &RunSummary) -> BTreeSe
         )
     });
     if has_combined_nodes && loses_disk {
-        missing.insert(metadata.to_owned());
+        missing.insert(metadata_note.to_owned());
     }
     missing
 }
@@ -70,7 +70,11 @@ fn silences_broker(spec: &ClusterSpec, effect: &Effect) -> bool {
             _,
             BrokerFault::Pause(_) | BrokerFault::Stop(spec::Stop::PowerLoss(_), _),
         ) => true,
-        Effect::Links(links, impairment, _) if impairment.is_cut() => {
+        Effect::Links {
+            links,
+            how: impairment,
+            ..
+        } if impairment.is_cut() => {
             let brokers = || spec.brokers.iter().map(|broker| Node::Broker(broker.id));
             brokers().any(|from| brokers().any(|to| links.directions([&from, &to]).contains(&true)))
         }
@@ -81,11 +85,11 @@ fn silences_broker(spec: &ClusterSpec, effect: &Effect) -> bool {
 /// Returns the untested parts of the simulator that a run has used, as noun phrases.
 pub(crate) fn parts(spec: &ClusterSpec, summary: &RunSummary) -> BTreeSet<String> {
     let faults = Vec::from_iter(started_faults(spec, summary));
-    let resources = summary
+    let used_resources = summary
         .resources
         .iter()
         .filter(|usage| usage.peak >= USE_MIN);
-    let resources = resources.filter_map(|usage| match usage.resource {
+    let resource_parts = used_resources.filter_map(|usage| match usage.resource {
         Resource::Disk(_) => Some("disks"),
         Resource::RackLink { .. } => Some("the capacity between racks"),
         Resource::Inbound(Node::Broker(id)) | Resource::Outbound(Node::Broker(id)) => {
@@ -94,7 +98,7 @@ pub(crate) fn parts(spec: &ClusterSpec, summary: &RunSummary) -> BTreeSet<String
         Resource::Inbound(_) | Resource::Outbound(_) => Some("the network cards of clients"),
         Resource::SocketBuffer { .. } => None,
     });
-    let mut parts = BTreeSet::from_iter(resources.map(String::from));
+    let mut parts = BTreeSet::from_iter(resource_parts.map(String::from));
 
     let mut losses = summary.history.losses.iter();
     let has_loss = losses.any(|loss| matches!(loss.cause, Cause::AcksZero | Cause::AcksOne));
@@ -132,14 +136,21 @@ fn part_of_fault(
     use {BrokerFault::*, Command::*, PartitionAction::*};
     match effect {
         Effect::Brokers(target, fault) => match *fault {
-            DiskDelay { .. } | Limit(Device::Disk, ..) => Some("disks"),
+            DiskDelay { .. }
+            | Limit {
+                device: Device::Disk,
+                ..
+            } => Some("disks"),
             Stop(spec::Stop::PowerLoss(_), _) => Some("power loss"),
             Pause(length) if wakes_as_leader(spec, target, length) => {
                 Some("the followers that a leader removes after its pause")
             }
             Pause(_) | Stop(spec::Stop::Shutdown, _) => handover,
             Stop(spec::Stop::Crash | spec::Stop::DiskLoss, _)
-            | Limit(Device::Card, ..)
+            | Limit {
+                device: Device::Card,
+                ..
+            }
             | MetadataDelay(_)
             | FetcherStall(..)
             | Throttle(_)
@@ -149,7 +160,10 @@ fn part_of_fault(
             | SessionExpiry
             | Heartbeat => None,
         },
-        Effect::Links(_, Impairment::Loss(_), _) => Some("packet loss"),
+        Effect::Links {
+            how: Impairment::Loss(_),
+            ..
+        } => Some("packet loss"),
         Effect::Partition(_, OffloadRecords) => Some("tiered storage"),
         Effect::Controller(..) if spec.profile.controller.has_zookeeper() => {
             Some("the failover of a ZooKeeper controller")
@@ -161,13 +175,16 @@ fn part_of_fault(
         Effect::Admin(
             Elect(_, ManualElection::Unclean) | CancelReassignment(_) | SetMinIsr(..),
         )
-        | Effect::Links(_, Impairment::Stall | Impairment::Drop | Impairment::Delay(_), _)
+        | Effect::Links {
+            how: Impairment::Stall | Impairment::Drop | Impairment::Delay(_),
+            ..
+        }
         | Effect::Partition(_, DeleteRecords | EmptyIsrChange)
         | Effect::Controller(..)
         | Effect::Restarts(..)
-        | Effect::Hold(..)
-        | Effect::Mirror(..)
-        | Effect::ShareWrites(..) => None,
+        | Effect::Hold { .. }
+        | Effect::Mirror { .. }
+        | Effect::ShareWrites { .. } => None,
     }
 }
 
@@ -197,12 +214,19 @@ fn wakes_as_leader(spec: &ClusterSpec, target: &Target, length: SimDuration) -> 
 /// Whether the machine of broker `id`, or a fault, limits its network card to a rate above [`CARD_MAX`].
 fn has_fast_card(spec: &ClusterSpec, faults: &[&FaultSpec], id: i32) -> bool {
     let broker = spec.brokers.iter().filter(|broker| broker.id == id);
-    let faults = faults.iter().map(|fault| match &fault.effect {
-        Effect::Brokers(target, BrokerFault::Limit(Device::Card, limit, _)) => {
-            may_affect(target, id).then_some(*limit)
-        }
+    let fault_limits = faults.iter().map(|fault| match &fault.effect {
+        Effect::Brokers(
+            target,
+            BrokerFault::Limit {
+                device: Device::Card,
+                limit,
+                ..
+            },
+        ) => may_affect(target, id).then_some(*limit),
         _ => None,
     });
-    let limits = broker.map(|broker| broker.machine.inbound.max(broker.machine.outbound));
-    limits.chain(faults).any(|limit| limit > Some(CARD_MAX))
+    let machine_limits = broker.map(|broker| broker.machine.inbound.max(broker.machine.outbound));
+    machine_limits
+        .chain(fault_limits)
+        .any(|limit| limit > Some(CARD_MAX))
 }

@@ -68,10 +68,12 @@ impl Changes {
             scenario = scenario.with_version_of(&properties)?;
         }
 
+        // The rules of `--rule` follow the scenario's own.
         let added = &scenario.rules()[own_rule_count..];
         let mut profiles = self.select(&scenario, added, default)?;
         self.add_rust_rules(&scenario, &mut profiles)?;
 
+        // Without a selection, the scenario's profiles apply, and they include every rule.
         let is_unused = |own: &&OwnRule| {
             !profiles.is_empty() && !profiles.iter().any(|profile| own.is_in(profile))
         };

@@ -24,6 +24,7 @@ pub(crate) fn by_table() -> [(&'static str, Defaults); 8] {
     let brokers = Profile::VERSIONS.map(|profile| (profile.base_name(), profile.defaults));
     let producers = ClientProfile::VERSIONS.map(|client| (client.name, client.producer));
     let consumers = ClientProfile::VERSIONS.map(|client| (client.name, client.consumer));
+    let [.., latest_consumer] = consumers;
 
     // A mirror has the settings of its two clients, each under a prefix.
     let of_mirrors = |prefix: &str, settings: fn(ClientProfile) -> Settings| {
@@ -44,10 +45,7 @@ pub(crate) fn by_table() -> [(&'static str, Defaults); 8] {
         ("Settings", describe("", &brokers)),
         ("Settings", describe("", &share)),
         ("ShareGroup", describe("", &share)),
-        (
-            "ShareGroup",
-            describe("client ", &consumers[consumers.len() - 1..]),
-        ),
+        ("ShareGroup", describe("client ", &[latest_consumer])),
         ("Producer", describe("client ", &producers)),
         ("Consumer", describe("client ", &consumers)),
     ]
@@ -70,6 +68,7 @@ fn describe(
             }
 
             let value = match value.as_integer() {
+                // A setting without a limit has either -1 or a huge value.
                 Some(-1 | MILLIS_MAX..) => "no limit".to_owned(),
                 _ => format!("`{}`", serde_json::json!(value)),
             };

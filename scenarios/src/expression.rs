@@ -269,20 +269,28 @@ impl<Q: Quantity> Parser<'_, Q> {
             ))
         };
 
-        match (literal, text.parse::<i64>(), text.parse::<SimDuration>()) {
-            (Lit::Bool(flag), ..) => Ok(constant(flag.value.into(), Unit::Condition)),
-            (_, Ok(number), _) => Ok(constant(number, Unit::Number)),
-            (.., Ok(time)) if time.as_nanos().is_multiple_of(Q::TICK_NS) => {
-                match i64::try_from(time.as_nanos() / Q::TICK_NS) {
-                    Ok(ticks) => Ok(constant(ticks, Unit::Time)),
-                    Err(_) => refuse("is too long"),
-                }
+        if let Lit::Bool(flag) = literal {
+            return Ok(constant(flag.value.into(), Unit::Condition));
+        }
+        if let Ok(number) = text.parse::<i64>() {
+            return Ok(constant(number, Unit::Number));
+        }
+
+        // An expression holds a duration as a whole number of ticks, whose length depends on `Q`.
+        if let Ok(time) = text.parse::<SimDuration>() {
+            if !time.as_nanos().is_multiple_of(Q::TICK_NS) {
+                return refuse("is finer than a broker's clock (1ms)");
             }
-            (.., Ok(_)) => refuse("is finer than a broker's clock (1ms)"),
-            (Lit::Float(number), ..) if number.suffix().is_empty() => {
-                refuse("is not a whole number; write x * 3 / 2 for 1.5 times x")
-            }
-            _ => refuse("is not a number or a duration"),
+            return match i64::try_from(time.as_nanos() / Q::TICK_NS) {
+                Ok(ticks) => Ok(constant(ticks, Unit::Time)),
+                Err(_) => refuse("is too long"),
+            };
+        }
+
+        if matches!(literal, Lit::Float(number) if number.suffix().is_empty()) {
+            refuse("is not a whole number; write x * 3 / 2 for 1.5 times x")
+        } else {
+            refuse("is not a number or a duration")
         }
     }
 
@@ -314,7 +322,10 @@ impl<Q: Quantity> Parser<'_, Q> {
     /// Converts `min(a, b)`, `max(a, b)`, or a name in the form of a call, such as `fault("gc")`.
     fn call(&self, call: &ExprCall) -> Result<Typed<Q>, Problem> {
         let function = self.text_of(&call.func);
-        match (function.parse(), &Vec::from_iter(&call.args)[..]) {
+        match (
+            function.parse::<Operator>(),
+            &Vec::from_iter(&call.args)[..],
+        ) {
             (Ok(operator), &[left, right]) => self.binary(operator, [left, right], &call.func),
             (Err(_), [Expr::Lit(argument)]) => {
                 self.name(&format!("{function}({})", self.text_of(argument)), call)
@@ -352,6 +363,7 @@ impl<Q: Quantity> Parser<'_, Q> {
             }
             (Expression::Constant(left, _), Expression::Constant(right, _)) => {
                 match operator.apply(left, right) {
+                    // `apply` saturates, so these values indicate an overflow.
                     i64::MIN | i64::MAX => {
                         Err(self.problem(range_of(token), "has a result that is too large"))
                     }

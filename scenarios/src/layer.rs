@@ -31,6 +31,28 @@ pub enum LayerKind {
     Vary,
 }
 
+impl LayerKind {
+    /// Whether the layer is the scenario's own text, to which all other layers add.
+    pub(crate) fn is_scenario(self) -> bool {
+        matches!(self, Self::BuiltIn | Self::File)
+    }
+
+    /// Whether the layer is one `KEY=VALUE` instead of a file.
+    pub(crate) fn is_override(self) -> bool {
+        matches!(self, Self::Property | Self::Set | Self::Vary)
+    }
+
+    /// Whether the layer is a value of `--set` or `--vary`.
+    pub(crate) fn is_set_or_vary(self) -> bool {
+        matches!(self, Self::Set | Self::Vary)
+    }
+
+    /// Whether layers of this kind apply before those of the `other` kind.
+    pub(crate) fn applies_before(self, other: Self) -> bool {
+        self < other
+    }
+}
+
 /// One part of a scenario: a file, or an *override*, which replaces one value of the layers before it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Layer {
@@ -109,8 +131,7 @@ impl Layer {
 
     /// Returns the key of an override; `None` for a file.
     pub fn key(&self) -> Option<&str> {
-        let is_file = self.kind < LayerKind::Property;
-        if is_file {
+        if !self.kind.is_override() {
             return None;
         }
         let (key, _value) = self.text().split_once('=')?;

@@ -55,11 +55,11 @@ pub use library::{LibraryEntry, STARTER, library, library_groups, rule_library};
 pub use read::FILE_BYTES_MAX;
 pub use reference::{keys_of, reference};
 pub use rule_file::{InvariantFile, RuleFile};
-pub use scenario::{Scenario, Selection};
+pub use scenario::{OutsideFiles, Scenario, Selection};
 pub use schema::schema;
 pub use source::{Position, Snippet};
 pub use suggest::similar_metrics;
-pub use sweep::{Axis, AxisValue, SweepSpec, VaryError};
+pub use sweep::{Axis, AxisValue, ColumnUnit, SweepSpec, VaryError};
 pub use versions::versions;
 
 /// The text that precedes the violation of a model's counterexample, in the key `that` of an `[[expect]]` table.

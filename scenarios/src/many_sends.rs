@@ -80,8 +80,9 @@ fn larger_sends(table: &Producer, spec: &ClusterSpec) -> Option<String> {
     }
 
     // A send must fit into one batch, and the buffer must hold several.
-    let [message_max, segment_max] = spec.topics[producer.topic].batch_limits(&spec.replication);
-    let bytes_max = u64::from(settings.max_request_size.min(message_max).min(segment_max))
+    let limits = spec.topics[producer.topic].batch_limits(&spec.replication);
+    let batch_max = limits.max_message_bytes.min(limits.segment_bytes);
+    let bytes_max = u64::from(settings.max_request_size.min(batch_max))
         .min(spec.replication.socket_request_max_bytes)
         .min(spec.replication.replica_fetch_max_bytes)
         .min(settings.buffer_memory / BUFFERED_SENDS_MIN);

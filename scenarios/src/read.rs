@@ -10,7 +10,8 @@ use crate::source::position;
 pub const FILE_BYTES_MAX: u64 = 4 * 1024 * 1024;
 
 /// Reads a file or pipe of up to [`FILE_BYTES_MAX`]. `noun` says what it should be, and `suggest` makes a
-/// help text from the name of a missing file.
+/// help text from the name of a missing file. If `noun` has the word "scenario", a file that is too large gets
+/// advice about recorded arrivals.
 pub(crate) fn read_bytes(
     path: &Path,
     noun: &str,

@@ -62,6 +62,7 @@ impl Scenario {
     /// `--strict` cannot pass. `axes` are those of a sweep.
     pub fn unused_settings(&self, axes: &[Axis]) -> Vec<UnusedSetting> {
         let mut unused = Vec::from_iter(self.input.properties.unused(self.selected()));
+        // The files need not say where the voters are if the scenario does.
         unused.retain(|setting| setting.reason != UNPLACED || self.file().voters.is_empty());
 
         let cells = || self.diagonal(axes, |axis| axis.values().len());
@@ -97,7 +98,7 @@ impl Scenario {
     fn hidden_settings(&self) -> Vec<UnusedSetting> {
         // Real files often spell out defaults. `--set` and `--vary` ask to test their value.
         let is_spelt_out = |name: &str| {
-            self.blueprint.properties.iter().any(|key| key == name) && self.has_default(name)
+            self.blueprint.imported_keys.iter().any(|key| key == name) && self.has_default(name)
         };
         self.hidden
             .iter()
@@ -110,6 +111,7 @@ impl Scenario {
     fn ignored_settings(&self) -> Vec<UnusedSetting> {
         let mut ignored = Vec::new();
         for (name, layer) in self.applied_overrides() {
+            // Real files have many harmless settings, so only those about losses and outages count.
             let matters = layer.kind != LayerKind::Property || concerns_replication(name);
             if matters
                 && self.selected().iter().all(|profile| ignores(profile, name))
@@ -142,7 +144,7 @@ impl Scenario {
 
     /// Returns enough cells of a sweep to find all notes; without axes, the scenario itself.
     fn sample_cells(&self, axes: &[Axis]) -> impl Iterator<Item = Scenario> {
-        // Kafka may refuse any value of a share group's setting.
+        // `range_notes` must see every value of a share group's setting, because Kafka may refuse any of them.
         let needed = |axis: &Axis| {
             if axis.key().contains("share.") {
                 axis.values().len()

@@ -139,6 +139,7 @@ impl InvariantFile {
     /// If the file cannot be read, has a mistake, or has no invariant.
     pub fn load(path: &str, faults: &[FaultSpec]) -> Result<InvariantFile, LoadError> {
         InvariantFile::read(path, faults).map_err(|error| match FileKind::of(Path::new(path)) {
+            // These kinds can have `[[invariant]]` tables too, so the original error is the more precise one.
             Some(FileKind::Scenario | FileKind::Rule) => error,
             _ => FileKind::Invariants.explain(Path::new(path), error),
         })
@@ -189,6 +190,7 @@ fn read<File: DeserializeOwned, T>(
     schema: SchemaNode,
     check: impl FnOnce(File, Location) -> Result<T, Problem>,
 ) -> Result<T, LoadError> {
+    // The text is checked alone. As a scenario's layer it becomes the top level, instead of being merged into one.
     let sources = Sources(vec![Layer::scenario(origin, text)]);
     Document::read(&sources, schema)
         .and_then(|document| check(document.file, document.root))

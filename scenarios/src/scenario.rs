@@ -90,7 +90,7 @@ pub struct Scenario {
     /// The validated file, from which the cluster for each profile is built.
     pub(crate) blueprint: Arc<Blueprint>,
     /// The last cluster that loading has checked. Most runs need just this one.
-    checked: Option<Arc<(Profile, ClusterSpec)>>,
+    cached_cluster: Option<Arc<(Profile, ClusterSpec)>>,
     /// The profiles that the file compares, before overrides.
     written_compare: Vec<Profile>,
 }
@@ -101,26 +101,34 @@ pub(crate) struct Input {
     pub sources: Sources,
     /// The only layer of a scenario from [`Scenario::with_file`], whose `sources` have no text.
     /// The layer is written when it is first needed. `None` for other scenarios.
-    built: Option<OnceLock<[Layer; 1]>>,
+    generated_layer: Option<OnceLock<[Layer; 1]>>,
     inputs: InputFiles,
     selection: Selection,
     /// The files of `--properties`, for notes. Runs depend only on the layers.
     pub properties: Arc<Properties>,
 }
 
+/// Whether a scenario may read recorded files outside its folder.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum OutsideFiles {
+    /// A file outside the folder is an error.
+    Refuse,
+    /// `--allow-outside-files`: the files may be anywhere.
+    Allow,
+}
+
 impl Scenario {
     /// Reads a scenario from the library or from a file. A reference that exists or looks like a path is a file.
-    /// With `allow_outside_files`, its recorded files may be outside its folder.
     ///
     /// # Errors
     /// As for [`Scenario::from_library`] and [`Scenario::from_path`].
-    pub fn load(reference: &str, allow_outside_files: bool) -> Result<Scenario, LoadError> {
+    pub fn load(reference: &str, outside: OutsideFiles) -> Result<Scenario, LoadError> {
         let in_library = library().iter().any(|entry| entry.name == reference);
         let looks_like_path = reference.contains(['/', '\\']) || reference.ends_with(".toml");
         if in_library || !(looks_like_path || Path::new(reference).exists()) {
             Scenario::from_library(reference)
         } else {
-            Scenario::from_path(reference, allow_outside_files)
+            Scenario::from_path(reference, outside)
         }
     }
 
@@ -145,13 +153,13 @@ impl Scenario {
         load_layer(layer, InputFiles::default())
     }
 
-    /// Reads a scenario file. Without `allow_outside`, recorded files must be in its folder.
+    /// Reads a scenario file. With [`OutsideFiles::Refuse`], recorded files must be in its folder.
     ///
     /// # Errors
     /// If the file cannot be read, is too large, is not UTF-8, or has mistakes.
-    pub fn from_path(path: impl AsRef<Path>, allow_outside: bool) -> Result<Scenario, LoadError> {
+    pub fn from_path(path: impl AsRef<Path>, outside: OutsideFiles) -> Result<Scenario, LoadError> {
         let path = path.as_ref();
-        Scenario::from_path_in(path, path.parent().unwrap_or(path), allow_outside)
+        Scenario::from_path_in(path, path.parent().unwrap_or(path), outside)
     }
 
     /// Reads a scenario file whose recorded files are in another `folder`. See [`Scenario::from_path`].
@@ -161,11 +169,11 @@ impl Scenario {
     pub fn from_path_in(
         path: &Path,
         folder: &Path,
-        allow_outside: bool,
+        outside: OutsideFiles,
     ) -> Result<Scenario, LoadError> {
         let inputs = InputFiles {
             folder: Some(folder.to_owned()),
-            allow_outside,
+            allow_outside: outside == OutsideFiles::Allow,
             ..InputFiles::default()
         };
         read_file(path, "a scenario file", suggest_library_name)
@@ -204,7 +212,7 @@ impl Scenario {
         let refuse = |message: String| LoadError::in_file("scenario", message, None);
         let (first, rest) = layers
             .split_first()
-            .filter(|(first, _)| first.kind <= LayerKind::File)
+            .filter(|(first, _)| first.kind.is_scenario())
             .ok_or_else(|| refuse("its first layer is not a scenario".into()))?;
         let inputs = InputFiles {
             files,
@@ -237,7 +245,7 @@ impl Scenario {
     /// If `file` has a mistake. The error has its key, but no position.
     pub fn with_file(&self, file: ScenarioFile) -> Result<Scenario, LoadError> {
         let input = Input {
-            built: Some(OnceLock::new()),
+            generated_layer: Some(OnceLock::new()),
             ..Input::new(
                 Layer::scenario(self.origin(), ""),
                 self.input.inputs.clone(),
@@ -363,6 +371,7 @@ impl Scenario {
 
     /// Whether other layers produce the same runs and have the same `allow`.
     pub(crate) fn runs_like(&self, layers: Vec<Layer>) -> bool {
+        // Expectations are not compared. With `Changed`, a built-in scenario loads even if its own no longer fit.
         let Ok(other) = &self.reload(layers, Runs::Changed) else {
             return false;
         };
@@ -427,16 +436,19 @@ impl Scenario {
 
     /// Whether the scenario was selected from the library by its name.
     pub fn is_built_in(&self) -> bool {
-        self.input.sources.0[0].kind == LayerKind::BuiltIn
+        self.input.sources.own_file().kind == LayerKind::BuiltIn
     }
 
     /// Whether this is a built-in scenario that overrides or `axes` change. Its own `[sweep]` is no change.
     pub fn drops_expectations<'a>(&self, axes: impl IntoIterator<Item = &'a Axis>) -> bool {
         let is_own = |axis| self.sweep().is_some_and(|sweep| sweep.axes.contains(axis));
+        self.has_dropped_expectations() || (self.is_built_in() && !axes.into_iter().all(is_own))
+    }
+
+    fn has_dropped_expectations(&self) -> bool {
         self.expectations()
             .iter()
             .any(|expectation| expectation.is_dropped)
-            || self.is_built_in() && !axes.into_iter().all(is_own)
     }
 
     /// Returns its `[sweep]` table, if it has one.
@@ -479,7 +491,7 @@ impl Scenario {
         };
         let input = Input {
             sources: Sources(layers),
-            built: None,
+            generated_layer: None,
             ..self.input.clone()
         };
         Ok(Scenario {
@@ -498,12 +510,12 @@ impl Scenario {
     }
 
     fn origin(&self) -> &str {
-        &self.input.sources.0[0].file
+        &self.input.sources.own_file().file
     }
 
     /// Returns its files and overrides, in the order in which they apply. The first is its own file.
     pub fn layers(&self) -> &[Layer] {
-        match &self.input.built {
+        match &self.input.generated_layer {
             Some(layer) => layer.get_or_init(|| {
                 let text = self.file().to_toml().expect("the values came from TOML");
                 [Layer::scenario(self.origin(), &text)]
@@ -556,23 +568,11 @@ impl Scenario {
             .iter()
             .map(|profile| profile.name().into())
             .collect();
-        if self.drops_expectations([]) {
+        if self.has_dropped_expectations() {
             file.allow = self.allowed_without_expectations();
         }
 
-        let mut expectations = self.expectations().iter();
-        file.expectations.retain_mut(|table| {
-            let expectation = expectations.next().expect("each table has one");
-            let applying = profiles
-                .iter()
-                .filter(|profile| expectation.applies_to(profile));
-            let under = Vec::from_iter(applying.map(|profile| profile.name().into()));
-            let is_kept = !under.is_empty();
-            if !expectation.profiles().is_empty() {
-                table.under = under;
-            }
-            is_kept
-        });
+        self.retain_applying_expectations(&mut file);
 
         // Profiles may keep different settings. Look for one whose settings reproduce the clusters of all.
         let has_same_cluster = |merged: &Scenario, name: &str| {
@@ -597,6 +597,28 @@ impl Scenario {
             message,
             Some("choose one with --profile".into()),
         ))
+    }
+
+    /// Limits the `[[expect]]` tables in a copy of its file to the selected profiles, and removes those that
+    /// apply to none.
+    fn retain_applying_expectations(&self, file: &mut ScenarioFile) {
+        let tables = std::mem::take(&mut file.expectations);
+        for (mut table, expectation) in tables.into_iter().zip(self.expectations()) {
+            let applying = self
+                .selected()
+                .iter()
+                .filter(|profile| expectation.applies_to(profile));
+            let under = Vec::from_iter(applying.map(|profile| profile.name().into()));
+            if under.is_empty() {
+                continue;
+            }
+
+            let is_for_all_profiles = expectation.profiles().is_empty();
+            if !is_for_all_profiles {
+                table.under = under;
+            }
+            file.expectations.push(table);
+        }
     }
 
     /// Returns the key `allow` for a copy without expectations. It adds the violations that they
@@ -654,7 +676,7 @@ impl Scenario {
 
     /// Returns `file:line` of one of its expectations; after [`Scenario::with_file`], a key such as `expect.1`.
     pub fn location_of(&self, expectation: &Expectation) -> String {
-        if self.input.built.is_some() {
+        if self.input.is_from_values() {
             return format!("expect.{}", expectation.index() + 1);
         }
         let position = self.input.sources.position(expectation.span);
@@ -671,7 +693,7 @@ impl Scenario {
     /// If the scenario's settings contradict the defaults of the profile. Never for one of
     /// [`Scenario::profiles`], unless other profiles are selected.
     pub fn cluster_spec(&self, profile: &Profile) -> Result<ClusterSpec, LoadError> {
-        if let Some((checked_profile, spec)) = self.checked.as_deref()
+        if let Some((checked_profile, spec)) = self.cached_cluster.as_deref()
             && checked_profile == profile
         {
             return Ok(spec.clone());
@@ -796,17 +818,22 @@ impl Input {
     fn new(first: Layer, inputs: InputFiles) -> Self {
         Input {
             sources: Sources(vec![first]),
-            built: None,
+            generated_layer: None,
             inputs,
             selection: Selection::Given(Vec::new()),
             properties: Arc::default(),
         }
     }
 
+    /// Whether the scenario comes from [`Scenario::with_file`], so that its values have no positions.
+    fn is_from_values(&self) -> bool {
+        self.generated_layer.is_some()
+    }
+
     /// Converts a problem to an error. Values that a program has built have no position to show.
     fn resolve(&self, problem: Problem) -> LoadError {
         let mut error = problem.resolve(&self.sources);
-        if self.built.is_some() {
+        if self.is_from_values() {
             error.0.position = None;
             error.0.snippet = None;
         }
@@ -828,25 +855,25 @@ impl Input {
             file,
             root,
             mut notes,
-            properties,
+            imported_keys,
             hidden,
         } = document.map_err(|problem| self.resolve(problem))?;
 
-        let blueprint = Blueprint::new(file, root, properties, &mut self.inputs, origin);
+        let blueprint = Blueprint::new(file, root, imported_keys, &mut self.inputs, origin);
         notes.append(&mut self.inputs.notes);
         let resolve = |problem| self.resolve(problem);
         let blueprint = blueprint.map_err(resolve)?;
         supported::check_properties(&blueprint).map_err(resolve)?;
 
-        let mut checked = None;
+        let mut cached_cluster = None;
         for profile in self.selection.among(&blueprint.compare) {
             let spec = blueprint.cluster(profile).map_err(resolve)?;
-            checked = Some(Arc::new((profile.clone(), spec)));
+            cached_cluster = Some(Arc::new((profile.clone(), spec)));
         }
 
         Ok(Scenario {
             input: self,
-            checked,
+            cached_cluster,
             load_notes: notes,
             hidden,
             written_compare: blueprint.listed.clone(),

@@ -103,6 +103,7 @@ fn adapt_to_toml(schema: &mut Schema) {
         }
     }
 
+    // `schemars` gives each number a `format` such as `uint32`. That of an `f64` is `double`.
     let integer_format = schema.remove("format").filter(|format| format != "double");
     if let Some(format) = integer_format {
         let maximum = if format == "int64" {
@@ -424,12 +425,9 @@ pub fn schema() -> Value {
     RecursiveTransform(allow_unquoted_keys).transform(&mut schema);
 
     let mut schema = schema.to_value();
-    for (name, table) in TABLES.into_iter().zip(SchemaNode::tables().skip(1)) {
-        let rules: Vec<Value> = table
-            .kinds()
-            .enumerate()
-            .map(|(index, kind)| kind_rule(table, kind, index))
-            .collect();
+    let below_top_level = SchemaNode::tables().skip(1);
+    for (name, table) in TABLES.into_iter().zip(below_top_level) {
+        let rules: Vec<Value> = table.kinds().map(|kind| kind_rule(table, kind)).collect();
         if !rules.is_empty() {
             schema["$defs"][name]["allOf"] = rules.into();
         }
@@ -438,8 +436,8 @@ pub fn schema() -> Value {
     schema
 }
 
-/// Expresses `x-requires` and `x-allows` in standard keywords. `index` is the position of `kind` among the kinds.
-fn kind_rule(table: SchemaNode, kind: SchemaNode, index: usize) -> Value {
+/// Expresses `x-requires` and `x-allows` in standard keywords.
+fn kind_rule(table: SchemaNode, kind: SchemaNode) -> Value {
     // An editor sees an unquoted `a.b` as the key `a`, so that is allowed too.
     let mut names = table.keys_for(kind).to_vec();
     for name in table.keys_for(kind) {
@@ -451,18 +449,22 @@ fn kind_rule(table: SchemaNode, kind: SchemaNode, index: usize) -> Value {
     names.dedup();
 
     // A required key that has alternatives becomes a choice between them.
-    let mut own = kind.strings("x-requires");
-    let replaceable = own
+    let mut required_keys = kind.strings("x-requires");
+    let replaceable = required_keys
         .extract_if(.., |key| !alternatives(key).is_empty())
         .next();
-    let mut then = json!({ "required": own, "propertyNames": { "enum": names } });
+    let mut then = json!({ "required": required_keys, "propertyNames": { "enum": names } });
     if let Some(key) = replaceable {
         let keys = std::iter::once(&key).chain(alternatives(key));
         then["anyOf"] = keys.map(|key| json!({ "required": [key] })).collect();
     }
 
     // The rule of the first kind also applies to a table without `kind`.
-    let required: &[&str] = if index == 0 { &[] } else { &[KIND] };
+    let is_first_kind = table
+        .kinds()
+        .next()
+        .is_some_and(|first| first.get("const") == kind.get("const"));
+    let required: &[&str] = if is_first_kind { &[] } else { &[KIND] };
     json!({
         "if": { "properties": { KIND: { "enum": kind.strings("const") } }, "required": required },
         "then": then,
@@ -492,6 +494,7 @@ fn add_short_forms(schema: &mut Schema) {
         let unquoted = names
             .iter()
             .filter_map(|name| name.as_str()?.parse::<Value>().ok());
+        // The loader converts only integers to choices, so one such as "0.10" needs its quotes.
         names.extend(unquoted.filter(|value| !value.is_f64()).collect::<Vec<_>>());
         schema.remove("type");
     }

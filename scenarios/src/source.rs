@@ -64,6 +64,11 @@ impl Span {
 pub(crate) struct Sources(pub Vec<Layer>);
 
 impl Sources {
+    /// Returns the scenario's own file, which is always the first layer.
+    pub(crate) fn own_file(&self) -> &Layer {
+        &self.0[0]
+    }
+
     /// Returns each layer with the offset at which its spans start.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (usize, &Layer)> {
         self.0.iter().scan(0, |next: &mut usize, layer| {

@@ -44,7 +44,7 @@ pub(crate) fn confirm_causes<E>(
     let mut repetitions: Vec<Repetition> = Vec::new();
     let mut causes = Vec::new();
     for violation in &findings.violations {
-        let remaining = |fixed: Profile| -> Result<Option<Vec<Violation>>, E> {
+        let violations_under = |fixed: Profile| -> Result<Option<Vec<Violation>>, E> {
             if let Some(known) = repetitions.iter().find(|run| run.profile == fixed) {
                 return Ok(known.violations_like(violation));
             }
@@ -54,24 +54,28 @@ pub(crate) fn confirm_causes<E>(
             });
             Ok(repetition.violations_like(violation))
         };
-        causes.push(confirmed_cause(violation, profile.clone(), remaining)?);
+        causes.push(confirmed_cause(
+            violation,
+            profile.clone(),
+            violations_under,
+        )?);
     }
 
     findings.replace_causes(causes);
     Ok(())
 }
 
-/// Returns the cause of one violation. `remaining` returns the violations like it under another profile.
+/// Returns the cause of one violation. `violations_under` returns the violations like it under another profile.
 ///
 /// A second defect can violate the same property once the first is fixed. It is then fixed too, and so on,
 /// because each of them could mask a new bug.
 fn confirmed_cause<E>(
     violation: &Violation,
     mut profile: Profile,
-    mut remaining: impl FnMut(Profile) -> Result<Option<Vec<Violation>>, E>,
+    mut violations_under: impl FnMut(Profile) -> Result<Option<Vec<Violation>>, E>,
 ) -> Result<Cause, E> {
-    let mut left = vec![*violation];
-    while let Some(fixed) = left
+    let mut unresolved = vec![*violation];
+    while let Some(fixed) = unresolved
         .iter()
         .find_map(|other| with_fix(profile.clone(), other.cause))
     {
@@ -80,20 +84,20 @@ fn confirmed_cause<E>(
             return Ok(Cause::Unknown);
         }
 
-        let Some(found) = remaining(fixed.clone())? else {
+        let Some(found) = violations_under(fixed.clone())? else {
             return Ok(Cause::Unknown);
         };
         if found.iter().any(|other| other.cause == Cause::Unknown) {
             return Ok(Cause::Unknown);
         }
         profile = fixed;
-        left = found;
+        unresolved = found;
     }
 
     // Only faults and settings are left. One that does the same harm without the defect is the true cause.
     let is_same =
         |other: &&Violation| other.at == violation.at && other.records == violation.records;
-    Ok(left.iter().find(is_same).unwrap_or(violation).cause)
+    Ok(unresolved.iter().find(is_same).unwrap_or(violation).cause)
 }
 
 /// Returns the profile without a bug; `None` if the cause is not a known bug.

@@ -74,7 +74,8 @@ impl Environment {
 
     /// Reports a stored message as sent. Schedules its arrival, or queues it for the shared resources of its route.
     fn transmit(&mut self, id: MessageId, at: SimTime, observer: &mut dyn Observer) {
-        // A machine without power cannot close a connection. It does so when it is back.
+        // A machine without power cannot close a connection. Only such a machine has `resets`, where the message
+        // waits until the power is back.
         let envelope = self.network.peek(id);
         if matches!(envelope.message.body, Body::Closed)
             && let Some(resets) =
@@ -185,7 +186,7 @@ impl Environment {
     fn on_stopped(&mut self, broker: BrokerIndex, observer: &mut dyn Observer) {
         self.reset_fetchers(broker, observer);
 
-        if self.machines[broker].votes_from.is_some() {
+        if self.machines[broker].has_voter() {
             self.scheduler
                 .schedule(self.scheduler.now(), Scheduled::CheckQuorum);
         }
@@ -237,6 +238,7 @@ impl NodeEffects<'_> {
         } = &mut *self.environment;
         let broker = match self.node {
             NodeId::Broker(broker) => broker,
+            // A placeholder: `broker` matters only for the events that a broker emits.
             _ => BrokerIndex(0),
         };
         let out = &mut Reporter {
@@ -267,6 +269,7 @@ impl NodeEffects<'_> {
                     retention_checks: has_checked.into(),
                     ..TimestampStats::default()
                 };
+                // Retention concerns a whole topic, and no single producer.
                 monitor
                     .stats
                     .add_timestamps(timestamps.topic_of(partition), None, &stats);
@@ -337,7 +340,9 @@ impl Effects for NodeEffects<'_> {
     }
 
     fn emit(&mut self, event: NodeEvent<'_>) {
-        if self.environment.monitor.tally(&event) {
+        // Some frequent events are only counted.
+        let needs_report = self.environment.monitor.tally(&event);
+        if needs_report {
             self.report(&event);
         }
     }
@@ -365,8 +370,7 @@ impl Effects for NodeEffects<'_> {
         let now = self.now();
         let network = &mut self.environment.network;
         let broker = network.link(connection).broker;
-        let has_no_power = self.environment.machines[broker].resets.is_some();
-        if has_no_power {
+        if self.environment.machines[broker].is_powered_off() {
             Some(SimTime::MAX)
         } else {
             network.start_blocking_call(connection, now)
@@ -393,7 +397,7 @@ impl Effects for NodeEffects<'_> {
     fn draw(&mut self, delay: Delay) -> SimDuration {
         let time = self.machine().draw(delay);
         // A voter in the broker's process can vote once that process has started.
-        if matches!(delay, Delay::Startup) && self.machine().votes_from.is_some() {
+        if matches!(delay, Delay::Startup) && self.machine().has_voter() {
             let at = self.now() + time;
             self.machine().votes_from = Some(at);
             self.environment
@@ -423,13 +427,13 @@ impl Effects for NodeEffects<'_> {
             return Err(ControllerError::NotController);
         };
 
-        let (written, needs_timer) = zookeeper.write_isr(broker, proposal, now, self.config);
-        if needs_timer {
+        let write = zookeeper.write_isr(broker, proposal, now, self.config);
+        if write.needs_timer {
             self.environment
                 .scheduler
                 .schedule(now, Scheduled::Timer(NodeId::Controller, Timer::Controller));
         }
-        written
+        write.result
     }
 
     fn wall_clock(&self) -> TimeMs {

@@ -59,6 +59,7 @@ impl Interval {
             AtLeast => return with(Less).negated(),
             Less => |left, right| (left < right).into(),
             Greater => |left, right| (left > right).into(),
+            // For the values 0 and 1, "and" is the minimum, and "or" is the maximum.
             And | Min => i128::min,
             Or | Max => i128::max,
             Add => i128::saturating_add,

@@ -81,7 +81,8 @@ impl Simulation {
         observer: &mut dyn Observer,
         keep_going: &mut dyn FnMut(SimTime) -> bool,
     ) -> Result<(RunEnd, RunSummary), Box<SelfCheckFailure>> {
-        // A repetition with a fix runs whole, so that it cannot end before the violation.
+        // With `ends_after_recovery`, the run shortens `spec.duration`. A repetition with a fix needs the whole
+        // duration, so that it cannot end before the violation.
         let duration = self.cluster.spec.duration;
         let (end, mut summary) = self.run_once(options, observer, keep_going)?;
         let end = self.check_writable(end, &mut summary, keep_going)?;
@@ -157,22 +158,30 @@ impl Simulation {
             }
         }
 
+        self.mark_untestable(&end, summary);
+        Ok(end)
+    }
+
+    /// Marks the invariants that read `writable` as untestable, if this run cannot decide them.
+    fn mark_untestable(&self, end: &RunEnd, summary: &mut RunSummary) {
+        let spec = &self.cluster.spec;
+        let outages = &summary.history.outages;
         for (invariant, result) in spec.invariants.iter().zip(&mut summary.invariants) {
             if !invariant.reads_outages() {
                 continue;
             }
             let limit = invariant.time_limit(spec.replication.replica_lag_time_max.into());
-            if end != RunEnd::Finished {
+            if *end != RunEnd::Finished {
                 result.violation = None;
                 result.partitions = 0;
                 result.untestable = Some("the run did not finish");
             } else if !outages.is_measured {
                 result.untestable = Some("no producer offered a valid record");
             } else if limit.is_some_and(|time| !time.is_zero() && time < outages.on_time_max) {
+                // A wait this short does not count as an outage, so a violation could go unnoticed.
                 result.untestable = Some(Outages::BELOW_THRESHOLD);
             }
         }
-        Ok(end)
     }
 
     /// Runs the load, and lets the cluster settle. Violations keep the causes that the events suggest.

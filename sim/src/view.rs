@@ -52,6 +52,7 @@ impl LatestLeader {
                 final_log: None,
             };
         } else if slot == self.slot {
+            // The latest leader has resigned.
             self.final_log = Some(replica.into());
         }
     }

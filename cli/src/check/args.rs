@@ -1,4 +1,7 @@
 //! The command line of `check` and `explore`.
+//!
+//! Each entry of [`CHECKS`] becomes a subcommand, and each of its parameters an option. clap cannot derive that
+//! from a table, so [`ModelArgs`] implements its traits by hand.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -17,6 +20,7 @@ use isrlab_sim::engine::SimDuration;
 use crate::args::{GateArgs, OutputOptions};
 use crate::scenario::print_selected;
 
+/// The text below the help of each check.
 const EXIT_CODES: &str = "\
 Exit codes:
   0  no guarantee is violated. Without --profile or --rule, known violations pass too.
@@ -96,6 +100,7 @@ pub(crate) type CheckArgs = ModelArgs<Common>;
 /// The arguments of `explore`.
 pub(crate) type ExploreArgs = ModelArgs<Listen>;
 
+// The options of `explore`, for all models.
 #[derive(Args, Clone, Debug)]
 pub(crate) struct Listen {
     /// Port on the loopback address; 0 picks a free one
@@ -115,16 +120,18 @@ pub(crate) struct ModelArgs<T> {
 }
 
 impl<T> ModelArgs<T> {
+    /// Builds the request for the searches. Fails if a parameter cannot be resolved, such as an invalid rule file.
     pub(crate) fn request(&self, options: &SearchOptions) -> Result<Request, RunError> {
         let mut values = self.values.clone();
         values.resolve(print_selected).map_err(RunError::refused)?;
+
         Ok(Request {
             values,
             limits: Limits {
                 max_states: options.max_states,
                 timeout: options
                     .timeout
-                    .map(|it| Duration::from_nanos(it.as_nanos())),
+                    .map(|timeout| Duration::from_nanos(timeout.as_nanos())),
                 max_memory: options.max_memory,
                 ..Limits::default()
             },
@@ -137,16 +144,16 @@ impl<T> ModelArgs<T> {
 }
 
 /// Returns the command-line option for a parameter of a check.
-fn option(
-    Parameter {
+fn option(parameter: &Parameter) -> Arg {
+    let Parameter {
         name,
         kind,
         about,
         any_text,
         ..
-    }: &Parameter,
-) -> Arg {
+    } = parameter;
     let arg = Arg::new(name).long(name).help(about);
+
     match kind {
         ParameterKind::Number { default } => {
             let default = default.map_or(String::new(), |default| format!(" [default: {default}]"));
@@ -160,6 +167,7 @@ fn option(
             .help(format!("{about} [possible values: {}]", names().join(", ")))
             .value_delimiter(',')
             .action(ArgAction::Append),
+        // The value is free text, and `any_text` is its name in the help. Commas do not split it.
         ParameterKind::Names(_) if any_text.is_some() => {
             arg.value_name(*any_text).action(ArgAction::Append)
         }
@@ -177,6 +185,7 @@ impl<T: Args> FromArgMatches for ModelArgs<T> {
         let missing = || clap::Error::new(ErrorKind::MissingSubcommand);
         let (name, matches) = matches.subcommand().ok_or_else(missing)?;
         let check = find_check(name).ok_or_else(missing)?;
+
         let mut values = Values::new(check.parameters);
         for Parameter { name, .. } in check.parameters {
             for text in matches.get_raw(name).into_iter().flatten() {
@@ -185,6 +194,7 @@ impl<T: Args> FromArgMatches for ModelArgs<T> {
                     .map_err(|error| clap::Error::raw(ErrorKind::InvalidValue, error))?;
             }
         }
+
         Ok(Self {
             check,
             values,
@@ -207,6 +217,7 @@ impl<T: Args> Subcommand for ModelArgs<T> {
                 .args(check.parameters.iter().map(option));
             T::augment_args(command).after_help(EXIT_CODES)
         };
+
         // The error for an unknown name shows the usage, and so the accepted names.
         let names = CHECKS.map(|check| check.name).join("|");
         let usage = format!("isrlab {} <{names}> [OPTIONS]", command.get_name());

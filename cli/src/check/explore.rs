@@ -1,4 +1,4 @@
-//! `isrlab explore`: serves stateright's Explorer.
+//! `isrlab explore`: serves stateright's Explorer, a web page on which users step through the states of a model.
 //!
 //! stateright's server trusts every `Content-Length` and has no timeouts. So it runs behind a proxy that forwards only
 //! the method and the path of a request. The proxy also puts the results of our own search on the page.
@@ -7,8 +7,8 @@ use std::io::{self, Read, Write};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
 use std::time::{Duration, Instant};
 
-use isrlab_checker::{ExplorerModel, Report, Verdict};
-use isrlab_models::check::Cell;
+use isrlab_checker::{ExplorerModel, Limits, Report, Verdict};
+use isrlab_models::check::{Cell, Results};
 use isrlab_runner::{ExitCode, RunError};
 use serde_json::{Value, json};
 use stateright::Model;
@@ -18,6 +18,16 @@ use crate::http::{self, Request, Response, StatusCode};
 
 /// The longest wait for stateright's server to start listening.
 const START_TIMEOUT: Duration = Duration::from_secs(10);
+/// The pause between two attempts to connect to stateright's server.
+const CONNECT_INTERVAL: Duration = Duration::from_millis(20);
+
+/// The port number that makes the system pick a free port.
+const ANY_PORT: u16 = 0;
+
+/// The room for headers in a response of stateright's server.
+const HEADERS_MAX: usize = 16;
+/// The proxy forwards no request bodies, so it accepts none.
+const BODY_BYTES_MAX: usize = 0;
 
 /// The default of `--timeout`. A model that is too large to search can still be explored by hand.
 const SEARCH_TIMEOUT: Duration = Duration::from_secs(60);
@@ -27,39 +37,76 @@ pub(crate) fn explore(args: &ExploreArgs) -> Result<ExitCode, RunError> {
     let mut request = args.request(&args.options.search)?;
     request.stops_at_counterexample = true;
     request.limits.timeout.get_or_insert(SEARCH_TIMEOUT);
-    let listen = |port| {
-        let address = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
-        TcpListener::bind(address)
-            .and_then(|listener| Ok((listener.local_addr()?, listener)))
-            .map_err(|error| {
-                RunError::refused(format!(
-                    "cannot listen on {address}: {error}; give a free port with --port, 1 to 65535"
-                ))
-            })
-    };
+
     let (address, listener) = listen(args.options.port)?;
+
     crate::output::note("Searching for a counterexample...");
     let results = args
         .check
         .run(&request, &mut |_| ())
         .map_err(RunError::refused)?;
+    // The first cell is the most important one.
     let Some(cell) = results.selected_cells().next() else {
         return Ok(ExitCode::NothingRan);
     };
-    let title = &cell.checker.title;
-    let mut report = results.report(cell).clone();
-    // `check isr` derives a model with a single property for the Explorer, and has not searched that yet.
-    if report.model != *title && (cell.verdict != Verdict::Inconclusive || cell.is_unconfirmed) {
-        if !report.is_complete() {
-            request.limits.until_violated = vec![cell.checker.properties[0].name.to_owned()];
-        }
-        report = cell.checker.run(&request.limits, &mut |_| ());
-        // stateright only takes static names, so the user's invariant has a placeholder there.
-        report.properties[0].name.clone_from(&cell.property);
-    }
+
+    let report = explored_report(&results, cell, request.limits);
     let model = cell.checker.explorer_model();
     let page = Page::new(cell, &report, &model);
-    let opening = match page.counterexample {
+    let opening = describe_opening(&page, &results, cell);
+
+    // stateright binds its port itself, so only find a free one.
+    let (server, _) = listen(ANY_PORT)?;
+    let proxy = move |request| {
+        forward(&request, server, &page).unwrap_or_else(|error| {
+            http::response(StatusCode::BAD_GATEWAY, "text/plain", error.to_string())
+        })
+    };
+    std::thread::spawn(move || model.checker().serve(server));
+
+    let title = &cell.checker.title;
+    crate::output::note(&format!(
+        "Exploring {title} at http://{address}/ (stop with Ctrl-C)\n{opening}\n--property and --profile select another model."
+    ));
+    http::serve(listener, BODY_BYTES_MAX, proxy)
+        .map_err(|error| RunError::refused(format!("failed to serve: {error}")))?;
+    Ok(ExitCode::Held)
+}
+
+/// Listens on a port of the loopback address. Port 0 picks a free one.
+fn listen(port: u16) -> Result<(SocketAddr, TcpListener), RunError> {
+    let address = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
+    TcpListener::bind(address)
+        .and_then(|listener| Ok((listener.local_addr()?, listener)))
+        .map_err(|error| {
+            RunError::refused(format!(
+                "cannot listen on {address}: {error}; give a free port with --port, 1 to 65535"
+            ))
+        })
+}
+
+/// Returns the report that the page shows for `cell`. This may take another search.
+fn explored_report(results: &Results, cell: &Cell, mut limits: Limits) -> Report {
+    let searched = results.report(cell);
+    let is_same_model = searched.model == cell.checker.title;
+    let has_result = cell.verdict != Verdict::Inconclusive || cell.is_unconfirmed;
+    if is_same_model || !has_result {
+        return searched.clone();
+    }
+
+    // `check isr` derives a model with a single property for the Explorer, and has not searched that yet.
+    if !searched.is_complete() {
+        limits.until_violated = vec![cell.checker.properties[0].name.to_owned()];
+    }
+    let mut report = cell.checker.run(&limits, &mut |_| ());
+    // stateright only takes static names, so the user's invariant has a placeholder there.
+    report.properties[0].name.clone_from(&cell.property);
+    report
+}
+
+/// Tells the user at which state the page opens, and why.
+fn describe_opening(page: &Page, results: &Results, cell: &Cell) -> String {
+    match page.counterexample {
         Some(_) => format!(
             "The page opens at the end of a counterexample to {}. Click a step to see its state.",
             cell.property
@@ -73,43 +120,33 @@ pub(crate) fn explore(args: &ExploreArgs) -> Result<ExitCode, RunError> {
                 .to_owned()
         }
         None => "The search found no counterexample, so the page opens at the start.".to_owned(),
-    };
-    // stateright binds its port itself, so only find a free one.
-    let (server, _) = listen(0)?;
-    let proxy = move |request| {
-        forward(&request, server, &page).unwrap_or_else(|error| {
-            http::response(StatusCode::BAD_GATEWAY, "text/plain", error.to_string())
-        })
-    };
-    std::thread::spawn(move || model.checker().serve(server));
-    crate::output::note(&format!(
-        "Exploring {title} at http://{address}/ (stop with Ctrl-C)\n{opening}\n--property and --profile select another model."
-    ));
-    http::serve(listener, 0, proxy)
-        .map_err(|error| RunError::refused(format!("failed to serve: {error}")))?;
-    Ok(ExitCode::Held)
+    }
 }
 
 /// The results of a search, in the form that the Explorer's page reads.
 struct Page {
     /// Replaces stateright's status. A property in it is `[expectation, name, counterexample]`.
     status: Value,
-    /// The path at which the page opens, such as `0/2/1`.
+    /// The path at which the page opens, such as `0/2/1`. Without one it opens at `0`, the first initial state.
     counterexample: Option<String>,
 }
 
 impl Page {
     fn new(cell: &Cell, report: &Report, model: &ExplorerModel) -> Self {
-        let path = |name: &str| {
+        let counterexample_path = |name: &str| {
             let indices = model.path(report.property(name)?.counterexample.as_ref()?)?;
             Some(Vec::from_iter(indices.iter().map(usize::to_string)).join("/"))
         };
+
         // The page says that a property without a path holds. So it does not get the undecided ones.
-        let properties = report.properties.iter().filter_map(|it| {
-            let path = path(&it.name);
-            (path.is_some() || it.verdict == Verdict::Holds)
-                .then(|| json!(["Always", it.name, path]))
-        });
+        let mut properties = Vec::new();
+        for property in &report.properties {
+            let path = counterexample_path(&property.name);
+            if path.is_some() || property.verdict == Verdict::Holds {
+                properties.push(json!(["Always", property.name, path]));
+            }
+        }
+
         let status = json!({
             "model": cell.checker.title,
             "done": report.is_complete(),
@@ -117,11 +154,11 @@ impl Page {
             "state_count": report.transitions,
             "unique_state_count": report.distinct_states,
             "max_depth": report.depth.map_or(json!("unknown"), Value::from),
-            "properties": Vec::from_iter(properties),
+            "properties": properties,
         });
         Page {
             status,
-            counterexample: path(&cell.property),
+            counterexample: counterexample_path(&cell.property),
         }
     }
 
@@ -157,10 +194,11 @@ fn forward(request: &Request, server: SocketAddr, page: &Page) -> io::Result<Res
     let deadline = Instant::now() + START_TIMEOUT;
     let mut stream = loop {
         match TcpStream::connect(server) {
-            Err(_) if Instant::now() < deadline => std::thread::sleep(Duration::from_millis(20)),
+            Err(_) if Instant::now() < deadline => std::thread::sleep(CONNECT_INTERVAL),
             stream => break stream?,
         }
     };
+
     let Request { method, path, .. } = request;
     // An HTTP/1.0 response is never chunked.
     write!(
@@ -169,7 +207,8 @@ fn forward(request: &Request, server: SocketAddr, page: &Page) -> io::Result<Res
     )?;
     let mut bytes = Vec::new();
     stream.read_to_end(&mut bytes)?;
-    let mut headers = [httparse::EMPTY_HEADER; 16];
+
+    let mut headers = [httparse::EMPTY_HEADER; HEADERS_MAX];
     let mut response = httparse::Response::new(&mut headers);
     let Ok(httparse::Status::Complete(body_start)) = response.parse(&bytes) else {
         return Err(io::ErrorKind::InvalidData.into());
@@ -180,6 +219,7 @@ fn forward(request: &Request, server: SocketAddr, page: &Page) -> io::Result<Res
     if status.is_success() {
         body = page.adapt(path, body)?;
     }
+
     // stateright sends no content types. Browsers detect those of its files.
     let mut response = Response::new(body.into());
     *response.status_mut() = status;

@@ -1,6 +1,8 @@
-//! `isrlab check` and `isrlab explore`.
+//! `isrlab check`: searches every run of some models, prints the results, and saves counterexamples.
+//! The submodule `explore` shows one of those models in a browser.
 //!
-//! A *cell* is the result for one property of one model.
+//! A *cell* is the result for one property of one model. [`Results::selected_cells`] returns those of `--property`, or
+//! else all, with the most important first.
 
 mod args;
 mod explore;
@@ -29,11 +31,17 @@ use crate::progress::Display;
 use crate::report::unwritten;
 use crate::{interrupt, output};
 
+/// After this many seconds of searching, a debug build suggests a release build.
+const LONG_SEARCH_S: f64 = 2.0;
+/// The least time from which a speed is computed, in seconds. It prevents a division by zero.
+const ELAPSED_S_MIN: f64 = 1e-3;
+
 /// Does the searches, and shows their progress and their final speed.
 fn search(args: &CheckArgs, request: &Request) -> Result<Results, CheckError> {
     let is_shown = !args.options.output.quiet;
     let display = Display::new(is_shown, "{msg}");
-    let mut last = None;
+
+    let mut last_line = None;
     let results = args.check.run(request, &mut |progress| {
         let Progress {
             finished,
@@ -43,18 +51,19 @@ fn search(args: &CheckArgs, request: &Request) -> Result<Results, CheckError> {
         } = progress;
         let seconds = elapsed.as_secs_f64();
         // The size of a search is unknown until it ends, so its time shows that it is long.
-        if seconds >= 2.0 {
+        if seconds >= LONG_SEARCH_S {
             display.suggest_release_build();
         }
-        let line = last.insert(format!(
+        let line = last_line.insert(format!(
             "{finished} of {searches} searches: {}{states} states, {seconds:.2} s, {:.0} states/s",
             if finished == searches { "ended, " } else { "" },
-            states as f64 / seconds.max(1e-3)
+            states as f64 / seconds.max(ELAPSED_S_MIN)
         ));
         display.update(|_| line.clone());
     });
+
     drop(display);
-    if let Some(line) = last.filter(|_| is_shown) {
+    if is_shown && let Some(line) = last_line {
         output::note(&line);
     }
     results
@@ -65,7 +74,8 @@ pub(crate) fn check(args: &CheckArgs) -> Result<ExitCode, RunError> {
     let mut request = args.request(&args.options.search)?;
     request.threads = args.options.threads.map(usize::from);
     request.limits.interrupt = Some(interrupt::catch());
-    let (name, common) = (args.check.name, &args.options);
+    let name = args.check.name;
+    let common = &args.options;
     if common.save.is_some() && !args.check.has_scenarios {
         return Err(RunError::refused(
             "--save: the simulator cannot replay this model; use --out DIR to write its counterexamples as text",
@@ -82,11 +92,13 @@ pub(crate) fn check(args: &CheckArgs) -> Result<ExitCode, RunError> {
         )
     };
     let folder = common.out.as_deref().map(claim).transpose()?;
+
     let mut checks = Vec::new();
     let results = match search(args, &request) {
+        // A contradiction is a bug in isrlab. As a failed check, it also reaches JUnit and the output folder.
         Err(error @ CheckError::Contradiction(_)) => {
             let check = Check::new(Fact::SearchesAgree, Status::Violated, error.to_string());
-            checks.push(CheckTotal::new(check, request.strict));
+            checks.push(CheckTotal::new(check, request.strictness()));
             Results {
                 check: name,
                 summary: vec![error.to_string()],
@@ -95,7 +107,7 @@ pub(crate) fn check(args: &CheckArgs) -> Result<ExitCode, RunError> {
         }
         results => results.map_err(RunError::refused)?,
     };
-    checks.extend(results.checks(request.strict, |trace| {
+    checks.extend(results.checks(request.strictness(), |trace| {
         counterexample_text(trace, Detail::Story)
     }));
     let view = view(
@@ -103,28 +115,40 @@ pub(crate) fn check(args: &CheckArgs) -> Result<ExitCode, RunError> {
         counterexample_command(args, &request.values, &results),
     );
 
+    // The results are printed even if a file cannot be written. That error becomes one more check.
     let saved = common
         .save
         .as_deref()
         .map(|file| save(&results, file))
         .transpose();
-    checks.extend(saved.as_ref().err().map(unwritten));
-    let in_folder = folder.map_or(Ok(None), |folder| {
-        write_folder(folder, &results, Outcome::of(&checks), &view)
-    });
-    checks.extend(in_folder.as_ref().err().map(unwritten));
+    if let Err(error) = &saved {
+        checks.push(unwritten(error));
+    }
+    let folder_result = match folder {
+        Some(folder) => write_folder(folder, &results, Outcome::of(&checks), &view),
+        None => Ok(None),
+    };
+    if let Err(error) = &folder_result {
+        checks.push(unwritten(error));
+    }
 
     let mut document = document(&results, Outcome::of(&checks), &view);
     document.data["strict"] = json!(request.strict);
     let code = common.output.report(document, checks);
+
     if let Some(folder) = &common.out
-        && in_folder.is_ok()
+        && folder_result.is_ok()
     {
         output::note(&format!("Wrote {}", folder.join(REPORT_FILE).display()));
     }
     if !common.output.quiet {
-        let scenario = saved.ok().flatten().or(in_folder.ok().flatten());
-        note_how_to_play(common, &results, scenario.as_deref());
+        let saved_scenario = saved.ok().flatten();
+        let scenario_in_folder = folder_result.ok().flatten();
+        note_how_to_play(
+            common,
+            &results,
+            saved_scenario.or(scenario_in_folder).as_deref(),
+        );
     }
     Ok(code)
 }
@@ -141,9 +165,11 @@ fn write_folder(
     for (name, content) in &files {
         folder.write(name, content)?;
     }
+
     let page = page(document(results, outcome, view), &folder);
     folder.write(REPORT_FILE, page.as_bytes())?;
     folder.finish(outcome.exit_code())?;
+
     let scenario = files.iter().find(|(name, _)| name.ends_with(".toml"));
     Ok(scenario.map(|(name, _)| folder.file(name)))
 }
@@ -171,32 +197,48 @@ fn counterexample_command(args: &CheckArgs, values: &Values, results: &Results) 
     let cell = results
         .selected_cells()
         .find(|cell| cell.verdict == Verdict::Violated || cell.is_unconfirmed)?;
+
     let profile = cell.profile.as_str();
     let mut command = format!("isrlab check {}", results.check);
     let mut parameters = args.check.parameters;
-    // The name of a rule is not that of its file, and `--set` may name each of the rules.
-    if !values.definitions.has_rules() && parameters[0].accepted().contains(&profile) {
-        command += &format!(" --{} {profile}", parameters[0].name);
+    // The first parameter of each check selects the profiles.
+    let profile_parameter = &args.check.parameters[0];
+    // Narrow it to the cell's profile. With rules, keep it as it is: the name of a rule is not
+    // that of its file, and `--set` may name each of the rules.
+    if !values.definitions.has_rules() && profile_parameter.accepted().contains(&profile) {
+        command += &format!(" --{} {profile}", profile_parameter.name);
         parameters = &parameters[1..];
     }
+
     for name in parameters.iter().map(|parameter| parameter.name) {
         match &cell.condition {
             Some(condition) if name == "condition" => {
                 command += &format!(" --condition {condition}")
             }
-            _ => command.extend(values.arguments(name).map(|argument| match argument {
-                Argument::Number(value) => format!(" --{name} {value}"),
-                Argument::Name(value) if value.starts_with('-') => {
-                    format!(" --{name}={}", quoted(value))
+            _ => {
+                for argument in values.arguments(name) {
+                    command += &option_text(name, argument);
                 }
-                Argument::Name(value) => format!(" --{name} {}", quoted(value)),
-                Argument::Flag => format!(" --{name}"),
-            })),
+            }
         }
     }
     Some(format!("{command} --property {}", cell.property))
 }
 
+/// Formats an option for a shell, with a leading space.
+fn option_text(name: &str, argument: &Argument) -> String {
+    match argument {
+        Argument::Number(value) => format!(" --{name} {value}"),
+        // Without the `=`, clap would read the value as another option.
+        Argument::Name(value) if value.starts_with('-') => {
+            format!(" --{name}={}", quoted(value))
+        }
+        Argument::Name(value) => format!(" --{name} {}", quoted(value)),
+        Argument::Flag => format!(" --{name}"),
+    }
+}
+
+/// Converts the options that select what the document shows.
 fn view(common: &Common, counterexample_command: Option<String>) -> CheckView {
     let counterexamples = common.show.and_then(|show| match show {
         Show::None | Show::First => None,
@@ -210,6 +252,7 @@ fn view(common: &Common, counterexample_command: Option<String>) -> CheckView {
     } else {
         common.search.properties.clone()
     };
+
     CheckView {
         verbose: common.output.verbose,
         properties,
@@ -234,32 +277,36 @@ fn save(results: &Results, file: &Path) -> Result<PathBuf, RunError> {
 
 /// Returns each counterexample as text, as JSON and, if the simulator can replay it, as a scenario.
 fn counterexample_files(results: &Results) -> Vec<(String, Vec<u8>)> {
-    let (mut files, mut names) = (Vec::new(), BTreeSet::new());
+    let mut files = Vec::new();
+    let mut taken_names = BTreeSet::new();
     for cell in results.selected_cells() {
         let Some(trace) = results.trace(cell) else {
             continue;
         };
+
         let labels = [
             Some(cell.profile.as_str()),
             cell.condition.as_deref(),
             Some(&cell.property),
         ];
         let stem = labels.into_iter().flatten().collect::<Vec<_>>().join("-");
-        let mut candidates = [stem.clone()]
-            .into_iter()
-            .chain((2..).map(|number| format!("{stem}-{number}")));
-        let name = candidates
-            .find(|name| names.insert(name.clone()))
-            .expect("some number is free");
+        let mut name = stem.clone();
+        let mut number = 1;
+        while taken_names.contains(&name) {
+            number += 1;
+            name = format!("{stem}-{number}");
+        }
+        taken_names.insert(name.clone());
+
         let formats = [
             ("txt", Some(counterexample_text(trace, Detail::States))),
             ("json", Some(format!("{:#}\n", json!(trace)))),
             ("toml", results.scenario(cell).ok().flatten()),
         ];
         for (extension, content) in formats {
-            files.extend(
-                content.map(|content| (format!("{name}.{extension}"), content.into_bytes())),
-            );
+            if let Some(content) = content {
+                files.push((format!("{name}.{extension}"), content.into_bytes()));
+            }
         }
     }
     files
@@ -273,18 +320,21 @@ fn command_line() -> String {
     command_without_neutral_options(args)
 }
 
+/// Joins `args` into a command. A *neutral* option does not affect results, and is left out.
 fn command_without_neutral_options(args: impl IntoIterator<Item = String>) -> String {
     const WITH_VALUE: [&str; 5] = ["--out", "--threads", "--junit", "--save", "--format"];
+    const FLAGS: [&str; 3] = ["--quiet", "-q", "--force"];
+
     let mut words = vec!["isrlab".to_owned()];
     let mut args = args.into_iter();
     while let Some(arg) = args.next() {
+        let has_joined_value = arg
+            .split_once('=')
+            .is_some_and(|(option, _)| WITH_VALUE.contains(&option));
         if WITH_VALUE.contains(&arg.as_str()) {
+            // The next argument is the option's value.
             args.next();
-        } else if !matches!(arg.as_str(), "--quiet" | "-q" | "--force")
-            && !arg
-                .split_once('=')
-                .is_some_and(|(option, _)| WITH_VALUE.contains(&option))
-        {
+        } else if !FLAGS.contains(&arg.as_str()) && !has_joined_value {
             words.push(quoted(&arg));
         }
     }

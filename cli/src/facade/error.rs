@@ -1,4 +1,4 @@
-//! The error of the library.
+//! The library's only error type, and its conversions from the errors of the inner crates.
 
 use std::fmt;
 

@@ -1,4 +1,4 @@
-//! Checks the built-in models.
+//! The library's counterpart of `isrlab check`: it searches the built-in models, and returns their results.
 
 use isrlab_checker::{Limits, Report};
 use isrlab_models::check::Request;
@@ -86,9 +86,10 @@ impl ModelCheck {
     pub fn run(&self) -> Result<ModelResults, Error> {
         let name = &self.name;
         let check = find_check(name).ok_or_else(|| {
-            let accepted = CHECKS.map(|it| it.name).join(", ");
+            let accepted = CHECKS.map(|check| check.name).join(", ");
             Error::Invalid(format!("unknown check {name:?}; accepted are {accepted}"))
         })?;
+
         let mut values = Values::new(check.parameters);
         for (name, value) in &self.parameters {
             values.parse(name, value)?;
@@ -98,8 +99,9 @@ impl ModelCheck {
             values,
             ..self.request.clone()
         };
+
         let results = check.run(&request, &mut |_| ())?;
-        let checks = results.checks(request.strict, |trace| {
+        let checks = results.checks(request.strictness(), |trace| {
             counterexample_text(trace, Detail::Story)
         });
         Ok(ModelResults {

@@ -1,4 +1,4 @@
-//! The metrics and checks of runs.
+//! The results that the library returns for simulations: the metrics and checks of each run, and their totals.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -16,15 +16,16 @@ use super::error::Error;
 pub struct Results {
     /// The worst outcome of the checks. It decides the command's exit code.
     pub outcome: Outcome,
-    /// Each check over all seeds. Its `command` works only if the scenario and the rules are files or built in.
+    /// Each check over all seeds. A total's `command` works only if the scenario and the rules are files or built in.
     pub checks: Vec<CheckTotal>,
-    /// Seeds vary fastest, then profiles, and then the last varied key.
+    /// All runs, in this order: seeds vary fastest, then profiles, and then the last varied key.
     pub runs: Vec<Run>,
     /// Warnings about changes that have no effect, or a surprising one.
     pub notes: Vec<String>,
 }
 
 impl Results {
+    /// Adds up the finished runs of `plan`, and appends the scenario's notes to `notes`.
     pub(crate) fn new(plan: &Plan, records: Vec<RunRecord>, mut notes: Vec<String>) -> Self {
         let Ok(totals) =
             isrlab_runner::Results::of::<Infallible>(plan, records.iter().cloned().map(Ok));
@@ -36,6 +37,7 @@ impl Results {
             metrics: record.metrics,
             checks: record.checks,
         };
+
         notes.extend(plan.scenario.notes(&plan.axes));
         Results {
             outcome: totals.outcome(),
@@ -49,15 +51,15 @@ impl Results {
 /// One finished run. Its metrics are the columns of `summary.csv` in `docs/reference/output.md`.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Run {
-    /// Such as `kafka-4.4` or `kafka-4.4+hybrid`.
+    /// The name of the profile, such as `kafka-4.4` or `kafka-4.4+hybrid`.
     pub profile: String,
     /// The value of each varied key; empty in a replay.
     pub settings: BTreeMap<String, String>,
-    /// The same scenario and seed give the same run on every machine.
+    /// The random seed. The same scenario and seed give the same run on every machine.
     pub seed: u64,
     /// Kafka's guarantees, and the scenario's expectations and invariants.
     pub checks: Vec<Check>,
-    /// In the order of [`METRICS`].
+    /// The value of each metric, in the order of [`METRICS`].
     metrics: Vec<Option<MetricValue>>,
 }
 
@@ -108,9 +110,11 @@ impl Run {
         }
     }
 
+    /// Returns a metric that has the `wanted` unit. For another unit, the error names the method to call instead.
     fn metric_in(&self, wanted: Unit, name: &str) -> Result<Option<MetricValue>, Error> {
         let index = index_of(name)?;
         let kind = match METRICS[index].unit {
+            // Units with the same name share a method: bytes are a count, and a moment is a duration.
             unit if unit.name() == wanted.name() => return Ok(self.metrics[index]),
             Unit::Count | Unit::Bytes => "count",
             Unit::Milliseconds | Unit::Moment => "duration",
@@ -122,9 +126,10 @@ impl Run {
     }
 }
 
+/// Returns the index of a metric in [`METRICS`].
 fn index_of(name: &str) -> Result<usize, Error> {
     let names = || METRICS.iter().map(|metric| metric.name);
-    names().position(|it| it == name).ok_or_else(|| {
+    names().position(|known| known == name).ok_or_else(|| {
         let help = similar_metrics(name, names());
         Error::Invalid(format!("unknown metric {name:?}; {help}"))
     })

@@ -1,11 +1,12 @@
-//! Turns a scenario and its options into a plan, and runs it in memory.
+//! The library's counterpart of `isrlab replay` and `isrlab sweep`. It turns a scenario and its options into a
+//! [`Plan`], which lists the runs, and does them in memory.
 
 use std::path::PathBuf;
 use std::sync::Arc;
 
 use isrlab_runner::{Control, Gate, Plan, Sampling, cores, parallel, run, run_unobserved};
 use isrlab_scenarios::file::ScenarioFile;
-use isrlab_scenarios::{ByDefault, Changes};
+use isrlab_scenarios::{ByDefault, Changes, OutsideFiles};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::Observer;
 use isrlab_sim::protocol::membership::IsrRule;
@@ -23,7 +24,9 @@ const UNNAMED: &str = "scenario.toml";
 #[derive(Clone, Debug)]
 #[must_use]
 pub struct Scenario {
+    /// The scenario before `changes` are applied.
     written: isrlab_scenarios::Scenario,
+    /// The scenario's name or path on a command line.
     reference: String,
     changes: Changes,
     seeds: Option<u64>,
@@ -40,7 +43,7 @@ impl Scenario {
     /// # Errors
     /// If it cannot be read, has a mistake, or names a recorded file outside its folder.
     pub fn load(name_or_path: &str) -> Result<Self, Error> {
-        let written = isrlab_scenarios::Scenario::load(name_or_path, false)?;
+        let written = isrlab_scenarios::Scenario::load(name_or_path, OutsideFiles::Refuse)?;
         Ok(Self::new(written, name_or_path))
     }
 
@@ -154,7 +157,8 @@ impl Scenario {
         self
     }
 
-    /// Tolerates violations by their property, their cause or `PROPERTY:CAUSE`. `all` stands for each one that is not required.
+    /// Tolerates violations by their property, their cause or `PROPERTY:CAUSE`.
+    /// `all` stands for each one that is not required.
     pub fn allow(mut self, name: &str) -> Self {
         self.gate.allow.push(name.into());
         self
@@ -199,6 +203,7 @@ impl Scenario {
             )));
         }
         plan.check(Control::default())?;
+
         let run = run(
             &plan.prepare(0)?,
             plan.seeds.first,
@@ -218,6 +223,7 @@ impl Scenario {
         if self.seeds == Some(0) {
             return Err(Error::invalid("the number of seeds must be at least 1"));
         }
+
         let (scenario, notes) = self
             .changes
             .apply(self.written.clone(), ByDefault::Compared)?;
@@ -230,6 +236,7 @@ impl Scenario {
     }
 }
 
+/// Validates `plan`, and does all its runs in parallel.
 fn run_all(plan: &Plan, notes: Vec<String>) -> Result<Results, Error> {
     plan.check(Control::default())?;
     let records = parallel(plan.threads, plan.runs(), |number| {

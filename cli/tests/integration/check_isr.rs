@@ -15,8 +15,8 @@ fn failures(lab: &Lab, options: &str) -> (u8, String) {
     let json: serde_json::Value = serde_json::from_str(&got.out).expect(&got.err);
     let cells = json["matrix"].as_array().unwrap().iter();
     let names = cells
-        .filter(|it| it["fails"] == true)
-        .map(|it| it["property"].as_str().unwrap());
+        .filter(|cell| cell["fails"] == true)
+        .map(|cell| cell["property"].as_str().unwrap());
     (
         got.code as u8,
         Vec::from_iter(std::collections::BTreeSet::from_iter(names)).join(" "),
@@ -87,9 +87,9 @@ fn a_new_leader_removes_a_follower_only_if_it_has_two() {
     let cells = results
         .matrix
         .iter()
-        .filter(|it| it.property == "new-leader");
+        .filter(|cell| cell.property == "new-leader");
     assert_eq!(
-        Vec::from_iter(cells.map(|it| it.verdict)),
+        Vec::from_iter(cells.map(|cell| cell.verdict)),
         [Verdict::Holds, Verdict::Violated]
     );
 }

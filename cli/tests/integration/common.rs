@@ -132,7 +132,7 @@ pub(crate) fn split_words(line: &str) -> impl Iterator<Item = &str> {
     });
     words.filter(|word| !word.is_empty()).map(|word| {
         word.strip_prefix('\'')
-            .and_then(|it| it.strip_suffix('\''))
+            .and_then(|rest| rest.strip_suffix('\''))
             .unwrap_or(word)
     })
 }
@@ -235,7 +235,7 @@ pub(crate) fn total<'a>(results: &'a Value, name: &str) -> &'a Value {
         .as_array()
         .unwrap()
         .iter()
-        .find(|it| it["check"]["name"] == name);
+        .find(|total| total["check"]["name"] == name);
     found.unwrap_or_else(|| panic!("no {name} in {checks}"))
 }
 

@@ -45,10 +45,16 @@ fn a_failure_has_one_table_and_a_next_command_that_shows_more() {
 #[test]
 fn the_list_begins_with_the_tickets_and_has_one_line_for_each_scenario() {
     let list = Lab::new().run(&["list"]).out;
-    let names = list.lines().skip(1).filter_map(|it| it.split(' ').next());
+    let names = list
+        .lines()
+        .skip(1)
+        .filter_map(|line| line.split(' ').next());
     let tickets = ["kafka-4485", "kafka-14112", "kip-1226", "kafka-3026"];
     assert!(names.take(4).eq(tickets), "{list}");
-    assert!(list.lines().all(|it| it.chars().count() <= 100), "{list}");
+    assert!(
+        list.lines().all(|line| line.chars().count() <= 100),
+        "{list}"
+    );
 }
 
 #[test]
@@ -67,7 +73,7 @@ fn the_shown_seed_is_furthest_beyond_the_limit() {
     let lab = lab_with(CRASH);
     let got = lab.run_line("isrlab replay s.toml --seeds 8 --out o");
     let rows = lab.rows("o/summary.csv").into_iter();
-    let longest = rows.max_by_key(|it| it["leaderless_ms_max"].parse::<f64>().unwrap() as u64);
+    let longest = rows.max_by_key(|row| row["leaderless_ms_max"].parse::<f64>().unwrap() as u64);
     let seed = &longest.unwrap()["seed"];
     assert_ne!(seed, "1");
     got.out_has(&format!("show seed {seed},"))

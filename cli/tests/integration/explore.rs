@@ -40,7 +40,7 @@ fn serve(line: &str) -> Server {
         .expect("it starts");
     let mut lines = BufReader::new(process.stderr.as_mut().expect("piped")).lines();
     let note = lines
-        .find_map(|line| line.ok().filter(|it| it.contains("http://")))
+        .find_map(|line| line.ok().filter(|text| text.contains("http://")))
         .expect("a line with the address");
     let (title, rest) = note.split_once("http://").expect("an address");
     let address = rest
@@ -148,7 +148,8 @@ fn the_model_with_the_violation_is_opened_and_named() {
         "fresh.toml",
         "[[invariant]]\nname = 'fresh'\npremise = 'in_isr'\ncondition = 'since_caught_up <= 12s'",
     );
-    let [rule, fresh] = ["rule.toml", "fresh.toml"].map(|it| lab.path(it).display().to_string());
+    let [rule, fresh] =
+        ["rule.toml", "fresh.toml"].map(|name| lab.path(name).display().to_string());
     for (options, property) in [
         (&*format!("isr --rule {rule} --invariants {fresh}"), "fresh"),
         // Its later searches are far too large for a test.

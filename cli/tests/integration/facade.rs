@@ -38,11 +38,11 @@ fn assert_same(results: &Results, command: &str) {
         );
         for name in METRICS
             .iter()
-            .map(|it| it.name)
-            .filter(|it| row.contains_key(*it))
+            .map(|metric| metric.name)
+            .filter(|column| row.contains_key(*column))
         {
             // The table pads decimals with zeros.
-            let value = run.metric(name).unwrap().map(|it| it.to_string());
+            let value = run.metric(name).unwrap().map(|value| value.to_string());
             let number = |text: &str| text.parse::<f64>().ok();
             assert_eq!(
                 number(&row[name]),

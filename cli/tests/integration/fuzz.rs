@@ -395,7 +395,7 @@ fn an_example_keeps_the_early_end_that_its_finding_needs() {
     let examples = json["search"]["examples"].as_array().unwrap();
     let example = examples
         .iter()
-        .find(|it| it["finding"]["property"] == "no-divergence")
+        .find(|example| example["finding"]["property"] == "no-divergence")
         .unwrap();
     let file = example["files"][0].as_str().unwrap();
     let replay = lab
@@ -520,7 +520,8 @@ fn junit_has_a_case_for_each_expectation() {
 #[test]
 fn the_guide_lists_every_condition() {
     let rows = Condition::ALL.iter();
-    let rows = rows.map(|it| format!("| `{}` | {} |\n", it.name(), it.description()));
+    let rows =
+        rows.map(|condition| format!("| `{}` | {} |\n", condition.name(), condition.description()));
     let table = format!("| --- |\n{}", String::from_iter(rows));
     let guide = include_str!("../../../docs/guides/fuzzing.md");
     assert!(guide.ends_with(&table), "{table}");

@@ -5,7 +5,7 @@
 
 use std::path::{Path, PathBuf};
 
-use isrlab_scenarios::Scenario;
+use isrlab_scenarios::{OutsideFiles, Scenario};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{Event, Interest, Observer};
 use isrlab_sim::summary::MetricId;
@@ -62,7 +62,7 @@ fn columns(results: &Value, cell: &Value) -> Vec<String> {
     let mut violations = Vec::from_iter(own.filter_map(|total| {
         let check = &total["check"];
         let allowed_by = check.get("violation")?["allowed_by"].as_str();
-        let note = allowed_by.map_or(String::new(), |it| format!(" allowed by {it}"));
+        let note = allowed_by.map_or(String::new(), |setting| format!(" allowed by {setting}"));
         let [name, cause] = ["name", "cause"].map(|key| check[key].as_str().unwrap());
         Some(format!("{name}:{cause}{note}"))
     }));
@@ -151,7 +151,7 @@ fn every_case_has_an_expectation_or_a_test_that_names_it() {
     let mut unchecked = Vec::new();
     for path in scenarios(cases::FOLDER) {
         let name = path.file_stem().unwrap().to_str().unwrap();
-        let scenario = Scenario::from_path(&path, false);
+        let scenario = Scenario::from_path(&path, OutsideFiles::Refuse);
         let has_expectation = scenario.is_ok_and(|scenario| !scenario.expectations().is_empty());
 
         // In a case that may fail, a violated expectation only changes the table.
@@ -166,12 +166,15 @@ fn every_case_has_an_expectation_or_a_test_that_names_it() {
 #[test]
 #[ignore = "slow: .ci/full searches"]
 fn every_case_can_be_traced() {
-    for path in scenarios(cases::FOLDER).iter().filter(|it| must_pass(it)) {
-        let scenario = Scenario::from_path(path, false).unwrap();
+    for path in scenarios(cases::FOLDER)
+        .iter()
+        .filter(|file| must_pass(file))
+    {
+        let scenario = Scenario::from_path(path, OutsideFiles::Refuse).unwrap();
         for profile in scenario.profiles() {
             // Seconds of fetches for thousands of partitions take too long to print.
             let topics = scenario.cluster_spec(profile).unwrap().topics;
-            let is_large = topics.iter().any(|it| it.partitions.len() > 1_000);
+            let is_large = topics.iter().any(|topic| topic.partitions.len() > 1_000);
             let end = if is_large { "1ms" } else { "3s" };
             let (path, profile) = (path.to_str().unwrap(), profile.name());
             Lab::new()

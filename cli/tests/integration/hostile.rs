@@ -128,7 +128,7 @@ fn odd_sentences_and_names_are_escaped_in_xml_and_csv() {
             assert!(!text.contains(['\u{fffe}', '\u{ffff}']), "{name}");
         } else if name.ends_with(".csv") {
             let mut fields = text.split([',', '\n', '"']);
-            assert!(!fields.any(|it| it.starts_with('=')), "{name}");
+            assert!(!fields.any(|field| field.starts_with('=')), "{name}");
         }
     }
 }

@@ -148,10 +148,13 @@ fn replay_all(followers: u8, lag: u8, tick_ms: i64) -> usize {
                 let graph = Graph::explore(&setting, &Budget::unlimited()).expect("no limit");
                 let counters = properties::ALL
                     .into_iter()
-                    .filter(|it| it.applies_to(&setting));
-                let bounds = Vec::from_iter(
-                    counters.map(|it| (it, exact_bound(&graph, it, &Budget::unlimited()).unwrap())),
-                );
+                    .filter(|counter| counter.applies_to(&setting));
+                let bounds = Vec::from_iter(counters.map(|counter| {
+                    (
+                        counter,
+                        exact_bound(&graph, counter, &Budget::unlimited()).unwrap(),
+                    )
+                }));
                 for witness in verify(&setting, &bounds, &Budget::unlimited())
                     .unwrap()
                     .1

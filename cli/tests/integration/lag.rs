@@ -34,9 +34,9 @@ fn followers_do_not_lag_behind_a_leader_that_lost_its_log() {
     );
     let rows = lab.rows("o/timeline.csv").into_iter();
     let complete =
-        Vec::from_iter(rows.filter(|it| it["leo"] == "1500" && it["replica_leo"] == "1500"));
+        Vec::from_iter(rows.filter(|row| row["leo"] == "1500" && row["replica_leo"] == "1500"));
     assert!(complete.len() > 10);
-    assert_eq!(complete.iter().find(|it| it["lag_messages"] != "0"), None);
+    assert_eq!(complete.iter().find(|row| row["lag_messages"] != "0"), None);
 }
 
 #[test]
@@ -68,7 +68,7 @@ fn the_sampling_interval_changes_no_lag() {
     for (name, value) in all.iter().filter(|(name, _)| *name != "events") {
         others
             .iter()
-            .for_each(|it| assert_eq!(&it[name], value, "{name}"));
+            .for_each(|other| assert_eq!(&other[name], value, "{name}"));
     }
 }
 

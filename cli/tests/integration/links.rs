@@ -8,7 +8,7 @@ use crate::common::{SKIPPED_FOLDERS, files, root};
 /// Returns the Markdown files in `folder` and below.
 pub(crate) fn pages(folder: &Path) -> Vec<PathBuf> {
     let mut pages = files(folder);
-    pages.retain(|path| path.extension().is_some_and(|it| it == "md"));
+    pages.retain(|path| path.extension().is_some_and(|extension| extension == "md"));
     assert!(!pages.is_empty());
     pages
 }
@@ -87,7 +87,9 @@ fn the_book_has_every_page_and_links_only_to_itself() {
             errors.push(format!("{} is not in SUMMARY.md", page.display()));
         }
         for (target, _) in links(&page) {
-            let is_inside = target.canonicalize().is_ok_and(|it| it.starts_with(&book));
+            let is_inside = target
+                .canonicalize()
+                .is_ok_and(|path| path.starts_with(&book));
             if !is_inside || target != page && target.ends_with("README.md") {
                 errors.push(format!("{} links to {}", page.display(), target.display()));
             }
@@ -126,7 +128,9 @@ fn paths_in_backticks_exist() {
             let Some((folder, _)) = span.split_once('/') else {
                 continue;
             };
-            let is_generated = span.split('/').any(|it| SKIPPED_FOLDERS.contains(&it));
+            let is_generated = span
+                .split('/')
+                .any(|folder| SKIPPED_FOLDERS.contains(&folder));
             let is_path = span.chars().all(is_path_character)
                 && !folder.is_empty()
                 && (exists(folder) || span.ends_with(".rs"));

@@ -54,7 +54,10 @@ fn logs_fill_the_tables_of_a_replay() {
         let header = found.lines().next().unwrap().split(',').skip(3);
         let row = Vec::from_iter(header.map(|name| *fields.get(name).unwrap_or(&"")));
         let row = format!("logs,observed,,{}", row.join(","));
-        assert!(found.lines().any(|it| it == row), "no {row} in\n{found}");
+        assert!(
+            found.lines().any(|line| line == row),
+            "no {row} in\n{found}"
+        );
     }
     assert!(lab.read("found/timeline.svg").contains("views-23"));
     // The same again replaces the folder; a replay does not.

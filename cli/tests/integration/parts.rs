@@ -260,7 +260,12 @@ fn the_statistics_of_a_cell_are_those_of_its_runs() {
             continue;
         }
         let mean = values.iter().sum::<f64>() / 20.0;
-        let deviation = (values.iter().map(|it| (it - mean).powi(2)).sum::<f64>() / 19.0).sqrt();
+        let deviation = (values
+            .iter()
+            .map(|value| (value - mean).powi(2))
+            .sum::<f64>()
+            / 19.0)
+            .sqrt();
         assert_close("mean", mean);
         assert_close("standard_deviation", deviation);
         assert_close("min", values[0]);

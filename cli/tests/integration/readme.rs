@@ -46,7 +46,7 @@ fn the_flapping_fails_unless_it_is_expected_or_allowed() {
     let text = lab.run(&["show", "kafka-4485"]).out;
     let kept = text
         .split("[[expect]]")
-        .filter(|it| !it.contains("violates ="));
+        .filter(|table| !table.contains("violates ="));
     lab.write("copy.toml", Vec::from_iter(kept).join("[[expect]]"));
     for (arguments, code) in [
         ("copy.toml", 1),
@@ -288,12 +288,18 @@ fn first_removal_rate(round_trip_ms: f64) -> f64 {
 fn removals_begin_between_half_of_the_formulas_rate_and_all_of_it() {
     let text = include_str!("../../benches/workloads/map.toml");
     let (plan, results) = sweep_of(text, "map");
-    let [intervals_ms, latencies_ms] =
-        [0, 1].map(|key| Vec::from_iter(plan.axes[key].values().iter().flat_map(|it| it.number())));
+    let [intervals_ms, latencies_ms] = [0, 1].map(|key| {
+        Vec::from_iter(
+            plan.axes[key]
+                .values()
+                .iter()
+                .flat_map(|value| value.number()),
+        )
+    });
     let old_rule = results
         .cells
         .iter()
-        .filter(|it| plan.profile(it.cell).name() == "pre-4485");
+        .filter(|cell| plan.profile(cell.cell).name() == "pre-4485");
     for (column, latency_ms) in latencies_ms.iter().enumerate() {
         let cells = old_rule.clone().skip(column).step_by(latencies_ms.len());
         let observed = cells
@@ -326,12 +332,14 @@ fn the_flapping_map_follows_the_formula_and_is_in_the_documentation() {
     let (plan, results) = sweep_of(text, "flapping-map");
     let details = Details::default();
     let mut figures = figure::figures(&results, &details).into_iter();
-    let mut map = figures.find(|it| it.name == "heat-map-regions").unwrap();
+    let mut map = figures
+        .find(|figure| figure.name == "heat-map-regions")
+        .unwrap();
 
     // The scenario lists the rates from the bottom row up, and the round trips from the left.
     let [rates, latencies] = [0, 1].map(|key| {
         let values = plan.axes[key].values().iter();
-        values.map(|it| it.number().unwrap())
+        values.map(|value| value.number().unwrap())
     });
     let rates = Vec::from_iter(rates);
     let round_trips = Vec::from_iter(latencies.map(|ms| 2.0 * ms));
@@ -341,7 +349,7 @@ fn the_flapping_map_follows_the_formula_and_is_in_the_documentation() {
         let regions: Vec<u8> = series
             .iter()
             .rev()
-            .filter_map(|it| match it.data {
+            .filter_map(|series| match series.data {
                 figure::Data::Cell { at, value, .. } if at.0 == column as f64 => {
                     Some(value.unwrap() as u8)
                 }

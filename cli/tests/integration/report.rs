@@ -175,7 +175,7 @@ fn the_page_of_a_sweep_has_the_failure_and_its_command() {
     let runs = lab.rows("out/summary.csv");
     let most = runs
         .iter()
-        .max_by_key(|it| it["records_appended"].parse::<u64>().unwrap());
+        .max_by_key(|run| run["records_appended"].parse::<u64>().unwrap());
     let seed = &most.unwrap()["seed"];
     let command = |bytes| {
         format!(

@@ -129,9 +129,9 @@ fn expectations_for_other_profiles_give_one_note() {
     let notes = results
         .checks
         .iter()
-        .filter(|it| it.check.kind == CheckKind::Expectation);
+        .filter(|total| total.check.kind == CheckKind::Expectation);
     assert_eq!(
-        Vec::from_iter(notes.map(|it| (it.outcome, &*it.check.evidence))),
+        Vec::from_iter(notes.map(|total| (total.outcome, &*total.check.evidence))),
         [(
             Outcome::Incomplete,
             "none of the scenario's expectations applies to kafka-0.10.1"

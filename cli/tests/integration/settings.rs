@@ -43,7 +43,12 @@ fn applied(lab: &Lab, file: &str) -> String {
     replay(lab, file).code(0);
     let plan: Value = serde_json::from_str(&lab.read("r/plan.json")).unwrap();
     let overrides = &plan["layers"].as_array().unwrap()[1..];
-    Vec::from_iter(overrides.iter().map(|it| it["text"].as_str().unwrap())).join(" ")
+    Vec::from_iter(
+        overrides
+            .iter()
+            .map(|layer| layer["text"].as_str().unwrap()),
+    )
+    .join(" ")
 }
 
 #[test]
@@ -109,8 +114,8 @@ fn settings_are_found_in_each_layout() {
 #[test]
 fn the_other_names_decide_who_gets_a_shared_setting() {
     let lab = lab();
-    let [producer, consumer] =
-        ["producer.app", "consumer.reader"].map(|it| format!("{it}.request.timeout.ms=9000"));
+    let [producer, consumer] = ["producer.app", "consumer.reader"]
+        .map(|client| format!("{client}.request.timeout.ms=9000"));
     for (text, expected) in [
         ("node.id=1\n", "request.timeout.ms=9000"),
         ("key.serializer=a\n", producer.as_str()),

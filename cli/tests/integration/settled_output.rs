@@ -28,8 +28,8 @@ fn a_stopped_follower_does_not_catch_up_when_its_leader_loses_power() {
     let lags = Vec::from_iter(
         lab.rows("o/timeline.csv")
             .iter()
-            .filter(|it| it["topic"] == "pay" && it["partition"] == "0" && it["replica"] == "1")
-            .map(|it| it["lag_messages"].parse::<i64>().unwrap())
+            .filter(|row| row["topic"] == "pay" && row["partition"] == "0" && row["replica"] == "1")
+            .map(|row| row["lag_messages"].parse::<i64>().unwrap())
             .skip_while(|&lag| lag < 10),
     );
     assert!(lags.is_sorted() && lags.last() >= Some(&199), "{lags:?}");

@@ -238,7 +238,8 @@ fn a_story_says_that_it_leaves_out_other_partitions() {
         let (scenario, finding) = first_finding(text);
         let profile = &scenario.profiles()[0];
         let checks = checks(&scenario, profile).unwrap();
-        let story = Story::of(&scenario, profile, &finding, &checks, false);
+        let fails_without_faults = false;
+        let story = Story::of(&scenario, profile, &finding, &checks, fails_without_faults);
         story.unwrap().paragraphs.pop().unwrap()
     };
     let cluster = r#"
@@ -309,7 +310,8 @@ fn a_story_without_waits_follows_the_changed_or_the_named_partition() {
         let (scenario, finding) = first_finding(text);
         let profile = &scenario.profiles()[0];
         let checks = checks(&scenario, profile).unwrap();
-        let story = Story::of(&scenario, profile, &finding, &checks, false)
+        let fails_without_faults = false;
+        let story = Story::of(&scenario, profile, &finding, &checks, fails_without_faults)
             .unwrap()
             .text();
         assert!(story.starts_with(opening), "{story}");

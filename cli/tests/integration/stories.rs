@@ -23,7 +23,9 @@ fn assert_is_story(text: &str, profile: &str, violation: &str) -> Vec<f64> {
     );
     let playbacks = run["playbacks"].as_array().unwrap();
     assert!(
-        playbacks.iter().any(|it| it["profile"] == profile),
+        playbacks
+            .iter()
+            .any(|playback| playback["profile"] == profile),
         "{text}"
     );
     let steps = run["story"].as_array().unwrap();

@@ -13,7 +13,7 @@ use crate::common::Lab;
 /// Returns the lowest and the highest value of a metric in 20 seeds.
 fn range(arguments: &str, name: &str) -> [f64; 2] {
     let all = metrics(&format!("{arguments} --seeds 20"));
-    ["min", "max"].map(|it| all[name][it].as_f64().unwrap())
+    ["min", "max"].map(|statistic| all[name][statistic].as_f64().unwrap())
 }
 
 #[test]
@@ -103,7 +103,7 @@ fn seeds_move_leader_balancing() {
         assert_moves(
             &rest,
             300_000,
-            |it| matches!(it, Event::Change(Change::Election(it)) if it.to == Some(1)),
+            |event| matches!(event, Event::Change(Change::Election(election)) if election.to == Some(1)),
         );
     }
 }
@@ -113,11 +113,14 @@ fn seeds_move_retention_and_checkpoints() {
     let rest = "duration = '330s'
         topic = [{ name = 't', replicas = [1], retention.ms = 1000, segment.ms = 1000 }, { name = 'u', replicas = [2] }]
         producer = [{ name = 'p', topic = 't', rate = '1/s' }]";
-    assert_moves(rest, 300_000, |it| {
-        matches!(it, Event::Record(RecordEvent::Expired { .. }))
+    assert_moves(rest, 300_000, |event| {
+        matches!(event, Event::Record(RecordEvent::Expired { .. }))
     });
-    assert_moves(rest, 5_000, |it| {
-        matches!(it, Event::Record(RecordEvent::Checkpointed { broker: 1 }))
+    assert_moves(rest, 5_000, |event| {
+        matches!(
+            event,
+            Event::Record(RecordEvent::Checkpointed { broker: 1 })
+        )
     });
 }
 
@@ -127,8 +130,8 @@ fn clones_do_not_send_together() {
         topic = [{ name = 't', replicas = [1] }]
         producer = [{ name = 'p', count = 10, arrivals = { rate = '1/s', until = '3s' } }]";
     let appends = |phases| {
-        times(phases, rest, 1, |it| {
-            matches!(it, Event::Record(RecordEvent::Appended { .. }))
+        times(phases, rest, 1, |event| {
+            matches!(event, Event::Record(RecordEvent::Appended { .. }))
         })
         .len()
     };

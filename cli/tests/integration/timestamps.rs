@@ -33,7 +33,7 @@ fn the_table_has_the_time_of_each_wrapper() {
             _ => &newest["broker_clock_ms"],
         };
         assert!(
-            batch.iter().all(|it| it["wrapper_ms"] == expected),
+            batch.iter().all(|record| record["wrapper_ms"] == expected),
             "{batch:?}"
         );
     }

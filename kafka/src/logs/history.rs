@@ -12,6 +12,8 @@
 //!
 //! If a later line changes the ISR from 1 to 1,3, then the removal of broker 2 is missing. That change is *implied*.
 //!
+//! Unknown epochs and times are `None`, which compares below every known value.
+//!
 //! [`correct_skew`] first repairs the order of the lines. [`History::of`] then applies them one by one.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
@@ -51,6 +53,15 @@ impl Status {
     }
 }
 
+/// The way in which a replica moved in an [`IsrChange`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Direction {
+    /// The replica is only in the old ISR.
+    Left,
+    /// The replica is only in the new ISR.
+    Joined,
+}
+
 /// A change of one ISR, or a proposal for it.
 #[derive(Clone, Debug)]
 pub struct IsrChange {
@@ -84,24 +95,26 @@ impl IsrChange {
         if self.is_implied { None } else { self.time_ms }
     }
 
-    /// Returns the node that removed (`false`) or added (`true`) replicas.
+    /// Returns the node that moved replicas in this direction.
     ///
     /// A leader never proposes both. If its expansion completes a reassignment, the controller removes the old replicas
     /// in the same change (`PartitionChangeBuilder`).
-    pub fn author_of(&self, has_joined: bool) -> Author {
-        let mut directions = self.replicas().map(|(_, has_joined)| has_joined);
+    pub fn author_of(&self, direction: Direction) -> Author {
+        let mut directions = self.replicas().map(|(_, direction)| direction);
         match self.author {
-            Author::Leader if !has_joined && !directions.all_equal() => Author::Controller,
+            Author::Leader if direction == Direction::Left && !directions.all_equal() => {
+                Author::Controller
+            }
             author => author,
         }
     }
 
-    /// Returns each replica that leaves (`false`) or joins (`true`).
-    pub fn replicas(&self) -> impl Iterator<Item = (i32, bool)> {
+    /// Returns the broker id of each replica that leaves, and then of each that joins.
+    pub fn replicas(&self) -> impl Iterator<Item = (i32, Direction)> {
         let left = self.old_isr.iter().filter(|id| !self.new_isr.contains(id));
         let joined = self.new_isr.iter().filter(|id| !self.old_isr.contains(id));
-        left.map(|&id| (id, false))
-            .chain(joined.map(|&id| (id, true)))
+        left.map(|&id| (id, Direction::Left))
+            .chain(joined.map(|&id| (id, Direction::Joined)))
     }
 }
 
@@ -351,7 +364,7 @@ fn late_lines(entries: &[Entry]) -> Vec<LateLine> {
             _ => first.index,
         };
 
-        // A controller logs some changes twice. Its own lines are in order.
+        // Only a controller logs the old ISR. It logs some changes twice, and its own lines are in order.
         let is_same_writer = match &entries[first.index].event {
             LogEvent::State(_, first_state) => first_state.old_isr.is_some(),
             _ => false,
@@ -506,7 +519,8 @@ impl History {
             match &entry.event {
                 LogEvent::Proposal(name, proposal) => {
                     let status = outcomes.get(&index).copied().unwrap_or(Status::Proposed);
-                    let partition = history.partition(name, &State::default(), entry);
+                    // A proposal has no topic id and no epochs, so its state is empty.
+                    let partition = history.find_or_add_partition(name, &State::default(), entry);
                     history.propose(partition, proposal, status, entry);
                 }
                 // `TopicDeletionManager` takes each replica offline before it deletes it.
@@ -514,7 +528,7 @@ impl History {
                     if deleting.contains(&name.topic) && !state.is_created => {}
                 LogEvent::State(name, state) => {
                     deleting.remove(&name.topic);
-                    let partition = history.partition(name, state, entry);
+                    let partition = history.find_or_add_partition(name, state, entry);
                     history.apply(partition, state, entry);
                 }
                 &LogEvent::Broker(broker, kind) => {
@@ -567,6 +581,7 @@ impl History {
             });
         }
 
+        // `attribute_to_leader` marks a replaced proposal by making its two ISRs equal.
         self.changes
             .retain(|change| change.old_isr != change.new_isr);
     }
@@ -588,7 +603,7 @@ impl History {
     }
 
     /// Returns the index of the partition that a line is about. A topic that is created again gets new partitions.
-    fn partition(&mut self, name: &Name, state: &State, entry: &Entry) -> usize {
+    fn find_or_add_partition(&mut self, name: &Name, state: &State, entry: &Entry) -> usize {
         let indexes = self.by_name.entry(name.clone()).or_default();
         let has_same_id = |&&index: &&usize| {
             state.topic_id.is_some() && self.partitions[index].cursor.topic_id == state.topic_id
@@ -638,10 +653,10 @@ impl History {
         let may_lead = partition.leader.is_none_or(|known| known == *leader);
         let is_only_view = partition.leader_epoch.is_none() && may_lead;
         if status.is_applied() || (status == Status::Proposed && is_only_view) {
-            self.set_isr(index, from, None, entry);
+            self.imply_isr(index, from, entry);
             self.set_leader(index, *leader, &State::default(), entry);
         } else if status == Status::Proposed && may_lead && partition.isr.is_none() {
-            self.set_isr(index, from, None, entry);
+            self.imply_isr(index, from, entry);
         }
 
         let partition = &mut self.partitions[index];
@@ -700,6 +715,7 @@ impl History {
                 && is_recent
                 && state.leader_epoch >= self.partitions[index].leader_epoch
             {
+                // The known roles are newer than this line, so they say nothing about its election.
                 self.elect(index, leader, PreviousRoles::default(), state, entry);
             }
             return;
@@ -771,22 +787,23 @@ impl History {
         let progress = partition.cursor.advance_isr_epochs(state);
         let is_new = progress != EpochProgress::Known;
         let is_different = is_new && partition.isr.as_ref() != Some(isr);
-        let is_overdue = match (entry.time(), partition.isr_time_ms) {
+        let is_known_isr_old = match (entry.time(), partition.isr_time_ms) {
             (Some(now), Some(last)) => now - last > SAME_EVENT_MS,
             _ => false,
         };
 
         let is_by_leader = state.author == Author::Leader;
         let can_confirm = is_by_leader || (is_different && state.author == Author::Unknown);
-        let confirmed = partition.cursor.open_proposal.take_if(|&mut open| {
+        let confirmed_proposal = partition.cursor.open_proposal.take_if(|&mut open| {
             let proposal = &self.changes[open];
             can_confirm && proposal.new_isr == *isr && proposal.leader == state.leader
         });
 
-        let is_unexplained = is_different && confirmed.is_none() && state.old_isr.is_none();
-        if progress == EpochProgress::Skipped && is_overdue && is_unexplained {
+        let is_unexplained =
+            is_different && confirmed_proposal.is_none() && state.old_isr.is_none();
+        if progress == EpochProgress::Skipped && is_known_isr_old && is_unexplained {
             // Any of the missing updates may have made the change.
-            self.set_isr(index, isr, None, entry);
+            self.imply_isr(index, isr, entry);
             return;
         }
 
@@ -796,54 +813,69 @@ impl History {
             let lacks_epoch = last.epoch.is_none() && last.author == Author::Leader;
             let is_same_change =
                 Some(&last.old_isr) == state.old_isr.as_ref() && last.new_isr == *isr;
-            if lacks_epoch && is_same_change && !is_different && !is_overdue {
+            if lacks_epoch && is_same_change && !is_different && !is_known_isr_old {
                 last.epoch = state.partition_epoch;
                 return;
             }
         }
 
-        let mut change = None;
+        let mut new_change = None;
         if is_new {
             // If the change does not start from the known ISR, an implied change comes first.
-            let proposed_from = confirmed.map(|open| self.changes[open].old_isr.clone());
+            let proposed_from = confirmed_proposal.map(|open| self.changes[open].old_isr.clone());
             if let Some(old) = state.old_isr.as_ref().or(proposed_from.as_ref()) {
-                self.set_isr(index, old, None, entry);
+                self.imply_isr(index, old, entry);
             }
-            change = self.set_isr(index, isr, Some(state), entry);
+            new_change = self.set_isr(index, isr, Some(state), entry);
         }
-        if !is_by_leader && confirmed.is_none() {
+        if !is_by_leader && confirmed_proposal.is_none() {
             return;
         }
 
         // Another node can log the new ISR before the leader does.
+        let change = new_change.or_else(|| self.recent_change_to(index, isr, state, progress));
+        self.attribute_to_leader(index, change, confirmed_proposal, isr, state);
+    }
+
+    /// Returns the index of the recorded change to `isr` that a line repeats.
+    ///
+    /// The partition epochs must be equal. A change without one also matches a line whose epoch is not new.
+    fn recent_change_to(
+        &self,
+        index: usize,
+        isr: &Ids,
+        state: &State,
+        progress: EpochProgress,
+    ) -> Option<usize> {
         let changes = &self.partitions[index].cursor.changes;
-        let mut earlier = changes.iter().rev().take(LEADER_LAG_MAX).copied();
-        let is_same = |&other: &usize| {
+        let mut recent = changes.iter().rev().take(LEADER_LAG_MAX).copied();
+        recent.find(|&other| {
             let IsrChange { new_isr, epoch, .. } = &self.changes[other];
-            new_isr == isr && (*epoch == state.partition_epoch || (epoch.is_none() && !is_new))
-        };
-        let change = change.or_else(|| earlier.find(is_same));
-        self.attribute_to_leader(index, change, confirmed, isr, state);
+            new_isr == isr
+                && (*epoch == state.partition_epoch
+                    || (epoch.is_none() && progress == EpochProgress::Known))
+        })
     }
 
     /// Records that the leader has made the ISR `isr`.
     ///
-    /// `change` is the recorded change to that ISR, and `confirmed` the proposal for it. Both are indexes into
+    /// `change` is the recorded change to that ISR, and `confirmed_proposal` the proposal for it. Both are indexes into
     /// [`Self::changes`], or `None` if the logs lack them.
     fn attribute_to_leader(
         &mut self,
         index: usize,
         change: Option<usize>,
-        confirmed: Option<usize>,
+        confirmed_proposal: Option<usize>,
         isr: &Ids,
         state: &State,
     ) {
-        match (change, confirmed) {
+        match (change, confirmed_proposal) {
             (Some(change), _) => {
                 self.changes[change].author = Author::Leader;
                 self.changes[change].leader = state.leader;
-                if let Some(open) = confirmed {
-                    // The change replaces its proposal. That is left empty, so `finish` drops it.
+                if let Some(open) = confirmed_proposal {
+                    // The change replaces its proposal. Removing that now would shift the stored indexes. So its two
+                    // ISRs are made equal, and `finish` drops it.
                     self.changes[change].offsets = std::mem::take(&mut self.changes[open].offsets);
                     self.changes[change].proposed_ms = self.changes[open].proposed_ms;
                     self.changes[open].old_isr.clone_from(isr);
@@ -852,6 +884,11 @@ impl History {
             (None, Some(open)) => self.changes[open].status = Status::Confirmed,
             (None, None) => self.partitions[index].unmatched_updates += 1,
         }
+    }
+
+    /// Sets an ISR that the partition must have had, although the line about that change is missing.
+    fn imply_isr(&mut self, index: usize, isr: &Ids, entry: &Entry) {
+        self.set_isr(index, isr, None, entry);
     }
 
     /// Sets the ISR. If another one was known, records the change and returns its index.

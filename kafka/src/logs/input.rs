@@ -49,7 +49,7 @@ pub(super) struct Entry {
     pub file: usize,
     /// The number of the line in its file, from 1.
     line: u64,
-    /// Identifies the wording of the line.
+    /// Identifies the wording of the line; see [`Matches::pattern`].
     pub pattern: Option<usize>,
     pub event: LogEvent,
 }
@@ -139,6 +139,7 @@ fn read_line(file: &mut dyn BufRead, line: &mut Vec<u8>) -> io::Result<bool> {
     line.clear();
     file.take(JOINED_MAX as u64).read_until(b'\n', line)?;
 
+    // Cutting one long line is harmless, but cutting a paste of several lines would lose events.
     if line.len() == JOINED_MAX && split_joined(line).count() > 2 {
         return Err(io::Error::other(
             "it has more than 8 MiB of log lines without a line break; pass the original file",
@@ -161,11 +162,10 @@ fn split_joined(line: &[u8]) -> impl Iterator<Item = &[u8]> {
     let starts = memchr::memchr_iter(b'[', line).filter(|&at| has_shape(&line[at..], TIME_SHAPE));
     let ends = starts.enumerate().filter_map(|(index, at)| {
         let before = &line[..at];
-        let is_end = match index {
-            // The text before the first time is a prefix, unless the paste starts within a line.
-            0 => at > 0 && (before.ends_with(b") ") || Matches::of(before).pattern.is_some()),
-            _ => true,
-        };
+        // The text before the first time is a prefix, unless the paste starts within a line. That text then ends
+        // with a logger, as in `(kafka.Log) `, or has an event.
+        let is_end = index > 0
+            || (at > 0 && (before.ends_with(b") ") || Matches::of(before).pattern.is_some()));
         // A JSON record can have its line in two fields.
         (is_end && !before.ends_with(b"\"")).then_some(at)
     });
@@ -229,7 +229,7 @@ fn json_message(line: &[u8]) -> Option<&[u8]> {
     Some(value.strip_suffix(b"\\n").unwrap_or(value))
 }
 
-/// Returns the text after the level, without the other fields of a JSON record.
+/// Returns the text after the level, without the other fields of a JSON record. `level` indexes [`LEVELS`].
 fn message(line: &[u8], level: Option<usize>) -> String {
     let text = unescaped(json_message(line).unwrap_or(line));
     let after_level = level.and_then(|level| {
@@ -319,16 +319,21 @@ struct Record {
 }
 
 impl Record {
+    /// Whether the line looks like an event, but cannot be parsed.
+    fn is_malformed(&self) -> bool {
+        self.events.is_none()
+    }
+
     /// Adds line `number` if it continues the record, and returns whether it does.
     fn extend(&mut self, line: &[u8], text: &str, number: u64) -> bool {
         // The parts of a paste have the same number.
         let is_next = number <= self.line + 1;
-        if self.events.is_none() && is_next && parse_time(text, 0).is_none() {
+        if self.is_malformed() && is_next && parse_time(text, 0).is_none() {
             // A paste may have broken the line in two.
             self.events = self
                 .matches
                 .parse(&format!("{} {}", self.text, text.trim()));
-            if self.events.is_some() {
+            if !self.is_malformed() {
                 return true;
             }
         }
@@ -364,11 +369,11 @@ struct Reader {
     input: Input,
     groups: Groups,
     /// The first file that has the record with this hash of a [`Key`]. A copy of a file adds nothing.
-    seen: HashMap<u64, usize>,
+    file_by_key: HashMap<u64, usize>,
     /// The records of the current file that an earlier file has too, with their keys.
     deferred: Vec<(Key, Record)>,
     /// The last occurrence that the current file has used, for the records that other brokers have too.
-    shifted: HashMap<u64, u64>,
+    last_shifted_occurrence: HashMap<u64, u64>,
     /// For each file, up to two different texts that a log collector put before the time.
     prefixes: Vec<BTreeSet<String>>,
     /// The last time that was parsed in the current file.
@@ -378,6 +383,11 @@ struct Reader {
 }
 
 impl Reader {
+    /// Returns the index in [`Input::files`] of the file that is being read.
+    fn current_file(&self) -> usize {
+        self.input.files.len() - 1
+    }
+
     /// Adds the records of one file.
     fn read(&mut self, path: PathBuf, file: &mut dyn BufRead) -> io::Result<()> {
         self.input.files.push(path);
@@ -385,17 +395,17 @@ impl Reader {
         self.prefixes.push(BTreeSet::new());
         self.time = None;
         self.occurrences = HashMap::new();
-        self.shifted = HashMap::new();
+        self.last_shifted_occurrence = HashMap::new();
 
-        let mut line = Vec::new();
+        let mut file_line = Vec::new();
         let mut number = 0;
         // The last record stays open, because the next line may continue it.
         let mut open: Option<Record> = None;
         // The last line, if it was skipped. Its time is only parsed if it is needed.
-        let mut skipped = Vec::new();
-        while read_line(file, &mut line)? {
+        let mut last_skipped = Vec::new();
+        while read_line(file, &mut file_line)? {
             number += 1;
-            let parts = split_joined(&line).flat_map(split_exception);
+            let parts = split_joined(&file_line).flat_map(split_exception);
             for line in parts.filter(|line| !line.trim_ascii().is_empty()) {
                 self.input.lines += 1;
                 let mut matches = Matches::of(line);
@@ -411,48 +421,57 @@ impl Reader {
                     matches.is_message |= is_exception(&text);
                 }
 
-                self.add(open.take())?;
+                if let Some(complete) = open.take() {
+                    self.add(complete)?;
+                }
                 if matches.pattern.is_none() && !matches.is_message {
-                    self.skip(line, matches, &mut skipped);
+                    self.skip(line, matches, &mut last_skipped);
                 } else {
-                    open = Some(self.start_record(line, number, matches, &skipped));
-                    skipped.clear();
+                    open = Some(self.start_record(line, number, matches, &last_skipped));
+                    last_skipped.clear();
                 }
             }
         }
 
-        self.add(open)?;
+        if let Some(last) = open {
+            self.add(last)?;
+        }
         self.add_deferred()?;
         // The period of the logs also covers a skipped line at the end.
-        self.record_time(&unescaped(&skipped), Matches::of(&skipped).position);
+        self.record_time(
+            &unescaped(&last_skipped),
+            Matches::of(&last_skipped).position,
+        );
         Ok(())
     }
 
     /// Counts a line that is neither an event nor a message. It may still name the file's broker, or give a time.
     #[inline]
-    fn skip(&mut self, line: &[u8], matches: Matches, skipped: &mut Vec<u8>) {
+    fn skip(&mut self, line: &[u8], matches: Matches, last_skipped: &mut Vec<u8>) {
         self.input.lines_not_understood += 1;
+        // Most lines are skipped, so only those with ` id=` are searched for their writer.
         if let Some(writers) = self.input.writers.last_mut()
             && memchr::memchr_iter(b'=', line).any(|at| line[..at].ends_with(b" id"))
         {
             writers.extend(writer(&unescaped(line)));
         }
 
+        // The file's first time starts its period. A later time is only parsed when it is needed.
         if self.time.is_none() {
             self.record_time(&unescaped(line), matches.position);
         } else if matches.level.is_some() {
-            line.clone_into(skipped);
+            line.clone_into(last_skipped);
         }
     }
 
-    /// Parses the first line of a record. `skipped` is the skipped line before it, or empty.
+    /// Parses the first line of a record. `last_skipped` is the skipped line before it, or empty.
     #[inline]
     fn start_record(
         &mut self,
         line: &[u8],
         number: u64,
         matches: Matches,
-        skipped: &[u8],
+        last_skipped: &[u8],
     ) -> Record {
         let text = unescaped(line.trim_ascii_end()).into_owned();
         let mut time = self.record_time(&text, matches.position);
@@ -461,7 +480,7 @@ impl Reader {
             && matches.level.is_none()
             && (is_exception(&text) || text.contains("\"PARTITION_"))
         {
-            time = self.record_time(&unescaped(skipped), 0).or(self.time);
+            time = self.record_time(&unescaped(last_skipped), 0).or(self.time);
         }
 
         let events = matches.parse(&text);
@@ -495,9 +514,9 @@ impl Reader {
         Some(time)
     }
 
-    /// Whether `seen` has no room for the record. A record with an event is always remembered.
+    /// Whether `file_by_key` has no room for the record. A record with an event is always remembered.
     fn is_forgotten(&self, record: &Record) -> bool {
-        self.seen.len() >= SEEN_MAX && record.events.as_ref().is_none_or(Vec::is_empty)
+        self.file_by_key.len() >= SEEN_MAX && record.events.as_ref().is_none_or(Vec::is_empty)
     }
 
     /// Returns the key of a record, and counts its occurrence. Returns `None` if this file repeats the line.
@@ -520,6 +539,7 @@ impl Reader {
             }
         }
 
+        // Equal proposals at the same time are always copies, so they stay `UNCOUNTED` and share one key.
         let is_proposal = matches!(record.events.as_deref(), Some([LogEvent::Proposal(..)]));
         if may_repeat || !is_proposal {
             let occurrences = self.occurrences.entry(key.content).or_default();
@@ -570,24 +590,25 @@ impl Reader {
 
     /// Stores the deferred records, except for copies.
     fn add_deferred(&mut self) -> io::Result<()> {
-        let file = self.input.files.len() - 1;
+        let file = self.current_file();
         for (original, record) in std::mem::take(&mut self.deferred) {
             // Skip the occurrences that this record cannot be a copy of: those of this file, and of other brokers.
             let mut key = original;
-            if let Some(&last) = self.shifted.get(&key.content) {
+            if let Some(&last) = self.last_shifted_occurrence.get(&key.content) {
                 key.occurrence = key.occurrence.max(last + 1);
             }
-            while let Some(&other) = self.seen.get(&hash(key))
+            while let Some(&other) = self.file_by_key.get(&hash(key))
                 && (other == file || self.are_different_brokers(file, other))
                 && original.occurrence != UNCOUNTED
             {
                 key.occurrence += 1;
             }
             if key.occurrence > original.occurrence {
-                self.shifted.insert(key.content, key.occurrence);
+                self.last_shifted_occurrence
+                    .insert(key.content, key.occurrence);
             }
 
-            let is_copy = self.seen.contains_key(&hash(key));
+            let is_copy = self.file_by_key.contains_key(&hash(key));
             if !is_copy {
                 self.store(key, record)?;
             }
@@ -596,14 +617,10 @@ impl Reader {
     }
 
     /// Stores a complete record, or defers it if it may be a copy.
-    fn add(&mut self, record: Option<Record>) -> io::Result<()> {
-        let Some(record) = record else {
-            return Ok(());
-        };
-
-        let file = self.input.files.len() - 1;
+    fn add(&mut self, record: Record) -> io::Result<()> {
+        let file = self.current_file();
         self.input.writers[file].extend(writer(&record.text));
-        if record.events.is_none() {
+        if record.is_malformed() {
             self.input.lines_not_understood += 1;
         }
         // A second prefix already shows that the prefixes do not identify one broker.
@@ -612,7 +629,9 @@ impl Reader {
         }
 
         match self.key(&record) {
-            Some(key) if self.seen.contains_key(&hash(key)) => self.deferred.push((key, record)),
+            Some(key) if self.file_by_key.contains_key(&hash(key)) => {
+                self.deferred.push((key, record))
+            }
             Some(key) => self.store(key, record)?,
             None => {}
         }
@@ -624,9 +643,9 @@ impl Reader {
 
     /// Adds the message and the events of a record that is no copy. Fails if there are too many events.
     fn store(&mut self, key: Key, record: Record) -> io::Result<()> {
-        let file = self.input.files.len() - 1;
+        let file = self.current_file();
         if !self.is_forgotten(&record) {
-            self.seen.insert(hash(key), file);
+            self.file_by_key.insert(hash(key), file);
         }
 
         let Record {
@@ -884,7 +903,8 @@ mod tests {
             let history = crate::logs::History::of(&entries);
             let changes =
                 Vec::from_iter(history.changes.iter().flat_map(|change| change.replicas()));
-            assert_eq!(changes, [(4, false), (3, false), (2, false)], "{second}");
+            let removals = [4, 3, 2].map(|broker| (broker, crate::logs::Direction::Left));
+            assert_eq!(changes, removals, "{second}");
         }
     }
 

@@ -268,7 +268,7 @@ pub(crate) fn role_change(line: &str) -> Option<Vec<LogEvent>> {
     let broker = writer(line)?;
     let epoch = field(line, &["at leader epoch ", "at Leader Epoch "], id)?;
     // A broker that has skipped an epoch does not know the previous leader.
-    let is_next = id_after(line, "leader epoch was ") == epoch.checked_sub(1);
+    let follows_previous_epoch = id_after(line, "leader epoch was ") == epoch.checked_sub(1);
     let is_follower = line.contains("] Follower ");
 
     let state = State {
@@ -279,7 +279,7 @@ pub(crate) fn role_change(line: &str) -> Option<Vec<LogEvent>> {
         } else {
             Some(broker)
         },
-        old_leader: if is_next {
+        old_leader: if follows_previous_epoch {
             id_after(line, "Previous leader Some(")
         } else {
             None
@@ -334,8 +334,9 @@ pub(crate) fn same_role(line: &str) -> Option<Vec<LogEvent>> {
 pub(crate) fn created(line: &str) -> Option<Vec<LogEvent>> {
     let state = match field(line, &["assigned replicas "], list) {
         None => printed_state(line)?,
-        replicas => State {
-            replicas,
+        // This is the wording of a ZooKeeper controller.
+        Some(replicas) => State {
+            replicas: Some(replicas),
             is_created: true,
             ..State::default()
         },

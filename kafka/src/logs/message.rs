@@ -98,6 +98,7 @@ impl Groups {
     pub(crate) fn sorted(self) -> Vec<Message> {
         let groups = self.by_key.into_values().sorted_by_key(|group| {
             let message = &group.message;
+            // `LEVELS` begins with the most serious one. Lines without a level come before all others.
             let level = LEVELS
                 .iter()
                 .position(|&level| Some(level) == message.level);

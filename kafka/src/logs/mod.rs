@@ -25,7 +25,7 @@ mod truncation;
 use std::path::PathBuf;
 
 pub use controller::{BulkChange, ControllerGap};
-pub use history::{BrokerChange, Election, History, IsrChange, Partition, Status};
+pub use history::{BrokerChange, Direction, Election, History, IsrChange, Partition, Status};
 pub use input::{EventLine, Input};
 pub use line::{Author, NO_LEADER, Offsets};
 pub use message::Message;

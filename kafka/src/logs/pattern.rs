@@ -197,13 +197,14 @@ impl Matches {
     /// Searches a line for all known fragments.
     pub(crate) fn of(line: &[u8]) -> Self {
         let (searcher, fragments) = &*SEARCHER;
+        // The lowest index is the first row of `EVENTS`, or the most serious level.
         let lowest = |old: Option<usize>, new: usize| Some(old.map_or(new, |old| old.min(new)));
         let is_in_name = |byte: &u8| byte.is_ascii_uppercase() || *byte == b'_';
 
         let mut matches = Matches::default();
-        let mut has_level = false;
+        let mut has_bare_level = false;
         for found in searcher.find_overlapping_iter(line) {
-            if !has_level {
+            if !has_bare_level {
                 matches.position = found.start();
             }
             match fragments[found.pattern()] {
@@ -212,9 +213,9 @@ impl Matches {
                 Fragment::LevelField(index) => matches.level = lowest(matches.level, index),
                 // The first level in a line is its own. `UNKNOWN_SERVER_ERROR` is no level.
                 Fragment::Level(index) => {
-                    if !has_level && !line[..found.start()].last().is_some_and(is_in_name) {
+                    if !has_bare_level && !line[..found.start()].last().is_some_and(is_in_name) {
                         matches.level = lowest(matches.level, index);
-                        has_level = true;
+                        has_bare_level = true;
                     }
                 }
             }

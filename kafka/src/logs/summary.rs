@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use itertools::Itertools;
 use serde::Serialize;
 
-use super::history::{History, IsrChange, Status};
+use super::history::{Direction, History, IsrChange, Status};
 use super::line::Author;
 use super::scan::{Name, Period};
 
@@ -125,7 +125,7 @@ pub struct Summary {
 struct Row<'a> {
     change: &'a IsrChange,
     broker: i32,
-    is_expansion: bool,
+    direction: Direction,
     /// The time since the replica left, if it returns and both times are known.
     absence_ms: Option<i64>,
 }
@@ -146,7 +146,7 @@ impl Summary {
     pub fn of(history: &History) -> Self {
         let rows = rows(history);
         let by_leader = group_by(&rows, |row| {
-            (row.change.leader, row.change.author_of(row.is_expansion))
+            (row.change.leader, row.change.author_of(row.direction))
         });
         let by_leader = by_leader.map(|((leader, author), rows)| LeaderCounts {
             leader,
@@ -173,7 +173,7 @@ impl Summary {
 fn left_repeatedly(history: &History, rows: &[Row<'_>]) -> Vec<Repeated> {
     let mut repeated = Vec::new();
     for ((partition, broker), rows) in group_by(rows, |row| (row.change.partition, row.broker)) {
-        let removals = || rows.iter().filter(|row| !row.is_expansion);
+        let removals = || rows.iter().filter(|row| row.direction == Direction::Left);
         let applied = removals()
             .filter(|row| row.change.status.is_applied())
             .count();
@@ -223,10 +223,10 @@ fn rows(history: &History) -> Vec<Row<'_>> {
     // The time at which each absent replica left; `None` if it is unknown.
     let mut left_at: BTreeMap<_, Option<i64>> = BTreeMap::new();
     for change in &history.changes {
-        for (broker, is_expansion) in change.replicas() {
+        for (broker, direction) in change.replicas() {
             let replica = (change.partition, broker);
             let mut absence_ms = None;
-            if change.status.is_applied() && is_expansion {
+            if change.status.is_applied() && direction == Direction::Joined {
                 let left_ms = left_at.remove(&replica).flatten();
                 if let Some(left_ms) = left_ms
                     && let Some(joined_ms) = change.exact_time()
@@ -240,7 +240,7 @@ fn rows(history: &History) -> Vec<Row<'_>> {
             rows.push(Row {
                 change,
                 broker,
-                is_expansion,
+                direction,
                 absence_ms,
             });
         }
@@ -254,7 +254,7 @@ fn counts(rows: &[&Row<'_>]) -> Counts {
         match row.change.status {
             Status::Proposed => counts.proposed += 1,
             Status::Refused => counts.refused += 1,
-            _ if row.is_expansion => counts.joined += 1,
+            _ if row.direction == Direction::Joined => counts.joined += 1,
             _ => counts.left += 1,
         }
         if row.change.status == Status::Written {
@@ -268,12 +268,12 @@ fn counts(rows: &[&Row<'_>]) -> Counts {
 /// Returns the series of changes that have one direction and outcome, and came together. The largest comes first.
 fn bursts(rows: &[Row<'_>]) -> Vec<Burst> {
     let kind = |row: &Row<'_>| match row.change.status {
-        Status::Written => (row.is_expansion, Status::Confirmed),
-        status => (row.is_expansion, status),
+        Status::Written => (row.direction, Status::Confirmed),
+        status => (row.direction, status),
     };
 
     let mut bursts = Vec::new();
-    for ((is_expansion, status), rows) in group_by(rows, kind) {
+    for ((direction, status), rows) in group_by(rows, kind) {
         let dated = rows
             .iter()
             .filter_map(|row| Some((row.change.proposed_ms.or(row.change.exact_time())?, row)));
@@ -290,7 +290,7 @@ fn bursts(rows: &[Row<'_>]) -> Vec<Burst> {
             });
             bursts.push(Burst {
                 period: Period::of(burst.iter().map(|(at, _)| *at)),
-                is_expansion,
+                is_expansion: direction == Direction::Joined,
                 status,
                 leaders: changes().map(|change| change.leader).collect(),
                 replicas: group_by(burst, |(_, row)| row.broker)

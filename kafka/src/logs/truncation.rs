@@ -158,7 +158,7 @@ pub(crate) fn truncations(input: &Input) -> Vec<Truncation> {
     let mut roles = Roles::default();
     let mut candidates: Vec<Candidate<'_>> = Vec::new();
     // The indexes of the recent candidates, by file, partition and new log end offset.
-    let mut recent: HashMap<_, Vec<usize>> = HashMap::new();
+    let mut recent_by_target: HashMap<_, Vec<usize>> = HashMap::new();
 
     for entry in &input.entries {
         if let LogEvent::State(name, state) = &entry.event {
@@ -168,21 +168,28 @@ pub(crate) fn truncations(input: &Input) -> Vec<Truncation> {
             continue;
         };
 
-        let recent = recent.entry((entry.file, name, line.to)).or_default();
+        let recent = recent_by_target
+            .entry((entry.file, name, line.to))
+            .or_default();
         recent.retain(|&index| {
             entry.time_ms - candidates[index].lines[0].time_ms <= SAME_TRUNCATION_MS
         });
+        // Keep only the newest ones, which bounds the search below.
         recent.drain(..recent.len().saturating_sub(REPLICAS_MAX));
 
         let same = recent
             .iter()
             .copied()
             .rfind(|&index| candidates[index].accepts(line, entry));
-        let index = same.unwrap_or(candidates.len());
-        if same.is_none() {
-            candidates.push(Candidate::new(name, line, entry));
-            recent.push(index);
-        }
+        let index = match same {
+            Some(index) => index,
+            None => {
+                let index = candidates.len();
+                candidates.push(Candidate::new(name, line, entry));
+                recent.push(index);
+                index
+            }
+        };
 
         // Not every line names its broker, so try each one until the broker is known.
         let candidate = &mut candidates[index];

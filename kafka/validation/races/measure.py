@@ -34,23 +34,31 @@ def spans(group):
 def measure(runs):
     pattern = r"Transitioning 1 partition|Started fetchers"
     # The first group creates the topic. An election has five lines.
-    groups = [it for it in bursts(runs / "election-1", pattern, 300)[1:] if len(it) == 5]
-    starts = [[first for first, _ in spans(it)] for it in groups]
+    groups = [group for group in bursts(runs / "election-1", pattern, 300)[1:] if len(group) == 5]
+    starts = [[first for first, _ in spans(group)] for group in groups]
     yield "election-1", "ms between the first and last broker", [max(s) - min(s) for s in starts]
-    times = [last - first for it in groups for first, last in spans(it) if last > first]
+    times = [last - first for group in groups for first, last in spans(group) if last > first]
     yield "election-1", "ms to become a follower", times
     groups = bursts(runs / "shutdowns", r"state\.change\.logger", 2000)[-2:]
-    times = [last - first for it in groups for first, last in spans(it)]
+    times = [last - first for group in groups for first, last in spans(group)]
     yield "shutdowns", "ms of a broker for 600 partitions", times
     pattern = r"Shutting down broker|Controlled shutdown succeeded"
     groups = bursts(runs / "shutdowns-2.8.2", pattern, 3000)
-    yield "shutdowns", "ms of the 2.8.2 controller", [it[-1][0] - it[0][0] for it in groups]
+    yield (
+        "shutdowns",
+        "ms of the 2.8.2 controller",
+        [group[-1][0] - group[0][0] for group in groups],
+    )
     for name in ["paused-leader-acks-1", "paused-leader-acks-all"]:
         groups = bursts(runs / name, r"Shrinking ISR.*", 1000)
-        yield name, "removals", [sum(m[0].count("brokerId") for *_, m in it) for it in groups]
-        yield name, "ms from first to last removal", [it[-1][0] - it[0][0] for it in groups]
+        yield name, "removals", [sum(m[0].count("brokerId") for *_, m in group) for group in groups]
+        yield (
+            name,
+            "ms from first to last removal",
+            [group[-1][0] - group[0][0] for group in groups],
+        )
     groups = bursts(runs / "paused-controller", r"Fencing broker", 1000)
-    yield "paused-controller", "fenced after the pauses with any", [len(it) for it in groups]
+    yield "paused-controller", "fenced after the pauses with any", [len(group) for group in groups]
 
 
 print("scenario,quantity,values")

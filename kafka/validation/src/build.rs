@@ -56,8 +56,8 @@ impl Version {
             ));
         };
 
-        let series = profile.name().trim_start_matches("kafka-");
-        let series = numbers(series.trim_end_matches("-zk"));
+        let series_name = profile.name().trim_start_matches("kafka-");
+        let series = numbers(series_name.trim_end_matches("-zk"));
         let numbers = if known.is_some() {
             numbers(release)
         } else {
@@ -74,6 +74,7 @@ impl Version {
         } else {
             version.is_at_least(3, 3)
         };
+        // The series is empty if the profile is not named after a version.
         if series.is_empty() || !has_controller {
             return invalid(format!(
                 "Kafka {name} cannot run with the profile {}; expected that of a version, with ZooKeeper \
@@ -131,6 +132,11 @@ impl Build {
         })
     }
 
+    /// Whether the user named a release, whose jars come from Maven.
+    pub(crate) fn is_release(&self) -> bool {
+        self.jars.is_empty()
+    }
+
     /// Reads the option `--fixed`. [`Kafka::open`](crate::Kafka::open) checks the classes, and changes them.
     ///
     /// # Errors
@@ -170,6 +176,7 @@ fn distribution(folder: &str) -> Result<(String, Vec<PathBuf>)> {
 
     // Java would take the first of two versions, which may be left from an older build.
     let artifact = |jar| name(jar).split(|c: char| c.is_ascii_digit()).next();
+    // The jars are sorted by name, so two versions are neighbours.
     let mut pairs = jars.array_windows();
     if let Some([one, other]) = pairs
         .find(|[one, other]| name(one).starts_with("kafka") && artifact(one) == artifact(other))
@@ -218,6 +225,7 @@ fn patch(given: &Path) -> Result<Vec<PathBuf>> {
                     "{inner} does not define the class {class}"
                 )));
             }
+            // The folder comes before its jars. `dedup` below leaves it there once.
             entries.insert(0, root.clone());
         } else if is_jar(&file) && !has(ZIP_END) {
             return Err(refuse(&format!("{} is damaged", name(&file))));

@@ -22,7 +22,7 @@ pub(crate) struct ClientEvent<'a> {
     pub kind: &'a str,
     /// The index of the partition, counted across all topics.
     pub partition: usize,
-    /// The key of a record, an offset, or a number of records.
+    /// The key of a record, an offset, or a number of records. For `admin`, the index of the fault in the plan.
     pub number: i64,
     /// Milliseconds since 1970.
     pub time_ms: i64,
@@ -31,8 +31,14 @@ pub(crate) struct ClientEvent<'a> {
 }
 
 impl ClientEvent<'_> {
+    /// Whether the record was sent before the scenario. The warm-up and the stored records have negative keys.
+    pub(crate) fn predates_scenario(&self) -> bool {
+        self.number < 0
+    }
+
     /// Returns the index of the record's producer, or `None` for a record of the warm-up.
     pub(crate) fn producer(&self) -> Option<usize> {
+        // A negative key stays negative, so the conversion fails.
         usize::try_from(self.number >> RECORD_NUMBER_BITS).ok()
     }
 }
@@ -43,6 +49,7 @@ pub(crate) struct ClientOutput(pub Vec<String>);
 impl ClientOutput {
     /// Parses the lines of one kind, and skips malformed ones.
     pub(crate) fn events(&self, kind: &'static str) -> impl Iterator<Item = ClientEvent<'_>> {
+        // The prefix saves parsing most lines. The whole kind is compared below.
         let lines = self.0.iter().filter(move |line| line.starts_with(kind));
         let events = lines.filter_map(|line| {
             let mut fields = line.splitn(5, ' ');
@@ -119,6 +126,7 @@ impl Clients {
 
     /// Stops the clients, and returns their output.
     pub(crate) fn finish(mut self, cluster: &mut Cluster<'_>) -> Result<ClientOutput> {
+        // The end of their input tells the clients to stop.
         drop(self.process.child.stdin.take());
         self.wait_for(cluster, "done")?;
         Ok(ClientOutput(self.lines))

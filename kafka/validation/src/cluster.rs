@@ -101,6 +101,7 @@ impl<'a> Cluster<'a> {
         let bind = |port: u16| TcpListener::bind(("127.0.0.1", port)).ok();
         let mut free = PORTS.step_by(2).filter_map(|port| {
             let lock = bind(port + 1)?;
+            // This only tests the port. The socket closes again, so that the node can open it.
             bind(port).map(|_| (port, lock))
         });
 
@@ -143,6 +144,7 @@ impl<'a> Cluster<'a> {
 
         // One broker starts alone, as it does after a fault. That gives the start-up time for the simulation.
         let mut brokers = Vec::from_iter(self.plan.brokers());
+        // A broker that is to become the active controller moves to the front.
         brokers.sort_by_key(|id| *id != self.plan.controller);
         let (others, last) = brokers.split_at(brokers.len() - 1);
         self.start_nodes(others)?;
@@ -202,7 +204,8 @@ impl<'a> Cluster<'a> {
         if self.plan.has_zookeeper() {
             return Ok(());
         }
-        if !self.plan.is_controller(id) || !self.processes.is_empty() {
+        let is_new_cluster = self.processes.is_empty();
+        if !self.plan.is_controller(id) || !is_new_cluster {
             return format_log_dir(&self.data(id), id);
         }
 
@@ -241,8 +244,9 @@ impl<'a> Cluster<'a> {
         let name = &topic.name;
         let replicas = &replica_assignment(topic);
 
-        let mut create = self.tool("CreateTopic");
+        let mut create;
         if self.kafka.version.is_at_least(3, 0) {
+            create = self.tool("CreateTopic");
             create.args([&self.servers(), name, replicas]);
             create.args(settings.lines());
         } else {

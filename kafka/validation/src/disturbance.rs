@@ -93,7 +93,10 @@ fn is_fencing_planned(plan: &Plan, applied: &Applied, broker: i32, at_ms: u64) -
                 is_target && has_started
             }
             Effect::Controller(..) => is_recent,
-            Effect::Links(LinkSet::Between { from, to, .. }, ..) => {
+            Effect::Links {
+                links: LinkSet::Between { from, to, .. },
+                ..
+            } => {
                 let is_member = |node| from.contains(&node) || to.contains(&node);
                 is_member(Node::Controller) && is_member(Node::Broker(broker)) && is_recent
             }

@@ -60,7 +60,7 @@ struct Node {
     paused_until: Option<u64>,
     starts_at: Option<u64>,
     /// Whether the node gets an empty disk before its next start.
-    is_replaced: bool,
+    gets_empty_disk: bool,
 }
 
 struct Driver<'a, 'b> {
@@ -175,8 +175,8 @@ impl Driver<'_, '_> {
         if may_start && node.starts_at.is_some_and(|at| at <= now) {
             node.starts_at = None;
             node.state = State::Running;
-            if node.is_replaced {
-                node.is_replaced = false;
+            if node.gets_empty_disk {
+                node.gets_empty_disk = false;
                 self.act(Action::LoseDisk, id)?;
             }
             self.act(Action::Start, id)?;
@@ -206,7 +206,7 @@ impl Driver<'_, '_> {
                     self.kill(id, Some(starts_at))
                 }
             }
-            Effect::Mirror(_, how, _) => {
+            Effect::Mirror { how, .. } => {
                 let id = plan.mirror.expect("the scenario has a mirror");
                 match how {
                     _ if self.node(id).state == State::Stopped => self.skip(index),
@@ -252,9 +252,9 @@ impl Driver<'_, '_> {
         self.applied.brokers.insert(index, id);
         match fault {
             BrokerFault::Pause(_) => self.pause(id, end),
-            BrokerFault::Stop(Stop::Crash, after) => self.kill(id, after.map(|_| end)),
+            BrokerFault::Stop(Stop::Crash, after) => self.kill(id, after.is_some().then_some(end)),
             BrokerFault::Stop(Stop::DiskLoss, after) => {
-                self.kill(id, after.map(|_| end))?;
+                self.kill(id, after.is_some().then_some(end))?;
                 self.act(Action::LoseDisk, id)
             }
             BrokerFault::Stop(Stop::Shutdown, after) if state == State::Running => {
@@ -269,7 +269,7 @@ impl Driver<'_, '_> {
         self.applied.brokers.insert(index, id);
         let node = self.node(id);
         let after = how.after.as_millis();
-        node.is_replaced = true;
+        node.gets_empty_disk = true;
         match node.state {
             State::Stopped => node.starts_at = Some(at + after),
             _ if how.crashes => self.kill(id, Some(at + after))?,
@@ -288,6 +288,7 @@ impl Driver<'_, '_> {
         }
     }
 
+    /// Sends SIGKILL. Without `starts_at`, the node stays down.
     fn kill(&mut self, id: i32, starts_at: Option<u64>) -> Result<()> {
         let node = self.node(id);
         node.state = State::Stopped;
@@ -295,6 +296,7 @@ impl Driver<'_, '_> {
         self.act(Action::Kill, id)
     }
 
+    /// Sends SIGTERM. The node starts again at its `starts_at`, or else `restart_after` ms after its exit, or never.
     fn terminate(&mut self, id: i32, restart_after: Option<u64>) -> Result<()> {
         self.node(id).state = State::Stopping { restart_after };
         self.act(Action::Terminate, id)
@@ -306,11 +308,14 @@ impl Driver<'_, '_> {
         let logs = self.cluster.read_logs()?;
         let partition = plan.partitions.iter().position(|other| *other == target);
         let partition = partition.expect("a fault names a partition that exists");
+
+        // `plan.rs` rejects the faults that need this with ZooKeeper.
+        let no_time_limit = i64::MAX;
         Ok(PartitionMetadata::from_kraft(
             plan,
             partition,
             &logs,
-            i64::MAX,
+            no_time_limit,
         ))
     }
 
@@ -343,8 +348,9 @@ impl Driver<'_, '_> {
             Command::Elect(partition, ManualElection::Unclean) => {
                 command("elect-unclean", partition, &[])
             }
+            // Every command names a partition, but this one only uses its topic.
             Command::SetMinIsr(topic, value) => command("set-min-isr", (topic, 0), &[value as i32]),
-            // Kafka elects only the preferred replica, so the operator first changes the order.
+            // Kafka elects only the preferred replica, so the operator first moves `leader` to the front.
             Command::PreferLeader(partition, leader) => {
                 let mut state = self.metadata(partition)?.state().clone();
                 if state.removing.contains(&leader) {

@@ -55,7 +55,8 @@ pub(crate) fn results(
             at_ms,
             status,
         };
-        let events = fault
+        // `None` if the fault waits for no event.
+        let trigger_events = fault
             .schedule
             .after
             .map(|trigger| events(trigger.event, seen, logs, controller_log));
@@ -68,11 +69,12 @@ pub(crate) fn results(
                 waiting.contains(&(event.time_ms - seen.window.start))
                     && start.subject.is_none_or(|id| id == event.subject)
             };
+            // A response has the index of its fault as its number, and the errors as its detail.
             let mut responses = seen.clients.events("admin");
             let error = responses
                 .find(|response| response.number == index as i64 && !response.detail.is_empty());
 
-            let status = match (&events, error) {
+            let status = match (&trigger_events, error) {
                 (Some(events), _) if !events.iter().any(is_trigger) => FaultStatus::NotTriggered,
                 (_, Some(error)) => FaultStatus::Refused(error.detail.to_owned()),
                 _ if applied.skipped.contains(&index) => FaultStatus::NoEffect,
@@ -83,7 +85,7 @@ pub(crate) fn results(
 
         let has_started = results.len() > count_before;
         if !has_started {
-            let status = if events.is_some() {
+            let status = if trigger_events.is_some() {
                 FaultStatus::NotTriggered
             } else {
                 FaultStatus::NoEffect

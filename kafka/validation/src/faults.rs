@@ -50,14 +50,20 @@ pub(crate) fn advice(kind: FaultKind) -> &'static str {
 
 /// Returns whether the switch between the network namespaces applies this fault.
 pub(crate) fn drops_packets(fault: &FaultSpec) -> bool {
-    matches!(fault.effect, Effect::Links(_, Impairment::Drop, _))
+    matches!(
+        fault.effect,
+        Effect::Links {
+            how: Impairment::Drop,
+            ..
+        }
+    )
 }
 
 /// Returns whether the proxies or the switch apply this fault.
 pub(crate) fn is_network_fault(fault: &FaultSpec) -> bool {
     matches!(
         fault.effect,
-        Effect::Links(..) | Effect::Brokers(_, BrokerFault::MetadataDelay(_))
+        Effect::Links { .. } | Effect::Brokers(_, BrokerFault::MetadataDelay(_))
     )
 }
 

@@ -150,6 +150,7 @@ fn apply_fixes(
     java.args(JAVA_OPTIONS).arg("-cp").arg(classpath(entries)?);
     java.args([&source, &classes]).args(&build.fixes);
     match monitor.run("--fixed", &mut java, || Ok(())) {
+        // `Fixes.java` prints this for a class that it cannot change.
         Err(Error::Process(text)) if text.contains("does not fit") => Err(Error::Invalid(text)),
         result => result.map(|()| classes),
     }
@@ -166,6 +167,7 @@ fn check_machine(plan: &Plan) -> Result<()> {
     for program in ["java", "javac"] {
         let output = Command::new(program).arg("--version").output();
         let text = output.map(|output| output.stdout).unwrap_or_default();
+        // The output starts like `javac 17.0.2`. A missing program gives `None`, which is below any version.
         if number_after(&String::from_utf8_lossy(&text), " ") < Some(JAVA_VERSION_MIN) {
             return Err(Error::Invalid(format!(
                 "`{program}` is not on the PATH, or too old; install a Java Development Kit 17 or later"
@@ -192,9 +194,9 @@ fn jars(build: &Build, plan: &Plan, monitor: Monitor<'_>) -> Result<Vec<PathBuf>
     } else {
         "kafka-tools"
     };
-    if build.jars.is_empty() {
-        let is_recent = build.version.is_at_least(2, 4);
-        let broker = if is_recent {
+    if build.is_release() {
+        let has_scala_2_13 = build.version.is_at_least(2, 4);
+        let broker = if has_scala_2_13 {
             "kafka_2.13"
         } else {
             "kafka_2.11"

@@ -24,6 +24,7 @@ pub(crate) fn has_share_group_or_mirror(spec: &ClusterSpec) -> bool {
 
 /// Whether a mirror or share group reads several partitions. Its progress is then compared in place of exact counts.
 pub(crate) fn has_wide_reader(spec: &ClusterSpec) -> bool {
+    // `plan.rs` only accepts these readers on the first topic.
     has_share_group_or_mirror(spec) && spec.topics[0].partitions.len() > 1
 }
 
@@ -42,11 +43,18 @@ pub(crate) fn card_limits(
     now: SimTime,
 ) -> [Option<u64>; 2] {
     let slowed = spec.faults.iter().filter_map(|fault| match &fault.effect {
-        Effect::Brokers(target, BrokerFault::Limit(Device::Card, limit, _)) => {
-            (period(fault).contains(&now) && target.ids() == [broker.id]).then_some(*limit)
-        }
+        Effect::Brokers(
+            target,
+            BrokerFault::Limit {
+                device: Device::Card,
+                limit,
+                ..
+            },
+        ) => (period(fault).contains(&now) && target.ids() == [broker.id]).then_some(*limit),
         _ => None,
     });
+
+    // The lowest limit applies. `None` is no limit.
     [broker.machine.inbound, broker.machine.outbound].map(|usual| slowed.clone().chain(usual).min())
 }
 

@@ -128,11 +128,14 @@ impl Plan {
 
     /// Returns the lines that every client has. `numbers` are those of its partitions within the topic.
     fn client(&self, name: &str, topic: usize, numbers: impl Iterator<Item = usize>) -> String {
+        // `partitions` is sorted by topic.
+        let first_partition = self
+            .partitions
+            .partition_point(|(earlier, _)| *earlier < topic);
         format!(
             "client.id={name}\nisrlab.topic={}\nisrlab.first.partition={}\nisrlab.partitions={}\n",
             self.spec.topics[topic].name,
-            self.partitions
-                .partition_point(|(earlier, _)| *earlier < topic),
+            first_partition,
             numbers.format(" "),
         )
     }

@@ -151,6 +151,11 @@ impl PartitionMetadata {
         self
     }
 
+    /// Whether a log line has added a leader's start to the one that [`Self::new`] assumes.
+    pub(crate) fn has_logged_leader_start(&self) -> bool {
+        self.leader_starts.len() > 1
+    }
+
     /// Returns the latest state.
     pub(crate) fn state(&self) -> &PartitionState {
         self.states.last().expect("there is a first state")
@@ -276,6 +281,7 @@ pub(crate) fn controller_log(logs: &[(i32, String)]) -> String {
     if voters.len() > 1 {
         active_lines.retain(|active| {
             let mut others = voters.iter().filter(|(voter, _)| **voter != active.node);
+            // The repetition must not be earlier. A missing one is `None`, which is below any time.
             others.any(|(_, times)| times.get(active.message) >= Some(&active.time_ms))
         });
     }

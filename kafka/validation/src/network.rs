@@ -62,7 +62,11 @@ pub(crate) fn adapt_to_harness(spec: &mut ClusterSpec) {
     }
     if obstacle_to_dropping(spec).is_some() {
         for fault in &mut spec.faults {
-            if let Effect::Links(_, how @ Impairment::Drop, _) = &mut fault.effect {
+            if let Effect::Links {
+                how: how @ Impairment::Drop,
+                ..
+            } = &mut fault.effect
+            {
                 *how = Impairment::Stall;
             }
         }
@@ -74,7 +78,11 @@ pub(crate) fn adapt_to_harness(spec: &mut ClusterSpec) {
 pub(crate) fn obstacle_to_dropping(spec: &ClusterSpec) -> Option<&'static str> {
     // All clients run in one process, so they have one address.
     let separates_clients = spec.faults.iter().any(|fault| {
-        let Effect::Links(LinkSet::Between { from, to, .. }, ..) = &fault.effect else {
+        let Effect::Links {
+            links: LinkSet::Between { from, to, .. },
+            ..
+        } = &fault.effect
+        else {
             return false;
         };
         let mut sides = clients(spec).map(|client| (from.contains(&client), to.contains(&client)));
@@ -117,7 +125,7 @@ pub(crate) fn dropped_pairs(
 
     let mut pairs = BTreeSet::new();
     for fault in &spec.faults {
-        let Effect::Links(links, ..) = &fault.effect else {
+        let Effect::Links { links, .. } = &fault.effect else {
             continue;
         };
         let LinkSet::Between {
@@ -203,17 +211,17 @@ pub(crate) fn gate(
         let Some(&start) = start.get() else { return };
 
         // Only the client id shows who opened the connection.
-        let (broker, server) = if Some(message.server) == controller {
+        let (client_broker, server) = if Some(message.server) == controller {
             (message.controller_client(), Node::Controller)
         } else {
             (message.follower(), Node::Broker(message.server))
         };
         let name = mirror_client(&spec, &message.client).unwrap_or_else(|| message.client.clone());
-        let client = broker.map_or(Node::Client(name), Node::Broker);
+        let client = client_broker.map_or(Node::Client(name), Node::Broker);
 
         let sent =
             SimTime::from_nanos(message.sent.saturating_duration_since(start).as_nanos() as u64);
-        let arrives = {
+        let link_arrival = {
             let mut random = random.lock().expect("no thread panics with the lock");
             arrival(
                 &spec,
@@ -225,20 +233,20 @@ pub(crate) fn gate(
         };
 
         // A broker fetches metadata on a connection of its own.
-        let delays = spec.faults.iter().filter(|fault| {
+        let metadata_delays = spec.faults.iter().filter(|fault| {
             let Effect::Brokers(target, BrokerFault::MetadataDelay(_)) = &fault.effect else {
                 return false;
             };
-            target.ids() == broker.as_slice()
+            target.ids() == client_broker.as_slice()
                 && fault.schedule.at <= sent
                 && message.client.starts_with("raft-client-")
         });
-        let arrives = delays
+        let arrives = metadata_delays
             .map(|fault| period(fault).end)
-            .fold(arrives, Ord::max);
+            .fold(link_arrival, Ord::max);
 
-        let arrives = Duration::from_nanos(arrives.min(released).as_nanos());
-        std::thread::sleep(arrives.saturating_sub(start.elapsed()));
+        let due_after = Duration::from_nanos(arrives.min(released).as_nanos());
+        std::thread::sleep(due_after.saturating_sub(start.elapsed()));
     }))
 }
 
@@ -266,7 +274,7 @@ fn arrival(
     };
     let mut held_until = sent;
     for fault in &spec.faults {
-        if let Effect::Links(links, how, _) = &fault.effect
+        if let Effect::Links { links, how, .. } = &fault.effect
             && period(fault).contains(&sent)
             && is_affected(links)
         {

@@ -67,6 +67,7 @@ pub struct Plan {
     pub notes: Vec<String>,
     /// The partitions of all topics. Elsewhere a partition is an index into this list.
     pub(crate) partitions: Vec<PartitionRef>,
+    /// The simulation's settings for the history checker, which also checks the real run.
     pub(crate) checker: CheckerConfig,
     /// The argument for `kafka-storage format --feature`.
     pub(crate) feature: Option<String>,
@@ -166,6 +167,7 @@ impl Plan {
 
         // The real brokers and clients start just before the run.
         spec.timer_phases = TimerPhases::Fixed;
+        // The simulation is built first, because it needs the clients of the mirror.
         let mut simulation = Simulation::new(&spec, scenario.seed())?;
         // MirrorMaker 2 has its own clients. They are the last ones.
         if let Some(mirror) = spec.lag.mirrors.first() {
@@ -196,6 +198,7 @@ impl Plan {
         } else {
             free_ids.next()
         };
+        // `combined` is in the order of the voters.
         let active = spec
             .quorum
             .first_active
@@ -368,7 +371,7 @@ fn combined_nodes(spec: &ClusterSpec) -> Result<Vec<i32>> {
         &[
             (
                 "other than three or more brokers",
-                ids.len() < voters.len().max(VOTERS_MIN),
+                ids.len() < voters.len() || ids.len() < VOTERS_MIN,
             ),
             (
                 "with link.controller",
@@ -387,8 +390,13 @@ fn combined_nodes(spec: &ClusterSpec) -> Result<Vec<i32>> {
             (
                 "with a partition that needs proxies (for held packets, a latency, another fault of a link, or separated clients)",
                 has_fault(|fault| {
-                    matches!(fault.effect, Effect::Links(LinkSet::Between { .. }, ..))
-                        && !drops_packets(fault)
+                    matches!(
+                        fault.effect,
+                        Effect::Links {
+                            links: LinkSet::Between { .. },
+                            ..
+                        }
+                    ) && !drops_packets(fault)
                 }),
             ),
         ],
@@ -399,9 +407,10 @@ fn combined_nodes(spec: &ClusterSpec) -> Result<Vec<i32>> {
 fn affects_controller(fault: &FaultSpec) -> bool {
     match &fault.effect {
         Effect::Controller(..) | Effect::Brokers(_, BrokerFault::MetadataDelay(_)) => true,
-        Effect::Links(LinkSet::Between { from, to, .. }, ..) => {
-            from.iter().chain(to).any(|node| *node == Node::Controller)
-        }
+        Effect::Links {
+            links: LinkSet::Between { from, to, .. },
+            ..
+        } => from.iter().chain(to).any(|node| *node == Node::Controller),
         _ => false,
     }
 }
@@ -619,8 +628,8 @@ fn check_clients(scenario: &Scenario, spec: &ClusterSpec) -> Result<()> {
 /// Rejects all faults of unsupported kinds in one error, and then checks each fault.
 fn check_faults(scenario: &Scenario, spec: &ClusterSpec) -> Result<()> {
     let tables = scenario.file().faults.iter();
-    let refused = tables.filter(|table| !FAULT_KINDS.contains(&table.kind));
-    let refused = String::from_iter(refused.map(|table| {
+    let refused_tables = tables.filter(|table| !FAULT_KINDS.contains(&table.kind));
+    let refused = String::from_iter(refused_tables.map(|table| {
         let name = &table.name;
         let kind = table.kind.name();
         let advice = advice(table.kind);
@@ -738,6 +747,7 @@ fn topic_settings(scenario: &Scenario, spec: &ClusterSpec, topic: usize) -> Stri
         .file()
         .properties_of("topic", &spec.topics[topic].name);
     let lines = settings.split_inclusive('\n');
+    // The written lists of throttled replicas give way to those that include the implied ones.
     String::from_iter(lines.filter(|line| !line.contains(".throttled.replicas=")))
         + &throttled_replicas(spec, topic)
 }
@@ -750,13 +760,14 @@ fn server_settings(scenario: &Scenario, version: &Version) -> Result<(String, Op
         _ => None,
     };
 
-    // Each key that is no broker setting has become a comment which says so. Only the feature level may be one.
+    // `server_properties` turns each key that is no broker setting into a comment which says so. Only the feature
+    // level may be one. Any other comment becomes the start of the error.
     let properties = scenario.file().server_properties();
-    let mut others = properties
+    let mut comments = properties
         .lines()
         .filter_map(|line| line.strip_prefix("# "));
-    match others.find(|other| feature.is_none() || !other.starts_with(ELR_FEATURE)) {
-        Some(other) => unsupported(format!("{other}, and")),
+    match comments.find(|comment| feature.is_none() || !comment.starts_with(ELR_FEATURE)) {
+        Some(comment) => unsupported(format!("{comment}, and")),
         None => Ok((properties, feature)),
     }
 }
@@ -803,8 +814,8 @@ fn share_group(
     let table = &scenario.file().share_groups[0];
     // Brokers and members both have settings such as `fetch.max.bytes`.
     let common = scenario.file().server_properties();
-    let common = common.split_inclusive('\n');
-    let settings = String::from_iter(common.filter(|line| line.starts_with("share.")))
+    let common_lines = common.split_inclusive('\n');
+    let settings = String::from_iter(common_lines.filter(|line| line.starts_with("share.")))
         + &scenario.file().properties_of("share-group", &group.name);
 
     // The harness does not change the configuration of a group.
@@ -843,12 +854,13 @@ fn share_group(
     )?;
 
     let times = group.process_times.iter().zip(&group.record_process_times);
-    let members = times.map(|(poll, record)| format!("{}:{} ", poll.as_nanos(), record.as_nanos()));
+    let member_times =
+        times.map(|(poll, record)| format!("{}:{} ", poll.as_nanos(), record.as_nanos()));
     let load = format!(
         "group.id={}\nmembers={}\nrelease.every={}\nrelease.times={}\nreject.every={}\n\
          fetch.interval.ns={}\ndescribe.interval.ns={}\n",
         group.name,
-        String::from_iter(members),
+        String::from_iter(member_times),
         group.release_every.unwrap_or(0),
         group.release_times,
         group.reject_every.unwrap_or(0),
@@ -885,9 +897,9 @@ fn mirror_task(
     };
 
     let name = &mirror.name;
-    let count = spec.topics[0].partitions.len();
+    let partition_count = spec.topics[0].partitions.len();
     // Each partition of topic 0 is copied to the same partition of topic 1.
-    let whole_topic = Vec::from_iter((0..count).map(|number| ((0, number), (1, number))));
+    let whole_topic = Vec::from_iter((0..partition_count).map(|number| ((0, number), (1, number))));
 
     reject(
         &format!("mirror.{name}"),
@@ -905,7 +917,7 @@ fn mirror_task(
             // The real lag is a difference of end offsets, which duplicates would change.
             (
                 " with several partitions and a fault",
-                count > 1 && !spec.faults.is_empty(),
+                partition_count > 1 && !spec.faults.is_empty(),
             ),
             (
                 ", unless it copies the whole first topic, which the clients use, to the second,",
@@ -915,7 +927,7 @@ fn mirror_task(
             ),
             (
                 " between topics without message.timestamp.type, whose timestamps are not simulated,",
-                count == 1 && spec.topics.iter().any(|topic| topic.timestamps.is_none()),
+                partition_count == 1 && spec.topics.iter().any(|topic| topic.timestamps.is_none()),
             ),
         ],
     )?;
@@ -926,6 +938,7 @@ fn mirror_task(
         format!("name={name}\ntopics={source}\ntransforms.rename.replacement={target}\n");
     for (key, value) in Settings::of(&scenario.file().mirrors[0]).to_properties() {
         match Vec::from_iter(key.split('.'))[..] {
+            // These keys describe the scenario, and are no settings of Kafka.
             ["name" | "source" | "target"] | [_, "latency"] => {}
             // The mirror must copy the warm-up, and the records consist of zeros.
             ["consumer" | "producer" | "tasks" | "offset", ..]
@@ -938,7 +951,7 @@ fn mirror_task(
     }
 
     Ok(MirrorProperties {
-        load: format!("target={target}\npartitions={count}\n"),
+        load: format!("target={target}\npartitions={partition_count}\n"),
         worker: settings,
     })
 }

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeSet;
 
-use isrlab_kafka::logs::{Author, Logs, NO_LEADER, number_after, parse_time};
+use isrlab_kafka::logs::{Author, Direction, Logs, NO_LEADER, number_after, parse_time};
 use isrlab_sim::history::Findings;
 use itertools::Itertools;
 
@@ -42,6 +42,7 @@ pub(crate) fn recording(
     events.extend(broker_events(run, &controller_log));
     events.sort_by_key(|(at_ms, _)| *at_ms);
 
+    // The number of a response is the index of its fault.
     let responses = run.clients.events("admin");
     let responses = Vec::from_iter(responses.map(|response| {
         (
@@ -157,8 +158,8 @@ fn partition_events(plan: &Plan, run: &Observations<'_>, logs: &Logs) -> Vec<(i6
                 });
                 let nearest =
                     logged.min_by_key(|change| change.time_ms.unwrap_or(0).abs_diff(new.time_ms));
-                let by_leader =
-                    nearest.is_some_and(|change| change.author_of(false) == Author::Leader);
+                let by_leader = nearest
+                    .is_some_and(|change| change.author_of(Direction::Left) == Author::Leader);
                 add(RecordedEvent::Isr {
                     partition,
                     to,
@@ -196,18 +197,18 @@ fn measure(run: &Observations<'_>, applied: &Applied, client_log: &str) -> Measu
     let during = |kind| all(kind).filter(|event| run.window.contains(&event.time_ms));
     let numbers = |kind| during(kind).map(|event| event.number);
 
-    // Records of the warm-up and stored records have negative keys. Their reads count, but nothing else does.
+    // Records of the warm-up and stored records predate the scenario. Their reads count, but nothing else does.
     let delivery = |event: ClientEvent<'_>| Delivery {
         at_ms: event.time_ms - run.window.start,
         partition: event.partition,
         records: 1,
     };
-    let acks = during("ack").filter(|ack| ack.number >= 0);
+    let acks = during("ack").filter(|ack| !ack.predates_scenario());
 
     // A mirror's originals and copies are pairs of a key and a timestamp.
     let records = |kind| {
         all(kind)
-            .filter(|event| event.number >= 0)
+            .filter(|event| !event.predates_scenario())
             .map(|event| (event.number, event.detail))
     };
     let originals = BTreeSet::from_iter(records("original"));
@@ -233,6 +234,7 @@ fn measure(run: &Observations<'_>, applied: &Applied, client_log: &str) -> Measu
         reads: during("read").map(delivery).collect(),
         errors: errors.collect(),
         exited: applied.exited.clone(),
+        // A share group prints `lag`, and a mirror `flushed`. No plan has both.
         lags: numbers("lag").chain(numbers("flushed")).collect(),
         start_offsets: numbers("start")
             .map(|offset| offset - first_offset)

@@ -45,6 +45,7 @@ impl Recording {
         let seconds = |ms: i64| ms as f64 / 1e3;
 
         let late = self.actions.iter().filter_map(|start| {
+            // The driver starts the process `startup_ms` before the planned end of the outage.
             let planned_ms = start.at_ms + startup_ms;
             let delay_ms = start.inactive_until_ms? - planned_ms;
             (delay_ms > END_DELAY_MAX_MS).then(|| {

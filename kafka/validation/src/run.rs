@@ -56,11 +56,11 @@ pub fn record(kafka: &Kafka<'_>, plan: &Plan, folder: &Path) -> Result<RealRun> 
 fn run(kafka: &Kafka<'_>, plan: &Plan, folder: &Path) -> Result<RealRun> {
     let monitor = kafka.monitor;
     // The proxies delay nothing until this is set.
-    let started = Arc::new(OnceLock::new());
+    let shared_start = Arc::new(OnceLock::new());
     let gate = network::gate(
         plan.spec.clone(),
         plan.dedicated_controller(),
-        started.clone(),
+        shared_start.clone(),
     );
 
     (monitor.progress)(Phase::Starting);
@@ -81,7 +81,7 @@ fn run(kafka: &Kafka<'_>, plan: &Plan, folder: &Path) -> Result<RealRun> {
     }
 
     cluster.update_network(SimTime::ZERO)?;
-    let started = *started.get_or_init(Instant::now);
+    let started = *shared_start.get_or_init(Instant::now);
     let start_ms = unix_ms();
     clients.command("start")?;
     let applied = apply_faults(&mut cluster, &mut clients, started)?;
@@ -99,7 +99,7 @@ fn finish(
 ) -> Result<RealRun> {
     let plan = cluster.plan;
     let window = start_ms..unix_ms();
-    let clients = clients.finish(&mut cluster)?;
+    let client_output = clients.finish(&mut cluster)?;
     cluster.kill_all();
 
     let paths = Vec::from_iter(plan.nodes().map(|id| cluster.log(id)));
@@ -114,11 +114,10 @@ fn finish(
         }
     }));
 
-    // The first start of a leader is assumed, and the others come from the brokers' lines. Without those, the log of a
-    // former leader would count as the final one, and show a loss.
+    // Without the brokers' lines, the log of a former leader would count as the final one, and show a loss.
     let lacks_leader_lines = metadata
         .iter()
-        .any(|partition| partition.leader_starts.len() == 1);
+        .any(|partition| !partition.has_logged_leader_start());
     if !plan.has_zookeeper() && lacks_leader_lines {
         let problem = "this build does not log `Leader … starts at leader epoch`, so its history cannot be checked";
         return Err(crate::Error::Process(problem.to_owned()));
@@ -127,7 +126,7 @@ fn finish(
     let final_logs = partitions.map(|partition| cluster.final_logs(partition));
     let observations = Observations {
         window,
-        clients: &clients,
+        clients: &client_output,
         actions: &applied.actions,
         metadata: &metadata,
         final_logs: &final_logs.collect::<Result<Vec<_>>>()?,

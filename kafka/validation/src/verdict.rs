@@ -124,7 +124,7 @@ pub struct Trigger<'a> {
     /// The most serious violation of a guarantee in the simulation with the scenario's seed.
     pub violation: Option<Violation>,
     /// The steps that lead to `violation` and that remain if the defect is fixed, and how often each must occur.
-    steps: BTreeMap<Step, usize>,
+    required_steps: BTreeMap<Step, usize>,
 }
 
 impl<'a> Trigger<'a> {
@@ -133,8 +133,8 @@ impl<'a> Trigger<'a> {
     /// # Errors
     /// If it cannot be simulated, or `is_stopped` returns `true`.
     pub fn new(cell: &'a Cell, is_stopped: fn() -> bool) -> Result<Self, RunError> {
-        let run = |spec: &ClusterSpec, number: u64| -> Result<(RunSummary, Steps), RunError> {
-            let seed = cell.scenario.seed().wrapping_add(number);
+        let run = |spec: &ClusterSpec, seed_offset: u64| -> Result<(RunSummary, Steps), RunError> {
+            let seed = cell.scenario.seed().wrapping_add(seed_offset);
             let mut steps = Steps::default();
             let summary = simulate(spec, seed, None, &mut steps, &mut |_| !is_stopped())?;
             Ok((summary.ok_or(RunError::Interrupted)?, steps))
@@ -145,6 +145,7 @@ impl<'a> Trigger<'a> {
         // The real brokers and clients start just before the run, as in `Plan::new`.
         spec.timer_phases = TimerPhases::Fixed;
         let (simulated, first_steps) = run(&spec, 0)?;
+        // The order of the variants of `Property` decides which violation counts as the most serious.
         let violation = predicted(&simulated)
             .copied()
             .min_by_key(|violation| violation.property);
@@ -161,14 +162,14 @@ impl<'a> Trigger<'a> {
             let is_same = |other: &&Violation| {
                 other.partition == violation.partition && other.property == violation.property
             };
-            for number in 0..SEEDS {
-                let (summary, unfixed_steps) = run(&spec, number)?;
+            for seed_offset in 0..SEEDS {
+                let (summary, unfixed_steps) = run(&spec, seed_offset)?;
                 let Some(same) = summary.history.forbidden().find(is_same) else {
                     continue;
                 };
                 keep_common(&mut steps, &unfixed_steps.before(same, 0));
 
-                let (_, fixed_steps) = run(&fixed, number)?;
+                let (_, fixed_steps) = run(&fixed, seed_offset)?;
                 keep_common(
                     &mut steps,
                     &fixed_steps.before(same, FIXED_STEP_DELAY_MAX_MS),
@@ -180,7 +181,7 @@ impl<'a> Trigger<'a> {
             cell,
             simulated,
             violation,
-            steps,
+            required_steps: steps,
         })
     }
 
@@ -195,7 +196,7 @@ impl<'a> Trigger<'a> {
             missed.push("no record was acknowledged".to_owned());
         }
 
-        let is_clean = summary.history.forbidden().next().is_none();
+        let has_no_violation = summary.history.forbidden().next().is_none();
         let mut record = RunRecord::real(self.cell, summary);
         if is_disturbed {
             self.excuse_failures(run, &mut record);
@@ -203,7 +204,7 @@ impl<'a> Trigger<'a> {
 
         // Only a run without a violation must show that it could have had one.
         let mut untested = Vec::new();
-        if is_clean {
+        if has_no_violation {
             missed.extend(self.missed_steps(&steps));
             untested = self.untested_predictions(&record);
             let expects_violation = record
@@ -270,7 +271,7 @@ impl<'a> Trigger<'a> {
         summary.exercised.isr_checks = simulated.exercised.isr_checks;
         let faults = simulated.exercised.faults.iter();
         summary.exercised.faults = faults
-            .map(|(name, _)| (name.clone(), applied(run, name)))
+            .map(|(name, _)| (name.clone(), times_applied(run, name)))
             .collect();
 
         // The logs do not show that a follower is still catching up. That needs a leader.
@@ -293,17 +294,20 @@ impl<'a> Trigger<'a> {
     /// Whether a partition only waits for the controller: for an election, or for the end of a reassignment.
     fn is_stuck(&self, run: &RealRun) -> bool {
         use isrlab_sim::event::BrokerChangeKind::{Fenced, Unfenced};
-        let settled = run.start_ms + self.cell.spec.duration.as_millis() as i64 - SETTLED_MS;
+        let live_since_ms_max =
+            run.start_ms + self.cell.spec.duration.as_millis() as i64 - SETTLED_MS;
         let changes = run
             .logs
             .history
             .brokers
             .iter()
             .filter(|change| matches!(change.kind, Fenced | Unfenced));
+        // The changes are in order of time, so the map keeps the last one of each broker.
         let last = BTreeMap::from_iter(changes.map(|change| (change.broker, change)));
         let is_live = |id: &i32| {
-            last.get(id)
-                .is_some_and(|change| change.kind == Unfenced && change.time_ms < Some(settled))
+            last.get(id).is_some_and(|change| {
+                change.kind == Unfenced && change.time_ms < Some(live_since_ms_max)
+            })
         };
 
         let waits_for_controller = |state: &PartitionState| {
@@ -320,7 +324,7 @@ impl<'a> Trigger<'a> {
     /// A fault may be refused or have no effect as often as in the simulation.
     fn missed_faults(&self, run: &RealRun) -> Vec<String> {
         let faults = self.simulated.exercised.faults.iter();
-        Vec::from_iter(faults.filter_map(|(name, simulated)| {
+        Vec::from_iter(faults.filter_map(|(name, times_simulated)| {
             let mut failed = run
                 .faults
                 .iter()
@@ -328,7 +332,7 @@ impl<'a> Trigger<'a> {
             let missed = failed.find(|result| {
                 result.at_ms.is_none()
                     || result.status == FaultStatus::NotTriggered
-                    || applied(run, name) < *simulated
+                    || times_applied(run, name) < *times_simulated
             })?;
             Some(format!("fault {name}: {}", missed.status))
         }))
@@ -337,11 +341,11 @@ impl<'a> Trigger<'a> {
     /// Describes the first step of the trigger that the real run took too rarely.
     fn missed_steps(&self, real: &Steps) -> Option<String> {
         let violation = self.violation.as_ref()?;
-        let real = real.before(violation, STEP_DELAY_MAX_MS);
+        let real_counts = real.before(violation, STEP_DELAY_MAX_MS);
         let (step, _) = self
-            .steps
+            .required_steps
             .iter()
-            .find(|(step, count)| real.get(step).unwrap_or(&0) < count)?;
+            .find(|(step, count)| real_counts.get(step).unwrap_or(&0) < count)?;
 
         let (id, verb) = match step {
             Step::Left(id) => (id, "leave the ISR"),
@@ -441,7 +445,7 @@ fn changes(run: &RealRun) -> impl Iterator<Item = (PartitionIndex, &[PartitionSt
 }
 
 /// Counts how often the fault with this name took effect.
-fn applied(run: &RealRun, fault: &str) -> u64 {
+fn times_applied(run: &RealRun, fault: &str) -> u64 {
     let faults = run.faults.iter();
     faults
         .filter(|result| result.name == fault && result.status == FaultStatus::Applied)
@@ -452,6 +456,7 @@ fn applied(run: &RealRun, fault: &str) -> u64 {
 mod tests {
     use isrlab_kafka::logs::Logs;
     use isrlab_runner::Plan;
+    use isrlab_runner::Strictness;
     use isrlab_scenarios::Scenario;
     use isrlab_sim::event::Evaluation;
 
@@ -476,7 +481,11 @@ mod tests {
     }
 
     /// Returns the exit code of a run of `forgotten-proposal` on a fixed build, after `change`.
-    fn exit_code(tables: &str, strict: bool, change: impl Fn(&mut RealRun, Violation)) -> u8 {
+    fn exit_code(
+        tables: &str,
+        strictness: Strictness,
+        change: impl Fn(&mut RealRun, Violation),
+    ) -> u8 {
         let text = Scenario::from_library("forgotten-proposal")
             .unwrap()
             .source_text()
@@ -515,13 +524,14 @@ mod tests {
         }
 
         change(&mut run, trigger.violation.unwrap());
-        trigger.judge(&run).outcome(strict).exit_code() as u8
+        trigger.judge(&run).outcome(strictness).exit_code() as u8
     }
 
     #[test]
     fn a_pass_needs_the_trigger_and_a_sound_cluster() {
-        let code = |change: fn(&mut RealRun)| exit_code("", false, |run, _| change(run));
-        assert_eq!(exit_code("", true, |_, _| ()), 0);
+        let code =
+            |change: fn(&mut RealRun)| exit_code("", Strictness::Lenient, |run, _| change(run));
+        assert_eq!(exit_code("", Strictness::Strict, |_, _| ()), 0);
         assert_eq!(code(|run| run.metadata[0].states.truncate(3)), 3);
         assert_eq!(code(|run| run.faults[5].status = FaultStatus::NoEffect), 3);
         assert_eq!(code(|run| run.findings.records.kept = 0), 3);
@@ -544,7 +554,11 @@ mod tests {
                 run.findings.violations.push(Violation { property, ..loss });
                 run.recording.disturbances = vec!["late".into(); delays];
             };
-            assert_eq!(exit_code("", false, change), code, "{property:?}");
+            assert_eq!(
+                exit_code("", Strictness::Lenient, change),
+                code,
+                "{property:?}"
+            );
         }
     }
 
@@ -563,14 +577,14 @@ mod tests {
             .iter()
             .find(|check| check.name == "stays-in-isr");
         assert_eq!(check.unwrap().status, Status::NotTested);
-        assert_eq!(record.outcome(false).exit_code() as u8, 0);
+        assert_eq!(record.outcome(Strictness::Lenient).exit_code() as u8, 0);
     }
 
     #[test]
     fn a_missed_fault_leaves_a_failed_expectation_untested() {
         let table = "[[expect]]\nthat = 'it'\nholds = 'isr_flaps == 0'";
         let miss = |run: &mut RealRun, _| run.faults[5].status = FaultStatus::NotTriggered;
-        assert_eq!(exit_code(table, false, miss), 3);
+        assert_eq!(exit_code(table, Strictness::Lenient, miss), 3);
     }
 
     #[test]
@@ -588,7 +602,11 @@ mod tests {
         ] {
             let table = format!("[[expect]]\nthat = 'it'\nholds = '{holds}'");
             assert_eq!(
-                [false, true].map(|strict| exit_code(&table, strict, |_, _| ())),
+                [Strictness::Lenient, Strictness::Strict].map(|strictness| exit_code(
+                    &table,
+                    strictness,
+                    |_, _| ()
+                )),
                 codes,
                 "{holds}"
             );

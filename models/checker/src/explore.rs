@@ -97,6 +97,7 @@ impl<M: Describe> Numbered for StateTable<M> {
                 .position(|&initial| initial == state)?,
         ];
 
+        // Step 0 of a trace is the initial state, and has no action.
         for (next, step) in path.zip(&trace.steps[1..]) {
             let taken = (step.action.clone(), next);
             indices.push(

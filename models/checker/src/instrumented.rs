@@ -158,6 +158,7 @@ impl<M: Describe> Model for Instrumented<M> {
         let infos = self.model.property_info().into_iter().enumerate();
         let first_violations =
             infos.map(|(index, info)| Property::always(info.name, conditions[index]));
+        // `visit` must come first, because the others read its result. `Checker::new` reserves the empty name for it.
         [Property::always("", Self::visit)]
             .into_iter()
             .chain(first_violations)

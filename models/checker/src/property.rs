@@ -87,6 +87,15 @@ macro_rules! conditions {
 }
 pub(crate) use conditions;
 
+/// The result for one property in one state.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Evaluation {
+    /// The property's premise is true.
+    pub is_tested: bool,
+    /// The property is false.
+    pub is_violated: bool,
+}
+
 /// The properties in one state. Bit *i* stands for entry *i* of [`property_info`](crate::Describe::property_info).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct PropertyResults {
@@ -97,12 +106,12 @@ pub struct PropertyResults {
 }
 
 impl PropertyResults {
-    /// Packs `(premise, violated)` of each property.
-    pub fn of(properties: impl IntoIterator<Item = (bool, bool)>) -> Self {
+    /// Packs the evaluation of each property.
+    pub fn of(properties: impl IntoIterator<Item = Evaluation>) -> Self {
         let mut results = Self::default();
-        for (bit, (premise, violated)) in properties.into_iter().enumerate() {
-            results.premises |= u32::from(premise) << bit;
-            results.violated |= u32::from(violated) << bit;
+        for (bit, evaluation) in properties.into_iter().enumerate() {
+            results.premises |= u32::from(evaluation.is_tested) << bit;
+            results.violated |= u32::from(evaluation.is_violated) << bit;
         }
         results
     }

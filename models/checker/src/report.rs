@@ -11,7 +11,7 @@ use crate::instrumented::Counters;
 use crate::trace::Trace;
 use crate::{Describe, PropertyKind, StopReason};
 
-/// The result for one property. To combine several verdicts, take their maximum.
+/// The result for one property. A later variant outweighs the earlier ones, so `max` combines several verdicts.
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, IntoStaticStr, Deserialize,
 )]

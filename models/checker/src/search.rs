@@ -42,20 +42,18 @@ pub fn check_with_paths<M: Describe>(
     progress: OnProgress<'_>,
 ) -> (Report, Paths<M>) {
     let started = Instant::now();
-    let mut stopped = limits.reached(started);
-    if stopped.is_some() {
-        return (
-            Report::new(model, &Counters::default(), stopped),
-            BTreeMap::new(),
-        );
+    if let Some(reason) = limits.reached(started) {
+        let empty_report = Report::new(model, &Counters::default(), Some(reason));
+        return (empty_report, BTreeMap::new());
     }
 
     let counters = Arc::new(Counters::default());
     let instrumented = instrument(model, limits, Arc::clone(&counters));
     let mut checker = instrumented.checker().spawn_bfs();
+    let mut reached_limit: Option<StopReason> = None;
     join_with_ticks(checker.handles(), &mut || {
-        stopped = stopped.or_else(|| limits.reached(started));
-        if stopped.is_some() {
+        reached_limit = reached_limit.or_else(|| limits.reached(started));
+        if reached_limit.is_some() {
             counters.stop.store(true, Relaxed);
         }
         progress(counters.states.load(Relaxed));
@@ -66,7 +64,7 @@ pub fn check_with_paths<M: Describe>(
     let reason = if checker.model().has_found_wanted() {
         StopReason::Found
     } else {
-        stopped.unwrap_or(StopReason::MaxStates)
+        reached_limit.unwrap_or(StopReason::MaxStates)
     };
     let stopped = counters.stop.load(Relaxed).then_some(reason);
     let mut report = Report::new(model, &counters, stopped);

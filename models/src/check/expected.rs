@@ -82,7 +82,10 @@ pub(super) fn violated_in(table: &[ExpectedResult], model: &str) -> Vec<String> 
 /// that `model` lacks. Their sizes may differ.
 pub(crate) fn is_documented(table: &[ExpectedResult], model: &str, property: &str) -> bool {
     let own = features(model).collect_vec();
+    let own_profile = own.first();
+
     // A shared budget allows each kind of fault that the name does not exclude.
+    // `Bounds` in `cluster/bounds.rs` writes these parts, as in `2 faults in all, no disk loss`.
     let has_shared_budget = own.iter().any(|feature| feature == "fault in all");
     let allows = |feature: String| {
         feature.starts_with("no ")
@@ -96,7 +99,7 @@ pub(crate) fn is_documented(table: &[ExpectedResult], model: &str, property: &st
         .map(|row| features(&row.model))
         .any(|mut documented| {
             let profile = documented.next();
-            profile.as_ref() == own.first() && documented.all(allows)
+            profile.as_ref() == own_profile && documented.all(allows)
         })
 }
 
@@ -105,6 +108,7 @@ pub(crate) fn is_documented(table: &[ExpectedResult], model: &str, property: &st
 /// For example, the parts `1 crash` and `2 crashes` both become `crash`.
 fn features(model: &str) -> impl Iterator<Item = String> {
     model.split(", ").map(|part| {
+        // `--every-order` allows any number of delays.
         let part = part.replace("every order", "delay");
         let words = part.split(' ').filter(|word| word.parse::<u32>().is_err());
         words

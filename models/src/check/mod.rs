@@ -16,10 +16,10 @@ use std::sync::Arc;
 
 pub use expected::{Comparison, ExpectedResult, compare, table};
 use isrlab_checker::{Checker, Describe, Limits, PropertyKind};
-use isrlab_runner::{CheckId, Gate, Status};
+use isrlab_runner::{CheckId, Gate, Status, Strictness};
 use isrlab_scenarios::CheckNames;
 use itertools::Itertools;
-pub use results::{Cell, Glossary, ProfileResult, Results, Sentence};
+pub use results::{Cell, Glossary, ProfileNoun, ProfileResult, Results, Sentence};
 pub use search::Progress;
 pub(crate) use search::Search;
 
@@ -75,6 +75,15 @@ pub struct Request {
 }
 
 impl Request {
+    /// Returns the strictness that `--strict` selects.
+    pub fn strictness(&self) -> Strictness {
+        if self.strict {
+            Strictness::Strict
+        } else {
+            Strictness::Lenient
+        }
+    }
+
     /// Checks the request's property names. `searched` are the properties of the selected models. The gate may also
     /// name `others`, which the check has only under other profiles or conditions.
     pub(crate) fn validate<'a>(
@@ -158,7 +167,7 @@ impl ModelCheck {
         let mut results = Results {
             check: self.name,
             about: self.about,
-            profile_noun: "profile",
+            profile_noun: ProfileNoun::Profile,
             survey: values.is_survey(),
             expects_documented: values.expects_documented(),
             gate: request.gate.clone(),

@@ -13,17 +13,39 @@ use std::sync::Arc;
 
 use isrlab_checker::trace::Trace;
 use isrlab_checker::{Checker, PropertyKind, PropertyReport, Report, StopReason, Verdict};
-use isrlab_runner::{Check, CheckId, CheckKind, CheckTotal, Fact, Gate, Status};
+use isrlab_runner::{Check, CheckId, CheckKind, CheckTotal, Fact, Gate, Status, Strictness};
 use itertools::Itertools;
 use serde::Serialize;
 
 use super::expected::{Comparison, compare, is_documented, table};
-use super::summary::limits;
 use super::{Request, StateSpace};
 use crate::replay::ReplayError;
 
 /// The evidence of a cell with [`Cell::is_unconfirmed`].
 const UNCONFIRMED: &str = "a possible violation is not confirmed";
+
+/// What a check calls its profiles.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum ProfileNoun {
+    /// Versions of the protocol.
+    #[default]
+    Profile,
+    /// Formulas for a lag.
+    Formula,
+    /// Searches of the cluster model.
+    Search,
+}
+
+impl ProfileNoun {
+    /// Returns the noun as the heading of a column.
+    pub fn heading(self) -> &'static str {
+        match self {
+            ProfileNoun::Profile => "profile",
+            ProfileNoun::Formula => "formula",
+            ProfileNoun::Search => "search",
+        }
+    }
+}
 
 /// The output of [`ModelCheck::run`](super::ModelCheck::run). It contains nothing that depends on the clock.
 #[derive(Default, Serialize)]
@@ -43,9 +65,9 @@ pub struct Results {
     pub glossaries: Vec<Glossary>,
     /// Sentences that define the terms of the summary. May be empty.
     pub terms: Vec<String>,
-    /// The heading of a column of profiles: `profile`, `formula` or `search`.
+    /// The heading of a column of profiles.
     #[serde(skip)]
-    pub profile_noun: &'static str,
+    pub profile_noun: ProfileNoun,
     /// The properties that are beside the check's question. Without a profile, the table omits them unless they fail.
     #[serde(skip)]
     pub secondary: &'static [&'static str],
@@ -139,7 +161,7 @@ pub struct Cell {
 type ToScenario = Box<dyn Fn(Option<&Trace>) -> Result<Option<String>, ReplayError>>;
 
 impl Cell {
-    /// Returns a cell without labels.
+    /// Returns a cell whose labels and `report` the caller must set. [`Results::finish`] sets `fails`.
     pub(crate) fn new(
         property: &PropertyReport,
         comparison: Comparison,
@@ -336,7 +358,9 @@ impl Results {
         }
 
         self.selected = self.select(&request.properties);
-        self.untested.splice(..0, self.untested());
+        // These go before the untested parts of the user's rules, which the searches have already added.
+        self.untested
+            .splice(..0, self.untested_properties_and_actions());
         for report in &self.reports {
             self.unexercised.extend(
                 report
@@ -348,7 +372,11 @@ impl Results {
     }
 
     /// Returns the checks that decide the exit code. `story` renders the counterexample of a failure.
-    pub fn checks(&self, strict: bool, story: impl Fn(&Trace) -> String) -> Vec<CheckTotal> {
+    pub fn checks(
+        &self,
+        strictness: Strictness,
+        story: impl Fn(&Trace) -> String,
+    ) -> Vec<CheckTotal> {
         let mut totals = Vec::new();
         for cell in &self.matrix {
             let mut check = self.check_of(cell);
@@ -360,13 +388,13 @@ impl Results {
             totals.push(CheckTotal {
                 profile: cell.profile.clone(),
                 settings: cell.model.clone(),
-                ..CheckTotal::new(check, strict)
+                ..CheckTotal::new(check, strictness)
             });
         }
 
         totals.extend(self.untested_requirements());
         for check in self.open_questions(story) {
-            totals.push(CheckTotal::new(check, strict));
+            totals.push(CheckTotal::new(check, strictness));
         }
         totals
     }
@@ -446,7 +474,7 @@ impl Results {
             for check in self.gate.untested(checks.iter()) {
                 totals.push(CheckTotal {
                     profile: profile.clone(),
-                    ..CheckTotal::new(check, false)
+                    ..CheckTotal::new(check, Strictness::Lenient)
                 });
             }
         }
@@ -555,7 +583,7 @@ impl Results {
     }
 
     /// Names the untested properties, and the kinds of action that no search has taken.
-    fn untested(&self) -> Vec<String> {
+    fn untested_properties_and_actions(&self) -> Vec<String> {
         let properties = self
             .sentences
             .iter()
@@ -572,4 +600,9 @@ impl Results {
             .chain(actions.map(|kind| format!("action \"{kind}\"")))
             .collect()
     }
+}
+
+/// Puts the bound of a model, such as `3 records`, into a sentence.
+pub(super) fn limits(bound: &str) -> String {
+    format!("The model has these limits: {bound}.")
 }

@@ -39,7 +39,7 @@ pub(crate) struct Search<'a> {
     on_progress: &'a mut dyn FnMut(Progress),
     started: Instant,
     /// The number of states of each search that has ended, apart from those on the current threads.
-    finished: Vec<u64>,
+    finished_state_counts: Vec<u64>,
 }
 
 impl<'a> Search<'a> {
@@ -48,13 +48,13 @@ impl<'a> Search<'a> {
             request,
             on_progress,
             started: Instant::now(),
-            finished: Vec::new(),
+            finished_state_counts: Vec::new(),
         }
     }
 
     /// Counts these searches in the progress of the next ones.
     pub(crate) fn set_finished<'r>(&mut self, reports: impl IntoIterator<Item = &'r Report>) {
-        self.finished = reports
+        self.finished_state_counts = reports
             .into_iter()
             .map(|report| report.distinct_states)
             .collect();
@@ -100,17 +100,19 @@ impl<'a> Search<'a> {
                 .filter(|property| property.verdict == Verdict::Violated);
             violated.any(|property| request.wants_counterexample(&property.name, property.kind))
         };
-        let reports = spaces.iter().map(|space| {
+        let unreported_progress = AtomicU64::new(0);
+        let mut reports = Vec::new();
+        for space in spaces {
             release_memory();
-            search(
-                space,
-                &request.limits.remaining(self.started),
-                &AtomicU64::new(0),
-            )
-        });
+            let limits = request.limits.remaining(self.started);
+            let report = search(space, &limits, &unreported_progress);
+            let is_last = has_wanted_counterexample(&report);
+            reports.push(report);
+            if is_last {
+                break;
+            }
+        }
         reports
-            .take_while_inclusive(|report| !has_wanted_counterexample(report))
-            .collect()
     }
 
     /// Calls `search` for each item on one of several threads, and returns the results in the order of the items.
@@ -133,7 +135,7 @@ impl<'a> Search<'a> {
         };
         let limits = &self.request.limits;
         let started = self.started;
-        let search = |index: usize, states: &AtomicU64| {
+        let search_item = |index: usize, states: &AtomicU64| {
             let result = search(&items[index], &limits.remaining(started), states);
             release_memory();
             result
@@ -141,13 +143,13 @@ impl<'a> Search<'a> {
         release_memory();
 
         let threads = self.threads().min(items.len());
-        let mut indices = Vec::from_iter(0..items.len());
-        let mut results = self.on_threads(threads, &indices, &search);
+        let all_indices = Vec::from_iter(0..items.len());
+        let mut results = self.on_threads(threads, &all_indices, &search_item);
 
-        indices.retain(|&index| is_out_of_memory(&results[index]));
-        if threads > 1 && !indices.is_empty() {
+        let to_repeat = results.iter().positions(is_out_of_memory).collect_vec();
+        if threads > 1 && !to_repeat.is_empty() {
             let others = results.iter().filter(|result| !is_out_of_memory(result));
-            self.finished.extend(
+            self.finished_state_counts.extend(
                 others
                     .filter_map(report_of)
                     .map(|report| report.distinct_states),
@@ -158,8 +160,8 @@ impl<'a> Search<'a> {
                 Some(report) => (report.is_complete(), report.distinct_states),
                 None => (true, u64::MAX),
             };
-            let second_attempts = self.on_threads(1, &indices, &search);
-            for (&index, repeated) in indices.iter().zip(second_attempts) {
+            let second_attempts = self.on_threads(1, &to_repeat, &search_item);
+            for (&index, repeated) in to_repeat.iter().zip(second_attempts) {
                 // The timeout can stop the second attempt before the violations of the first.
                 if extent(&repeated) >= extent(&results[index]) {
                     results[index] = repeated;
@@ -202,9 +204,11 @@ impl<'a> Search<'a> {
         let progress = || {
             let current = states.iter().map(|count| count.load(Relaxed));
             Progress {
-                finished: self.finished.len() + finished.load(Relaxed),
-                searches: self.finished.len() + indices.len(),
-                states: current.chain(self.finished.iter().copied()).sum(),
+                finished: self.finished_state_counts.len() + finished.load(Relaxed),
+                searches: self.finished_state_counts.len() + indices.len(),
+                states: current
+                    .chain(self.finished_state_counts.iter().copied())
+                    .sum(),
                 elapsed: self.started.elapsed(),
             }
         };

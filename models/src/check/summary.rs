@@ -8,7 +8,7 @@ use isrlab_checker::{PropertyKind, Verdict};
 use isrlab_sim::properties::Property;
 use itertools::Itertools;
 
-use super::results::{Cell, ProfileResult, Results, Sentence};
+use super::results::{Cell, ProfileResult, Results, Sentence, limits};
 use crate::text::{capitalize, listed};
 
 /// The circumstances of a model without faults.
@@ -60,7 +60,7 @@ fn worst_result(results: &Results, first: &Cell) -> ProfileResult {
             && cell.profile == first.profile
             && cell.condition == first.condition
     });
-    // Without `rev`, `max_by_key` would return the last of equally bad cells.
+    // A worse verdict is larger. Without `rev`, `max_by_key` would return the last of equally bad cells.
     let (index, worst) = cells
         .rev()
         .max_by_key(|(_, cell)| cell.verdict)
@@ -112,7 +112,7 @@ pub(crate) fn passing(results: &Results) -> Option<String> {
     profiles.retain(|profile| !violating.contains(profile) && !undecided.contains(profile));
 
     // A profile can pass despite a known bug, so the summary must name that violation too.
-    let allowed = results.sentences.iter().filter(|sentence| {
+    let excused_rows = results.sentences.iter().filter(|sentence| {
         let mut violations = sentence
             .results
             .iter()
@@ -123,7 +123,9 @@ pub(crate) fn passing(results: &Results) -> Option<String> {
         })
     });
     let allowed = listed(
-        &allowed.map(|sentence| &*sentence.property).collect_vec(),
+        &excused_rows
+            .map(|sentence| &*sentence.property)
+            .collect_vec(),
         "and",
     );
 
@@ -202,12 +204,16 @@ pub(super) fn of_properties(results: &Results, names: &[String]) -> Vec<String> 
 
 /// Puts the violations that fail the check in front of a summary that also has expected ones.
 pub(super) fn lead_with_unexpected(results: &mut Results) {
+    if !results.expects_documented {
+        return;
+    }
+
+    // In a survey, any difference from `models/expected` fails. Such a cell need not be a violation.
     let failures = || {
         results
             .matrix
             .iter()
-            .filter(|cell| results.expects_documented && cell.fails)
-            .filter(|cell| !(results.survey && cell.comparison.is_changed()))
+            .filter(|cell| cell.fails && !(results.survey && cell.comparison.is_changed()))
     };
 
     let lines = failures()
@@ -248,6 +254,7 @@ pub(crate) fn guarantees(results: &mut Results) {
 
 /// Sets the summary, and states the bounds that all searches have in common.
 pub(crate) fn set_summary(results: &mut Results, summary: Vec<String>) {
+    // The general verdict is needed if the user has selected a profile, or the check has no sentence of its own.
     if !results.expects_documented || summary.is_empty() {
         guarantees(results);
     }
@@ -276,9 +283,4 @@ pub(crate) fn set_common_limits(results: &mut Results) {
         .filter(|part| bounds.iter().all(|bound| bound.contains(part)))
         .join(", ");
     results.searched = vec![limits(&common)];
-}
-
-/// Puts the bound of a model, such as `3 records`, into a sentence.
-pub(super) fn limits(bound: &str) -> String {
-    format!("The model has these limits: {bound}.")
 }

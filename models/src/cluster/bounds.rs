@@ -144,6 +144,18 @@ impl Budget {
         self.by_kind[fault as usize] > 0
     }
 
+    /// Whether no further message may be delayed.
+    #[inline]
+    pub(crate) fn forbids_delays(&self) -> bool {
+        self.delays == Some(0)
+    }
+
+    /// Whether any number of messages may be delayed (`--every-order`). Each then arrives in a step of its own.
+    #[inline]
+    pub(crate) fn allows_every_order(&self) -> bool {
+        self.delays.is_none()
+    }
+
     /// Uses up one fault, which the budget must allow.
     pub(crate) fn spend(&mut self, fault: Fault) {
         self.by_kind[fault as usize] -= 1;
@@ -220,16 +232,18 @@ impl Bounds {
         };
 
         let budget = Budget::new(values)?;
-        if budget.allows(Fault::ProposalTimeout) && budget.delays == Some(0) {
+        if budget.allows(Fault::ProposalTimeout) && budget.forbids_delays() {
             return Err(CheckError::Invalid(
                 "--proposal-timeouts: only a late request or response can time out; add --delays \
                  N or --every-order"
                     .to_owned(),
             ));
         }
-        let late = match budget.delays {
-            Some(0) => LaneKind::DELAYABLE.to_vec(),
-            _ => values.chosen("late", &LaneKind::DELAYABLE, LaneKind::name),
+        // Without delays, `--late` changes nothing, so it must not appear in the title.
+        let late = if budget.forbids_delays() {
+            LaneKind::DELAYABLE.to_vec()
+        } else {
+            values.chosen("late", &LaneKind::DELAYABLE, LaneKind::name)
         };
 
         let switches = defects.iter().chain(&fixed).copied();
@@ -315,7 +329,7 @@ impl Bounds {
             words.push(format!("--{} {}", limit.option, limit.count));
         }
 
-        if budget.delays.is_none() {
+        if budget.allows_every_order() {
             words.push("--every-order".to_owned());
         }
         if self.late != LaneKind::DELAYABLE {

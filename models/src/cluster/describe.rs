@@ -4,7 +4,7 @@
 //! The *conclusion* follows the last step. It says what is wrong, and gives the command that repeats the steps.
 
 use isrlab_checker::trace::{COMMAND_MARK, PathStep, Value, Variable};
-use isrlab_checker::{Describe, PropertyInfo, PropertyResults, variant_names};
+use isrlab_checker::{Describe, Evaluation, PropertyInfo, PropertyResults, variant_names};
 use isrlab_sim::protocol::controller::BrokerIndex;
 use isrlab_sim::protocol::node::broker::BrokerTimer::{Fetch, FetchExpires};
 use isrlab_sim::protocol::properties::Property::CandidatesComplete;
@@ -59,7 +59,10 @@ impl Describe for Cluster {
                 Violation::Stuck => premise && self.failed_recovery(state, None).is_some(),
                 _ => state.violates(bit),
             };
-            (premise, is_violated)
+            Evaluation {
+                is_tested: premise,
+                is_violated,
+            }
         }))
     }
 
@@ -67,7 +70,7 @@ impl Describe for Cluster {
     fn was_checked(&self, guarantee: usize) -> bool {
         let checked = *self.checked.lock().expect("no holder panics");
         match self.guarantees[guarantee].violation {
-            Violation::Reported(_) => checked
+            Violation::Reported(_) | Violation::OtherReported => checked
                 .iter()
                 .any(|property| bit_of_node_check(&self.guarantees, property) == 1 << guarantee),
             _ => true,
@@ -91,7 +94,7 @@ impl Describe for Cluster {
         let budget = &self.bounds.budget;
         match kind {
             "produce" => self.bounds.records > 0,
-            "deliver" => budget.delays != Some(0),
+            "deliver" => !budget.forbids_delays(),
             "fence" => budget.allows(Fault::Fencing),
             "crash" => budget.allows(Fault::Crash),
             "lose-disk" => budget.allows(Fault::DiskLoss),

@@ -157,8 +157,9 @@ impl Effects for Recorder<'_> {
             .zookeeper
             .as_mut()
             .expect("the version has no AlterPartition");
-        let (result, _needs_timer) = zookeeper.write_isr(broker, proposal, NOW, self.config);
-        result
+        zookeeper
+            .write_isr(broker, proposal, NOW, self.config)
+            .result
     }
 
     fn race(&mut self, count: usize) -> usize {

@@ -32,10 +32,11 @@ use std::sync::Arc;
 
 use isrlab_checker::{StopReason, Verdict};
 use isrlab_sim::protocol::Profile;
+use isrlab_sim::protocol::controller::ControllerKind;
 use isrlab_sim::protocol::profile::Defect;
 use itertools::Itertools;
 
-use crate::check::{Glossary, ModelCheck, Models, Results, StateSpace, summary};
+use crate::check::{Glossary, ModelCheck, Models, ProfileNoun, Results, StateSpace, summary};
 use crate::error::CheckError;
 use crate::parameter::{Parameter, Values};
 use bounds::{Bounds, LaneKind};
@@ -167,6 +168,7 @@ fn models(values: &Values) -> Result<Vec<StateSpace>, CheckError> {
         return searches.into_iter().map(space).collect();
     }
 
+    // Without a built-in search, the profile names the model, and all options are the user's.
     let mut profiles = profiles(values)
         .unique_by(|profile| profile.base_name())
         .collect_vec();
@@ -181,7 +183,7 @@ fn models(values: &Values) -> Result<Vec<StateSpace>, CheckError> {
 
 /// Returns the latest Kafka version with a KRaft controller.
 fn latest() -> Profile {
-    Profile::latest(None, Some(false))
+    Profile::latest(None, Some(ControllerKind::Kraft))
 }
 
 /// Returns the profiles that `--profile` names, in the order of the arguments.
@@ -202,7 +204,7 @@ fn state_space(
 ) -> Result<StateSpace, CheckError> {
     let mut model = Cluster::new(Bounds::new(profile.unwrap_or_else(latest), values)?);
     let bounds = &model.bounds;
-    if given.is_given("late") && bounds.budget.delays == Some(0) {
+    if given.is_given("late") && bounds.budget.forbids_delays() {
         return Err(CheckError::Invalid(
             "--late has no effect without delays; add --delays N or --every-order".into(),
         ));
@@ -278,7 +280,7 @@ fn summarize_survey(results: &mut Results) {
         is_secondary: true,
     });
     results.searched.clear();
-    results.profile_noun = "search";
+    results.profile_noun = ProfileNoun::Search;
 }
 
 /// Says how many searches find their bug, and how many of the searches with fixes pass.
@@ -290,7 +292,7 @@ fn survey_totals(results: &Results) -> Vec<String> {
     let violating = summary::profiles_with(results, Verdict::Violated);
     let passes = |search: &str| {
         let mut cells = results.matrix.iter().filter(|cell| cell.profile == search);
-        cells.all(|cell| cell.verdict <= Verdict::Holds)
+        cells.all(|cell| matches!(cell.verdict, Verdict::Holds | Verdict::NotTested))
     };
     vec![
         format!(

@@ -66,7 +66,7 @@ pub(crate) struct Cluster {
     pub handlers: Handlers,
     pub guarantees: Vec<Guarantee>,
     /// A bit for each guarantee with a [`Violation::Moment`]. They are checked after every handler.
-    pub momentary: u32,
+    pub momentary_bits: u32,
     /// The only run of the model, if the user has given one.
     pub script: Option<Vec<Action>>,
     /// The properties that the nodes have checked in any action so far.
@@ -85,7 +85,7 @@ impl Cluster {
             .iter()
             .positions(|guarantee| matches!(guarantee.violation, Violation::Moment(_)));
         Cluster {
-            momentary: momentary.map(|bit| 1 << bit).sum(),
+            momentary_bits: momentary.map(|bit| 1 << bit).sum(),
             handlers: Handlers::new(&bounds),
             guarantees,
             script: None,
@@ -111,7 +111,7 @@ impl Cluster {
                 )));
             };
 
-            action.next.position = number;
+            action.next.script_position = number;
             state = action.next.clone();
             script.push(action.clone());
         }
@@ -143,7 +143,7 @@ impl Cluster {
             halted: ReplicaSet::EMPTY,
             violated: 0,
             is_endless: false,
-            position: 0,
+            script_position: 0,
         };
 
         // One round starts the followers' fetches. The trail is unused, but turns on the checks of the properties.
@@ -247,7 +247,7 @@ impl Cluster {
         let run = Run {
             handlers: &self.handlers,
             guarantees: &self.guarantees,
-            momentary: self.momentary,
+            momentary_bits: self.momentary_bits,
             late: &self.bounds.late,
             state: state.clone(),
             checked: PropertySet::default(),
@@ -288,6 +288,8 @@ impl Cluster {
     }
 
     /// Runs one round of a recovery, and adds its actions to `trail`. The state must have no budget.
+    ///
+    /// With a trail, the guarantees are also checked after each handler. Without one, only nodes and messages matter.
     fn after_timers(&self, mut state: State, mut trail: Option<&mut Trail>) -> State {
         for step in self.steps(&state) {
             let detail = match trail {
@@ -321,6 +323,7 @@ impl Cluster {
         let mut state = state.clone();
         let mut seen = Vec::new();
         state.budget = Budget::NOTHING;
+        // The rounds that are still needed after those in `seen`: none, or a number from the cache.
         let rounds_left = loop {
             if state.is_healthy() {
                 break 0;
@@ -372,7 +375,7 @@ impl Model for Cluster {
 
     fn actions(&self, state: &State, actions: &mut Vec<Action>) {
         match &self.script {
-            Some(script) => actions.extend(script.get(state.position as usize).cloned()),
+            Some(script) => actions.extend(script.get(state.script_position as usize).cloned()),
             None => self.for_each_action(state, |action| {
                 if action.next != *state {
                     actions.push(action);

@@ -214,10 +214,11 @@ impl Handlers {
         let mut controller = ControllerNode::new(controller, config.brokers);
 
         // The first broker leads, and all replicas are in the ISR.
+        let leader_slot = 0;
         let mut states = Vec::from_iter(setup::replicas(partition, replicas, 0));
-        let isr = states[0].replicas();
+        let isr = states[leader_slot].replicas();
         let settings = config.leader_settings(partition.min_insync_replicas);
-        states[0].become_leader(&settings, isr, CLOCK_AT_START_MS);
+        states[leader_slot].become_leader(&settings, isr, CLOCK_AT_START_MS);
 
         let mut arena = Arena::default();
         let mut races = Choices::default();
@@ -391,6 +392,8 @@ fn forget_sent_metadata(controller: &mut ControllerNode, effects: &[Effect]) {
 }
 
 /// Passes an input to the matching handler of a broker.
+///
+/// The return values of faults are ignored. The search only needs the broker's new state and its effects.
 fn handle(broker: &mut Broker, input: &Input, cx: &mut Context<'_>) {
     match *input {
         Input::Message(lane, ref message) => {

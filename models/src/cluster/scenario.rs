@@ -112,6 +112,7 @@ impl Timeline {
         }
 
         timeline.now_ms += TICK_MS;
+        // Faults that no step has ended last until here.
         timeline.end(|_| true);
         timeline
     }
@@ -155,6 +156,7 @@ impl Timeline {
         let message = match envelope.message.body {
             Body::Offsets(_) => Some(MessageKind::OffsetForLeaderEpoch),
             Body::OffsetsResponse(_) => Some(MessageKind::OffsetForLeaderEpochResponse),
+            // In a scenario, the other messages have the name of their lane, if they have a name at all.
             _ => lane.kind().name().parse().ok(),
         };
 
@@ -179,6 +181,7 @@ impl Timeline {
         let start = node.map(Step::Start);
         match step {
             Step::Produce(..) => {
+                // The producer must know the leader before it writes.
                 self.add(MetadataRefresh, node, None);
                 self.write_times_ms.push(self.now_ms + 1);
             }
@@ -293,24 +296,19 @@ impl Timeline {
         tables
     }
 
-    /// Runs the scenario. Returns it, with an expectation for each violation, if it shows that of `trace`.
-    fn confirmed(
+    /// Returns the file of `base` with the faults and defects, and with texts about the violation of `property`.
+    fn with_faults(
         &self,
+        base: &Scenario,
         model: &Cluster,
         trace: &Trace,
-    ) -> Result<Option<ScenarioFile>, Box<dyn Error + Send + Sync>> {
-        // A timed run reports an allowed loss under the name of the guarantee.
-        let property = match trace.violated.name.as_str() {
-            NOTHING_IS_LOST => Property::AcknowledgedIsKept.name(),
-            name => name,
-        };
-
-        let base = Scenario::parse(&self.cluster(model), "counterexample")?;
+        property: &str,
+    ) -> ScenarioFile {
         let mut conclusion = trace
             .conclusion
             .iter()
             .filter(|sentence| !sentence.starts_with(COMMAND_MARK));
-        let mut file = ScenarioFile {
+        ScenarioFile {
             title: format!("{}: {property} is violated", trace.model),
             about: Some(format!(
                 "These are the steps of the model. The timed run violates the same property, \
@@ -326,7 +324,23 @@ impl Timeline {
                 .map(|planned| planned.fault.clone())
                 .collect(),
             ..base.file().clone()
+        }
+    }
+
+    /// Runs the scenario. Returns it, with an expectation for each violation, if it shows that of `trace`.
+    fn confirmed(
+        &self,
+        model: &Cluster,
+        trace: &Trace,
+    ) -> Result<Option<ScenarioFile>, Box<dyn Error + Send + Sync>> {
+        // A timed run reports an allowed loss under the name of the guarantee.
+        let property = match trace.violated.name.as_str() {
+            NOTHING_IS_LOST => Property::AcknowledgedIsKept.name(),
+            name => name,
         };
+
+        let base = Scenario::parse(&self.cluster(model), "counterexample")?;
+        let mut file = self.with_faults(&base, model, trace, property);
 
         // A run checks some properties only at its sampling times. Those must be violated right after the last step.
         let is_sampled = PropertyHistory::NAMES.contains(&trace.violated.name.as_str());
@@ -369,6 +383,7 @@ impl Timeline {
         );
 
         let shown = if is_sampled {
+            // The scenario has only one partition.
             summary.properties[0].violated_at(SimTime::from_millis(end_ms))
         } else {
             &violated

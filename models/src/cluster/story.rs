@@ -16,6 +16,9 @@ use super::nodes::{Input, REPLICA};
 use super::step::{Step, brokers_of, follower_of, number};
 use super::world::{Envelope, Moment, State};
 
+/// The outcome of the race in the broker's `metadata.rs` in which it applies only the last of several changes.
+const MERGES_UPDATES: usize = 0;
+
 pub(crate) fn broker(id: BrokerIndex) -> String {
     crate::text::broker(id.0)
 }
@@ -99,7 +102,7 @@ pub(crate) fn label(from: &State, step: Step, moments: &[Moment]) -> String {
     for moment in moments {
         match moment {
             // With every order, each message has its own step.
-            Moment::Delayed(_) if from.budget.delays.is_none() => {}
+            Moment::Delayed(_) if from.budget.allows_every_order() => {}
             Moment::Delayed(envelope) => clauses.push(format!("{} is delayed", message(envelope))),
             Moment::Handled {
                 input,
@@ -193,7 +196,9 @@ fn reaction(input: &Input, race: Option<usize>) -> Option<String> {
         return None;
     };
     Some(match &message.body {
-        Body::MetadataUpdate(_) if race == Some(0) => "skips to the latest metadata".to_owned(),
+        Body::MetadataUpdate(_) if race == Some(MERGES_UPDATES) => {
+            "skips to the latest metadata".to_owned()
+        }
         Body::RegisterResponse(Ok(_)) => "registers".to_owned(),
         Body::RegisterResponse(Err(error)) => format!("is refused registration ({error:?})"),
         Body::AlterPartitionResponse { results, .. } => {

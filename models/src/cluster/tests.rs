@@ -200,7 +200,7 @@ fn two_leaders_in_one_epoch_are_reported() {
     let model = model(latest(), "--faults 0");
     let mut state = model.initial_state();
     state.nodes.brokers[1] = state.nodes.brokers[0].clone();
-    state.check(&model.guarantees, model.momentary);
+    state.check(&model.guarantees, model.momentary_bits);
     let violated =
         crate::bit_set::indexes(state.violated).map(|bit| model.guarantees[bit].info.name);
     assert_eq!(Vec::from_iter(violated), ["one-leader-per-epoch"]);

@@ -21,7 +21,7 @@ use super::ledger::{Ledger, Record};
 use super::nodes::{Handlers, Input, Nodes, REPLICA, message};
 use super::shared::Shared;
 use super::step::{Channel, Lane, Step};
-use crate::bit_set::indexes;
+use crate::bit_set::{all_below, indexes};
 
 /// Two nodes can exchange messages forever. After this many in one step, the others count as delayed
 /// without using the budget. Later steps deliver them, so no state is lost.
@@ -51,7 +51,7 @@ pub(crate) struct State {
     /// The last step reached [`DELIVERIES_PER_STEP`].
     pub(crate) is_endless: bool,
     /// The number of given steps that were taken; 0 in a search.
-    pub(crate) position: u32,
+    pub(crate) script_position: u32,
 }
 
 /// One of the model's [`properties`](super::properties).
@@ -72,8 +72,10 @@ pub(crate) enum Violation {
     Moment(fn(&State, &PartitionView<'_>) -> bool),
     /// A committed record that matches this filter is lost after some handler.
     Loss(fn(&Record) -> bool),
-    /// A node's own check of this property fails. `None` stands for all that no earlier guarantee names.
-    Reported(Option<Property>),
+    /// A node's own check of this property fails.
+    Reported(Property),
+    /// A node's own check fails, and no earlier guarantee names its property.
+    OtherReported,
     /// The premise is true, and restarts and timers never make the partition healthy.
     Stuck,
 }
@@ -81,16 +83,19 @@ pub(crate) enum Violation {
 impl State {
     /// Notes the records that are committed now, and the guarantees that this moment violates.
     ///
-    /// `selected` has a bit for each [`Violation::Moment`]. The others only matter after a loss.
-    pub(crate) fn check(&mut self, guarantees: &[Guarantee], mut selected: u32) {
+    /// `momentary_bits` has a bit for each [`Violation::Moment`]. The others only matter after a loss.
+    pub(crate) fn check(&mut self, guarantees: &[Guarantee], momentary_bits: u32) {
         let view = self.nodes.view();
         self.ledger.note_commits(&view);
 
         let records = self.ledger.records.iter();
         let lost = records.filter(|record| record.is_committed && view.is_lost(record.id));
-        if lost.clone().next().is_some() {
-            selected = ReplicaSet::first(guarantees.len()).bits();
-        }
+        let has_loss = lost.clone().next().is_some();
+        let selected = if has_loss {
+            all_below(guarantees.len())
+        } else {
+            momentary_bits
+        };
 
         for bit in indexes(selected) {
             let is_violated = match guarantees[bit].violation {
@@ -155,7 +160,7 @@ impl State {
 
 /// A part of a step, for its story.
 pub(crate) enum Moment {
-    /// A handler has run, with this state as the result. `race` is `None` if it had no race.
+    /// A handler has run, with this state as the result. `race` is the index of its outcome, if it had several.
     Handled {
         input: Input,
         race: Option<usize>,
@@ -180,7 +185,7 @@ pub(crate) struct Run<'a> {
     pub handlers: &'a Handlers,
     pub guarantees: &'a [Guarantee],
     /// A bit for each guarantee with a [`Violation::Moment`].
-    pub momentary: u32,
+    pub momentary_bits: u32,
     /// The kinds of message that may be delayed.
     pub late: &'a [LaneKind],
     pub state: State,
@@ -204,11 +209,13 @@ impl Run<'_> {
         }
 
         match step {
-            Step::Deliver(lane) => self.deliver(
-                self.state
+            Step::Deliver(lane) => {
+                let first_in_lane = self
+                    .state
                     .in_flight
-                    .partition_point(|envelope| envelope.lane < lane),
-            )?,
+                    .partition_point(|envelope| envelope.lane < lane);
+                self.deliver(first_in_lane)?;
+            }
             _ => self.handle(Input::Step(step))?,
         }
 
@@ -219,11 +226,19 @@ impl Run<'_> {
             return None;
         }
 
+        self.deliver_or_delay_all()?;
+        Some((self.state, self.checked))
+    }
+
+    /// Handles the messages that follow a step, until none is due. Returns `None` if a node refuses an input.
+    #[inline]
+    fn deliver_or_delay_all(&mut self) -> Option<()> {
         for count in 0.. {
             while !self.urgent.is_empty() {
                 let input = self.urgent.remove(0);
                 self.handle(input)?;
             }
+            // The count only passes the limit if a message was still due when it reached the limit.
             self.state.is_endless = count > DELIVERIES_PER_STEP;
             match self.state.due() {
                 Some(index) if count >= DELIVERIES_PER_STEP || self.chooses_delay(index) => {
@@ -233,12 +248,12 @@ impl Run<'_> {
                 None => break,
             }
         }
-        Some((self.state, self.checked))
+        Some(())
     }
 
     /// Decides whether to delay the message at `index`, and charges a delay to the budget.
     fn chooses_delay(&mut self, index: usize) -> bool {
-        if self.state.budget.delays == Some(0)
+        if self.state.budget.forbids_delays()
             || !self.late.contains(&self.state.in_flight[index].lane.kind())
         {
             return false;
@@ -277,6 +292,7 @@ impl Run<'_> {
         } else {
             None
         };
+        // A refused input has no outcome.
         let outcome = outcomes.get(race.unwrap_or(0))?;
 
         self.state.nodes.apply(outcome);
@@ -285,7 +301,7 @@ impl Run<'_> {
         }
 
         if !matches!(self.detail, Detail::Nodes) {
-            self.state.check(self.guarantees, self.momentary);
+            self.state.check(self.guarantees, self.momentary_bits);
         }
         if let Detail::Moments(moments) = &mut self.detail {
             moments.push(Moment::Handled {
@@ -376,7 +392,8 @@ impl Run<'_> {
 /// Returns the bit of the guarantee that stands for a node's check of a property.
 pub(super) fn bit_of_node_check(all: &[Guarantee], property: Property) -> u32 {
     let index = all.iter().position(|guarantee| match guarantee.violation {
-        Violation::Reported(named) => named.is_none_or(|named| named == property),
+        Violation::Reported(named) => named == property,
+        Violation::OtherReported => true,
         _ => false,
     });
     1 << index.expect("every model has node-checks")

@@ -94,7 +94,7 @@ pub(super) fn with_counts<T>(
     let mut settings = setting.leader();
     let counting;
     settings.rules.custom = match rule {
-        Some(rule) if setting.hidden > 0 && setting.counts_replicas() => {
+        Some(rule) if setting.has_hidden_followers() && setting.counts_replicas() => {
             counting = CountingRule {
                 rule: Arc::clone(rule),
                 hidden_members: hidden_members.into(),

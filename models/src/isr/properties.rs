@@ -268,6 +268,7 @@ const HIGH_WATERMARK_ADVANCES: &Counter = &Counter {
     // Hidden followers hold the high watermark back without a reason.
     applies: |setting| setting.hidden == 0,
     update: |step| {
+        // `advances` in `step.rs` tests the steps that append records or raise a fetch offset.
         let is_tested = step.effect.advances.is_some();
         let is_stuck = step.effect.advances == Some(false);
         violated_if(is_stuck).given(is_tested)
@@ -283,6 +284,7 @@ const MONOTONE: &Counter = &Counter {
         "a follower's lag grows only as records arrive or time passes",
         "a step was taken",
     ),
+    // `lag_rose` in `step.rs` compares the lags before and after the step.
     update: |step| violated_if(step.effect.lag_rose).in_every_step(),
     explain: |_| "a follower's lag has risen without an append, or faster than the clock".into(),
     ..DEFAULTS

@@ -145,6 +145,7 @@ impl State {
 
     /// Whether there is a mark, and the offset at this distance is below it.
     pub(super) fn is_below_mark(&self, distance: u8) -> bool {
+        // Without a mark, this compares with `UNKNOWN`, which no distance exceeds.
         distance > self.mark
     }
 
@@ -201,6 +202,7 @@ impl Expanded {
             offsets[known_leo] = tracked.log_end_offset;
             offsets[actual_leo] = self.actual_leo[index];
             if uses_last_fetch && self.forgets_last_fetch(setting, index) {
+                // Any offset beyond the follower's log has the same effect. Always using this one merges such states.
                 offsets[leader_leo_at_fetch] = self.leader.log_end_offset();
             } else if uses_last_fetch {
                 offsets[leader_leo_at_fetch] = tracked.last_fetch_leader_leo;
@@ -252,7 +254,14 @@ pub(super) fn expand_with(
         high_watermark: offset(state.high_watermark),
     };
     let isr = ReplicaSet::from_bits(u32::from(state.isr));
-    let mut leader = Leader::restored(followers + 1, 0, log, offset(state.epoch_start), isr);
+    let leader_slot = 0;
+    let mut leader = Leader::restored(
+        followers + 1,
+        leader_slot,
+        log,
+        offset(state.epoch_start),
+        isr,
+    );
 
     let mut actual_leo = [0; 2];
     for (index, follower) in state.followers.iter().take(followers).enumerate() {

@@ -112,6 +112,7 @@ fn false_simplification(
 /// Whether a formula has the recommended value for all `searched` inputs, but not for all `possible` ones. Rounding
 /// can cause that, as in `(lag * 9 + 9) / 10`.
 fn is_right_only_if_small(formula: &Part, searched: &[LagInputs], possible: &[LagInputs]) -> bool {
+    // Only a mirror's inputs have a last replicated offset (LRO). The others are those of a share group.
     let recommended = |inputs: &LagInputs| match inputs.lro {
         Some(lro) => Some(inputs.end_offset? - lro - 1),
         None => Some(inputs.end_offset? - inputs.start_offset? - inputs.delivery_complete_count?),
@@ -213,6 +214,7 @@ fn text(part: &Part) -> String {
         }
         Part::Binary(operator, operands) => {
             let left = operand_text(&operands[0], precedence(part));
+            // On the right, equal precedence needs brackets too, as in `a - (b - c)`.
             let right = operand_text(&operands[1], precedence(part) + 1);
             format!("{left} {operator} {right}")
         }

@@ -22,9 +22,9 @@ pub(crate) struct Rises {
     /// The backlog has risen since the inputs of `last` were read.
     backlog_rose: bool,
     /// The last step reported a higher lag.
-    pub rose: bool,
+    pub lag_rose: bool,
     /// The last step reported a higher lag, although the backlog had not risen.
-    pub rose_alone: bool,
+    pub lag_rose_without_backlog: bool,
 }
 
 impl Rises {
@@ -35,20 +35,21 @@ impl Rises {
 
     /// Clears the flags that describe only the last step.
     pub(crate) fn begin_step(&mut self) {
-        self.rose = false;
-        self.rose_alone = false;
+        self.lag_rose = false;
+        self.lag_rose_without_backlog = false;
     }
 
     /// Records that the backlog rose without new records.
-    pub(crate) fn backlog_rose(&mut self) {
+    pub(crate) fn note_backlog_rise(&mut self) {
+        // Before the first report, there is no rise that the backlog could explain.
         self.backlog_rose = self.last.is_some();
     }
 
     /// Compares a report with the previous one.
     pub(crate) fn report(&mut self, report: LagReport) {
         let rise = self.last.and_then(|last| report.rise_since(last));
-        self.rose = rise.is_some_and(|records| records > 0);
-        self.rose_alone = self.rose && !self.backlog_rose;
+        self.lag_rose = rise.is_some_and(|records| records > 0);
+        self.lag_rose_without_backlog = self.lag_rose && !self.backlog_rose;
         self.backlog_rose = false;
         self.last = Some(report);
     }
@@ -57,7 +58,7 @@ impl Rises {
     pub(crate) fn explain(self, before: Self, backlog: i64) -> String {
         let from = or_unknown(before.last_lag());
         let to = or_unknown(self.last_lag());
-        let change = if self.rose_alone {
+        let change = if self.lag_rose_without_backlog {
             "did not rise"
         } else {
             "rose too"

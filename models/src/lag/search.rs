@@ -33,6 +33,7 @@ pub(crate) fn search_all<M: LagModel>(
     }
 
     let mut reports = search.run(&spaces, &table);
+    // With `stops_at_counterexample`, there can be fewer reports than selected models.
     let references = reports.split_off(selected_count.min(reports.len()));
     results.add(&spaces[..selected_count], reports);
     results.reports.extend(references);

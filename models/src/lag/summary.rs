@@ -14,7 +14,7 @@ use itertools::Itertools;
 use super::LagModel;
 use super::rises::{MONOTONE, RISE_IS_REAL};
 use crate::check::summary::{NO_FAULTS, set_common_limits, set_summary};
-use crate::check::{Cell, Results};
+use crate::check::{Cell, ProfileNoun, Results};
 use crate::text::listed;
 
 /// The results of one profile under one condition.
@@ -85,6 +85,7 @@ fn conditions_where<'a>(
 
 /// Says when a lag is monotone, when it rises with the backlog, and when it rises alone.
 fn monotonicity(profile: &str, searches: &[Search<'_>]) -> Option<String> {
+    // `is_real` is the verdict on whether the backlog rises whenever the lag does.
     let rises = |is_real| {
         conditions_where(searches, |search| {
             search.violates(Property::LagMonotone) && search.has(RISE_IS_REAL.name, is_real)
@@ -292,7 +293,7 @@ pub(crate) fn summarize<M: LagModel>(results: &mut Results) {
         set_common_limits(results);
     }
 
-    results.profile_noun = "formula";
+    results.profile_noun = ProfileNoun::Formula;
     let terms = [
         M::INPUTS,
         lag::BACKLOG,

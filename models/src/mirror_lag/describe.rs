@@ -120,7 +120,7 @@ impl Describe for MirrorLag {
             }
             MirrorAction::Flush => format!(
                 "the mirror saves (flushes) offset {}",
-                or_unknown(to.stored)
+                or_unknown(to.flushed_offset)
             ),
             MirrorAction::Restart { written } => {
                 let in_flight = match (from.task.in_flight(), written) {
@@ -138,7 +138,7 @@ impl Describe for MirrorLag {
             }
             MirrorAction::SampleReturns => format!(
                 "the ListOffsets response arrives with end offset {}{report}",
-                or_unknown(to.leo)
+                or_unknown(to.meter_leo)
             ),
             MirrorAction::Recreate => "the source topic is deleted and recreated".to_owned(),
             MirrorAction::Tick if from.poll.is_some() => {
@@ -167,7 +167,7 @@ impl Describe for MirrorLag {
             ),
             Variable::new("mirror: next offset", state.task.position()),
             Variable::new("mirror: in flight", Value::set(state.unacknowledged())),
-            Variable::new("mirror: flushed offset", or_unknown(state.stored)),
+            Variable::new("mirror: flushed offset", or_unknown(state.flushed_offset)),
             Variable::new("poll in flight", response(state.poll)),
         ];
         if self.profile.samples() {
@@ -175,7 +175,7 @@ impl Describe for MirrorLag {
         }
 
         variables.extend([
-            Variable::new("metric: end offset", or_unknown(state.leo)),
+            Variable::new("metric: end offset", or_unknown(state.meter_leo)),
             Variable::new("metric: ticks since it was read", state.leo_age),
             Variable::new("metric: lro", or_unknown(state.lro)),
             Variable::new("reported lag", or_unknown(state.reported()).to_string()),

@@ -143,7 +143,7 @@ impl LagModel for MirrorLag {
     fn inputs_after(&self, action: &MirrorAction, state: &Self::State) -> Option<LagInputs> {
         let is_computed = matches!(action, MirrorAction::PollReturns { .. }) && state.lag.is_some();
         is_computed.then(|| LagInputs {
-            end_offset: state.leo,
+            end_offset: state.meter_leo,
             lro: state.lro,
             ..LagInputs::default()
         })

@@ -56,27 +56,27 @@ pub struct MirrorState {
     /// The source's log, by offset.
     pub(crate) log: SmallVec<[Entry; 16]>,
     /// How often the source topic was recreated.
-    pub(crate) recreated: u32,
+    pub(crate) recreations: u32,
     pub(crate) restarts: u32,
     pub(crate) task: SourceTask,
-    /// The offset in the offset store.
-    pub(crate) stored: Option<Offset>,
+    /// The offset that the task last saved in the offset store. A restart continues after it.
+    pub(crate) flushed_offset: Option<Offset>,
     /// The response to a poll, while it is in flight.
     pub(crate) poll: Option<Response>,
     /// Ticks since the last poll returned.
-    pub(crate) since_poll: u8,
+    pub(crate) ticks_since_poll: u8,
     /// The response to a sample request, while it is in flight.
     pub(crate) sample: Option<Response>,
     /// Ticks since the last sample was taken.
-    pub(crate) since_sample: u8,
+    pub(crate) ticks_since_sample: u8,
     /// The meter's log end offset, if known. For `last-polled` it is the last polled offset.
-    pub(crate) leo: Option<Offset>,
-    /// Ticks since `leo` was read, up to `AGE_MAX`.
+    pub(crate) meter_leo: Option<Offset>,
+    /// Ticks since `meter_leo` was read, up to `AGE_MAX`.
     pub leo_age: u8,
-    /// The source's end offset at the time `leo` was read.
-    pub(crate) seen_end: Offset,
-    /// `leo` was read from the current source topic, not from a deleted one.
-    pub(crate) seen_this_topic: bool,
+    /// The source's end offset at the time `meter_leo` was read.
+    pub(crate) true_end_at_reading: Offset,
+    /// `meter_leo` was read from the current source topic, not from a deleted one.
+    pub(crate) reading_is_of_this_topic: bool,
     /// The meter's last replicated offset.
     pub(crate) lro: Option<Offset>,
     /// Ticks since `lro` was set, up to `AGE_MAX`. Always 0 if the LRO does not expire.
@@ -85,7 +85,7 @@ pub struct MirrorState {
     pub(super) lag: Option<i64>,
     pub(super) rises: Rises,
     /// `lag` exceeded [`Self::lag_limit`] when it was computed.
-    pub(crate) overstated: bool,
+    pub(crate) lag_exceeded_limit: bool,
     /// The last step, which was not a restart, lowered the LRO.
     pub(crate) lro_went_back: bool,
     /// Responses that arrived since [`Self::is_done`], up to `RESPONSES_TO_SETTLE`.
@@ -139,14 +139,14 @@ impl MirrorState {
         self.lag
     }
 
-    /// Returns the highest lag that a profile may compute now from `seen_end`.
+    /// Returns the highest lag that a profile may compute now from `true_end_at_reading`.
     pub(crate) fn lag_limit(&self, profile: MirrorProfile) -> i64 {
         let flushed = if profile.reads_flushes() {
-            self.stored
+            self.flushed_offset
         } else {
             None
         };
-        self.explained_lag(self.seen_end, flushed)
+        self.explained_lag(self.true_end_at_reading, flushed)
     }
 
     /// Counts the records that the task still has to copy. After a restart these include records
@@ -167,7 +167,7 @@ impl MirrorState {
         update: impl FnOnce(&mut LagMeter) -> T,
     ) -> T {
         let state = MeterState {
-            leo: self.leo.map(|leo| reading(leo, self.leo_age)),
+            leo: self.meter_leo.map(|leo| reading(leo, self.leo_age)),
             lro: self.lro.map(|lro| reading(lro, self.lro_age)),
             reported: self.reported(),
         };
@@ -182,7 +182,7 @@ impl MirrorState {
         let state = meter.state();
         let age =
             |reading: Option<Reading>| reading.map_or(0, |reading| (-reading.at).as_millis() as u8);
-        self.leo = state.leo.map(|leo| leo.offset);
+        self.meter_leo = state.leo.map(|leo| leo.offset);
         self.leo_age = age(state.leo);
         self.lro = state.lro.map(|lro| lro.offset);
         self.lro_age = if profile.expires() { age(state.lro) } else { 0 };

@@ -79,10 +79,7 @@ impl Describe for Replication {
 
     fn evaluate(&self, state: &State) -> PropertyResults {
         let view = self.view(*state);
-        PropertyResults::of(PROPERTIES.iter().map(|property| {
-            let evaluation = (property.evaluate)(&view);
-            (evaluation.is_tested, evaluation.is_violated)
-        }))
+        PropertyResults::of(PROPERTIES.iter().map(|property| (property.evaluate)(&view)))
     }
 
     fn action_kinds(&self) -> Vec<String> {

@@ -3,19 +3,11 @@
 //! A *presumed leader* believes that it leads. The *true leader* is the presumed leader in the current epoch of the
 //! *quorum* (ZooKeeper). A replica considers the records below its high watermark *committed*.
 
-use isrlab_checker::PropertyInfo;
+use isrlab_checker::{Evaluation, PropertyInfo};
 
 use super::story::{IsrOwner, explain_divergence, explain_lost_record, explain_missing_record};
 use super::view::{ReplicaView, View};
 use crate::bit_set::indexes;
-
-/// The result for one property in one state.
-#[derive(Clone, Copy, Default)]
-pub(super) struct Evaluation {
-    /// The property's premise is true.
-    pub is_tested: bool,
-    pub is_violated: bool,
-}
 
 /// A property of single states.
 pub(super) struct Property {

@@ -94,7 +94,7 @@ impl Replication {
     #[inline]
     fn decide(&self, word: u128, view: &View<'_>, leader: u32, isr: u32) -> u128 {
         let layout = &self.layout;
-        let request = &layout.requests[view.quorum_epoch as usize];
+        let request = &layout.requests[view.next_epoch() as usize];
         let word = layout.quorum_epoch.set(word, view.quorum_epoch + 1);
         let word = layout.quorum_isr.set(word, isr);
         let word = request.leader.set(word, leader);
@@ -104,14 +104,14 @@ impl Replication {
     /// Visits each removal from the ISR and each election. Both need a new epoch, so they stop at the highest one.
     #[inline]
     fn controller_steps(&self, word: u128, view: &View<'_>, visit: &mut impl FnMut(Action, u128)) {
-        if view.quorum_epoch > self.constants.max_leader_epoch {
+        if view.next_epoch() > self.constants.max_leader_epoch {
             return;
         }
 
         let isr = view.quorum_isr;
-        for replica in 0..view.count {
+        for replica in 0..view.replica_count {
             let rest = isr & !(1 << replica);
-            let next = if view.quorum_leader as usize == replica + 1 {
+            let next = if view.is_quorum_leader(replica) {
                 // The last member stays in the ISR, so that it can be elected again.
                 self.decide(word, view, NO_LEADER, if rest == 0 { isr } else { rest })
             } else if rest != isr {
@@ -122,7 +122,7 @@ impl Replication {
             visit(Action::ControllerShrinkIsr { replica }, next);
         }
 
-        for leader in indexes(isr).filter(|member| member + 1 != view.quorum_leader as usize) {
+        for leader in indexes(isr).filter(|&member| !view.is_quorum_leader(member)) {
             let next = self.decide(word, view, leader as u32 + 1, isr);
             visit(Action::ElectLeader { leader }, next);
         }
@@ -136,6 +136,7 @@ impl Replication {
             let fields = &self.layout.replicas[replica];
 
             // After a crash it only gets later requests, because the controller notices the end of its session.
+            // Both fields store an epoch plus 1, which is also the first epoch after it.
             let first_new_epoch = replica_view.epoch.max(fields.crashed_in.get(word));
             let word = fields.crashed_in.set(word, 0);
 
@@ -249,7 +250,8 @@ impl Replication {
     ) -> u128 {
         // A record has the same offset in every log.
         let record = view.record_at(replica, offset);
-        if (0..view.count).any(|other| other != replica && view.record_at(other, offset) == record)
+        if (0..view.replica_count)
+            .any(|other| other != replica && view.record_at(other, offset) == record)
         {
             return word;
         }
@@ -259,13 +261,13 @@ impl Replication {
     /// Visits the writes, fetches and high watermark changes of each presumed leader.
     #[inline]
     fn replication_steps(&self, word: u128, view: &View<'_>, visit: &mut impl FnMut(Action, u128)) {
-        for leader in 0..view.count {
+        for leader in 0..view.replica_count {
             if !view.presumes_leadership(leader) {
                 continue;
             }
             self.write(word, view, leader, visit);
-            for follower in 0..view.count {
-                if view.replica(follower).leader as usize == leader + 1 && follower != leader {
+            for follower in 0..view.replica_count {
+                if view.follows(follower, leader) && follower != leader {
                     self.fetch(word, view, leader, follower, visit);
                 }
             }
@@ -387,7 +389,7 @@ impl Replication {
             !self.rules.expand_waits_for_own_epoch || view.high_watermark_reached_own_epoch(leader);
         let fencing = self.rules.isr;
 
-        for replica in (0..view.count).filter(|&replica| replica != leader) {
+        for replica in (0..view.replica_count).filter(|&replica| replica != leader) {
             let bit = 1 << replica;
             let caught_up = |offset| view.is_caught_up(fencing, leader, replica, offset);
 

@@ -68,7 +68,7 @@ fn true_since(views: &[View<'_>], condition: impl Fn(&View<'_>) -> bool) -> usiz
 /// Finds the first commit of a record by any replica that believed that it leads.
 fn commit_by_presumed_leader(views: &[View<'_>], offset: u32, record: u32) -> Option<Commit> {
     for (step, view) in views.iter().enumerate() {
-        for leader in 0..view.count {
+        for leader in 0..view.replica_count {
             if view.presumes_leadership(leader) && has_committed(view, leader, offset, record) {
                 return Some(Commit {
                     step,
@@ -98,7 +98,7 @@ fn commit_by_true_leader(views: &[View<'_>], record: u32) -> Option<Commit> {
 /// Explains a violation of `weak-isr` or `strong-isr`: a member of the ISR lacks a committed record.
 pub(super) fn explain_missing_record(views: &[View<'_>], owner: IsrOwner) -> Option<Vec<String>> {
     let last = views.last()?;
-    for leader in (0..last.count).filter(|&replica| last.presumes_leadership(replica)) {
+    for leader in (0..last.replica_count).filter(|&replica| last.presumes_leadership(replica)) {
         let (isr, whose) = match owner {
             IsrOwner::Leader => (
                 last.replica(leader).isr,
@@ -145,8 +145,8 @@ pub(super) fn explain_missing_record(views: &[View<'_>], owner: IsrOwner) -> Opt
 /// Explains a violation of `no-divergence`: two replicas have committed different records at one offset.
 pub(super) fn explain_divergence(views: &[View<'_>]) -> Option<Vec<String>> {
     let last = views.last()?;
-    let mut pairs = (0..last.count)
-        .flat_map(|first| (first + 1..last.count).map(move |second| (first, second)));
+    let mut pairs = (0..last.replica_count)
+        .flat_map(|first| (first + 1..last.replica_count).map(move |second| (first, second)));
     pairs.find_map(|(first, second)| {
         let high_watermark = |replica| last.replica(replica).high_watermark;
         let mut committed = 0..high_watermark(first).min(high_watermark(second));

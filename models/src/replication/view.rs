@@ -44,7 +44,7 @@ pub(super) struct RequestView {
 pub(super) struct View<'a> {
     pub layout: &'a Layout,
     /// The number of replicas.
-    pub count: usize,
+    pub replica_count: usize,
     replicas: [ReplicaView; Constants::MAX_REPLICAS],
     requests: [RequestView; Constants::MAX_EPOCHS],
     /// The epoch in which each record was written, indexed by its id plus 1.
@@ -69,7 +69,7 @@ impl<'a> View<'a> {
         // The view is filled in place, because copying it would cost more than unpacking the word.
         let mut view = Self {
             layout,
-            count: constants.replicas as usize,
+            replica_count: constants.replicas as usize,
             replicas: Default::default(),
             requests: Default::default(),
             record_epochs: Default::default(),
@@ -93,7 +93,7 @@ impl<'a> View<'a> {
 
         // A leader is not stored, but follows from the request of its epoch.
         view.quorum_leader = view.leader_of(quorum_epoch);
-        for replica in 0..view.count {
+        for replica in 0..view.replica_count {
             let fields = &layout.replicas[replica];
             let log = fields.log.get(word);
             let epoch = fields.epoch.get(word);
@@ -120,7 +120,7 @@ impl<'a> View<'a> {
 
     #[inline]
     pub(crate) fn replicas(&self) -> &[ReplicaView] {
-        &self.replicas[..self.count]
+        &self.replicas[..self.replica_count]
     }
 
     #[inline]
@@ -154,11 +154,28 @@ impl<'a> View<'a> {
         self.replicas[replica].leader as usize == replica + 1
     }
 
+    /// Whether the latest request that `replica` has received names this leader.
+    #[inline]
+    pub(crate) fn follows(&self, replica: usize, leader: usize) -> bool {
+        self.replicas[replica].leader as usize == leader + 1
+    }
+
+    /// Whether the quorum names this replica as leader. The replica may not know that yet.
+    #[inline]
+    pub(crate) fn is_quorum_leader(&self, replica: usize) -> bool {
+        self.quorum_leader as usize == replica + 1
+    }
+
+    /// Returns the epoch that the controller's next decision starts. This is a plain number, not a packed one.
+    #[inline]
+    pub(crate) fn next_epoch(&self) -> u32 {
+        self.quorum_epoch
+    }
+
     /// Whether the quorum names this replica as leader, and the replica is in the quorum's epoch.
     #[inline]
     pub(crate) fn is_true_leader(&self, replica: usize) -> bool {
-        self.quorum_leader as usize == replica + 1
-            && self.replicas[replica].epoch == self.quorum_epoch
+        self.is_quorum_leader(replica) && self.replicas[replica].epoch == self.quorum_epoch
     }
 
     /// Returns `None` if the quorum has no leader, or that leader has not received its request yet.
@@ -199,7 +216,7 @@ impl<'a> View<'a> {
     ) -> bool {
         let leader_view = &self.replicas[leader];
         let follower_view = &self.replicas[follower];
-        if follower_view.leader as usize != leader + 1 || follower_view.end_offset < offset {
+        if !self.follows(follower, leader) || follower_view.end_offset < offset {
             return false;
         }
 
@@ -223,6 +240,7 @@ impl<'a> View<'a> {
             return true;
         }
         let first_uncommitted = self.record_at(leader, leader_view.high_watermark);
+        // A replica's epoch is stored plus 1, but a record's is not.
         self.record_epoch(first_uncommitted) + 1 == leader_view.epoch
     }
 }

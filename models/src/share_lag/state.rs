@@ -135,14 +135,14 @@ pub struct ShareLagState {
     /// The share-partition end offset (SPEO), exclusive.
     pub(crate) end_offset: Offset,
     /// The remaining state of the leader's share partition, which the model only stores and restores.
-    pub(crate) books: Bookkeeping,
+    pub(crate) bookkeeping: Bookkeeping,
     pub(crate) records: ByOffset<RecordSlot>,
     /// The writes in flight, oldest first.
     pub(crate) writes: SmallVec<[InFlightWrite; 2]>,
     pub(crate) persisted: PersistedState,
     /// The group coordinator's first reading, until it makes the second.
-    pub(crate) read: Option<Reading>,
-    /// The share coordinator's summary has not changed since `read`.
+    pub(crate) first_reading: Option<Reading>,
+    /// The share coordinator's summary has not changed since `first_reading`.
     pub(crate) read_is_current: bool,
     pub(crate) rises: Rises,
     /// Lost writes so far.
@@ -153,13 +153,13 @@ pub struct ShareLagState {
     pub(crate) log_moves: u32,
     /// Whether each record was ever finished: in a persisted terminal state, deleted from the log,
     /// or below a reset offset.
-    pub(crate) done: ByOffset<bool>,
+    pub(crate) ever_finished: ByOffset<bool>,
     /// The deliveries of each unfinished record: the saved ones that the leader loaded, and all since. The model counts
     /// them itself, so `within-delivery-limit` does not rely on the leader's counts.
-    pub(crate) delivered: ByOffset<u16>,
+    pub(crate) true_deliveries: ByOffset<u16>,
     /// The highest SPSO of any leader since the last offset reset.
     pub(crate) start_offset_max: Offset,
-    /// The backlog has risen without new records, after `read`.
+    /// The backlog has risen without new records, after `first_reading`.
     pub(crate) backlog_rose_since_read: bool,
     /// The last step, which was not a reset, lowered the persisted delivery complete count.
     pub(crate) count_fell: bool,
@@ -181,14 +181,14 @@ impl ShareLagState {
         self.log_end += 1;
         self.records.push(RecordSlot::default());
         self.persisted.records.push(None);
-        self.done.push(false);
-        self.delivered.push(0);
+        self.ever_finished.push(false);
+        self.true_deliveries.push(0);
     }
 
     /// Gives one delivery count to all records that are finished for good, which merges equivalent states.
     /// No later write competes with their persisted state, so nothing reads their counts again.
     pub(super) fn forget_final_deliveries(&mut self, limit: u16) {
-        for (slot, delivered) in self.records.iter().zip(&mut self.delivered) {
+        for (slot, delivered) in self.records.iter().zip(&mut self.true_deliveries) {
             if slot.state.is_none() || slot.is_settled() {
                 *delivered = 0;
             }
@@ -216,11 +216,11 @@ impl ShareLagState {
 
     /// Returns the first record with more than `limit` deliveries.
     pub(super) fn delivered_too_often(&self, limit: u16) -> Option<usize> {
-        self.delivered.iter().position(|&count| count > limit)
+        self.true_deliveries.iter().position(|&count| count > limit)
     }
 
-    pub(super) fn mark_done(&mut self, offsets: Range<Offset>) {
-        self.done[offsets.start as usize..offsets.end as usize].fill(true);
+    pub(super) fn mark_finished(&mut self, offsets: Range<Offset>) {
+        self.ever_finished[offsets.start as usize..offsets.end as usize].fill(true);
     }
 }
 

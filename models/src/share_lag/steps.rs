@@ -5,8 +5,8 @@
 //! A *write* sends a record's new state from the leader to the share coordinator.
 
 use isrlab_sim::protocol::share::{
-    Lock, MemberId, NO_MEMBER, Record, RecordState, SharePartition, ShareSettings, ShareState,
-    StateWrite, UNKNOWN_COUNT,
+    Lock, MemberId, NO_MEMBER, PendingWrite, Record, RecordState, Resolution, SharePartition,
+    ShareSettings, ShareState, StateWrite, UNKNOWN_COUNT,
 };
 use isrlab_sim::protocol::{Offset, TimeMs};
 
@@ -32,7 +32,7 @@ pub(super) enum StaleWrites {
 
 /// Derives a write's id from its record, so that the state needs no counter.
 fn write_id(offset: Offset, kind: WriteKind) -> u64 {
-    // The protocol numbers its own writes from 0, so these count down from the top. Each offset has two kinds.
+    // The protocol numbers its own writes from 1, so these count down from the top. Each offset has two kinds.
     u64::MAX - (2 * offset as u64 + kind as u64)
 }
 
@@ -41,6 +41,7 @@ impl ShareLagState {
     pub(super) fn partition(&self, settings: ShareSettings) -> SharePartition {
         let records = (0..).zip(&self.records).filter_map(|(offset, slot)| {
             let state = slot.state?;
+            // A failed write gives the record back to its holder. `NO_MEMBER` means that it is not rolled back.
             let holder = if slot.is_final { NO_MEMBER } else { MEMBER };
             let record = Record {
                 state,
@@ -54,9 +55,10 @@ impl ShareLagState {
                     deadline: TimeMs::ZERO,
                     number: offset as u64,
                 }),
-                pending: slot
-                    .pending
-                    .then(|| (write_id(offset, WriteKind::Awaited), holder)),
+                pending: slot.pending.then(|| PendingWrite {
+                    number: write_id(offset, WriteKind::Awaited),
+                    member: holder,
+                }),
             };
             Some((offset, record))
         });
@@ -68,7 +70,7 @@ impl ShareLagState {
             self.start_offset..self.end_offset,
             records,
         )
-        .with_bookkeeping(self.books)
+        .with_bookkeeping(self.bookkeeping)
     }
 
     /// Stores the leader's share partition, and tracks which records are finished.
@@ -76,7 +78,7 @@ impl ShareLagState {
         self.start_offset = partition.start_offset();
         self.end_offset = partition.end_offset();
         self.start_offset_max = self.start_offset_max.max(self.start_offset);
-        self.books = partition.bookkeeping();
+        self.bookkeeping = partition.bookkeeping();
 
         self.records.fill(RecordSlot::default());
         for (range, record) in partition.runs() {
@@ -87,12 +89,24 @@ impl ShareLagState {
                     pending: record.pending.is_some(),
                     is_final: record
                         .pending
-                        .is_some_and(|(_, holder)| holder == NO_MEMBER),
+                        .is_some_and(|write| write.member == NO_MEMBER),
                     locked: record.lock.is_some(),
                 };
-                self.done[offset as usize] |= record.is_settled();
+                self.ever_finished[offset as usize] |= record.is_settled();
             }
         }
+    }
+
+    /// Applies `change` to the leader's share partition, and returns its result. This sends no write.
+    pub(super) fn change_partition<T>(
+        &mut self,
+        settings: ShareSettings,
+        change: impl FnOnce(&mut SharePartition) -> T,
+    ) -> T {
+        let mut partition = self.partition(settings);
+        let result = change(&mut partition);
+        self.set_partition(&partition);
+        result
     }
 
     /// Applies `update` to the leader's share partition, and sends the write that it returns.
@@ -102,9 +116,7 @@ impl ShareLagState {
         kind: WriteKind,
         update: impl FnOnce(&mut SharePartition) -> Option<StateWrite>,
     ) {
-        let mut partition = self.partition(settings);
-        let write = update(&mut partition);
-        self.set_partition(&partition);
+        let write = self.change_partition(settings, update);
         self.writes
             .extend(write.map(|write| from_protocol(&write, kind)));
     }
@@ -129,6 +141,7 @@ impl ShareLagState {
         if summary.start_offset != persisted.start_offset || count != persisted.count {
             self.read_is_current = false;
         }
+        // `None` is below every count, so a count that becomes unknown has fallen too.
         if count < persisted.count {
             self.count_fell = true;
         }
@@ -166,8 +179,8 @@ impl ShareLagState {
 
         // An offset reset discards the group's progress, so the history starts again.
         if was_reset {
-            self.done.fill(false);
-            self.mark_done(0..self.persisted.start_offset.max(self.log_start));
+            self.ever_finished.fill(false);
+            self.mark_finished(0..self.persisted.start_offset.max(self.log_start));
             self.start_offset_max = 0;
         }
 
@@ -176,13 +189,13 @@ impl ShareLagState {
             .iter()
             .filter(|batch| batch.state.is_terminal())
         {
-            self.mark_done(batch.range.first..batch.range.last + 1);
+            self.mark_finished(batch.range.first..batch.range.last + 1);
         }
         self.set_share_state(&state);
         self.set_partition(&partition);
 
         // Kafka forgets the deliveries that were not saved.
-        for (delivered, saved) in self.delivered.iter_mut().zip(&self.persisted.records) {
+        for (delivered, saved) in self.true_deliveries.iter_mut().zip(&self.persisted.records) {
             *delivered = saved.map_or(0, |saved| saved.deliveries);
         }
     }
@@ -220,8 +233,13 @@ impl ShareLagState {
         if write.leader_epoch == self.leader_epoch && write.state_epoch == self.state_epoch {
             let succeeded = is_saved && outcome == WriteOutcome::Delivered;
             let mut partition = self.partition(settings);
-            partition.complete_write(write_id(write.offset, write.kind), succeeded);
-            self.done[write.offset as usize] |= succeeded && write.state.is_terminal();
+            let resolution = if succeeded {
+                Resolution::Commit
+            } else {
+                Resolution::RollBack
+            };
+            partition.complete_write(write_id(write.offset, write.kind), resolution);
+            self.ever_finished[write.offset as usize] |= succeeded && write.state.is_terminal();
             self.set_partition(&partition);
         }
         Some(())

@@ -100,16 +100,17 @@ fn log_append_time_sentences(results: &Results) -> Vec<String> {
 
 /// Whether each property was checked under a policy, and holds in all of those searches.
 fn all_hold(results: &Results, policy: TimestampType, properties: &[Property]) -> bool {
-    properties
-        .iter()
-        .all(|property| verdicts(results, policy, property.name()) == [Verdict::Holds])
+    properties.iter().all(|property| {
+        let found = verdicts(results, policy, property.name());
+        !found.is_empty() && found.iter().all(|&verdict| verdict == Verdict::Holds)
+    })
 }
 
 fn is_under(cell: &Cell, condition: &str) -> bool {
     cell.condition.as_deref() == Some(condition)
 }
 
-/// Returns the verdicts on a property under one policy. Equal neighbours are merged.
+/// Returns the verdicts on a property under one policy.
 fn verdicts(results: &Results, policy: TimestampType, property: &str) -> Vec<Verdict> {
     let conditions = CONDITIONS
         .iter()
@@ -122,7 +123,6 @@ fn verdicts(results: &Results, policy: TimestampType, property: &str) -> Vec<Ver
                 .any(|condition| is_under(cell, condition.name))
         })
         .map(|cell| cell.verdict)
-        .dedup()
         .collect()
 }
 
@@ -162,6 +162,7 @@ fn violated_when(results: &Results, property: &str) -> Option<String> {
     let mut cells = cells(results, property);
     cells.retain(|cell| cell.verdict == Verdict::Violated);
 
+    // The cells of one condition are neighbours (see `StateSpace::matrix`), and there is one for each profile.
     let phrase = |cells: &[&Cell]| {
         if cells.len() == profiles(results).len() {
             return cells[0].when.to_owned();

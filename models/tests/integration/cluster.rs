@@ -27,8 +27,8 @@ fn violated(results: &Results) -> Vec<String> {
     let cells = results
         .matrix
         .iter()
-        .filter(|it| it.verdict == Verdict::Violated);
-    cells.map(|it| it.property.clone()).collect()
+        .filter(|cell| cell.verdict == Verdict::Violated);
+    cells.map(|cell| cell.property.clone()).collect()
 }
 
 #[test]
@@ -39,7 +39,7 @@ fn small_defects_are_found_and_their_counterexamples_can_be_repeated() {
             found
                 .matrix
                 .iter()
-                .all(|it| it.comparison == Comparison::AsExpected),
+                .all(|cell| cell.comparison == Comparison::AsExpected),
             "{rule}"
         );
         let trace = found
@@ -72,21 +72,21 @@ fn the_whole_survey_is_as_expected_and_only_the_controls_pass() {
         assert!(
             cells
                 .iter()
-                .all(|it| it.comparison == Comparison::AsExpected),
+                .all(|cell| cell.comparison == Comparison::AsExpected),
             "{rule}"
         );
         // The table says which properties a search does not test.
         assert_eq!(
             cells
                 .iter()
-                .all(|it| matches!(it.verdict, Verdict::Holds | Verdict::NotTested)),
+                .all(|cell| matches!(cell.verdict, Verdict::Holds | Verdict::NotTested)),
             rule.ends_with("-fixed"),
             "{rule}"
         );
     }
     let rows = table()
         .into_iter()
-        .filter(|it| it.model.starts_with("cluster"));
+        .filter(|row| row.model.starts_with("cluster"));
     assert_eq!(rows.count(), results.matrix.len());
 }
 
@@ -96,13 +96,13 @@ fn only_a_default_search_stops_at_its_known_bug() {
     let search = |options| results(&format!("cluster --max-states 60 {options}"));
     let says_so = |results: &Results| results.summary.concat().contains("are not decided");
     let mut survey = search("");
-    let is_found = |it: &&Cell| survey.report(it).stopped == Some(StopReason::Found);
+    let is_found = |cell: &&Cell| survey.report(cell).stopped == Some(StopReason::Found);
     for cell in survey.matrix.iter().filter(is_found) {
         assert!(cell.verdict >= Verdict::Inconclusive && !cell.fails);
     }
     assert!(says_so(&survey));
     assert_eq!(survey.reached_limit(), Some(StopReason::MaxStates));
-    survey.reports.retain(|it| it.distinct_states < 60);
+    survey.reports.retain(|report| report.distinct_states < 60);
     assert_eq!(survey.reached_limit(), None);
     for options in [
         "--all",
@@ -112,7 +112,7 @@ fn only_a_default_search_stops_at_its_known_bug() {
     ] {
         let reports = search(options).reports;
         assert!(
-            reports.iter().all(|it| it.distinct_states == 60),
+            reports.iter().all(|report| report.distinct_states == 60),
             "{options}"
         );
     }
@@ -162,7 +162,7 @@ fn a_result_says_what_was_not_searched() {
         results
             .matrix
             .iter()
-            .all(|it| it.verdict == Verdict::Inconclusive)
+            .all(|cell| cell.verdict == Verdict::Inconclusive)
     );
 }
 
@@ -176,7 +176,7 @@ fn divergence_is_found_with_two_records_and_not_claimed_with_one() {
         results(command)
             .matrix
             .iter()
-            .all(|it| it.property != "no-divergence")
+            .all(|cell| cell.property != "no-divergence")
     );
 }
 

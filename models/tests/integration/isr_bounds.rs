@@ -112,7 +112,7 @@ proptest! {
         for (start, (behaviour, focus)) in iproduct!(Start::ALL, SEARCHES) {
             let setting = Setting { start, behaviour, focus, ..setting.clone() };
             let graph = graph(&setting);
-            for counter in properties::ALL.into_iter().filter(|it| it.applies_to(&setting)) {
+            for counter in properties::ALL.into_iter().filter(|counter| counter.applies_to(&setting)) {
                 if let Some(expected) = formula(&setting, counter.info.name) {
                     prop_assert_eq!(exact_bound(&graph, counter, &Budget::unlimited()).unwrap().size(), Some(expected), "{} in {}", counter.info.name, setting);
                 }

@@ -25,7 +25,11 @@ pub(crate) fn values(rule: &str, options: &str) -> Values {
     for option in options.split_whitespace() {
         let (name, value) = option.split_once('=').expect("NAME=VALUE");
         let argument = (value.parse()).map_or(Argument::Name(value.into()), Argument::Number);
-        match CHECK.parameters.iter().find(|it| it.name == name) {
+        match CHECK
+            .parameters
+            .iter()
+            .find(|parameter| parameter.name == name)
+        {
             Some(parameter) => values.push(parameter, argument),
             None => overrides.push((name.to_owned(), value.to_owned())),
         }
@@ -46,8 +50,8 @@ fn bounds(setting: &Setting, counters: &[&Counter]) -> Vec<Option<u16>> {
     let counters = counters
         .iter()
         .filter(|counter| counter.applies_to(setting));
-    Vec::from_iter(counters.map(|&it| {
-        exact_bound(&graph, it, &Budget::unlimited())
+    Vec::from_iter(counters.map(|&counter| {
+        exact_bound(&graph, counter, &Budget::unlimited())
             .unwrap()
             .size()
     }))
@@ -72,9 +76,13 @@ fn each_printed_rule_has_the_bounds_of_the_built_in_one() {
                 ..Setting::of(isr_profile)
             };
             assert!(own.custom.is_some());
-            let counters =
-                Vec::from_iter(properties::ALL.into_iter().filter(|it| it.applies_to(&own)));
-            let [own_bounds, expected] = [&own, &built_in].map(|it| bounds(it, &counters));
+            let counters = Vec::from_iter(
+                properties::ALL
+                    .into_iter()
+                    .filter(|counter| counter.applies_to(&own)),
+            );
+            let [own_bounds, expected] =
+                [&own, &built_in].map(|setting| bounds(setting, &counters));
             assert_eq!(own_bounds, expected, "{own}");
         }
     }
@@ -130,7 +138,10 @@ fn verdict(rule: &str, options: &str, property: &str) -> (Verdict, String) {
         ..Request::default()
     };
     let results = CHECK.run(&request, &mut |_| ()).expect("a valid request");
-    let sentence = results.sentences.iter().find(|it| it.property == property);
+    let sentence = results
+        .sentences
+        .iter()
+        .find(|sentence| sentence.property == property);
     let result = &sentence.expect("the property has a sentence").results[0];
     assert!(result.verdict != Verdict::Violated || results.fails());
     (result.verdict, result.detail.clone())
@@ -260,8 +271,15 @@ fn two_followers_can_both_recover() {
     let settings = settings(&values).expect("the model has the invariant");
     let found = settings
         .iter()
-        .filter(|it| OWN[0].applies_to(it))
-        .map(|it| (it.followers, it.behaviour, it.start, it.alike));
+        .filter(|setting| OWN[0].applies_to(setting))
+        .map(|setting| {
+            (
+                setting.followers,
+                setting.behaviour,
+                setting.start,
+                setting.alike,
+            )
+        });
     let expected = [false, true].map(|alike| (2, Behaviour::Returning, Start::Established, alike));
     assert_eq!(Vec::from_iter(found), expected);
 }
@@ -278,12 +296,12 @@ fn an_invariant_enlarges_no_other_search() {
         rule += &format!("[[invariant]]\nname = '{name}'\ncondition = '{condition}'\n");
     }
     let settings = settings(&values(&rule, RETURNING)).expect("the model has the invariants");
-    let scale = |it| {
+    let scale = |setting| {
         (
-            OWN[0].applies_to(it).then(|| OWN[0].name_in(it)),
-            it.followers,
-            it.writes,
-            it.tick_ms,
+            OWN[0].applies_to(setting).then(|| OWN[0].name_in(setting)),
+            setting.followers,
+            setting.writes,
+            setting.tick_ms,
         )
     };
     let expected = [

@@ -120,7 +120,7 @@ fn a_combined_condition_takes_both_kinds_of_fault() {
                 report
                     .actions
                     .iter()
-                    .any(|it| it.kind == kind && it.taken > 0)
+                    .any(|action| action.kind == kind && action.taken > 0)
             };
             assert_eq!(kinds.map(is_taken), [true; 2], "{}", report.model);
         }
@@ -136,12 +136,12 @@ fn lag_and_backlog<M: Describe>(model: &M, kinds: &[&str]) -> [String; 2] {
         model.actions(&state, &mut actions);
         let action = actions
             .into_iter()
-            .find(|it| names[model.action_kind(it)] == *kind);
+            .find(|action| names[model.action_kind(action)] == *kind);
         state = model.next_state(&state, action.expect(kind)).expect(kind);
     }
     let variables = model.variables(&state);
     ["reported lag", "backlog"].map(|name| {
-        let variable = variables.iter().find(|it| it.name == name);
+        let variable = variables.iter().find(|variable| variable.name == name);
         variable.expect(name).value.to_string()
     })
 }
@@ -206,7 +206,9 @@ fn only_kafka_19859_moves_the_start_offset_back_while_a_record_is_in_flight() {
         let line =
             format!("share-lag --profile {profile} --condition deletion --records 3 --writes 1");
         let cells = results(&line).matrix;
-        let cell = cells.iter().find(|it| it.property == "start-offset-in-log");
+        let cell = cells
+            .iter()
+            .find(|cell| cell.property == "start-offset-in-log");
         cell.unwrap().verdict == Verdict::Violated
     });
     assert_eq!(is_violated, [true, false]);
@@ -221,7 +223,7 @@ fn a_deletion_and_a_second_fault_stall_a_partition_unless_it_has_the_fix() {
             let cells = results(&line).matrix;
             cells
                 .iter()
-                .find(|it| it.property == "skips-deleted")
+                .find(|cell| cell.property == "skips-deleted")
                 .unwrap()
                 .verdict
         });

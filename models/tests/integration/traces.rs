@@ -23,7 +23,8 @@ fn assert_is_a_path<M: Describe>(model: &M, trace: &Trace) {
         .find(|s| model.variables(s) == trace.steps[0].state);
     let mut state = first.expect("the first step is an initial state");
     for step in &trace.steps[1..] {
-        let [names, initial] = [step, &trace.steps[0]].map(|it| it.state.iter().map(|v| &v.name));
+        let [names, initial] =
+            [step, &trace.steps[0]].map(|compared| compared.state.iter().map(|v| &v.name));
         assert!(names.eq(initial), "every state names the same variables");
         let before = state;
         let mut steps = model.next_steps(&before).into_iter();

@@ -5,11 +5,11 @@
 //! *exact bound* is a value that the search computed for a property.
 
 use isrlab_checker::{PropertyKind, Report};
-use isrlab_models::check::{Cell as PropertyResult, Glossary, Results, Sentence};
+use isrlab_models::check::{Cell as PropertyResult, Glossary, ProfileNoun, Results, Sentence};
 use isrlab_runner::folder::Folder;
 use isrlab_runner::{Outcome, VERSION};
 use itertools::{Itertools, chain};
-use maud::{Markup, Render, html};
+use maud::{Render, html};
 use serde_json::json;
 use textwrap::Options;
 
@@ -106,6 +106,7 @@ pub fn results_csv(check: &Results) -> Vec<u8> {
 
     for result in &check.matrix {
         let report = check.report(result);
+        // No step leads to the initial state.
         let steps = result.counterexample_states.map(|states| states - 1);
         // The writer flattens nested tuples into one row.
         let row = (
@@ -334,7 +335,7 @@ fn overview(check: &Results, view: &CheckView) -> Vec<Block> {
 /// Returns a table with the worst result of each profile.
 fn profile_table(check: &Results, profiles: &[&String]) -> Block {
     TableBuilder::new("", profiles.iter().copied())
-        .text(check.profile_noun, |profile| profile.to_string())
+        .text(check.profile_noun.heading(), |profile| profile.to_string())
         .text("result", |profile| worst_result(check, profile))
         .build()
 }
@@ -343,6 +344,7 @@ fn profile_table(check: &Results, profiles: &[&String]) -> Block {
 fn worst_result(check: &Results, profile: &str) -> String {
     use isrlab_checker::Verdict::{Holds, Inconclusive, Violated};
 
+    // Verdicts rise from `NotTested` through `Holds` and `Inconclusive` to `Violated`.
     // `max_by_key` returns the last of equal elements, so `rev` makes it choose the first.
     let worst = check
         .matrix
@@ -389,7 +391,7 @@ fn extent(check: &Results, outcome: Outcome) -> Vec<Block> {
     let has_known_violations =
         has_violation && check.expects_documented && check.gate.allow.is_empty();
     let tally = match Mark::from(outcome) {
-        Mark::Warning if has_known_violations && check.profile_noun == "formula" => {
+        Mark::Warning if has_known_violations && check.profile_noun == ProfileNoun::Formula => {
             "Passed with a warning (!): these violations are known."
         }
         Mark::Warning if has_known_violations => {
@@ -438,7 +440,7 @@ fn counterexample_texts(check: &Results, view: &CheckView) -> Vec<Block> {
             check.trace(result)?,
             view.counterexamples.unwrap_or_default(),
         );
-        Some(Block::Rendered(text, Markup::default()))
+        Some(Block::terminal_only(text))
     };
 
     if view.counterexamples.is_some() {
@@ -492,7 +494,7 @@ fn counterexample_diagrams(check: &Results, view: &CheckView) -> Vec<Block> {
             Folding::Collapsed
         };
         let markup = diagram(trace, index, &title, folding);
-        blocks.push(Block::Rendered(String::new(), markup));
+        blocks.push(Block::page_only(markup));
     }
     blocks
 }

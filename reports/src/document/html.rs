@@ -27,7 +27,7 @@ impl Document {
         let links = html! { ul.files {
             @for name in names.sorted() { li { a href=(relative_url(name)) { (name) } } }
         } };
-        let blocks = [Block::Rendered(String::new(), links)];
+        let blocks = [Block::page_only(links)];
         self.sections.push(Section::new("files", "Files", blocks));
     }
 
@@ -36,7 +36,7 @@ impl Document {
         let (introduction, sections): (Vec<_>, Vec<_>) = self
             .sections
             .iter()
-            .filter(|section| !section.id.is_empty())
+            .filter(|section| section.is_on_page())
             .partition(|section| section.id == super::INTRODUCTION);
 
         let main = html! {
@@ -103,7 +103,7 @@ pub struct PageTemplate<'a> {
     /// JavaScript sources, in the order in which they run. The page allows no others.
     pub scripts: &'a [&'a str],
     /// Text appended to the Content Security Policy, whose last directive is `script-src`.
-    /// Start a new directive with `;`.
+    /// Start a new directive with `;`. Only a page without such text says that it works offline.
     pub extra_policy: &'a str,
 }
 
@@ -190,7 +190,7 @@ impl From<&Figure> for Block {
                 img alt=(text) src=(data_url(&wide.svg)) data-hover=(hover);
             }
         } };
-        Block::Rendered(String::new(), markup)
+        Block::page_only(markup)
     }
 }
 

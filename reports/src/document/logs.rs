@@ -123,14 +123,15 @@ impl<'a> View<'a> {
             Section::new("messages", "Errors, warnings and notable lines", [messages]),
         ]);
 
-        let mut sections = sections.into_iter();
-        let next = (sections.len() > 1).then(|| Block::brief(Block::text(NEXT)));
-        let sections = chain!(
-            sections.next(),
-            sections.map(Section::verbose),
-            [Section::terminal_only(next)]
-        );
-        non_empty(sections)
+        let has_verbose_sections = sections.len() > 1;
+        let hint = has_verbose_sections.then(|| Block::brief(Block::text(NEXT)));
+        let mut remaining = sections.into_iter();
+        let first = remaining.next();
+        non_empty(chain!(
+            first,
+            remaining.map(Section::verbose),
+            [Section::terminal_only(hint)]
+        ))
     }
 
     /// Returns the data for `--format json`, which has no limit on rows.
@@ -268,7 +269,7 @@ impl<'a> View<'a> {
             .logs
             .truncations
             .iter()
-            .filter(|truncation| truncation.high_watermark.is_some());
+            .filter(|truncation| is_below_high_watermark(truncation));
         let unclean = elections.iter().filter(|election| election.is_unclean);
         let offline = elections
             .iter()
@@ -485,6 +486,7 @@ impl<'a> View<'a> {
                         Author::Controller => "the controller",
                         Author::Unknown => "not logged",
                     });
+                // Without values, the column "slowest return" is left out. The table of followers has it.
                 add_counts(table, |row| Counts {
                     absence_ms_max: None,
                     ..row.counts
@@ -572,7 +574,7 @@ impl<'a> View<'a> {
     /// Tabulates the truncations: first those below the high watermark, and then the largest.
     fn truncations(&self) -> Section {
         let rows = self.logs.truncations.iter().sorted_by_key(|truncation| {
-            Reverse((truncation.high_watermark.is_some(), truncation.records))
+            Reverse((is_below_high_watermark(truncation), truncation.records))
         });
         let number = |value: Option<i64>| Cell {
             value: value.map(|value| value as f64),
@@ -741,6 +743,11 @@ impl<'a> LastState<'a> {
 /// `one` and `many` are the singular and the plural of the words after the number.
 fn count_remark(total: usize, one: &str, many: &str, rest: &str) -> Option<String> {
     (total > 0).then(|| format!("{} {rest}", plural(total, one, many)))
+}
+
+/// Whether a truncation went below the high watermark. Only then does it have that offset.
+fn is_below_high_watermark(truncation: &Truncation) -> bool {
+    truncation.high_watermark.is_some()
 }
 
 /// Names the ISR changes of a burst, such as `proposed removal`.

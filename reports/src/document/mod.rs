@@ -130,6 +130,10 @@ impl Section {
         Self::new("", "", blocks)
     }
 
+    fn is_on_page(&self) -> bool {
+        !self.id.is_empty()
+    }
+
     /// Shows the section on the page, and in the terminal only with `--verbose`.
     fn verbose(mut self) -> Self {
         if !self.blocks.is_empty() {
@@ -190,6 +194,16 @@ impl Block {
         Block::Items(items.into_iter().collect())
     }
 
+    /// Wraps finished text, which the page omits.
+    fn terminal_only(text: String) -> Self {
+        Block::Rendered(text, Markup::default())
+    }
+
+    /// Wraps finished HTML, which the terminal omits.
+    fn page_only(markup: Markup) -> Self {
+        Block::Rendered(String::new(), markup)
+    }
+
     /// Lists pairs of a name and a value.
     fn definitions(pairs: impl IntoIterator<Item = (impl Into<String>, String)>) -> Self {
         let pairs: Vec<(String, String)> = pairs
@@ -219,10 +233,7 @@ impl Block {
 
     /// Omits blocks from terminal text.
     fn on_page(blocks: impl IntoIterator<Item = Block>) -> Self {
-        Block::Rendered(
-            String::new(),
-            html! { @for block in blocks { @if !block.is_empty() { (block) } } },
-        )
+        Block::page_only(html! { @for block in blocks { @if !block.is_empty() { (block) } } })
     }
 
     fn verbose(blocks: impl IntoIterator<Item = Block>) -> Self {
@@ -244,7 +255,7 @@ impl Block {
         if line.chars().count() > text::WIDTH {
             line = format!("Next, {purpose}:\n  {command}");
         }
-        Block::Rendered(line + "\n", Markup::default())
+        Block::terminal_only(line + "\n")
     }
 
     fn collapsed(title: impl Into<String>, blocks: impl IntoIterator<Item = Block>) -> Self {

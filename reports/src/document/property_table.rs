@@ -182,7 +182,8 @@ impl Dimensions<'_> {
             .map(|profile| profile.len().max(RESULT_WIDTH) + GAP.len());
         let profiles_fit = SENTENCE_WIDTH_MIN + column_widths.sum::<usize>() <= WIDTH;
 
-        if self.conditions == [None] && profiles_fit {
+        let has_conditions = self.conditions != [None];
+        if !has_conditions && profiles_fit {
             Layout::ByProfile
         } else if self.profiles.len() > 1 {
             Layout::ProfileGroups
@@ -203,7 +204,7 @@ impl Dimensions<'_> {
 
         let mut names: Vec<&str> = Vec::new();
         if layout == Layout::ProfileGroups {
-            names.push(self.check.profile_noun);
+            names.push(self.check.profile_noun.heading());
         }
         names.extend(
             self.conditions

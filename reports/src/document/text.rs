@@ -133,13 +133,15 @@ fn table(table: &Table) -> String {
         .unwrap_or(WRAPPED_WIDTH_MIN);
     let columns = layout(width_max);
 
-    let mut parts = vec![vec![&columns[0]]];
+    // Each part is a table of its own, and repeats the column that names the rows.
+    let row_names = &columns[0];
+    let mut parts = vec![vec![row_names]];
     for column in &columns[1..] {
         match parts.last_mut() {
             Some(part) if fits(part.iter().chain([&column]).map(|column| column.width)) => {
                 part.push(column)
             }
-            _ => parts.push(vec![&columns[0], column]),
+            _ => parts.push(vec![row_names, column]),
         }
     }
     parts.iter().map(|part| side_by_side(part)).join("\n")

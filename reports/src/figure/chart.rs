@@ -19,8 +19,8 @@ use kuva::render::render::{Primitive, Scene, TextAnchor, render_legend_at, rende
 use serde::Serialize;
 
 use super::model::{
-    ALL, ColourBar, Data, Figure, GREY, INK, Marker, Panel, Point, Row, Series, Span, by_start,
-    extent,
+    ALL, ColourBar, Data, ErrorBar, Figure, GREY, INK, Marker, Panel, Point, Row, Series, Span,
+    by_start, extent,
 };
 use super::reduce::{BandPoint, clipped, envelope};
 use super::scale::Scale;
@@ -123,18 +123,18 @@ impl Figure {
             sheet.side_by_side(panels, Sheet::panel);
         }
 
-        sheet.origin = 0.0;
+        sheet.panel_left = 0.0;
         sheet.width = width;
         if !self.is_strip() {
             sheet.caption();
         }
 
-        let height = sheet.y.ceil() + 6.0;
+        let height = sheet.cursor_y.ceil() + 6.0;
         Drawing {
             svg: self.svg_of(sheet.scene, width, height),
-            left: sheet.left / panel_width,
-            right: sheet.right / panel_width,
-            range: sheet.x,
+            left: sheet.margin_left / panel_width,
+            right: sheet.margin_right / panel_width,
+            range: sheet.x_range,
             plots: sheet.plots,
         }
     }
@@ -214,16 +214,17 @@ struct Sheet<'a> {
     figure: &'a Figure,
     /// Each row with the range of its visible values.
     extents: Vec<(&'a Row, Span)>,
-    /// The visible range of x.
-    x: Span,
-    /// The left edge and the width of the current panel.
-    origin: f64,
+    /// The visible range of x, in data units.
+    x_range: Span,
+    /// The left edge of the current panel.
+    panel_left: f64,
+    /// The width of the current panel, or of the whole figure while its header or caption is drawn.
     width: f64,
     /// The margins beside the x axis.
-    left: f64,
-    right: f64,
+    margin_left: f64,
+    margin_right: f64,
     /// The top of the free space.
-    y: f64,
+    cursor_y: f64,
     /// Whether some line was too dense, and was drawn with a shaded band. The caption then explains that.
     has_envelope: bool,
     /// See [`Drawing::plots`].
@@ -237,12 +238,12 @@ impl<'a> Sheet<'a> {
             scene: Scene::new(width, 0.0),
             figure,
             extents: figure.rows().map(|row| (row, row.extent(x))).collect(),
-            x,
-            origin: 0.0,
+            x_range: x,
+            panel_left: 0.0,
             width,
-            left: 0.0,
-            right: 0.0,
-            y: 0.0,
+            margin_left: 0.0,
+            margin_right: 0.0,
+            cursor_y: 0.0,
             has_envelope: false,
             plots: Vec::new(),
         }
@@ -257,14 +258,14 @@ impl<'a> Sheet<'a> {
             .rows()
             .flat_map(|row| row.y.ticks(self.y_range(row), row.height));
         let label_width = widest(ticks.map(|(_, label)| label));
-        self.left = (label_width + 2.0 * PADDING).min(margin_max);
+        self.margin_left = (label_width + 2.0 * PADDING).min(margin_max);
 
-        self.right = 2.0 * PADDING;
+        self.margin_right = 2.0 * PADDING;
         if !figure.has_one_legend(self.width) {
             let lines = figure.series().filter(|series| series.is_named_line());
             let widths =
                 lines.map(|line| WIDE_FONT * text_width(&line.name) + SYMBOL_WIDTH + PADDING);
-            self.right = widths.fold(self.right, f64::max).min(margin_max);
+            self.margin_right = widths.fold(self.margin_right, f64::max).min(margin_max);
         }
     }
 
@@ -272,13 +273,14 @@ impl<'a> Sheet<'a> {
     fn header(&mut self) {
         let figure = self.figure;
         if !figure.is_strip() {
-            self.y = 4.0;
+            self.cursor_y = 4.0;
             self.paragraph(&figure.title, TITLE_FONT_SIZE);
         }
         if let Some(bar) = &figure.colour_bar {
             self.colour_bar(bar);
         }
 
+        // A legend reads only the name, the colour and the kind of a series, so this one needs no data.
         let fault = Series::new("fault", FAULT_COLOUR, Data::Spans(ALL, Vec::new()));
         let named = figure.series().filter(|series| !series.name.is_empty());
         let (lines, mut entries): (Vec<&Series>, Vec<&Series>) =
@@ -298,25 +300,25 @@ impl<'a> Sheet<'a> {
         if self.has_envelope {
             sentences.push("Shading below a line: the range from minimum to maximum.");
         }
-        self.y += 6.0;
+        self.cursor_y += 6.0;
         self.paragraph(&sentences.join(" "), FONT_SIZE);
     }
 }
 
 impl Sheet<'_> {
     fn plot_width(&self) -> f64 {
-        self.width - self.left - self.right
+        self.width - self.margin_left - self.margin_right
     }
 
     /// Returns the distance of a value from the left edge of the panel.
     fn x_of(&self, x: f64) -> f64 {
-        let (from, to) = self.x;
-        self.left + self.plot_width() * (x - from) / (to - from)
+        let (from, to) = self.x_range;
+        self.margin_left + self.plot_width() * (x - from) / (to - from)
     }
 
     /// Returns the visible parts of ranges of x, each at least a pixel wide. Parts that touch are merged.
     fn visible(&self, spans: &[Span]) -> Vec<Span> {
-        let (from, to) = self.x;
+        let (from, to) = self.x_range;
         let pixel = (to - from) / self.plot_width();
 
         let mut merged: Vec<Span> = Vec::new();
@@ -361,7 +363,7 @@ impl Sheet<'_> {
         colour: &str,
     ) {
         self.scene.add(Primitive::Text {
-            x: self.origin + x,
+            x: self.panel_left + x,
             y,
             content,
             size,
@@ -376,8 +378,8 @@ impl Sheet<'_> {
     fn paragraph(&mut self, text: &str, size: u32) {
         let stretch = WIDE_FONT * if size > FONT_SIZE { BOLD } else { 1.0 };
         for line in wrapped(text, (self.width - 2.0 * PADDING) / stretch, size) {
-            self.y += f64::from(size) + 3.0;
-            self.text((PADDING, self.y), line, size, TextAnchor::Start, INK);
+            self.cursor_y += f64::from(size) + 3.0;
+            self.text((PADDING, self.cursor_y), line, size, TextAnchor::Start, INK);
         }
     }
 
@@ -390,7 +392,7 @@ impl Sheet<'_> {
         stroke: Option<(&str, f64)>,
     ) {
         self.scene.add(Primitive::Rect {
-            x: self.origin + x,
+            x: self.panel_left + x,
             y,
             width,
             height,
@@ -410,7 +412,7 @@ impl Sheet<'_> {
 
     /// Draws one row of ticks, given in pixels. It wraps labels at `label_width`, and skips those that have no room.
     fn ticks<'a>(&mut self, ticks: impl Iterator<Item = (f64, &'a String)>, label_width: f64) {
-        let top = self.y;
+        let top = self.cursor_y;
         let ticks =
             Vec::from_iter(ticks.map(|(x, label)| (x, wrapped(label, label_width, FONT_SIZE))));
         // Each label gets the room of the widest, so that even ticks are skipped evenly.
@@ -429,7 +431,7 @@ impl Sheet<'_> {
             for (number, line) in (1..).zip(lines) {
                 let y = top + f64::from(number) * LINE_HEIGHT;
                 self.text((x, y), line, FONT_SIZE, TextAnchor::Middle, INK);
-                self.y = self.y.max(y);
+                self.cursor_y = self.cursor_y.max(y);
             }
         }
     }
@@ -440,22 +442,22 @@ impl Sheet<'_> {
         const BAR_WIDTH: f64 = 260.0;
         const BAR_HEIGHT: f64 = 10.0;
 
-        self.y += 5.0;
+        self.cursor_y += 5.0;
         self.paragraph(&bar.title, FONT_SIZE);
-        self.y += 5.0;
+        self.cursor_y += 5.0;
 
         // Each step reaches the right end, so that no seams show between them.
         for step in 0..STEPS {
             let x = BAR_WIDTH * f64::from(step) / f64::from(STEPS);
             let colour = heat(f64::from(step) / f64::from(STEPS - 1));
             self.rectangle(
-                (PADDING + x, self.y),
+                (PADDING + x, self.cursor_y),
                 (BAR_WIDTH - x, BAR_HEIGHT),
                 &colour,
                 None,
             );
         }
-        self.y += BAR_HEIGHT;
+        self.cursor_y += BAR_HEIGHT;
 
         let ticks = bar
             .ticks
@@ -491,21 +493,23 @@ impl Sheet<'_> {
 
             let (column, lane) = *at;
             let x = self.x_of(column);
-            let y = self.y + (lane + 0.5) * height;
+            let y = self.cursor_y + (lane + 0.5) * height;
             if *is_marked {
                 self.frame((x - width / 2.0, y - height / 2.0), (width, height));
             }
 
-            // The mark of a violation is always drawn.
-            let (text, baseline) = match text {
-                _ if has_numbers => (text.as_str(), y + 3.0),
-                _ if text.ends_with('*') => ("*", y + 5.0),
-                _ => continue,
+            // A final `*` marks a value beyond its limit; see `Data::Cell`. That mark is always drawn.
+            let (label, baseline) = if has_numbers {
+                (text.as_str(), y + 3.0)
+            } else if text.ends_with('*') {
+                ("*", y + 5.0)
+            } else {
+                continue;
             };
             let colour = if *is_dark { "white" } else { INK };
             self.text(
                 (x, baseline),
-                text.into(),
+                label.into(),
                 FONT_SIZE - 1,
                 TextAnchor::Middle,
                 colour,
@@ -517,10 +521,11 @@ impl Sheet<'_> {
     fn legend<'a>(&mut self, series: impl Iterator<Item = &'a Series>) {
         let title = &self.figure.legend_title;
         if !title.is_empty() {
-            self.y += 5.0;
+            self.cursor_y += 5.0;
             self.paragraph(&format!("{title}:"), FONT_SIZE);
         }
 
+        // The place for another entry on the current line; `None` before the first line.
         let mut next_x: Option<f64> = None;
         for series in series.unique_by(|series| &series.name) {
             let width = SYMBOL_WIDTH + text_width(&series.name) + 4.0;
@@ -528,16 +533,16 @@ impl Sheet<'_> {
                 // A strip has room for only one line.
                 Some(x) if x + width < self.width || self.figure.is_strip() => x,
                 _ => {
-                    self.y += LINE_HEIGHT + 3.0;
+                    self.cursor_y += LINE_HEIGHT + 3.0;
                     PADDING / 2.0
                 }
             };
 
-            let height = self.legend_entry((at, self.y - 9.0), self.width, series);
+            let height = self.legend_entry((at, self.cursor_y - 9.0), self.width, series);
             if series.is_marked_cell() {
-                self.frame((at + 6.0, self.y - 9.0), (10.0, 10.0));
+                self.frame((at + 6.0, self.cursor_y - 9.0), (10.0, 10.0));
             }
-            self.y += height - LINE_HEIGHT;
+            self.cursor_y += height - LINE_HEIGHT;
             next_x = Some(at + width + if title.is_empty() { 0.0 } else { PADDING });
         }
     }
@@ -569,7 +574,7 @@ impl Sheet<'_> {
             None,
             false,
             &mut self.scene,
-            self.origin + x,
+            self.panel_left + x,
             y,
             width,
             FONT_SIZE,
@@ -580,15 +585,15 @@ impl Sheet<'_> {
 
     /// Calls `draw` for each panel in its own column, and continues below the tallest.
     fn side_by_side(&mut self, panels: &[Panel], draw: fn(&mut Self, &Panel)) {
-        let top = self.y;
+        let top = self.cursor_y;
         let mut bottom = top;
         for (column, panel) in panels.iter().enumerate() {
-            self.origin = self.width * column as f64;
-            self.y = top;
+            self.panel_left = self.width * column as f64;
+            self.cursor_y = top;
             draw(self, panel);
-            bottom = bottom.max(self.y);
+            bottom = bottom.max(self.cursor_y);
         }
-        self.y = bottom;
+        self.cursor_y = bottom;
     }
 
     /// Writes the title of a panel. The summary stands on its right if it fits, or else below it.
@@ -596,15 +601,15 @@ impl Sheet<'_> {
         if panel.title.is_empty() {
             return;
         }
-        self.y += 8.0;
+        self.cursor_y += 8.0;
         self.paragraph(&panel.title, FONT_SIZE + 1);
 
-        let end = self.width - self.right;
+        let end = self.width - self.margin_right;
         // The title is bold and has a larger font.
         let title_width = 1.2 * text_width(&panel.title);
         if title_width + text_width(&panel.summary) + PADDING < end {
             self.text(
-                (end, self.y),
+                (end, self.cursor_y),
                 panel.summary.clone(),
                 FONT_SIZE,
                 TextAnchor::End,
@@ -629,7 +634,7 @@ impl Sheet<'_> {
         // The x from which each line is free.
         let mut free = [0.0; FAULT_LINES_MAX];
         let mut omitted = 0_usize;
-        let top = self.y;
+        let top = self.cursor_y;
         for (name, spans) in faults {
             let width = text_width(name);
             let (first_start, _) = spans[0];
@@ -646,8 +651,8 @@ impl Sheet<'_> {
             self.text((x, y - 4.0), name, FONT_SIZE, TextAnchor::Start, INK);
             for (from, to) in spans {
                 self.scene.add(Primitive::Line {
-                    x1: self.origin + self.x_of(from),
-                    x2: self.origin + self.x_of(to),
+                    x1: self.panel_left + self.x_of(from),
+                    x2: self.panel_left + self.x_of(to),
                     y1: y,
                     y2: y,
                     stroke: GREY.into(),
@@ -655,7 +660,7 @@ impl Sheet<'_> {
                     stroke_dasharray: None,
                 });
             }
-            self.y = self.y.max(y);
+            self.cursor_y = self.cursor_y.max(y);
         }
 
         if omitted > 0 {
@@ -679,20 +684,21 @@ impl Sheet<'_> {
             self.row(row, &faults, x_labels);
         }
 
+        // Panels in one column share the title of the x axis, below the last.
         let is_last = figure
             .panels
             .last()
             .is_some_and(|last| std::ptr::eq(last, panel));
         if figure.columns > 1 || is_last {
-            let (from, to) = self.x;
+            let (from, to) = self.x_range;
             for line in wrapped(
                 &figure.x_title,
                 self.plot_width() + 4.0 * PADDING,
                 FONT_SIZE,
             ) {
-                self.y += LINE_HEIGHT;
+                self.cursor_y += LINE_HEIGHT;
                 self.text(
-                    (self.x_of(from.midpoint(to)), self.y),
+                    (self.x_of(from.midpoint(to)), self.cursor_y),
                     line,
                     FONT_SIZE,
                     TextAnchor::Middle,
@@ -707,9 +713,13 @@ impl Sheet<'_> {
         let range = self.y_range(row);
         self.row_title(row, range);
 
-        let top = self.y;
-        self.plots
-            .push([self.origin + self.left, top, self.plot_width(), row.height]);
+        let top = self.cursor_y;
+        self.plots.push([
+            self.panel_left + self.margin_left,
+            top,
+            self.plot_width(),
+            row.height,
+        ]);
         let (low, high) = y_axis_ends(row, range);
         self.axes_and_data(row, faults, range, x_labels);
         self.cell_marks(row, row.height / (high - low));
@@ -717,39 +727,39 @@ impl Sheet<'_> {
         let mut legend_bottom = top;
         if !self.figure.has_one_legend(self.scene.width) {
             for line in row.series.iter().filter(|series| series.is_named_line()) {
-                let corner = (self.width - self.right + 4.0, legend_bottom);
-                legend_bottom += self.legend_entry(corner, self.right - PADDING, line);
+                let corner = (self.width - self.margin_right + 4.0, legend_bottom);
+                legend_bottom += self.legend_entry(corner, self.margin_right - PADDING, line);
             }
         }
         if row.labels_peak {
             self.label_peak(row, (low, high));
         }
 
-        self.y += row.height;
+        self.cursor_y += row.height;
         if x_labels == XLabels::Shown {
             self.label_x_axis();
         }
-        self.y = self.y.max(legend_bottom);
+        self.cursor_y = self.cursor_y.max(legend_bottom);
     }
 
     /// Writes the title of a row. If the peak lies above the range of the y axis, the title gives its value.
     fn row_title(&mut self, row: &Row, (_, axis_max): Span) {
         let mut title = format!("{}{}", row.title, row.note);
         if !title.is_empty() && row.cap.is_finite() {
-            let (_, peak) = row.extent(self.x);
+            let (_, peak) = row.extent(self.x_range);
             if peak > axis_max {
                 title += &format!(" (the peak of {} is off the scale)", row.y.label(peak));
             }
         }
 
-        self.y += if title.is_empty() { 2.0 } else { 5.0 };
+        self.cursor_y += if title.is_empty() { 2.0 } else { 5.0 };
         self.paragraph(&title, FONT_SIZE);
-        self.y += 5.0;
+        self.cursor_y += 5.0;
     }
 
     /// Lets kuva draw a row, from back to front: faults, grid lines and data. `range` is that of the y axis.
     fn axes_and_data(&mut self, row: &Row, faults: &[Series], range: Span, x_labels: XLabels) {
-        let (from, to) = self.x;
+        let (from, to) = self.x_range;
         let y_ends = y_axis_ends(row, range);
         let (ticks, labels): (Vec<f64>, Vec<String>) =
             row.y.ticks(range, row.height).into_iter().unzip();
@@ -757,7 +767,7 @@ impl Sheet<'_> {
 
         let mut plots: Vec<Plot> = Vec::new();
         for fault in faults {
-            plots.extend(self.plots(fault, row, y_ends));
+            plots.extend(self.series_plots(fault, row, y_ends));
         }
         // kuva draws axes only if there is a plot.
         plots.push(LinePlot::new().into());
@@ -767,7 +777,7 @@ impl Sheet<'_> {
             }
         }
         for series in &row.series {
-            plots.extend(self.plots(series, row, y_ends));
+            plots.extend(self.series_plots(series, row, y_ends));
         }
 
         let mut layout = self.layout(row, y_ends, &labels);
@@ -785,20 +795,20 @@ impl Sheet<'_> {
 
     /// Returns kuva's settings for a row. Their margins move the plot to the current place on the sheet.
     fn layout(&self, row: &Row, (low, high): Span, y_labels: &[String]) -> Layout {
-        let top = self.y;
-        let (from, to) = self.x;
+        let top = self.cursor_y;
+        let (from, to) = self.x_range;
         let (step, format) = self
             .figure
             .x
-            .step(self.x, self.plot_width() / X_TICK_DISTANCE_MIN);
+            .step(self.x_range, self.plot_width() / X_TICK_DISTANCE_MIN);
         let y_labels = y_labels
             .iter()
             .map(|label| wrapped(label, self.width, FONT_SIZE).join(" "));
 
-        Layout::new(self.x, (low, high))
-            .with_width(self.origin + self.width)
+        Layout::new(self.x_range, (low, high))
+            .with_width(self.panel_left + self.width)
             .with_height(top + row.height)
-            .with_force_margins(self.origin + self.left, self.right)
+            .with_force_margins(self.panel_left + self.margin_left, self.margin_right)
             .with_force_margins_y(top, 0.0)
             .with_x_axis_min(from)
             .with_x_axis_max(to)
@@ -820,7 +830,7 @@ impl Sheet<'_> {
     fn label_x_axis(&mut self) {
         let figure = self.figure;
         let Scale::Named(ticks) = &figure.x else {
-            self.y += LINE_HEIGHT;
+            self.cursor_y += LINE_HEIGHT;
             return;
         };
 
@@ -839,7 +849,7 @@ impl Sheet<'_> {
             Data::Line { parts, .. } => parts.as_slice(),
             _ => &[],
         });
-        let points = parts.flat_map(|part| clipped(part, self.x));
+        let points = parts.flat_map(|part| clipped(part, self.x_range));
         let higher =
             |best @ (_, best_y): Point, next @ (_, y): Point| if y > best_y { next } else { best };
         let Some((x, peak)) = points.reduce(higher) else {
@@ -850,20 +860,20 @@ impl Sheet<'_> {
         let half = text_width(&text) / 2.0;
         let x = self
             .x_of(x)
-            .max(self.left + half)
-            .min(self.width - self.right - half);
-        let y = self.y + row.height * (high - row.y.position(peak)) / (high - low);
+            .max(self.margin_left + half)
+            .min(self.width - self.margin_right - half);
+        let y = self.cursor_y + row.height * (high - row.y.position(peak)) / (high - low);
         self.text((x, y - 5.0), text, FONT_SIZE, TextAnchor::Middle, INK);
     }
 
     /// Converts the visible part of a series. `low` and `high` are the positions of the ends of the y axis.
-    fn plots(
+    fn series_plots(
         &mut self,
         Series { colour, data, .. }: &Series,
         row: &Row,
         (low, high): Span,
     ) -> Vec<Plot> {
-        let (from, to) = self.x;
+        let (from, to) = self.x_range;
         let pixel_width = (to - from) / self.plot_width();
         let pixel_height = (high - low) / row.height;
         let pixel = (pixel_width, pixel_height);
@@ -881,7 +891,7 @@ impl Sheet<'_> {
             Data::Line { parts, width, dash } => {
                 let mut plots = Vec::new();
                 for part in parts {
-                    let visible = clipped(part, self.x).into_iter();
+                    let visible = clipped(part, self.x_range).into_iter();
                     let points = envelope(
                         &visible.map(|(x, value)| (x, y(value))).collect_vec(),
                         pixel,
@@ -898,8 +908,14 @@ impl Sheet<'_> {
                 }
                 plots
             }
-            Data::Intervals(bars) => Vec::from_iter(bars.iter().map(|&(x, bottom, top)| {
+            Data::Intervals(bars) => Vec::from_iter(bars.iter().map(|bar| {
+                let ErrorBar {
+                    x,
+                    low: bottom,
+                    high: top,
+                } = *bar;
                 // An end that is cut off has no cap.
+                // The whole bar is one line, which goes left, right and back to the middle at each end.
                 let cap = |end: f64| {
                     let half = if end > high { 0.0 } else { 3.0 * pixel_width };
                     [x, x - half, x + half, x].map(|x| (x, y(end)))
@@ -922,6 +938,7 @@ impl Sheet<'_> {
                 LIMIT_DASH,
             )],
             // kuva's own heat map cannot share its colour scale between panels, and has no empty cells.
+            // A cell is slightly smaller than 1 × 1, which leaves a seam between neighbours.
             Data::Cell { at: (x, y), .. } => vec![rectangle(
                 (x - 0.5, x + 0.5 - pixel_width / 2.0),
                 (y - 0.48, y + 0.48),

@@ -22,7 +22,7 @@ mod timestamps;
 pub use chart::Drawing;
 pub(crate) use chart::WIDTH;
 use isrlab_runner::{Plan, Results};
-pub use model::{Data, Figure, Marker, Panel, Point, Row, Series, Span};
+pub use model::{Data, ErrorBar, Figure, Marker, Panel, Point, Row, Series, Span};
 pub use overview::slider;
 pub use timeline::observed;
 

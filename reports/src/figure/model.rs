@@ -121,6 +121,17 @@ pub struct Series {
     pub data: Data,
 }
 
+/// A vertical line that shows a confidence interval.
+#[derive(Clone, Copy, PartialEq)]
+pub struct ErrorBar {
+    /// The horizontal position.
+    pub x: f64,
+    /// The y of the lower end.
+    pub low: f64,
+    /// The y of the upper end.
+    pub high: f64,
+}
+
 /// The shapes that a series can have. Coordinates are in data units.
 #[derive(Clone, PartialEq)]
 pub enum Data {
@@ -133,8 +144,8 @@ pub enum Data {
         /// An SVG dash array; empty for a solid line.
         dash: &'static str,
     },
-    /// Error bars: x, low and high.
-    Intervals(Vec<(f64, f64, f64)>),
+    /// Error bars.
+    Intervals(Vec<ErrorBar>),
     /// Unconnected points with the same symbol.
     Points(Marker, Vec<Point>),
     /// Rectangles: their range of y, and each one's range of x in ascending order.
@@ -255,10 +266,7 @@ impl Row {
                     .filter(|(x, _)| (from..=to).contains(x))
                     .map(|&(_, y)| y)
                     .collect(),
-                Data::Intervals(bars) => bars
-                    .iter()
-                    .flat_map(|&(_, low, high)| [low, high])
-                    .collect(),
+                Data::Intervals(bars) => bars.iter().flat_map(|bar| [bar.low, bar.high]).collect(),
                 Data::Limit(y) => vec![*y],
                 Data::Spans(..) | Data::Cell { .. } => Vec::new(),
             }

@@ -41,9 +41,9 @@ const SLIDER_LANES_HEIGHT_MAX: f64 = 44.0;
 /// Builds a panel for each run. Returns `None` without runs, or if all values are 0.
 pub(crate) fn figure(details: &Details) -> Option<Figure> {
     let texts = ("overview", "throughput, waits and partitions");
-    let mut figure = replay::figure(details, texts, vec![String::new()], 1, |run, _| {
-        Some(panel(run))
-    })?;
+    // The only subject is the whole cluster, which needs no name.
+    let subjects = vec![String::new()];
+    let mut figure = replay::figure(details, texts, subjects, 1, |run, _| Some(panel(run)))?;
     for title in [THROUGHPUT, WAIT, PARTITIONS] {
         figure.omit_if_zero(title);
     }
@@ -107,10 +107,10 @@ fn throughput(runs: &[(&RunDetails, String)], cap: f64) -> Row {
         let points = rates(run, averaged, |interval| interval.offered);
         Series::line("offered", ("#c3b5ee", ""), points).wide()
     });
-    let offered = Row::new("", Scale::Count, offered);
-    let offered_peak = offered.peak();
+    let offered_row = Row::new(THROUGHPUT, Scale::Count, offered);
+    let offered_peak = offered_row.peak();
 
-    let mut series = offered.series;
+    let mut series = offered_row.series;
     let styles = [(BLUE, "")].into_iter().chain(STYLES.into_iter().rev());
     for ((run, name), style) in runs.iter().zip(styles.cycle()) {
         let acknowledged = rates(run, averaged, |interval| interval.acknowledged);

@@ -48,7 +48,9 @@ pub(crate) fn panel(
 
     for (fault, occurrences) in run.spec.faults.iter().zip(&run.faults) {
         let is_shown = match fault.effect {
-            Effect::ShareWrites(group, ..) => actor == Some(&run.spec.lag.share_groups[group].name),
+            Effect::ShareWrites { group, .. } => {
+                actor == Some(&run.spec.lag.share_groups[group].name)
+            }
             _ => true,
         };
         if is_shown {
@@ -147,7 +149,8 @@ pub(crate) fn figure(
     total: usize,
     panel: impl Fn(&RunDetails, usize) -> Option<Panel>,
 ) -> Option<Figure> {
-    let subjects = subjects.into_iter().enumerate().map(|(index, name)| {
+    // For each subject: its distinct panels, each with the profiles that share it.
+    let by_subject = subjects.into_iter().enumerate().map(|(index, name)| {
         let runs = details.runs.iter();
         let panels = runs.filter_map(|run| Some((panel(run, index)?, run.spec.profile.name())));
         (grouped_by(panels, Panel::looks_like), name)
@@ -156,12 +159,12 @@ pub(crate) fn figure(
     let mut panels: Vec<Panel> = Vec::new();
     let mut omitted = total;
     let mut has_shared_panel = false;
-    for (runs, names) in grouped(subjects) {
-        if !panels.is_empty() && panels.len() + runs.len() > PANELS_MAX {
+    for (distinct, names) in grouped(by_subject) {
+        if !panels.is_empty() && panels.len() + distinct.len() > PANELS_MAX {
             break;
         }
         omitted = omitted.saturating_sub(names.len());
-        for (panel, profiles) in runs {
+        for (panel, profiles) in distinct {
             has_shared_panel |= profiles.len() > 1;
             let parts = profiles.into_iter().chain(names.iter().map(String::as_str));
             let title = parts.filter(|part| !part.is_empty()).join(", ");

@@ -92,6 +92,7 @@ impl Scale {
     pub(super) fn position(&self, value: f64) -> f64 {
         match self {
             Scale::LogTime(linear) => libm::asinh(value / linear),
+            // Lanes count from the top.
             Scale::Named(_) => -value,
             _ => value,
         }
@@ -121,16 +122,17 @@ impl Scale {
         count: f64,
     ) -> (f64, impl Fn(f64) -> String + use<>) {
         let (unit, suffix) = self.unit((low, high));
-        let mut least = (high - low) / count / unit;
-        if suffix.is_empty() && high >= 1.0 {
+        let mut step_min = (high - low) / count / unit;
+        let is_plain_number = suffix.is_empty();
+        if is_plain_number && high >= 1.0 {
             // Counts and exponents get whole steps.
-            least = least.max(1.0);
+            step_min = step_min.max(1.0);
         }
 
-        let power = libm::exp10(libm::log10(least).floor());
+        let power = libm::exp10(libm::log10(step_min).floor());
         let digit = [1.0, 2.0, 5.0]
             .into_iter()
-            .find(|digit| digit * power >= least);
+            .find(|digit| digit * power >= step_min);
 
         let is_logarithm = *self == Scale::LogNanos;
         let format = move |value: f64| match value / unit {

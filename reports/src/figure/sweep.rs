@@ -12,8 +12,8 @@ use itertools::Itertools;
 
 use super::chart::heat;
 use super::model::{
-    ALL, ColourBar, Data, Figure, INK, LINES, Marker, PALE_BLUE, Panel, RED, Row, Series, Span,
-    VERMILION, extent,
+    ALL, ColourBar, Data, ErrorBar, Figure, INK, LINES, Marker, PALE_BLUE, Panel, RED, Row, Series,
+    Span, VERMILION, extent,
 };
 use super::scale::Scale;
 use crate::grid::{ByPoint, Estimate, Grid, Quantity, Region};
@@ -26,12 +26,8 @@ const PANELS_MAX: usize = 12;
 const COMBINATIONS_MAX: usize = 10 * PANELS_MAX;
 /// The number of panels in a row.
 const COLUMNS: usize = 3;
-/// The name and the colour of each [`Region`], in the order of its variants. They get darker, for printing in grey.
-const REGIONS: [Swatch; 3] = [
-    Swatch::new("stay in the ISR", PALE_BLUE),
-    Swatch::new("flap (leave and rejoin)", "#e69f00"),
-    Swatch::new("leave and stay out", RED),
-];
+/// The regions in the order of the legend. A map holds only numbers, so it stores a region as its index here.
+const REGIONS: [Region; 3] = [Region::Stays, Region::Flaps, Region::StaysOut];
 const BEYOND_LIMIT: Swatch = Swatch::new("fails the expected limit", VERMILION);
 const NO_VALUE: Swatch = Swatch::new("no value", "#c9b99b");
 /// The range of a metric is divided into at most this many round steps.
@@ -52,6 +48,8 @@ const INTERVAL_MULTIPLE_MAX: f64 = 2.0;
 const LINEAR_FACTOR_MAX: f64 = 20.0;
 /// The curves of one category stand side by side in this share of its width.
 const CATEGORY_SHARE: f64 = 0.6;
+/// The level line of a category reaches this share of its curve's room to each side. Below 0.5, neighbours stay apart.
+const LEVEL_HALF_WIDTH: f64 = 0.4;
 
 /// A colour of a heat map that the legend explains.
 #[derive(Clone, Copy)]
@@ -63,6 +61,15 @@ struct Swatch {
 impl Swatch {
     const fn new(name: &'static str, colour: &'static str) -> Self {
         Swatch { name, colour }
+    }
+
+    /// Returns the name and the colour of a region. Worse ones are darker, for printing in grey.
+    fn of_region(region: Region) -> Self {
+        match region {
+            Region::Stays => Swatch::new("stay in the ISR", PALE_BLUE),
+            Region::Flaps => Swatch::new("flap (leave and rejoin)", "#e69f00"),
+            Region::StaysOut => Swatch::new("leave and stay out", RED),
+        }
     }
 
     fn legend_entry(self) -> Series {
@@ -114,25 +121,38 @@ pub(super) fn figures(grid: &Grid<'_>) -> Vec<Figure> {
         .collect()
 }
 
+/// Returns the number that stands for a cell's region in a map; see [`REGIONS`].
+fn region_number(cell: &CellResult) -> Option<f64> {
+    let region = Region::of(cell)?;
+    let index = REGIONS.iter().position(|&listed| listed == region)?;
+    Some(index as f64)
+}
+
+/// Returns the swatch for a result of [`region_number`].
+fn region_swatch(number: f64) -> Swatch {
+    Swatch::of_region(REGIONS[number as usize])
+}
+
 /// Builds a map of where followers stay in the ISR, flap, or stay out. Returns `None` with fewer than two varied keys.
 fn regions(grid: &Grid<'_>, own_point: Option<&[usize]>) -> Option<Figure> {
     if !grid.has_regions() {
         return None;
     }
 
-    // The value is an index into `REGIONS`.
-    let region = |cell: &CellResult| Estimate {
-        value: Region::of(cell).map(|region| f64::from(region as u8)),
+    let estimate = |cell: &CellResult| Estimate {
+        value: region_number(cell),
         interval: None,
     };
-    let format = |region: f64| format!("followers {}", REGIONS[region as usize].name);
-    let plot = MetricPlot::new(grid, Statistic::FLAPPED, region, &format);
-    let mut map = plot.map(own_point, |region| Fill {
-        colour: REGIONS[region as usize].colour.into(),
+    let format = |number: f64| format!("followers {}", region_swatch(number).name);
+    // A region is no metric. `FLAPPED` only gives the figure a name and a title, which are replaced below.
+    let plot = MetricPlot::new(grid, Statistic::FLAPPED, estimate, &format);
+    let mut map = plot.map(own_point, |number| Fill {
+        colour: region_swatch(number).colour.into(),
         is_dark: false,
     })?;
 
-    map.legend.splice(..0, REGIONS.map(Swatch::legend_entry));
+    let entries = REGIONS.map(|region| Swatch::of_region(region).legend_entry());
+    map.legend.splice(..0, entries);
     map.caption.insert(
         0,
         "The ISR is the set of in-sync replicas. map.csv has the plotted values.".into(),
@@ -163,13 +183,25 @@ fn description(metric: Statistic) -> String {
 }
 
 /// Profiles whose results are equal in every cell.
-struct ProfileGroup {
-    /// The names of the profiles, separated by commas.
-    names: String,
+struct ProfileGroup<'a> {
+    names: Vec<&'a str>,
     /// The estimate of each cell, by its point.
     values: ByPoint<Estimate>,
-    /// Whether the mean is the same in every cell.
-    is_constant: bool,
+}
+
+impl ProfileGroup<'_> {
+    /// Whether all cells have the same value, or all have none.
+    fn is_constant(&self) -> bool {
+        self.values
+            .values()
+            .map(|estimate| estimate.value)
+            .all_equal()
+    }
+
+    /// Returns the value of the first cell that has one.
+    fn first_value(&self) -> Option<f64> {
+        self.values.values().find_map(|estimate| estimate.value)
+    }
 }
 
 /// Builds a figure of one metric.
@@ -178,12 +210,10 @@ struct MetricPlot<'a> {
     metric: Statistic,
     /// Formats a value with its unit.
     format: &'a dyn Fn(f64) -> String,
-    /// The profiles to draw. A constant group has a note instead. It is drawn only for comparison with
-    /// a group that varies, and only if all groups fit into one row.
-    groups: Vec<ProfileGroup>,
+    groups: Vec<ProfileGroup<'a>>,
     /// Sentences for the caption.
     notes: Vec<String>,
-    /// The range of the means, extended to include 0.
+    /// The range of the values, extended to include 0.
     range: Span,
     /// The bounds that expectations set for the metric under all profiles.
     limits: Vec<Span>,
@@ -197,34 +227,10 @@ impl<'a> MetricPlot<'a> {
         estimate: impl Fn(&CellResult) -> Estimate,
         format: &'a dyn Fn(f64) -> String,
     ) -> Self {
-        let mut groups = Vec::new();
-        let mut notes = Vec::new();
-        for (values, names) in grid.by_profile(&estimate) {
-            let constant = values
-                .values()
-                .map(|estimate| estimate.value)
-                .all_equal_value()
-                .ok();
-            if let Some(value) = constant {
-                notes.push(format!(
-                    "Under {}, the result is the same everywhere: {}.",
-                    human::listed(&names),
-                    value.map_or(NO_VALUE.name.into(), format)
-                ));
-            }
-            let has_any_value = constant != Some(None);
-            if has_any_value {
-                groups.push(ProfileGroup {
-                    names: names.join(", "),
-                    values,
-                    is_constant: constant.is_some(),
-                });
-            }
-        }
-
-        if groups.len() > COLUMNS || groups.iter().all(|group| group.is_constant) {
-            groups.retain(|group| !group.is_constant);
-        }
+        let by_profile = grid.by_profile(&estimate).into_iter();
+        let groups = by_profile
+            .map(|(values, names)| ProfileGroup { names, values })
+            .collect();
 
         let Results { plan, cells, .. } = grid.results;
         let range = extent(cells.iter().filter_map(|cell| estimate(cell).value));
@@ -244,9 +250,41 @@ impl<'a> MetricPlot<'a> {
             metric,
             format,
             groups,
-            notes,
+            notes: Vec::new(),
             range,
             limits,
+        }
+    }
+
+    /// Whether the varied keys change the value under any profile.
+    fn varies_with_keys(&self) -> bool {
+        self.groups.iter().any(|group| !group.is_constant())
+    }
+
+    /// Returns the groups to draw. A constant one is drawn only for comparison with a group that varies,
+    /// and only if all fit into one row.
+    fn drawn_groups(&self) -> Vec<&ProfileGroup<'a>> {
+        let mut groups = self
+            .groups
+            .iter()
+            .filter(|group| group.first_value().is_some())
+            .collect_vec();
+        if groups.len() > COLUMNS || !self.varies_with_keys() {
+            groups.retain(|group| !group.is_constant());
+        }
+        groups
+    }
+
+    /// States the value of each constant group in the caption, because the group may not be drawn.
+    fn note_constant_groups(&mut self) {
+        for group in self.groups.iter().filter(|group| group.is_constant()) {
+            self.notes.push(format!(
+                "Under {}, the result is the same everywhere: {}.",
+                human::listed(&group.names),
+                group
+                    .first_value()
+                    .map_or(NO_VALUE.name.into(), self.format)
+            ));
         }
     }
 
@@ -338,10 +376,11 @@ impl<'a> MetricPlot<'a> {
         let cell_height = (MAP_HEIGHT / rows.len() as f64).clamp(CELL_HEIGHT_MIN, CELL_HEIGHT_MAX);
         let height = cell_height * rows.len() as f64;
 
-        let (combinations, skipped) = combinations(other_keys);
-        let skipped = skipped * self.groups.len();
+        let groups = self.drawn_groups();
+        let (combinations, skipped_combinations) = combinations(other_keys);
+        let skipped_panels = skipped_combinations * groups.len();
         let mut maps = Vec::new();
-        for (group, fixed) in self.groups.iter().cartesian_product(&combinations) {
+        for (group, fixed) in groups.into_iter().cartesian_product(&combinations) {
             let mut cells = Vec::new();
             for (y, &row) in rows.iter().enumerate() {
                 for (x, &column) in columns.iter().enumerate() {
@@ -352,7 +391,7 @@ impl<'a> MetricPlot<'a> {
                 }
             }
 
-            let mut name = group.names.clone();
+            let mut name = group.names.join(", ");
             for (key, &value) in other_keys.iter().zip(fixed) {
                 name += &format!(", {} = {}", key.title, key.values[value]);
             }
@@ -367,6 +406,7 @@ impl<'a> MetricPlot<'a> {
             .map(|(row, names)| panel(names.join("; "), row))
             .collect();
 
+        self.note_constant_groups();
         self.add_map_notes(across, up);
         let mut figure = Figure {
             x: Scale::categories(x_labels),
@@ -374,7 +414,7 @@ impl<'a> MetricPlot<'a> {
             x_range: (-0.5, columns.len() as f64 - 0.5),
             has_categories: across.numbers.is_none(),
             columns: COLUMNS,
-            ..self.figure("heat-map", panels, skipped)
+            ..self.figure("heat-map", panels, skipped_panels)
         };
         add_map_legend(&mut figure);
         Some(figure)
@@ -443,7 +483,8 @@ impl<'a> MetricPlot<'a> {
                 .filter(move |&bound| bound <= LIMIT_MULTIPLE_MAX * highest)
         };
         let cap = limits().fold(INTERVAL_MULTIPLE_MAX * highest, f64::max);
-        let limits = limits().map(|bound| Series::new("expected limit", INK, Data::Limit(bound)));
+        let limit_lines =
+            limits().map(|bound| Series::new("expected limit", INK, Data::Limit(bound)));
 
         // The axis reaches the next round value.
         let (step, _) = self.scale().step(self.scale_range(), VALUE_STEPS);
@@ -454,7 +495,7 @@ impl<'a> MetricPlot<'a> {
             ..Row::new(
                 &self.value_title(aggregate),
                 self.scale(),
-                curves.chain(limits),
+                curves.chain(limit_lines),
             )
         }
     }
@@ -462,7 +503,7 @@ impl<'a> MetricPlot<'a> {
     /// Draws the only profile, with a line for each combination of the keys that are not on the x axis.
     fn lines(mut self) -> Option<Figure> {
         let axis = XAxis::of(self.grid);
-        let group = self.groups.first()?;
+        let group = *self.drawn_groups().first()?;
         let (combinations, skipped) = combinations(axis.other_keys.iter().copied());
         let lines = combinations.iter().map(|fixed| {
             let values = axis.other_keys.iter().zip(fixed);
@@ -478,10 +519,11 @@ impl<'a> MetricPlot<'a> {
                 axis.curve(human::listed(names), estimates, index, lines.len())
             });
         let panels = vec![panel(
-            group.names.clone(),
+            group.names.join(", "),
             self.row(Aggregate::Usual, curves),
         )];
 
+        self.note_constant_groups();
         let omitted = omitted + skipped;
         if omitted > 0 {
             self.notes
@@ -532,12 +574,12 @@ impl<'a> MetricPlot<'a> {
         let means = self.means();
         let differences = self.paired_differences();
 
-        // A replay has no comparisons, and no varied keys.
-        let differ = results
+        // The figure would show one flat line if neither the profile nor a key changes the value.
+        let profiles_differ = results
             .differences
             .iter()
             .any(|comparison| comparison.metric(self.metric).differ());
-        if !differ && self.groups.is_empty() {
+        if !profiles_differ && !self.varies_with_keys() {
             return None;
         }
 
@@ -575,8 +617,8 @@ impl<'a> MetricPlot<'a> {
         });
         let panels = panels.collect();
 
-        // A constant profile has a line here, so it needs no note.
-        self.notes = vec!["differences.csv has the plotted differences.".into()];
+        self.notes
+            .push("differences.csv has the plotted differences.".into());
         if !self.limits.is_empty() && results.plan.seeds.count > 1 {
             self.notes.push(
                 "A limit applies to each run, so a run can fail although the mean is within it."
@@ -636,7 +678,7 @@ impl<'a> XAxis<'a> {
             .collect()
     }
 
-    /// Returns the [`curve`] with this index, among `count` in its plot.
+    /// Returns the error bars, the line and the dots of the curve with this `index`, among `count` in its plot.
     fn curve(
         &self,
         name: String,
@@ -644,8 +686,44 @@ impl<'a> XAxis<'a> {
         index: usize,
         count: usize,
     ) -> [Series; 3] {
-        let place = self.has_categories.then_some((index, count));
-        curve(name, LINES[index], &self.x, estimates, place)
+        // Within a category, the curves stand side by side around its middle.
+        let room = CATEGORY_SHARE / count as f64;
+        let shift = if self.has_categories {
+            room * (index as f64 - (count - 1) as f64 / 2.0)
+        } else {
+            0.0
+        };
+
+        let mut bars = Vec::new();
+        let mut dots = Vec::new();
+        let mut line = Vec::new();
+        for (&tick, estimate) in self.x.iter().zip(estimates) {
+            let x = tick + shift;
+            bars.extend(estimate.interval.map(|interval| ErrorBar {
+                x,
+                low: interval.low,
+                high: interval.high,
+            }));
+            dots.extend(estimate.value.map(|value| (x, value)));
+
+            if self.has_categories {
+                // Categories have no values between them. So each gets a short level line, and then a point without
+                // a value, which breaks the line.
+                let half = LEVEL_HALF_WIDTH * room;
+                line.push((x - half, estimate.value));
+                line.push((x + half, estimate.value));
+                line.push((x, None));
+            } else {
+                line.push((x, estimate.value));
+            }
+        }
+
+        let (colour, dash) = LINES[index];
+        [
+            Series::new("", colour, Data::Intervals(bars)),
+            Series::line(name, (colour, dash), line),
+            Series::new("", colour, Data::Points(Marker::Dot, dots)),
+        ]
     }
 
     /// Adds the axis, the legend and the notes on lines to a figure.
@@ -728,43 +806,6 @@ fn add_map_legend(figure: &mut Figure) {
     figure.legend.extend(entries);
 }
 
-/// Returns the error bars, the line and the dots of estimates.
-///
-/// Categories have no values between them, so each gets a short level line. `place` then has the index of this
-/// curve and the number of curves, which stand side by side.
-fn curve(
-    name: String,
-    style: (&str, &'static str),
-    x: &[f64],
-    estimates: &[Estimate],
-    place: Option<(usize, usize)>,
-) -> [Series; 3] {
-    let (index, count) = place.unwrap_or((0, 1));
-    let width = CATEGORY_SHARE / count as f64;
-    let shift = width * (index as f64 - (count - 1) as f64 / 2.0);
-    let points = || x.iter().map(|x| x + shift).zip(estimates);
-
-    let bars = points()
-        .filter_map(|(x, estimate)| Some((x, estimate.interval?.low, estimate.interval?.high)));
-    let dots = points().filter_map(|(x, estimate)| Some((x, estimate.value?)));
-    let half = 0.4 * width;
-    let line = points().flat_map(|(x, estimate)| match place {
-        Some(_) => vec![
-            (x - half, estimate.value),
-            (x + half, estimate.value),
-            (x, None),
-        ],
-        None => vec![(x, estimate.value)],
-    });
-
-    let (colour, _) = style;
-    [
-        Series::new("", colour, Data::Intervals(bars.collect())),
-        Series::line(name, style, line),
-        Series::new("", colour, Data::Points(Marker::Dot, dots.collect())),
-    ]
-}
-
 fn panel(title: String, row: Row) -> Panel {
     Panel {
         title,
@@ -781,17 +822,22 @@ fn combinations<'a>(keys: impl IntoIterator<Item = &'a Quantity>) -> (Vec<Vec<us
 }
 
 /// Returns up to `max` evenly spaced items, including both ends, and the number of the others.
+///
+/// For example, 4 of 10 items are those at the indexes 0, 3, 6 and 9. `max` must be at least 2.
 fn spread<T>(items: Vec<T>, max: usize) -> (Vec<T>, usize) {
     let total = items.len();
-    let bucket = |index: usize| index * (max - 1) / (total - 1);
-    let kept = items
-        .into_iter()
-        .enumerate()
-        .dedup_by(|(index, _), (next, _)| bucket(*index) == bucket(*next));
-    (
-        kept.map(|(_, kept)| kept).collect(),
-        total.saturating_sub(max),
-    )
+    if total <= max {
+        return (items, 0);
+    }
+
+    let mut kept = Vec::new();
+    for (index, candidate) in items.into_iter().enumerate() {
+        let next_wanted = (kept.len() * (total - 1)).div_ceil(max - 1);
+        if index == next_wanted {
+            kept.push(candidate);
+        }
+    }
+    (kept, total - max)
 }
 
 /// Returns the x of each value in ascending order, and whether it is a logarithm. It is if the values span

@@ -60,8 +60,9 @@ struct Importance {
     is_affected: bool,
     worst_harm: Option<Harm>,
     events: u64,
-    /// The binary logarithm of the highest lag in records: `None` without samples, and `Some(None)` without lag.
-    lag_magnitude: Option<Option<u32>>,
+    has_samples: bool,
+    /// The binary logarithm of the highest lag in records; `None` without lag.
+    lag_magnitude: Option<u32>,
 }
 
 impl Importance {
@@ -73,12 +74,14 @@ impl Importance {
         let lags = samples
             .flat_map(|sample| &sample.replicas)
             .map(|replica| replica.lag_messages);
+        let lag_max = lags.max();
         let events = count_events(details, index);
         Importance {
             is_affected: events > 0,
             worst_harm: Harm::in_runs(details, index).max(),
             events,
-            lag_magnitude: lags.max().map(|lag| lag.max(0).checked_ilog2()),
+            has_samples: lag_max.is_some(),
+            lag_magnitude: lag_max.and_then(|lag| lag.max(0).checked_ilog2()),
         }
     }
 }

@@ -3,7 +3,7 @@
 //! A *varied key* is a scenario setting for which the sweep tries several values.
 //! For example, `producer.p.arrivals.mean=2ms,100us` is shown as a request rate of 500 and 10,000 per second.
 
-use isrlab_scenarios::Axis;
+use isrlab_scenarios::{Axis, ColumnUnit};
 use itertools::Itertools;
 
 use crate::human;
@@ -36,8 +36,8 @@ impl Quantity {
             key.values().iter().map(|value| value.number()).collect();
         let mut converted_column = None;
         let mut format: Option<human::Format> = key.unit().map(|unit| match unit {
-            "ms" => human::duration,
-            _ => human::count,
+            ColumnUnit::Milliseconds => human::duration,
+            ColumnUnit::Bytes | ColumnUnit::PerSecond => human::count,
         });
 
         let of_producer = |quantity: &str, name: &str, unit: &str| match producers {
@@ -51,15 +51,18 @@ impl Quantity {
         // Each arm returns the title. Some also convert the numbers, or change their format.
         let title = match (parts.as_slice(), key.unit()) {
             // The scenario has the time between requests, but people compare rates.
-            (["producer", name, "arrivals", "mean" | "interval"], Some("ms")) if is_positive => {
+            (
+                ["producer", name, "arrivals", "mean" | "interval"],
+                Some(ColumnUnit::Milliseconds),
+            ) if is_positive => {
                 numbers = numbers.map(|all| all.iter().map(|ms| 1e3 / ms).collect());
                 converted_column = Some(format!("producer.{name}.requests_per_s"));
                 format = Some(human::count);
                 request_rate(name)
             }
-            (["producer", name, .., "rate"], Some("per_s")) => request_rate(name),
+            (["producer", name, .., "rate"], Some(ColumnUnit::PerSecond)) => request_rate(name),
             // The scenario has the one-way latency, but the ISR rules depend on the round trip.
-            (["link", "follower", "latency", "median"], Some("ms")) => {
+            (["link", "follower", "latency", "median"], Some(ColumnUnit::Milliseconds)) => {
                 numbers = numbers.map(|all| all.iter().map(|ms| 2.0 * ms).collect());
                 converted_column = Some("round_trip_ms".to_owned());
                 "round trip of a fetch".to_owned()
@@ -68,12 +71,12 @@ impl Quantity {
             ([.., "throttled", "rate"] | [.., "network", _] | [.., "disk", "throughput"], None)
             | (
                 [.., "rate" | "bandwidth" | "capacity" | "throughput"] | [.., "network", _],
-                Some("bytes"),
+                Some(ColumnUnit::Bytes),
             ) => {
                 format = Some(|bytes_per_s| human::bytes(bytes_per_s) + "/s");
                 key.key().to_owned()
             }
-            (["link", name, "latency", statistic @ ..], Some("ms")) => {
+            (["link", name, "latency", statistic @ ..], Some(ColumnUnit::Milliseconds)) => {
                 latency_title(name, statistic)
             }
             (["fault", name, "at"], _) => format!("start of the fault \"{name}\""),
@@ -82,8 +85,10 @@ impl Quantity {
             (["producer", name, "record", "bytes"], _) => {
                 of_producer("record size", name, " (bytes)")
             }
-            (_, Some("bytes")) if !key.key().ends_with("bytes") => format!("{} (bytes)", key.key()),
-            (_, Some("per_s")) => format!("{} (per s)", key.key()),
+            (_, Some(ColumnUnit::Bytes)) if !key.key().ends_with("bytes") => {
+                format!("{} (bytes)", key.key())
+            }
+            (_, Some(ColumnUnit::PerSecond)) => format!("{} (per s)", key.key()),
             _ => key.key().to_owned(),
         };
 

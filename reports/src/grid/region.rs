@@ -6,7 +6,7 @@ use isrlab_runner::{CellResult, Statistic};
 use serde::Serialize;
 
 /// What happened to the followers in most runs of a cell.
-#[derive(Clone, Copy, Serialize)]
+#[derive(Clone, Copy, PartialEq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Region {
     /// At most half of the runs had a removal from the ISR.

@@ -15,6 +15,7 @@ use isrlab_sim::event::{
     Allowance, Change, IsrAuthor, IsrCause, IsrChange, IsrChangeReplica, LeaderChange,
     PartitionIndex, Removal, Unavailability,
 };
+use isrlab_sim::protocol::controller::ControllerOperation;
 use isrlab_sim::protocol::{IsrProfile, ProduceError};
 use isrlab_sim::spec::{BrokerFault, ClusterSpec, Effect, Stop};
 use isrlab_sim::summary::RunSummary;
@@ -25,6 +26,8 @@ use crate::run_log::{
     Burst, Incident, Occurrence, Outage, PartitionHistory, Reason, RunLog, StaleLeader,
     describe_outage,
 };
+
+const REASSIGNED: &str = "A reassignment changed the replicas.";
 
 /// Says why a broker gave up, without the final full stop; `None` for other changes.
 pub(crate) fn explain_timeout(kind: BrokerChangeKind, spec: &ClusterSpec) -> Option<String> {
@@ -272,11 +275,11 @@ impl<'a> Causes<'a> {
     /// Explains why the controller takes a leadership or a place in the ISR from a broker.
     fn of_controller(&self, at: u64, by: IsrAuthor, broker: i32) -> Vec<String> {
         match by {
-            IsrAuthor::Controller("shutdown") => because(
+            IsrAuthor::Controller(ControllerOperation::Shutdown) => because(
                 format!("Broker {broker} is shutting down, and hands over its partitions first."),
                 self.of_failure(at, broker),
             ),
-            IsrAuthor::REASSIGNMENT => vec!["A reassignment changed the replicas.".to_owned()],
+            IsrAuthor::REASSIGNMENT => vec![REASSIGNED.to_owned()],
             IsrAuthor::PREFERRED_ELECTION => {
                 vec!["The controller ran an election of preferred leaders.".to_owned()]
             }
@@ -317,6 +320,7 @@ impl<'a> Causes<'a> {
             }
             None if election.unclean => "was in neither the ISR nor the ELR",
             None if election.from.is_none() => "is available again",
+            // The choice of an ISR member needs no sentence, but a fault at this moment may have caused it.
             None => return [earlier, self.faults(to, |_, from, _| from == at)].concat(),
         };
         because(format!("Broker {to} {reason}."), earlier)
@@ -362,7 +366,7 @@ impl<'a> Causes<'a> {
                 self.of_unresponsive(at, broker),
             ),
             Removal::Reassignment | Removal::LastIsrMember => {
-                self.of_controller(at, IsrAuthor::REASSIGNMENT, broker)
+                vec![REASSIGNED.to_owned()]
             }
         }
     }
@@ -450,6 +454,7 @@ impl<'a> Causes<'a> {
         let at = burst.from.as_nanos();
         let partition = burst.partition;
         let history = &self.partitions[partition];
+        // By its prefix, `NOT_ENOUGH_REPLICAS` also matches `NOT_ENOUGH_REPLICAS_AFTER_APPEND`.
         let has_error = |error: ProduceError| {
             burst
                 .error
@@ -479,29 +484,28 @@ impl<'a> Causes<'a> {
             .iter()
             .find(|period| overlap(period.from_ns, period.until_ns).is_some());
 
-        let earlier = match (stale, outage) {
-            _ if has_error(ProduceError::NotLeaderOrFollower) => self.of_leader(at, partition),
-            (Some(stale), _) if !is_under_min => because(
+        let earlier = if has_error(ProduceError::NotLeaderOrFollower) {
+            self.of_leader(at, partition)
+        } else if !is_under_min && let Some(stale) = stale {
+            because(
                 format!("Broker {} still acted as the leader.", stale.broker),
                 self.of_leader(stale.from_ns, partition),
-            ),
-            (
-                _,
-                Some(&Outage {
-                    from_ns, reason, ..
-                }),
-            ) => {
-                let name = &self.run.log.layout.partitions[partition];
-                let outage = describe_outage(reason);
-                because(
-                    format!(
-                        "Producers could not write to {name} from {} on: {outage}.",
-                        time(ms(from_ns))
-                    ),
-                    self.of_outage(from_ns, partition, reason),
-                )
-            }
-            _ => self.of_replicas(at, partition),
+            )
+        } else if let Some(&Outage {
+            from_ns, reason, ..
+        }) = outage
+        {
+            let name = &self.run.log.layout.partitions[partition];
+            let outage = describe_outage(reason);
+            because(
+                format!(
+                    "Producers could not write to {name} from {} on: {outage}.",
+                    time(ms(from_ns))
+                ),
+                self.of_outage(from_ns, partition, reason),
+            )
+        } else {
+            self.of_replicas(at, partition)
         };
         because(explain_produce_error(burst.error), earlier)
     }
@@ -530,11 +534,11 @@ impl<'a> Causes<'a> {
             });
 
         let limit = replication.replica_lag_time_max;
-        let default_ms = profile.rules().check_period(limit.into()).as_millis() as f64;
+        let default_period_ms = profile.rules().check_period(limit.into()).as_millis() as f64;
         let period = duration(
             replication
                 .isr_check_period
-                .map_or(default_ms, |period| ms(period.0.as_nanos())),
+                .map_or(default_period_ms, |period| ms(period.0.as_nanos())),
         );
 
         let mut sentence = match replica.cause {

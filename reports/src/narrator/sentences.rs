@@ -5,6 +5,9 @@
 //!
 //! The *focus* is the one partition that a story is about. Without one, the steps cover the whole cluster in less
 //! detail. A *stall* is a defect that keeps a partition from recovering. Brokers are given by their `broker.id`.
+//!
+//! The [`Weight`] of a step decides which stories keep it: from `Background` through `Process`, `Minor` and `Major`
+//! up to `Key`, which shows a violation. The *ELR* has the replicas that left the ISR, but may still be elected.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -53,7 +56,7 @@ struct Narrator<'a> {
     /// Whether each broker is fenced. A broker has an entry only from its first failure on.
     is_fenced: BTreeMap<i32, bool>,
     /// The partitions and brokers of the elections that the broker has not acted on yet.
-    elected: BTreeSet<(PartitionIndex, i32)>,
+    pending_elections: BTreeSet<(PartitionIndex, i32)>,
     /// The differences between logs that have a step. Each new leader reports them again.
     differences: BTreeSet<Difference>,
     /// The latest time of each proposal that has not taken effect.
@@ -126,7 +129,7 @@ pub(super) fn drafts<'a>(causes: &'a Causes<'a>, focus: Option<PartitionIndex>) 
         partition: None,
         appends: BTreeMap::new(),
         is_fenced: BTreeMap::new(),
-        elected: BTreeSet::new(),
+        pending_elections: BTreeSet::new(),
         differences: BTreeSet::new(),
         proposals: BTreeMap::new(),
         latest_writes: BTreeMap::new(),
@@ -206,7 +209,7 @@ impl<'a> Narrator<'a> {
     }
 
     /// Returns `weight` if the partition violates the property, or else `Minor`.
-    fn weight_if(
+    fn weight_if_violated(
         &self,
         partition: Option<PartitionIndex>,
         property: Property,
@@ -368,7 +371,7 @@ impl<'a> Narrator<'a> {
     fn election(&mut self, at: SimTime, election: &'a LeaderChange) {
         let causes = self.causes;
         if let Some(id) = election.to {
-            self.elected.insert((election.partition, id));
+            self.pending_elections.insert((election.partition, id));
         }
 
         let (text, tone) = match election.to {
@@ -475,7 +478,7 @@ impl<'a> Narrator<'a> {
 
         let causes = self.causes;
         let is_replaced = causes.leader(at.as_nanos(), partition) != Some(broker);
-        let weight = self.weight_if(self.focus, Property::Recovers, Major);
+        let weight = self.weight_if_violated(self.focus, Property::Recovers, Major);
         let text = format!("the ISR change of broker {broker} is refused with {error}");
         self.about(partition)
             .add(at, weight, text)
@@ -493,7 +496,9 @@ impl<'a> Narrator<'a> {
     /// Says that a broker starts or stops acting as the leader. Only the first start after an election is major.
     fn role(&mut self, at: SimTime, role: LocalRoleChange) {
         let (verb, weight) = if role.leads {
-            let was_just_elected = self.elected.remove(&(role.partition, role.broker));
+            let was_just_elected = self
+                .pending_elections
+                .remove(&(role.partition, role.broker));
             let verb = format!("starts epoch {} at offset {}", role.leader_epoch, role.leo);
             (verb, if was_just_elected { Major } else { Background })
         } else {
@@ -578,7 +583,7 @@ impl<'a> Narrator<'a> {
             return;
         }
 
-        let weight = self.weight_if(Some(partition), Property::LogsAgree, Key);
+        let weight = self.weight_if_violated(Some(partition), Property::LogsAgree, Key);
         let text = format!("the logs of brokers {broker} and {leader} begin to differ");
         self.about(partition)
             .add(since, weight, text)
@@ -603,6 +608,7 @@ impl<'a> Narrator<'a> {
     /// Adds the start of the fault with this index. `broker` is the one that it affected.
     fn fault(&mut self, at: SimTime, index: usize, broker: Option<i32>) {
         use FaultKind::*;
+        // The partition supplies the topic of a fault that names none. Without a focus, it is the first.
         let partition = self
             .run
             .log
@@ -640,24 +646,26 @@ impl<'a> Narrator<'a> {
     /// Adds a step in the lifecycle of a broker, unless it is a repetition or part of its first start.
     fn broker(&mut self, at: SimTime, BrokerChange { broker, kind }: BrokerChange) {
         use BrokerChangeKind::*;
-        let was_fenced = self.is_fenced.get(&broker).copied();
-        let previous = || {
-            self.causes.latest(
-                at.as_nanos().saturating_sub(1),
-                broker,
-                &[Started, RegistrationRefused],
-            )
+        let has_failed_before = self.is_fenced.contains_key(&broker);
+        let was_fenced = self.is_fenced.get(&broker) == Some(&true);
+        // Look just before `at`, because the index of causes also has this change.
+        let was_refused_since_start = || {
+            let just_before = at.as_nanos().saturating_sub(1);
+            let latest = self
+                .causes
+                .latest(just_before, broker, &[Started, RegistrationRefused]);
+            matches!(latest, Some((_, RegistrationRefused)))
         };
 
         let (verb, weight, tone) = match kind {
-            RegistrationRefused if previous().is_some_and(|(_, earlier)| earlier == kind) => return,
+            RegistrationRefused if was_refused_since_start() => return,
             _ if !self.concerns(broker) => return,
             // From Kafka 4.0 on, the controller fences a broker again when its session ends after a shutdown.
-            Fenced if was_fenced == Some(true) => return,
-            Started | Registered | Unfenced if was_fenced.is_none() => return,
+            Fenced if was_fenced => return,
+            Started | Registered | Unfenced if !has_failed_before => return,
             Fenced => (
                 "is fenced",
-                self.weight_if(self.focus, Property::FencedNotInIsr, Major),
+                self.weight_if_violated(self.focus, Property::FencedNotInIsr, Major),
                 Tone::Bad,
             ),
             Unfenced => ("is unfenced", Minor, Tone::Good),
@@ -676,7 +684,7 @@ impl<'a> Narrator<'a> {
         let is_fenced = match kind {
             Fenced => true,
             Unfenced => false,
-            _ => was_fenced == Some(true),
+            _ => was_fenced,
         };
         self.is_fenced.insert(broker, is_fenced);
 
@@ -731,7 +739,7 @@ impl<'a> Narrator<'a> {
 
         // A partition may have recovered from all stalls but its last.
         for (partition, (at, cause)) in stalls {
-            let (_, explanation) = cause.describe();
+            let explanation = cause.explanation();
             self.about(partition)
                 .add(at, Key, describe_stall(cause).to_owned())
                 .values(cause.name().to_owned())
@@ -767,10 +775,13 @@ impl<'a> Narrator<'a> {
             ref high_watermarks,
         } = *retry;
 
-        // A broker that committed the batch may have been replaced before its response arrived.
-        let committed = appends
-            .iter()
-            .rfind(|append| high_watermarks.get(&append.broker) >= Some(&append.span.end));
+        // Guess which broker acknowledged. Prefer one that committed the batch, because it may have been replaced
+        // before its response arrived. Otherwise take the current leader, or without one the last that appended.
+        let committed = appends.iter().rfind(|append| {
+            high_watermarks
+                .get(&append.broker)
+                .is_some_and(|&offset| offset >= append.span.end)
+        });
         let leader = committed
             .map(|append| append.broker)
             .or(self.causes.leader(at.as_nanos(), partition))
@@ -781,8 +792,10 @@ impl<'a> Narrator<'a> {
         let high_watermark = high_watermarks.get(&leader).copied().unwrap_or(0);
 
         let producer = &self.run.spec.producers[batch.stream.producer as usize];
+        let first_copy_end = appends.iter().map(|append| append.span.end).min();
+        let is_uncommitted = first_copy_end.is_some_and(|end| end > high_watermark);
         let is_early = producer.settings.acks == Acks::All
-            && appends.iter().map(|append| append.span.end).min() > Some(high_watermark)
+            && is_uncommitted
             && violations.has_property(Property::AcknowledgedIsKept);
         let is_violation = violations.has_disorder()
             && violations.any(|violation| appends.iter().any(|append| append.at == violation.at));
@@ -1015,7 +1028,7 @@ impl<'a> Narrator<'a> {
             .tone(Tone::Bad)
             .because(move || {
                 let election = loss.leader.map(|_| causes.of_leader(ns, partition));
-                let (_, explanation) = loss.cause.describe();
+                let explanation = loss.cause.explanation();
                 because(explanation, election.unwrap_or_default())
             });
         }

@@ -51,20 +51,22 @@ impl<T, const SCORES: usize> Downsampler<T, SCORES> {
             self.prune(0);
         }
 
-        let first = number - number % self.bucket_length;
-        let start = self.points.partition_point(|kept| kept.number < first);
+        let bucket_first_number = number - number % self.bucket_length;
+        let bucket_start_index = self
+            .points
+            .partition_point(|kept| kept.number < bucket_first_number);
         let is_highest = |score: usize| {
-            self.points[start..]
+            self.points[bucket_start_index..]
                 .iter()
                 .all(|kept| scores[score] > kept.scores[score])
         };
-        if number == first || (0..SCORES).any(is_highest) {
+        if number == bucket_first_number || (0..SCORES).any(is_highest) {
             self.points.push(Kept {
                 number,
                 point: point(),
                 scores,
             });
-            self.prune(start);
+            self.prune(bucket_start_index);
         }
     }
 

@@ -182,6 +182,7 @@ fn consumer_waits(
     partition: PartitionIndex,
     episodes: &[Episode],
 ) -> Vec<Impact> {
+    // A wait may stick out of its episode by this much at each end, and still count as explained.
     let slack = 2 * EPISODE_GAP_NS;
     let gaps = summary
         .consumer_gaps
@@ -213,23 +214,23 @@ fn add_recoveries(incidents: &mut [Incident], all: &[BrokerEvent]) {
         .iter()
         .enumerate()
         .flat_map(|(index, incident)| incident.events.iter().map(move |&event| (event, index)));
-    let listed = BTreeMap::from_iter(listed);
+    let incident_of_event = BTreeMap::from_iter(listed);
 
     // The index of the incident that each broker is recovering from.
-    let mut followed = BTreeMap::new();
+    let mut incident_of_broker = BTreeMap::new();
     for &event @ BrokerEvent { broker, kind, .. } in all {
-        if let Some(&index) = listed.get(&event) {
-            followed.insert(broker, index);
-        } else if let Some(&index) = followed.get(&broker) {
+        if let Some(&index) = incident_of_event.get(&event) {
+            incident_of_broker.insert(broker, index);
+        } else if let Some(&index) = incident_of_broker.get(&broker) {
             let events = &mut incidents[index].events;
             if !has_similar(events, event) {
                 events.push(event);
             } else if matches!(kind, Stopped | Paused) {
-                followed.remove(&broker);
+                incident_of_broker.remove(&broker);
             }
         }
         if kind == Unfenced {
-            followed.remove(&broker);
+            incident_of_broker.remove(&broker);
         }
     }
 }
@@ -256,13 +257,14 @@ fn events_of(all: &[BrokerEvent], time: &Range<u64>, previous_end_ns: u64) -> Ve
 
 /// Merges the impacts on one partition with its elections, and with the obstacles that explain them.
 fn episodes_of(name: &str, history: &PartitionHistory, mut impacts: Vec<Impact>) -> Vec<Episode> {
+    // Each leader after the first was elected. An election is an impact without length or harm.
     impacts.extend(history.leaders[1..].iter().map(|&(at, _)| Impact {
         time: at..at,
         ..Impact::default()
     }));
 
     // Adjacent obstacles form one blocked period. It counts only if something was observed near it.
-    let observed = impacts.len();
+    let observed_count = impacts.len();
     for obstacles in history
         .obstacles
         .chunk_by(|one, next| one.until_ns == next.from_ns)
@@ -271,7 +273,7 @@ fn episodes_of(name: &str, history: &PartitionHistory, mut impacts: Vec<Impact>)
         let is_near = |impact: &Impact| {
             impact.time.start <= time.end + EPISODE_GAP_NS && time.start <= impact.time.end
         };
-        if !impacts[..observed].iter().any(is_near) {
+        if !impacts[..observed_count].iter().any(is_near) {
             continue;
         }
 

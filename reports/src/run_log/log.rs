@@ -53,7 +53,7 @@ pub struct RunLog {
     /// Like `cut_at`, but ignores `writes`, which no incident or figure needs.
     pub(super) changes_cut_at: Option<SimTime>,
     /// The number of logs that share the memory budget; 0 is like 1.
-    runs: usize,
+    sharing_logs: usize,
     /// The samples of each partition. Downsampling keeps the highest lags in time and in records.
     pub samples: Vec<Downsampler<PartitionSample, 2>>,
     /// The samples of readers, timestamps and resources. Empty without [`RunLog::with_samples`].
@@ -67,7 +67,7 @@ pub struct RunLog {
     pub messages: Vec<Message>,
     pub(super) memberships: Vec<MembershipChange>,
     /// The latest [`MembershipChange::is_in`] of each replica, by partition and slot.
-    members: Vec<Vec<Option<bool>>>,
+    latest_membership: Vec<Vec<Option<bool>>>,
     window: Option<Window>,
     /// Indexes into `bursts`, by partition and error.
     latest_bursts: BTreeMap<(PartitionIndex, Option<&'static str>), usize>,
@@ -147,7 +147,7 @@ impl RunLog {
 
     /// Also keeps the samples of a run of this length. `runs` logs share one memory budget.
     pub fn with_samples(mut self, duration: SimDuration, runs: usize) -> Self {
-        self.runs = runs;
+        self.sharing_logs = runs;
         self.series.interval_ns = duration.as_nanos() / UTILISATION_INTERVALS;
         self.series.points_max = (POINTS_BUDGET / runs.max(1)).clamp(POINTS_MIN, POINTS_MAX);
 
@@ -158,7 +158,7 @@ impl RunLog {
             .iter()
             .map(|_| Downsampler::new(samples_max))
             .collect();
-        self.members = partitions
+        self.latest_membership = partitions
             .iter()
             .map(|partition| vec![Some(true); partition.brokers.len()])
             .collect();
@@ -180,7 +180,7 @@ impl RunLog {
     }
 
     fn events_max(&self) -> usize {
-        EVENTS_MAX / self.runs.clamp(1, SHARING_LOGS_MAX)
+        EVENTS_MAX / self.sharing_logs.clamp(1, SHARING_LOGS_MAX)
     }
 
     /// Returns whether a list of this length may take one more event. If not, marks the log as cut at `at`.
@@ -258,7 +258,7 @@ impl RunLog {
         let replicas = sample.replicas;
         for (slot, replica) in replicas.iter().enumerate() {
             let is_in = (replica.is_assigned || replica.in_isr).then_some(replica.in_isr);
-            let Some(was_in) = self.members[partition].get_mut(slot) else {
+            let Some(was_in) = self.latest_membership[partition].get_mut(slot) else {
                 continue;
             };
             if *was_in != is_in {
@@ -329,6 +329,7 @@ impl Observer for RunLog {
             Event::Sample(sample) => self.add_sample(at, sample),
             Event::Lag(sample) => self.series.add_lag(at.as_nanos(), sample),
             Event::Timestamps(check) => self.series.add_timestamps(at, check),
+            // A sample covers the time before it, so the one at time 0 covers nothing.
             Event::Utilisation(sample) if at > SimTime::ZERO => {
                 self.series.add_utilisation(at.as_nanos(), sample)
             }

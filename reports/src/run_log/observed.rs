@@ -3,8 +3,8 @@
 //! A line may lack its time, its broker or its offsets, all of which a `Change` requires.
 //! So changes have their serialised form, in which an unknown field is null.
 
-use isrlab_kafka::logs::{Election, IsrChange, Logs, NO_LEADER, Name, Partition};
-use isrlab_sim::event::IsrChangeKind::{Expand, Shrink};
+use isrlab_kafka::logs::{Direction, Election, IsrChange, Logs, NO_LEADER, Name, Partition};
+use isrlab_sim::event::IsrChangeKind;
 use itertools::Itertools;
 use serde_json::{Value, json};
 
@@ -17,18 +17,30 @@ pub(crate) fn since_start(logs: &Logs, ms: i64) -> Option<u64> {
         .checked_mul(1_000_000)
 }
 
-/// Returns the time in nanoseconds, the partition, the name and the fields of each change, in order of time.
-pub(crate) fn changes(logs: &Logs) -> Vec<(Option<u64>, Option<&Name>, &'static str, Value)> {
+/// A change that the logs of a real cluster show.
+pub(crate) struct ObservedChange<'a> {
+    /// The time since the first line; `None` if it is unknown.
+    pub at_ns: Option<u64>,
+    /// The affected partition; `None` for a change of a broker.
+    pub partition: Option<&'a Name>,
+    /// The name of the event in tables, such as `isr`.
+    pub event: &'static str,
+    /// The serialised details.
+    pub fields: Value,
+}
+
+/// Returns all changes that the logs show, in order of time.
+pub(crate) fn changes(logs: &Logs) -> Vec<ObservedChange<'_>> {
     let history = &logs.history;
     let mut changes = Vec::new();
     let name = |index: usize| Some(&history.partitions[index].name);
     let mut add = |at: Option<i64>, partition, event, fields| {
-        changes.push((
-            at.and_then(|ms| since_start(logs, ms)),
+        changes.push(ObservedChange {
+            at_ns: at.and_then(|ms| since_start(logs, ms)),
             partition,
             event,
             fields,
-        ));
+        });
     };
 
     for change in &history.changes {
@@ -59,14 +71,21 @@ pub(crate) fn changes(logs: &Logs) -> Vec<(Option<u64>, Option<&Name>, &'static 
         add(change.time_ms, None, "broker", fields);
     }
 
-    changes.sort_by_key(|&(at, ..)| at);
+    changes.sort_by_key(|change| change.at_ns);
     changes
+}
+
+fn change_kind(direction: Direction) -> IsrChangeKind {
+    match direction {
+        Direction::Left => IsrChangeKind::Shrink,
+        Direction::Joined => IsrChangeKind::Expand,
+    }
 }
 
 /// Serialises an ISR change. One that both removes and adds replicas becomes a shrink and an expand.
 fn isr_fields(change: &IsrChange) -> Vec<Value> {
     let mut parts = Vec::new();
-    for (has_joined, replicas) in &change.replicas().chunk_by(|&(_, has_joined)| has_joined) {
+    for (direction, replicas) in &change.replicas().chunk_by(|&(_, direction)| direction) {
         let replicas = replicas.map(|(broker, _)| {
             let follower = change
                 .offsets
@@ -76,13 +95,13 @@ fn isr_fields(change: &IsrChange) -> Vec<Value> {
             json!({ "broker": broker, "known_leo": follower.map(|&(_, leo)| leo) })
         });
         parts.push(json!({
-            "kind": if has_joined { Expand } else { Shrink },
+            "kind": change_kind(direction),
             "replicas": replicas.collect_vec(),
             "old_isr": change.old_isr,
             "new_isr": change.new_isr,
             "leo": change.offsets.leo,
             "hw": change.offsets.high_watermark,
-            "by": change.author_of(has_joined),
+            "by": change.author_of(direction),
             "status": change.status,
         }));
     }
@@ -150,8 +169,8 @@ fn partition_history(
         if let Some(at) = at {
             isrs.push((at, &change.new_isr));
         }
-        for (_, has_joined) in change.replicas() {
-            history.count(at, if has_joined { Expand } else { Shrink });
+        for (_, direction) in change.replicas() {
+            history.count(at, change_kind(direction));
         }
     }
 

@@ -85,6 +85,10 @@ pub struct Outage {
 }
 
 impl Outage {
+    pub(super) fn has_obstacle(&self) -> bool {
+        self.reason.is_some()
+    }
+
     pub(super) fn length_ns(&self) -> u64 {
         self.until_ns - self.from_ns
     }
@@ -262,6 +266,7 @@ impl PartitionHistory {
     fn finish(&mut self, end_ns: u64) {
         self.update_acting(end_ns, |_| false);
         simplify(&mut self.leaders);
+        // The first leader was not elected during the run.
         self.elections = self.leaders.len() as u64 - 1;
         self.isr.iter_mut().for_each(simplify);
     }

@@ -24,7 +24,7 @@ use isrlab_sim::event::{
 use isrlab_sim::protocol::ProduceError;
 use isrlab_sim::protocol::quota::ThrottleSide;
 use isrlab_sim::spec::{ClusterSpec, Effect, Node};
-use isrlab_sim::summary::{RunSummary, WaitEnd};
+use isrlab_sim::summary::{EndedWait, RunSummary, WaitEnd};
 use itertools::{Itertools, izip};
 
 use super::episode::{BrokerEvent, Episode, Impact, Reason, Role};
@@ -108,7 +108,7 @@ impl<'a> RunFacts<'a> {
             izip!((0..).map(PartitionIndex), histories, &log.layout.partitions)
         {
             for &phase in &history.outages {
-                if phase.reason.is_some() && phase.length_ns() >= threshold_ns {
+                if phase.has_obstacle() && phase.length_ns() >= threshold_ns {
                     let latest = history.leaders.iter().rfind(|(at, _)| *at <= phase.from_ns);
                     let key = (name.topic.as_str(), latest.and_then(|&(_, leader)| leader));
                     blocked.entry(key).or_default().push((index, phase));
@@ -161,7 +161,7 @@ impl<'a> RunFacts<'a> {
     fn setting_of(&self, removal: &Removal, waited_ns: u64) -> Option<&'static str> {
         // A fault can end a session before its timeout, or hold the controller back beyond it.
         let mut faults = self.faults.iter().flat_map(|(_, occurrences)| occurrences);
-        let has_timed_out = removal.by == IsrAuthor::Controller("fence")
+        let has_timed_out = removal.by == IsrAuthor::FENCING
             && faults
                 .all(|fault| fault.start_ns() != removal.at_ns && fault.end_ns() != removal.at_ns);
 
@@ -191,7 +191,7 @@ impl<'a> RunFacts<'a> {
     }
 
     /// Returns whether a record waited clearly longer than the brokers' state explains.
-    fn has_long_wait(&self, impact: &Impact) -> bool {
+    fn has_unexplained_wait(&self, impact: &Impact) -> bool {
         impact.wait_ns > impact.explained_ns.saturating_add(self.threshold_ns)
     }
 }
@@ -294,7 +294,7 @@ impl PartitionFacts<'_> {
 
         let phases = self.history.phases(time).iter();
         phases
-            .filter(|phase| phase.reason.is_none())
+            .filter(|phase| !phase.has_obstacle())
             .map(|phase| phase.overlap_ns(elected.max(cut.start_ns()), until))
             .sum()
     }
@@ -302,10 +302,14 @@ impl PartitionFacts<'_> {
     /// Returns the events that ended a wait in a producer during `time`, including its end.
     fn wait_ends(&self, time: Range<u64>) -> impl Iterator<Item = (u64, WaitEnd)> {
         // The set is ordered by partition, time and kind, and `SlowConnect` is the first kind.
-        let first_at = |at| (self.index, at, WaitEnd::SlowConnect);
+        let first_at = |at_ns| EndedWait {
+            partition: self.index,
+            at_ns,
+            end: WaitEnd::SlowConnect,
+        };
         let ends = &self.run.summary.wait_ends;
         ends.range(first_at(time.start)..first_at(time.end + 1))
-            .map(|&(_, at, end)| (at, end))
+            .map(|wait| (wait.at_ns, wait.end))
     }
 }
 
@@ -316,7 +320,7 @@ fn touches(time: &Range<u64>, (from, until): (u64, u64)) -> bool {
 
 /// A producer can keep waiting for a leader that has been replaced.
 fn old_leader(facts: &PartitionFacts<'_>, episode: &mut Episode) {
-    if facts.run.has_long_wait(&episode.impact) && episode.leaders.len() > 1 {
+    if facts.run.has_unexplained_wait(&episode.impact) && episode.has_leader_change() {
         episode.impact.add_reason(Reason::OldLeader);
     }
 }
@@ -329,7 +333,8 @@ fn faults_and_limits(facts: &PartitionFacts<'_>, episode: &mut Episode) {
 
     let has_only_loss =
         !impact.lost.is_empty() && impact.wait_ns.max(impact.explained_ns) < run.threshold_ns;
-    let has_hidden_wait = run.has_long_wait(impact) && impact.reasons.iter().all(is_shortage);
+    let has_hidden_wait =
+        run.has_unexplained_wait(impact) && impact.reasons.iter().all(is_shortage);
     if !has_only_loss && !has_hidden_wait {
         return;
     }
@@ -409,14 +414,15 @@ fn can_delay(resource: &Resource, leaders: &[Option<i32>]) -> bool {
 
 /// A broker handles the requests of a connection one by one, so a blocked partition delays the others of its leader.
 fn other_partition(facts: &PartitionFacts<'_>, episode: &mut Episode) {
-    let impact = &mut episode.impact;
-    if !facts.run.has_long_wait(impact) || episode.leaders.len() > 1 {
+    if !facts.run.has_unexplained_wait(&episode.impact) || episode.has_leader_change() {
         return;
     }
+    let leader = episode.first_leader();
+    let impact = &mut episode.impact;
 
     let phases = facts.history.phases(&impact.time);
-    for phase in phases.iter().filter(|phase| phase.reason.is_none()) {
-        let neighbours = facts.blocked_neighbours(episode.leaders[0]);
+    for phase in phases.iter().filter(|phase| !phase.has_obstacle()) {
+        let neighbours = facts.blocked_neighbours(leader);
         let overlaps = neighbours.map(|(_, other)| phase.overlap_ns(other.from_ns, other.until_ns));
         if let Some(ns) = overlaps.max()
             && facts.run.is_notable(ns)
@@ -429,7 +435,7 @@ fn other_partition(facts: &PartitionFacts<'_>, episode: &mut Episode) {
 /// Names the connections and timeouts that a producer waited for after the obstacles.
 fn producer_waits(facts: &PartitionFacts<'_>, episode: &mut Episode) {
     let impact = &mut episode.impact;
-    if !facts.run.has_long_wait(impact) {
+    if !facts.run.has_unexplained_wait(impact) {
         return;
     }
 
@@ -437,7 +443,7 @@ fn producer_waits(facts: &PartitionFacts<'_>, episode: &mut Episode) {
     for end in BTreeSet::from_iter(ends.map(|(_, end)| end)) {
         impact.add_reason(match end {
             WaitEnd::SlowConnect => Reason::SlowConnect,
-            WaitEnd::Timeout(setting) => Reason::Timeout(setting),
+            WaitEnd::Timeout(setting) => Reason::Timeout(setting.name()),
         });
     }
 }
@@ -446,7 +452,7 @@ fn producer_waits(facts: &PartitionFacts<'_>, episode: &mut Episode) {
 /// The summary does not have the times of a throttle, so this is a guess for waits without another reason.
 fn follower_throttle(facts: &PartitionFacts<'_>, episode: &mut Episode) {
     let impact = &mut episode.impact;
-    if !facts.run.has_long_wait(impact) || !impact.reasons.is_empty() {
+    if !facts.run.has_unexplained_wait(impact) || !impact.reasons.is_empty() {
         return;
     }
 
@@ -502,6 +508,7 @@ fn link_faults(facts: &PartitionFacts<'_>, episode: &mut Episode) {
         let has_failed = last.is_some_and(|event| {
             event.at_ns >= time.start || !matches!(event.kind, Unfenced | Resumed)
         });
+        // A fault on the links from all nodes singles out no follower.
         let is_aimed_at = |scope: &Scope| {
             scope.affects_broker(id) && !matches!(scope, Scope::Links { from: None, .. })
         };
@@ -526,7 +533,7 @@ fn slow_followers(facts: &PartitionFacts<'_>, episode: &mut Episode) {
         }
 
         if let Some(phase) = phases.get(phases.partition_point(|phase| phase.until_ns < at))
-            && phase.reason.is_none()
+            && !phase.has_obstacle()
             && at.saturating_sub(phase.from_ns) > facts.run.threshold_ns
         {
             impact.reasons.retain(|reason| *reason != Reason::Unknown);
@@ -568,6 +575,7 @@ fn separates(scope: &Scope, producer: &str, broker: i32) -> bool {
         return false;
     };
 
+    // A side of `None` matches any node, except as the receiver of responses.
     let has_producer = |side: &Vec<Node>| {
         side.iter()
             .any(|node| matches!(node, Node::Client(name) if name == producer))
@@ -587,7 +595,7 @@ fn producer_cut_off(facts: &PartitionFacts<'_>, episode: &mut Episode) {
     let run = facts.run;
 
     for (fault, (_, occurrences)) in izip!(&run.spec.faults, &run.faults) {
-        if !matches!(fault.effect, Effect::Links(_, impairment, _) if impairment.is_cut()) {
+        if !matches!(fault.effect, Effect::Links { how: impairment, .. } if impairment.is_cut()) {
             continue;
         }
 
@@ -627,7 +635,7 @@ fn time_of_each_wait(facts: &PartitionFacts<'_>, episode: &mut Episode) {
     let phases = facts.history.phases(&impact.time);
 
     let cuts = impact
-        .reason_ns
+        .wait_ns_by_reason
         .iter()
         .filter(|(reason, _)| matches!(reason, Reason::ProducerCutOff(_)));
     let cut_ns = cuts.map(|(_, &ns)| ns).max().unwrap_or(0);
@@ -644,7 +652,7 @@ fn time_of_each_wait(facts: &PartitionFacts<'_>, episode: &mut Episode) {
         let own = phases.iter().filter(|phase| phase.reason == obstacle);
         let own_ns: u64 = own.map(Outage::length_ns).sum();
         impact
-            .reason_ns
+            .wait_ns_by_reason
             .entry(reason.clone())
             .or_insert(own_ns.saturating_sub(taken_ns));
     }
@@ -659,7 +667,7 @@ fn follower_outside_isr(facts: &PartitionFacts<'_>, episode: &mut Episode) {
     for (slot, &id) in facts.brokers().iter().enumerate() {
         let obstacle = Unavailability::WaitsForFollower(id);
         let inside = Reason::Obstacle(obstacle);
-        let Some(inside_ns) = impact.reason_ns.get_mut(&inside) else {
+        let Some(inside_ns) = impact.wait_ns_by_reason.get_mut(&inside) else {
             continue;
         };
 
@@ -720,7 +728,7 @@ fn ending_removal(
     let own = facts.history.phases(&episode.impact.time);
     let mut phases = Vec::from_iter(own.iter().map(|&phase| (facts.index, phase)));
     if reasons.contains(&Reason::OtherPartition) {
-        phases.extend(facts.blocked_neighbours(episode.leaders[0]));
+        phases.extend(facts.blocked_neighbours(episode.first_leader()));
     }
     phases.retain(|(_, phase)| touches(ending, (phase.from_ns, phase.until_ns)));
 
@@ -750,7 +758,7 @@ fn ending_removal(
     });
     let last = removals.max_by_key(|removal| removal.at_ns)?;
 
-    let obstacles = phases.iter().filter(|(_, phase)| phase.reason.is_some());
+    let obstacles = phases.iter().filter(|(_, phase)| phase.has_obstacle());
     let waited_ns = obstacles.map(|(_, phase)| phase.length_ns()).max();
     facts.run.setting_of(last, waited_ns.unwrap_or(0))
 }
@@ -767,7 +775,7 @@ fn ending_timeout(
     let timeouts = facts
         .wait_ends(last.from_ns..outage.end)
         .filter_map(|(at, end)| match end {
-            WaitEnd::Timeout(setting) => Some((at, setting)),
+            WaitEnd::Timeout(setting) => Some((at, setting.name())),
             WaitEnd::SlowConnect => None,
         });
 
@@ -859,6 +867,7 @@ impl RunLog {
             Change::Controller { state, .. } => Some((at.as_nanos().min(end_ns), *state)),
             _ => None,
         });
+        // Each state lasts until the next. The extra one only gives the last its end.
         states
             .chain([(end_ns, QuorumState::Active)])
             .tuple_windows()

@@ -4,6 +4,7 @@
 //! Steps that are close in time form a *moment*, which becomes one paragraph: "At 20 s, broker 2 is elected and
 //! broker 1 leaves the ISR." A *key step* shows the violation, or the step that went wrong. If there are too many
 //! moments, a story keeps those with key steps and their *lead-up*, the moments just before the first.
+//! A [`Weight`] ranks the steps, from `Background` through `Process`, `Minor` and `Major` up to `Key`.
 
 mod write;
 
@@ -18,7 +19,7 @@ use isrlab_sim::event::{Cause, Change, PartitionIndex};
 use isrlab_sim::properties::Property;
 use isrlab_sim::protocol::Profile;
 use itertools::Itertools;
-pub use write::{ShrunkFiles, write_shrunk};
+pub use write::{ShrunkFiles, Violations, write_shrunk};
 
 use crate::human::{self, capitalized, counted, listed};
 use crate::narrator::{Actor, Focus, LoggedRun, Step, Tone, Weight, explain};
@@ -104,8 +105,9 @@ impl Story {
         let wait = worst.filter(|episode| episode.impact.wait_ns > 0);
 
         let steps = steps_to(run, check, partition);
+        // The diagram has more steps than the text: it also shows brokers that stop and start.
         let (drawn, _) = moments(&steps, Weight::Process, 2 * MOMENTS_MAX);
-        let (moments, omitted) = moments(&steps, Weight::Minor, MOMENTS_MAX);
+        let (told, omitted) = moments(&steps, Weight::Minor, MOMENTS_MAX);
         let (headline, mut ending) = match violation {
             Some(violation) => describe_violation(check, violation),
             None => describe_expectation(check, fails_without_faults, wait.as_ref()),
@@ -117,7 +119,7 @@ impl Story {
         if omitted > 0 {
             paragraphs.push("(Some earlier steps are left out.)".to_owned());
         }
-        paragraphs.extend(moments.iter().map(|moment| sentences_of(moment)));
+        paragraphs.extend(told.iter().map(|moment| sentences_of(moment)));
         paragraphs.push(ending);
 
         let brokers = spec.brokers.iter().map(|broker| Actor::Broker(broker.id));
@@ -213,6 +215,7 @@ pub(crate) fn steps_to(run: LoggedRun<'_>, check: &Check, partition: &str) -> Ve
             next_takeover(run, partition, at).unwrap_or(end)
         }
         Some(at) if !check.is(Property::Recovers) => at,
+        // A missing recovery and a failed expectation are about the whole run.
         _ => end,
     };
 
@@ -419,20 +422,21 @@ fn moments(steps: &[Step], weight: Weight, max: usize) -> (Vec<Vec<&Step>>, usiz
     let all = all_moments(steps, weight);
     let omitted = all.len().saturating_sub(max);
 
-    let has = |index: usize, weight| all[index].iter().any(|step| step.weight >= weight);
-    let first_key = (0..all.len()).find(|&index| has(index, Weight::Key));
-    let before = |end| (0..end).rev().filter(|&index| has(index, weight));
-    let lead_up = before(first_key.unwrap_or(0)).take(LEAD_UP_MOMENTS);
-    let outcome = before(all.len()).next();
+    let has_step_of = |index: usize, weight| all[index].iter().any(|step| step.weight >= weight);
+    let first_key = (0..all.len()).find(|&index| has_step_of(index, Weight::Key));
+    let latest_before = |end| (0..end).rev().filter(|&index| has_step_of(index, weight));
+    // Without a key step there is no lead-up. The outcome is the last moment that has the weight.
+    let lead_up = latest_before(first_key.unwrap_or(0)).take(LEAD_UP_MOMENTS);
+    let outcome = latest_before(all.len()).next();
     let preferred = lead_up.chain(outcome).collect_vec();
 
     let ranked = (0..all.len()).sorted_by_key(|&index| {
         let is_late_fault = first_key.is_some_and(|key| key < index)
             && all[index].iter().all(|step| step.tone == Tone::Fault);
         Reverse(Priority {
-            has_key_step: has(index, Weight::Key),
+            has_key_step: has_step_of(index, Weight::Key),
             is_lead_up_or_outcome: preferred.contains(&index),
-            has_weight: has(index, weight),
+            has_weight: has_step_of(index, weight),
             is_more_than_late_fault: !is_late_fault,
             index,
         })

@@ -31,21 +31,28 @@ impl ShrunkFiles {
     }
 }
 
-/// Writes the scenario to `path`, which should end in `.toml`, and its page beside it. With
-/// `expects_violations` the scenario expects them, so that its replay exits with 0.
+/// Whether the file of a shrunk scenario expects the violations that it shows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Violations {
+    /// The file expects them, so that its replay exits with 0.
+    Expected,
+    /// The file gets no expectation for them.
+    Unexpected,
+}
+
+/// Writes the scenario to `path`, which should end in `.toml`, and its page beside it.
 ///
 /// # Errors
 /// If the folder cannot be created, or a file cannot be written.
 pub fn write_shrunk(
     shrunk: &Shrunk,
     path: &Path,
-    expects_violations: bool,
+    violations: Violations,
 ) -> Result<ShrunkFiles, RunError> {
     let story = Story::of_shrunk(shrunk)?;
-    let mut file = if expects_violations {
-        shrunk.file_expecting_violations()
-    } else {
-        shrunk.scenario.file().clone()
+    let mut file = match violations {
+        Violations::Expected => shrunk.file_expecting_violations(),
+        Violations::Unexpected => shrunk.scenario.file().clone(),
     };
 
     // The page already tells the story, so it quotes the scenario before the story goes into `about`.

@@ -266,7 +266,8 @@ impl<'a> RunTables<'a> {
             |table: &Table, scope| CsvFile::with_header(folder, identity, table, scope);
 
         let summary = create(&SummaryRow::table(&omitted), RowScope::Run)?;
-        let cells = if identity.axes.is_some() || plan.seeds.count > 1 {
+        let is_sweep = identity.axes.is_some();
+        let cells = if is_sweep || plan.seeds.count > 1 {
             Some(create(&Table::of::<CellRow>(), RowScope::Cell)?)
         } else {
             None
@@ -304,7 +305,7 @@ impl<'a> RunTables<'a> {
     /// If its rows cannot be read or written.
     pub fn add(&mut self, record: RunRecord) -> Result<RunRecord, RunError> {
         let identity = self.identity.fields(Some(record.cell), Some(record.seed));
-        let outcome = record.outcome(self.identity.plan.strict);
+        let outcome = record.outcome(self.identity.plan.strictness());
         let row = SummaryRow::new(&record, outcome, &self.omitted);
         self.summary.push((&identity, row))?;
         if let Some(file) = &mut self.producers {
@@ -496,12 +497,13 @@ pub fn logs_tables(logs: &Logs) -> Vec<(String, Vec<u8>)> {
     });
 
     let mut rows = LogRows { tables };
-    for (at, partition, name, fields) in observed::changes(logs) {
-        let place = partition.map(|partition| Place {
+    for change in observed::changes(logs) {
+        let place = change.partition.map(|partition| Place {
             topic: &partition.topic,
             partition: partition.number as usize,
         });
-        write_change(&mut rows, at.map(Millis), place, name, &fields).expect(IN_MEMORY);
+        let at = change.at_ns.map(Millis);
+        write_change(&mut rows, at, place, change.event, &change.fields).expect(IN_MEMORY);
     }
 
     rows.tables

@@ -87,6 +87,7 @@ pub fn output_reference() -> String {
         Table::of::<MapRow>(),
         Table::of::<CellRow>(),
     ];
+    // The reference also has the tables that need a feature, such as a mirror.
     page.extend(tables(|_| true).into_iter().chain(results).map(section));
 
     // The section of `cells.csv` is the last one, and refers to this table.

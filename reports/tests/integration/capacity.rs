@@ -304,10 +304,10 @@ fn a_socket_buffer_explains_only_the_waits_of_its_leader() {
         "client.library = 'librdkafka'\nsend.buffer.bytes = 50000",
     );
     let text = report.document.verbose_text();
-    let incidents = text.lines().filter(|it| it.starts_with("from "));
+    let incidents = text.lines().filter(|line| line.starts_with("from "));
     assert_eq!(
         incidents
-            .filter(|it| it.contains("while the socket"))
+            .filter(|line| line.contains("while the socket"))
             .count(),
         1,
         "{text}"

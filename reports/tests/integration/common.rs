@@ -103,7 +103,7 @@ impl Report {
             self.results
                 .checks
                 .iter()
-                .filter(|it| it.check.kind == kind),
+                .filter(|total| total.check.kind == kind),
         )
     }
 

@@ -62,7 +62,7 @@ fn panels<'a>(report: &'a Report, name: &str) -> &'a [Panel] {
     &report
         .figures
         .iter()
-        .find(|it| it.name == name)
+        .find(|figure| figure.name == name)
         .expect(name)
         .panels
 }
@@ -82,9 +82,9 @@ fn number(row: &Record, column: &str) -> Option<f64> {
 }
 
 fn points(row: &Row, name: &str) -> Vec<Point> {
-    let named = row.series.iter().filter(|it| it.name == name);
+    let named = row.series.iter().filter(|series| series.name == name);
     named
-        .flat_map(|it| match &it.data {
+        .flat_map(|series| match &series.data {
             Data::Line { parts, .. } => parts.concat(),
             Data::Points(_, points) => points.clone(),
             _ => Vec::new(),
@@ -93,8 +93,8 @@ fn points(row: &Row, name: &str) -> Vec<Point> {
 }
 
 fn bars(row: &Row, name: &str, lane: f64) -> Vec<(f64, f64)> {
-    let named = row.series.iter().filter(|it| it.name == name);
-    Vec::from_iter(named.flat_map(|it| match &it.data {
+    let named = row.series.iter().filter(|series| series.name == name);
+    Vec::from_iter(named.flat_map(|series| match &series.data {
         Data::Spans(y, spans) if (y.0..y.1).contains(&lane) => spans.clone(),
         _ => Vec::new(),
     }))
@@ -127,8 +127,8 @@ fn the_timeline_and_the_overview_of_a_cut_zone_equal_their_tables() {
             let samples = select(&table, &[("partition", "0"), ("replica", broker)]);
             let lags = samples
                 .iter()
-                .filter(|it| it["leader"] != broker)
-                .filter_map(|it| number(it, "time_ms").zip(number(it, column)));
+                .filter(|sample| sample["leader"] != broker)
+                .filter_map(|sample| number(sample, "time_ms").zip(number(sample, column)));
             assert_eq!(
                 points(&rows[row], &format!("broker {broker}")),
                 lags.collect_vec()
@@ -140,13 +140,18 @@ fn the_timeline_and_the_overview_of_a_cut_zone_equal_their_tables() {
             .iter()
             .all(|&(at, lag)| at < 30e3 && lag < 10e3)
     );
-    assert!(rows[1].series.iter().any(|it| it.data == Data::Limit(10e3)));
+    assert!(
+        rows[1]
+            .series
+            .iter()
+            .any(|series| series.data == Data::Limit(10e3))
+    );
     let table = report.rows("isr_changes.csv");
     for (name, change) in [("leaves the ISR", "shrink"), ("joins the ISR", "expand")] {
         let changes = select(&table, &[("partition", "0"), ("change", change)]);
         itertools::assert_equal(
-            points(&rows[0], name).iter().map(|it| Some(it.0)),
-            changes.iter().map(|it| number(it, "time_ms")),
+            points(&rows[0], name).iter().map(|point| Some(point.0)),
+            changes.iter().map(|change| number(change, "time_ms")),
         );
     }
 
@@ -164,9 +169,11 @@ fn the_timeline_and_the_overview_of_a_cut_zone_equal_their_tables() {
         (2, "outage", "unavailable_partitions", 1.0),
         (2, "no elected leader", "offline_partitions", 1.0),
     ] {
-        assert_steps(&points(&rows[row], name), &select(&table, &[]), |it| {
-            Some(factor * number(it, column)?)
-        });
+        assert_steps(
+            &points(&rows[row], name),
+            &select(&table, &[]),
+            |interval| Some(factor * number(interval, column)?),
+        );
     }
 }
 
@@ -179,14 +186,16 @@ fn the_lags_equal_their_table() {
             panic!("one partition has two rows")
         };
         assert_eq!(errors.series.len(), formulas);
-        for formula in errors.series.iter().map(|it| it.name.as_str()) {
+        for formula in errors.series.iter().map(|series| series.name.as_str()) {
             let samples = select(&table, &[("formula", formula)]);
             for (row, line, column) in [
                 (lags, "backlog", "backlog_records"),
                 (lags, formula, "reported_records"),
                 (errors, formula, "error_records"),
             ] {
-                assert_steps(&points(row, line), &samples, |it| number(it, column));
+                assert_steps(&points(row, line), &samples, |sample| {
+                    number(sample, column)
+                });
             }
         }
     }
@@ -211,8 +220,8 @@ fn the_timestamps_equal_their_table() {
         let row = &panels[panel].rows[0];
         let records = select(&table, &[("topic", topic), ("outcome", outcome)]);
         assert!(!records.is_empty());
-        let expected = records.iter().map(|it| {
-            let [at, stamp] = ["time_ms", column].map(|column| number(it, column).unwrap());
+        let expected = records.iter().map(|record| {
+            let [at, stamp] = ["time_ms", column].map(|column| number(record, column).unwrap());
             (at, stamp - 1.6e12 - at.floor())
         });
         itertools::assert_equal(points(row, name), expected);
@@ -236,7 +245,7 @@ fn the_lines_and_the_heat_map_equal_their_table_and_show_the_limit() {
     let table = report.rows("cells.csv");
     let means = select(&table, &[("metric", "records_appended")])
         .into_iter()
-        .map(|it| number(it, "mean").unwrap())
+        .map(|row| number(row, "mean").unwrap())
         .collect_vec();
     let map = &panels(&report, "heat-map-records_appended")[0].rows[0];
     assert_eq!(map.series.len(), 4);
@@ -253,7 +262,7 @@ fn the_lines_and_the_heat_map_equal_their_table_and_show_the_limit() {
         assert_eq!(series.colour == "#d55e00", mean > 400.0);
     }
     let plotted = report.rows("map.csv");
-    let column = |name| Vec::from_iter(plotted.iter().filter_map(|it| number(it, name)));
+    let column = |name| Vec::from_iter(plotted.iter().filter_map(|row| number(row, name)));
     assert_eq!(column("records_appended"), means);
     assert_eq!(
         column("producer.producer.requests_per_s"),
@@ -264,10 +273,15 @@ fn the_lines_and_the_heat_map_equal_their_table_and_show_the_limit() {
         ["20", "10"]
             .iter()
             .flat_map(|rate| points(lines, rate))
-            .map(|it| it.1),
+            .map(|point| point.1),
         means,
     );
-    assert!(lines.series.iter().any(|it| it.data == Data::Limit(400.0)));
+    assert!(
+        lines
+            .series
+            .iter()
+            .any(|series| series.data == Data::Limit(400.0))
+    );
 }
 
 /// Sweeps a small flapping map, whose own values are 40 requests/s and a round trip of 400 ms.
@@ -288,7 +302,7 @@ fn small_map(profiles: &[&str], plot: &str) -> Report {
 fn the_regions_grow_upwards_equal_their_table_and_mark_the_scenario() {
     let report = small_map(&["pre-4485"], "flapped");
     let (table, runs) = (report.rows("map.csv"), report.rows("summary.csv"));
-    assert_eq!(table.iter().map(|it| &it["region"]).unique().count(), 3);
+    assert_eq!(table.iter().map(|row| &row["region"]).unique().count(), 3);
     for series in &panels(&report, "heat-map-regions")[0].rows[0].series {
         let Data::Cell {
             at,
@@ -355,10 +369,15 @@ fn the_profiles_share_each_panel_with_their_differences() {
         assert_eq!(svg.matches(text).count(), 1, "{text}");
     }
     let styles = |panel: &Panel| {
-        Vec::from_iter(panel.rows[0].series.iter().filter_map(|it| match it.data {
-            Data::Line { dash, .. } => Some((it.name.clone(), dash)),
-            _ => None,
-        }))
+        Vec::from_iter(
+            panel.rows[0]
+                .series
+                .iter()
+                .filter_map(|series| match series.data {
+                    Data::Line { dash, .. } => Some((series.name.clone(), dash)),
+                    _ => None,
+                }),
+        )
     };
     let [left, _, right] = panels(&report, "differences-records_appended") else {
         panic!("each backoff has a panel")
@@ -421,7 +440,7 @@ fn the_differences_in_table_text_and_figure_are_those_of_scipy() {
 
         let drawn = &panels(&report, "differences-records_appended")[0].rows[1];
         assert!(drawn.series.iter().any(|series| {
-            matches!(&series.data, Data::Intervals(bars) if bars.iter().any(|bar| is_right(bar.1, bar.2)))
+            matches!(&series.data, Data::Intervals(bars) if bars.iter().any(|bar| is_right(bar.low, bar.high)))
         }));
     }
 }
@@ -446,8 +465,10 @@ fn the_lanes_of_logs_equal_their_table() {
             ],
         );
         itertools::assert_equal(
-            points(&panel.rows[0], name).iter().map(|it| Some(it.0)),
-            changes.iter().map(|it| number(it, "time_ms")),
+            points(&panel.rows[0], name)
+                .iter()
+                .map(|point| Some(point.0)),
+            changes.iter().map(|change| number(change, "time_ms")),
         );
     }
 }
@@ -475,7 +496,12 @@ fn a_stop_is_drawn_until_the_broker_runs_again() {
         );
         let report = run(&plan_of(&text, "demo", &["kafka-4.4"], 1));
         let events = report.rows("events.csv");
-        let time = |name| number(events.iter().find(|it| it["event"] == name)?, "time_ms");
+        let time = |name| {
+            number(
+                events.iter().find(|event| event["event"] == name)?,
+                "time_ms",
+            )
+        };
         let stop = time("broker-stopped").unwrap();
         let restart = time("broker-started").unwrap_or(40e3);
         let panel = &panels(&report, "timeline")[0];
@@ -489,7 +515,7 @@ fn a_stop_is_drawn_until_the_broker_runs_again() {
         let intervals = report.rows("overview.csv");
         let waits = intervals
             .iter()
-            .filter_map(|it| number(it, "produce_wait_max_ms"));
+            .filter_map(|interval| number(interval, "produce_wait_max_ms"));
         let peak = isrlab_reports::human::duration(waits.fold(0.0, f64::max));
         assert!(
             report
@@ -502,16 +528,16 @@ fn a_stop_is_drawn_until_the_broker_runs_again() {
 #[test]
 fn each_line_of_a_replay_has_its_own_colour_in_all_panels() {
     for figure in run(&crate::capacity::plan(&[])).figures {
-        let rows = figure.panels.iter().flat_map(|it| &it.rows);
+        let rows = figure.panels.iter().flat_map(|panel| &panel.rows);
         let lines = rows
-            .flat_map(|it| &it.series)
-            .filter(|it| matches!(it.data, Data::Line { .. }));
+            .flat_map(|row| &row.series)
+            .filter(|series| matches!(series.data, Data::Line { .. }));
         let pairs = lines
-            .map(|it| (&it.name, &it.colour))
+            .map(|series| (&series.name, &series.colour))
             .unique()
             .collect_vec();
-        assert!(pairs.iter().map(|it| it.0).all_unique(), "{pairs:?}");
-        assert!(pairs.iter().map(|it| it.1).all_unique(), "{pairs:?}");
+        assert!(pairs.iter().map(|pair| pair.0).all_unique(), "{pairs:?}");
+        assert!(pairs.iter().map(|pair| pair.1).all_unique(), "{pairs:?}");
     }
 }
 
@@ -519,7 +545,7 @@ fn each_line_of_a_replay_has_its_own_colour_in_all_panels() {
 #[test]
 fn the_readme_shows_the_isr_of_the_first_command() {
     let mut figures = run(&library("kafka-4485")).figures.into_iter();
-    let mut figure = figures.find(|it| it.name == "timeline").unwrap();
+    let mut figure = figures.find(|figure| figure.name == "timeline").unwrap();
     figure.title = "Three healthy brokers: which are in-sync replicas (ISR)?".into();
     figure.caption.clear();
     let titles = [("pre-4485", "With the bug"), ("post-4485", "With the fix")];
@@ -529,7 +555,7 @@ fn the_readme_shows_the_isr_of_the_first_command() {
         panel.rows.truncate(1);
         panel.rows[0]
             .series
-            .retain(|it| matches!(it.data, Data::Spans(..)));
+            .retain(|series| matches!(series.data, Data::Spans(..)));
     }
     snapbox::assert_data_eq!(
         figure.svg_file().1,
@@ -554,17 +580,22 @@ fn the_lanes_equal_the_events() {
             assert!(
                 bars(row, "leader", leader - 1.0)
                     .iter()
-                    .any(|it| it.0 == at)
+                    .any(|span| span.0 == at)
             );
             let isr = bars(row, "in the ISR", leader - 1.0);
-            assert!(isr.iter().any(|it| (it.0..it.1).contains(&at)), "{at}");
+            assert!(
+                isr.iter().any(|span| (span.0..span.1).contains(&at)),
+                "{at}"
+            );
         }
     }
     let (outages, overview) = (bars(row, "", 4.0), report.rows("overview.csv"));
     assert!(!outages.is_empty());
     for (row, next) in overview.iter().tuple_windows() {
-        let [from, until] = [row, next].map(|it| number(it, "time_ms").unwrap());
-        let is_drawn = outages.iter().any(|it| it.0 < until && from < it.1);
+        let [from, until] = [row, next].map(|interval| number(interval, "time_ms").unwrap());
+        let is_drawn = outages
+            .iter()
+            .any(|outage| outage.0 < until && from < outage.1);
         assert_eq!(is_drawn, row["unavailable_partitions"] == "1", "{row:?}");
     }
 }
@@ -580,17 +611,17 @@ fn the_utilisation_equals_its_table() {
     );
     assert!(!line.is_empty());
     for step in line.chunks(2) {
-        let shares = Vec::from_iter(samples.iter().filter_map(|it| {
-            let at = number(it, "time_ms")?;
-            number(it, "used_share").filter(|_| step[0].0 < at && at <= step[1].0)
+        let shares = Vec::from_iter(samples.iter().filter_map(|sample| {
+            let at = number(sample, "time_ms")?;
+            number(sample, "used_share").filter(|_| step[0].0 < at && at <= step[1].0)
         }));
         let mean = shares.iter().sum::<f64>() / shares.len() as f64;
         assert!((mean - step[0].1).abs() < 1e-6, "{mean} {step:?}");
     }
     // The ten faults start together, so their names do too.
     let svg = report.read("overview.svg");
-    let names = svg.lines().filter(|it| it.contains(">move-"));
-    assert!(names.map(|it| it.split('"').nth(1)).all_equal());
+    let names = svg.lines().filter(|line| line.contains(">move-"));
+    assert!(names.map(|line| line.split('"').nth(1)).all_equal());
     assert!(svg.contains(">and 2 more faults<"));
 }
 
@@ -599,7 +630,7 @@ fn a_dense_sweep_shows_its_violations_and_counts_what_it_omits() {
     let text = "title = 't'\nduration = '1s'\nbrokers = 1\n[[topic]]\nname = 'a'\nreplicas = [1]\n\
         [[producer]]\nname = 'p'\narrivals = { kind = 'constant', rate = '1/s' }\n\
         [[expect]]\nthat = 'few'\nholds = 'records_appended <= 400'";
-    let rates = (1..=130).map(|it| format!("{}/s", 5 * it)).join(",");
+    let rates = (1..=130).map(|step| format!("{}/s", 5 * step)).join(",");
     let rates = format!("producer.p.arrivals.rate={rates}");
     let plan = plan_of(text, "demo", &["post-4485"], 1);
     let report = run(&varied(plan, &[&rates, "link.producer.latency=1ms,2ms"]));
@@ -620,7 +651,7 @@ fn lines_run_over_numbers_and_never_join_categories() {
         run(&varied(plan, keys))
             .figures
             .into_iter()
-            .find(|it| it.name.starts_with("lines-"))
+            .find(|figure| figure.name.starts_with("lines-"))
             .unwrap()
     };
     assert!(sweep(&keys).x_title.starts_with("request rate"));
@@ -645,8 +676,8 @@ fn the_overview_draws_waits_that_end_after_the_load() {
     assert!(row.title.starts_with("wait of"));
     let (line, table) = (points(row, "maximum"), report.rows("overview.csv"));
     assert!(line.last().unwrap().1 > 15_000.0);
-    assert_steps(&line, &select(&table, &[]), |it| {
-        number(it, "produce_wait_max_ms")
+    assert_steps(&line, &select(&table, &[]), |interval| {
+        number(interval, "produce_wait_max_ms")
     });
 }
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use isrlab_reports::document;
-use isrlab_runner::fuzz::Fuzzer;
+use isrlab_runner::fuzz::{Fuzzer, Shrinking};
 use isrlab_runner::{Parts, Plan, Results, Seeds, Status};
 use isrlab_scenarios::Scenario;
 use isrlab_sim::properties::Property;
@@ -32,7 +32,7 @@ kinds = ["crash", "pause"]
 fn search(text: &str, count: u64, threads: usize, budget: Option<Duration>) -> Results {
     let mut plan = Plan::replay(Scenario::parse(text, "small.toml").unwrap(), "small.toml");
     (plan.seeds, plan.threads) = (Seeds { first: 5, count }, threads);
-    let fuzzer = Fuzzer::new(plan, budget, true);
+    let fuzzer = Fuzzer::new(plan, budget, Shrinking::On);
     let (lab, stop) = (tempfile::tempdir().unwrap(), false.into());
     let parts = Parts::open(&fuzzer.plan, lab.path(), control(&stop)).unwrap();
     fuzzer.run(&parts).unwrap()
@@ -53,9 +53,9 @@ fn a_budget_gives_the_results_of_a_number_of_seeds() {
 fn slow_starts_leave_time_to_test_recovery() {
     let brokers = "broker = [{ id = 1, startup.time = \"90s\" }, { id = 2, recovery.time = \"90s\" }, { id = 3 }]";
     let mut results = search(&TEXT.replace("brokers = 3", brokers), 10, 2, None);
-    results
-        .checks
-        .retain(|it| it.check.is(Property::Recovers) && it.check.status > Status::NotTested);
-    let tested: u64 = results.checks.iter().map(|it| it.runs).sum();
+    results.checks.retain(|total| {
+        total.check.is(Property::Recovers) && total.check.status > Status::NotTested
+    });
+    let tested: u64 = results.checks.iter().map(|total| total.runs).sum();
     assert!(2 * tested > results.runs_finished, "{tested}");
 }

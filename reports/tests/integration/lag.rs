@@ -45,8 +45,14 @@ fn assert_reads(document: &Document, status: Mark, parts: &[&str]) {
 fn judged(document: &Document, formula: &str) -> [String; 3] {
     let text = document.verbose_text();
     let start = format!("{formula}  ");
-    let row = text.lines().find(|it| it.starts_with(&start)).expect(&text);
-    let cells = row.split("  ").map(str::trim).filter(|it| !it.is_empty());
+    let row = text
+        .lines()
+        .find(|line| line.starts_with(&start))
+        .expect(&text);
+    let cells = row
+        .split("  ")
+        .map(str::trim)
+        .filter(|cell| !cell.is_empty());
     cells.skip(2).map(String::from).collect_array().expect(row)
 }
 
@@ -54,7 +60,7 @@ fn judged(document: &Document, formula: &str) -> [String; 3] {
 fn a_healthy_mirror_is_green_and_its_lags_precede_the_results() {
     let document = replay("1h", &format!("{MIRROR}'target.latency' = '100ms'"));
     assert_reads(&document, Mark::Ok, &["mirror copy jobs-0", "keeps up"]);
-    let sections = document.sections.iter().map(|it| it.id);
+    let sections = document.sections.iter().map(|section| section.id);
     itertools::assert_equal(sections.take(1), ["lag"]);
     // Each poll has new records, and some are always in flight.
     assert_eq!(judged(&document, "corrected-14112")[1..], ["not tested"; 2]);
@@ -424,7 +430,7 @@ fn a_total_does_not_hide_one_stuck_partition() {
     let last = rows[rows.len() - 5..].iter();
     let last = last.map(|row| {
         ["partition", "is_total", "backlog_records"]
-            .map(|it| &row[it][..])
+            .map(|column| &row[column][..])
             .join(" ")
     });
     assert_eq!(

@@ -98,14 +98,14 @@ fn the_table_and_the_figure_account_for_every_record() {
         .zip([("failed", watch.failed), ("pending", pending)])
     {
         let fields =
-            ["delivery", "records", "latency_ms", "cumulative_fraction"].map(|it| &row[it]);
+            ["delivery", "records", "latency_ms", "cumulative_fraction"].map(|column| &row[column]);
         assert_eq!(fields, [delivery, &records.to_string(), "", ""]);
     }
 
     let figure = report
         .figures
         .iter()
-        .find(|it| it.name == "latency")
+        .find(|figure| figure.name == "latency")
         .unwrap();
     let Data::Line { parts, .. } = &figure.panels[0].rows[0].series[0].data else {
         panic!("a CDF is a line")

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use isrlab_kafka::logs::{Logs, Status};
+use isrlab_kafka::logs::{Direction, Logs, Status};
 use isrlab_reports::document;
 use itertools::Itertools;
 
@@ -33,28 +33,31 @@ fn facts(logs: &Logs) -> String {
         };
         change
             .replicas()
-            .map(move |(id, joins)| format!("{}{id}{status}", if joins { "+" } else { "-" }))
+            .map(move |(id, direction)| match direction {
+                Direction::Joined => format!("+{id}{status}"),
+                Direction::Left => format!("-{id}{status}"),
+            })
     });
-    let elections = logs.history.elections.iter().map(|it| {
-        let unclean = if it.is_unclean { ":unclean" } else { "" };
+    let elections = logs.history.elections.iter().map(|election| {
+        let unclean = if election.is_unclean { ":unclean" } else { "" };
         format!(
             "{}>{}{unclean}",
-            known(it.from.map(i64::from)),
-            known(it.to.map(i64::from))
+            known(election.from.map(i64::from)),
+            known(election.to.map(i64::from))
         )
     });
-    let truncations = (logs.truncations.iter()).map(|it| {
+    let truncations = (logs.truncations.iter()).map(|truncation| {
         format!(
             "cut:{}:{}",
-            known(it.broker.map(i64::from)),
-            known(it.records)
+            known(truncation.broker.map(i64::from)),
+            known(truncation.records)
         )
     });
     let brokers = logs
         .history
         .brokers
         .iter()
-        .map(|it| format!("{}:{}", it.kind, it.broker));
+        .map(|change| format!("{}:{}", change.kind, change.broker));
     changes
         .chain(elections)
         .chain(truncations)
@@ -201,7 +204,7 @@ fn without_a_controller_a_removal_is_only_proposed() {
         logs.history
             .changes
             .iter()
-            .all(|it| it.status == Status::Proposed)
+            .all(|change| change.status == Status::Proposed)
     );
     assert_shows(
         &logs,
@@ -216,10 +219,10 @@ fn without_a_controller_a_removal_is_only_proposed() {
         .input
         .messages
         .iter()
-        .filter(|it| it.level == Some("WARN"));
+        .filter(|message| message.level == Some("WARN"));
     let lines = include_str!("../logs/cases/no-controller.log").matches(" WARN ");
     assert_eq!(
-        warnings.map(|it| it.count).sum::<u64>(),
+        warnings.map(|warning| warning.count).sum::<u64>(),
         lines.count() as u64
     );
 }
@@ -334,7 +337,7 @@ fn leader_changes_are_found_in_the_lines_of_one_node() {
         "1>? ?>1"
     );
     let tables = document::logs_files(&read_lines(&[&role("Leader", 5), &role("Follower", 6)]));
-    let (_, csv) = tables.iter().find(|it| it.0 == "events.csv").unwrap();
+    let (_, csv) = tables.iter().find(|table| table.0 == "events.csv").unwrap();
     let csv = String::from_utf8_lossy(csv);
     assert!(csv.contains(",election,t,0,") && csv.contains(",1,,6,"));
     assert!(csv.contains(",new-leader-unknown,"));
@@ -384,7 +387,7 @@ fn no_warning_is_dropped() {
         .input
         .messages
         .iter()
-        .map(|it| (it.level.unwrap_or(""), it.count));
+        .map(|message| (message.level.unwrap_or(""), message.count));
     assert_eq!(
         counts.collect_vec(),
         [("", 1), ("ERROR", 1), ("WARN", 3), ("WARN", 1), ("INFO", 1)]

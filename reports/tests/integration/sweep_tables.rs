@@ -87,7 +87,7 @@ fn a_failing_run_is_kept_with_its_command_and_the_rest_goes_on() {
         .results
         .cells
         .iter()
-        .map(|it| (it.runs, it.runs_failed, it.worst_seed));
+        .map(|cell| (cell.runs, cell.runs_failed, cell.worst_seed));
     assert_eq!(
         Vec::from_iter(cells),
         [(3, 1, 7), (3, 1, 7), (3, 2, 6), (3, 2, 6)]

@@ -16,6 +16,7 @@ pub use ownership::{Comment, OutputKind, is_any_junit, stamped};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
+pub use crate::command_kind::CommandKind;
 use crate::{ExitCode, Plan, RunError, VERSION};
 
 /// The page that every command writes.
@@ -31,25 +32,6 @@ const MADE_BY: &str = "isrlab";
 const TEMPORARY_PREFIX: &str = ".isrlab-";
 /// The number of bytes that [`checksum`] holds in memory.
 const CHECKSUM_BUFFER_BYTES: usize = 64 * 1024;
-
-/// A command that writes a folder of results. It labels files and documents; shared code does not branch on it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, strum::IntoStaticStr)]
-#[serde(rename_all = "lowercase")]
-#[strum(serialize_all = "lowercase")]
-pub enum CommandKind {
-    /// One scenario under each profile and seed.
-    Replay,
-    /// A scenario with each combination of varied values.
-    Sweep,
-    /// A search with random scenarios.
-    Fuzz,
-    /// An exhaustive search of models.
-    Check,
-    /// The logs of real brokers.
-    Logs,
-    /// A scenario on real brokers.
-    Reproduce,
-}
 
 /// The content of `manifest.json`.
 #[derive(Clone, Debug, Serialize, Deserialize)]

@@ -27,11 +27,12 @@ use serde::{Deserialize, Serialize};
 use super::generate::{Sequence, kept_expectations};
 use super::length::{Extension, has_steady_load, shorten};
 use super::{Corpus, Coverage, Generator, Visit};
+use crate::fuzz_results::{ClassicResult, Example};
 use crate::panic::{Panic, catch_panic};
-use crate::shrink::SeedCount;
 use crate::{
-    Cell, Check, CheckId, CheckKind, CheckTotal, Control, Fact, Finding, Finished, Outcome, Parts,
-    Plan, Progress, Run, RunError, Sampling, Status, parallel, run,
+    Cell, Check, CheckId, CheckKind, CheckTotal, ClassicsProgress, Control, Fact, Finding,
+    Finished, Outcome, PartSizes, Parts, Plan, Progress, Run, RunError, Sampling, Status,
+    Strictness, parallel, run,
 };
 
 /// The number of seeds between two updates of the corpus.
@@ -69,31 +70,6 @@ fn describe(error: &LoadError) -> String {
     let accepted = error.accepted.as_ref();
     let accepted = accepted.map_or(String::new(), |accepted| format!("; accepted: {accepted}"));
     format!("{}: {}{accepted}", error.key, error.message)
-}
-
-/// A run with a finding.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Example {
-    /// A run with several findings is an example of each.
-    pub finding: Finding,
-    /// The name of the profile under which it ran.
-    pub profile: String,
-    /// The seed of the search. A mutated scenario has another seed for its simulation.
-    pub seed: u64,
-    /// The name of its classic fault sequence; `None` if its faults are random.
-    pub classic: Option<String>,
-    /// The scenario as it was drawn, in TOML.
-    pub text: String,
-    /// The length of its load, which can end before the duration in `text`.
-    pub duration_ns: u64,
-    /// The files in which it was saved, the smallest scenario first.
-    pub files: Vec<String>,
-    /// What happens in the first of `files`, with one paragraph for each step. Empty until it is saved.
-    pub story: Vec<String>,
-    /// How often the shrunk scenario fails with other seeds of the simulation.
-    pub other_seeds: Option<SeedCount>,
-    /// Whether shrinking showed that the expectation or invariant also fails without faults.
-    pub fails_without_faults: bool,
 }
 
 /// Returns the number of examples to keep of a finding with this cause.
@@ -149,31 +125,16 @@ impl Example {
     }
 }
 
-/// The result of one classic fault sequence under one profile. Without findings and gaps, the cluster survived it.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct ClassicResult {
-    /// For example `kill the leader`.
-    pub name: String,
-    /// The name of the profile under which it ran.
-    pub profile: String,
-    /// The number of runs: one for each different leader or rack, or 0 if the search may not use the sequence.
-    pub runs: u64,
-    /// What its runs violated, the most serious first. Allowed findings count too.
-    pub findings: Vec<Finding>,
-    /// Why a run is missing or inconclusive, as a clause.
-    pub gap: Option<String>,
-}
-
 /// Records whether the faults of a run met records and had an effect.
 #[derive(Default)]
 struct Exposure {
     active_faults: u32,
     /// When the first record was sent to each partition.
-    sent: BTreeMap<PartitionIndex, SimTime>,
+    first_sent_at: BTreeMap<PartitionIndex, SimTime>,
     /// When the first record was sent to each partition during a fault.
-    sent_in_fault: BTreeMap<PartitionIndex, SimTime>,
+    first_sent_in_fault_at: BTreeMap<PartitionIndex, SimTime>,
     /// When the ISR of each partition first shrank.
-    shrunk: BTreeMap<PartitionIndex, SimTime>,
+    first_shrunk_at: BTreeMap<PartitionIndex, SimTime>,
 }
 
 impl Exposure {
@@ -186,16 +147,18 @@ impl Exposure {
                 .filter_map(|partition| times.get(partition));
             !times.any(|&time| before.is_none_or(|end| time < end))
         };
+
+        // Faults with the same start form one step. The first step must have had its effect before the second begins.
         let first = faults.first()?;
         let second_step = faults.iter().map(|fault| fault.at.time()).dedup().nth(1);
 
         if first.kind.loses_data() {
-            lacks(&self.sent, Some(first.at.time()))
+            lacks(&self.first_sent_at, Some(first.at.time()))
                 .then_some("no record was sent before the fault")
-        } else if lacks(&self.sent_in_fault, second_step) {
+        } else if lacks(&self.first_sent_in_fault_at, second_step) {
             Some("no record was sent during the first fault")
         } else {
-            (second_step.is_some() && lacks(&self.shrunk, second_step))
+            (second_step.is_some() && lacks(&self.first_shrunk_at, second_step))
                 .then_some("no follower left the ISR during the first fault")
         }
     }
@@ -214,12 +177,14 @@ impl Observer for Exposure {
             Event::Change(Change::FaultStarted { .. }) => self.active_faults += 1,
             Event::Change(Change::FaultEnded { .. }) => self.active_faults -= 1,
             Event::Change(Change::Isr(change)) if change.kind == IsrChangeKind::Shrink => {
-                self.shrunk.entry(change.partition).or_insert(at);
+                self.first_shrunk_at.entry(change.partition).or_insert(at);
             }
             Event::Record(RecordEvent::Sent { stream, .. }) => {
-                self.sent.entry(stream.partition).or_insert(at);
+                self.first_sent_at.entry(stream.partition).or_insert(at);
                 if self.active_faults > 0 {
-                    self.sent_in_fault.entry(stream.partition).or_insert(at);
+                    self.first_sent_in_fault_at
+                        .entry(stream.partition)
+                        .or_insert(at);
                 }
             }
             _ => {}
@@ -244,7 +209,8 @@ struct Attempt {
 }
 
 impl Attempt {
-    /// Runs a scenario for as long as its recovery needs. `index` is the position of its seed in the campaign.
+    /// Runs a scenario for as long as its recovery needs. `index` is the position of its seed in the campaign, by which
+    /// [`shorten`] picks a few runs that never end early.
     ///
     /// An error or a panic becomes a check. Returns `None` after an interrupt.
     fn new(
@@ -273,7 +239,7 @@ impl Attempt {
                 };
 
                 // A longer run could hide a violation. A loss that the settings allow is only an effect of the faults.
-                let fails = |check: &Check| check.outcome(false) >= Outcome::Failed;
+                let fails = |check: &Check| check.outcome(Strictness::Lenient).is_failure();
                 if has_random_cluster || latest.checks.iter().any(fails) {
                     return Ok(Some(latest));
                 }
@@ -285,6 +251,7 @@ impl Attempt {
                 let Some(longer) = longer else {
                     return Ok(Some(latest));
                 };
+                // A drawn scenario has exactly one profile.
                 let profile = longer.profiles()[0].clone();
                 cell = Cell::new(cell.number, longer, &profile)?;
                 shorter = latest.run;
@@ -292,11 +259,12 @@ impl Attempt {
         });
 
         match result {
-            Ok(Ok(latest)) => {
+            Ok(Ok(None)) => return None,
+            Ok(Ok(Some(latest))) => {
                 attempt = Attempt {
                     scenario: attempt.scenario,
                     run: None,
-                    ..latest?
+                    ..latest
                 }
             }
             Ok(Err(reason)) => attempt
@@ -335,7 +303,8 @@ impl Attempt {
                 return None;
             }
 
-            let is_needed = check.outcome(true) == Outcome::Incomplete
+            // In a search, a probe asks whether a kind of fault had an effect; see `for_search`.
+            let is_needed = check.outcome(Strictness::Strict) == Outcome::Incomplete
                 || check.kind == CheckKind::Probe
                 || (has_faults && check.is(Property::Recovers))
                 || check.is(Property::AcknowledgedIsKept);
@@ -379,12 +348,15 @@ pub struct Campaign {
     corpus: Corpus,
     /// The number of batches that `corpus` includes.
     #[serde(skip)]
-    batches: usize,
+    batches_in_corpus: usize,
 }
 
 impl Finished for Campaign {
-    fn sizes(plan: &Plan) -> (usize, usize) {
-        (CAMPAIGN_SEEDS, plan.seeds.count as usize)
+    fn sizes(plan: &Plan) -> PartSizes {
+        PartSizes {
+            part_size: CAMPAIGN_SEEDS,
+            group_size: plan.seeds.count as usize,
+        }
     }
 
     fn count(&self) -> usize {
@@ -437,7 +409,7 @@ impl Campaign {
             }
         }
 
-        let batch_end = (self.batches + 1) * BATCH_SEEDS;
+        let batch_end = (self.batches_in_corpus + 1) * BATCH_SEEDS;
         let count = runs.len().min(batch_end) - self.runs;
         let attempts = parallel(plan.threads, count, |offset| {
             // The first run ignores the deadline, so that each call makes progress.
@@ -454,7 +426,7 @@ impl Campaign {
         })?;
 
         for mut run in attempts {
-            let fails = |check: &Check| check.outcome(plan.strict) >= Outcome::Failed;
+            let fails = |check: &Check| check.outcome(plan.strictness()).is_failure();
             if run.checks.iter().any(fails) {
                 self.runs_failed += 1;
             }
@@ -479,6 +451,8 @@ impl Campaign {
         if self.has_classics {
             return Ok(());
         }
+
+        // Drop the results of an earlier, unfinished try. No seed has run yet, because the sequences come first.
         *self = Campaign::default();
 
         let has_time = || !control.is_stopped() && end.is_none_or(|end| Instant::now() < end);
@@ -492,7 +466,10 @@ impl Campaign {
         let keep_going = || {
             (control.progress)(&Progress {
                 runs: plan.runs(),
-                classics: Some((finished.load(Ordering::Relaxed), scenarios.len())),
+                classics: Some(ClassicsProgress {
+                    done: finished.load(Ordering::Relaxed),
+                    total: scenarios.len(),
+                }),
                 ..Progress::default()
             });
             has_time()
@@ -502,12 +479,10 @@ impl Campaign {
                 return Ok(None);
             }
             let draw = || Cell::new(cell, scenarios[index].clone(), plan.profile(cell));
-            let attempt = Attempt::new(
-                &generator,
-                draw,
-                |cell| self.simulate(plan, cell, &keep_going),
-                0,
-            );
+            let simulate = |cell: &Cell| self.simulate(plan, cell, &keep_going);
+            // All classic sequences run with the first seed.
+            let seed_index = 0;
+            let attempt = Attempt::new(&generator, draw, simulate, seed_index);
             if attempt.is_some() {
                 finished.fetch_add(1, Ordering::Relaxed);
             }
@@ -521,24 +496,24 @@ impl Campaign {
 
     /// Adds the result of each classic sequence, and the checks and examples of its runs.
     ///
-    /// `runs` has one entry for each scenario of the `sequences`, in order. The last ones can be missing.
+    /// `remaining_runs` has one entry for each scenario of the `sequences`, in order. The last ones can be missing.
     fn add_classics(
         &mut self,
         sequences: Vec<Sequence>,
-        mut runs: Vec<Attempt>,
+        mut remaining_runs: Vec<Attempt>,
         plan: &Plan,
         cell: usize,
     ) {
         for sequence in sequences {
-            let finished = sequence.scenarios.len().min(runs.len());
-            let runs = Vec::from_iter(runs.drain(..finished));
+            let finished = sequence.scenarios.len().min(remaining_runs.len());
+            let runs = Vec::from_iter(remaining_runs.drain(..finished));
             let findings = runs.iter().flat_map(|run| Finding::all_in(&run.checks));
             let findings = Vec::from_iter(findings.sorted().dedup());
 
             let gap = sequence
-                .partitions
+                .aims
                 .iter()
-                .find_map(|(run, partitions)| runs.get(*run)?.gap(plan, partitions));
+                .find_map(|aim| runs.get(aim.scenario_index)?.gap(plan, &aim.partitions));
             let missing = (runs.len() < sequence.scenarios.len())
                 .then(|| "the search ended early".to_owned());
             let too_short = sequence
@@ -555,19 +530,17 @@ impl Campaign {
             };
             if let Some(reason) = too_short.or(inconclusive) {
                 let check = Check::not_tested(Fact::ClassicUntested, reason.as_str());
-                CheckTotal::new(check, plan.strict).add_to(&mut self.checks);
+                CheckTotal::new(check, plan.strictness()).add_to(&mut self.checks);
             }
 
+            // Only the most basic reason is shown: a sequence must be possible before its runs can miss anything.
+            let obstacle = sequence.obstacle.map(|obstacle| obstacle.to_string());
             self.classics.push(ClassicResult {
                 name: sequence.name.clone(),
                 profile: plan.profile(cell).name().to_owned(),
                 runs: runs.len() as u64,
                 findings,
-                gap: sequence
-                    .obstacle
-                    .map(|obstacle| obstacle.to_string())
-                    .or(gap)
-                    .or(missing),
+                gap: obstacle.or(gap).or(missing),
             });
 
             for run in runs {
@@ -576,7 +549,7 @@ impl Campaign {
         }
     }
 
-    /// Adds the checks and the examples of a run.
+    /// Adds the checks and the examples of a run. `classic` names its sequence, and is `None` for a random run.
     fn add(&mut self, run: Attempt, plan: &Plan, cell: usize, seed: u64, classic: Option<&String>) {
         for finding in Finding::all_in(&run.checks) {
             let Some(scenario) = &run.scenario else {
@@ -596,7 +569,7 @@ impl Campaign {
             };
             example.add_to(&mut self.examples);
 
-            // Few examples are kept, and only those need a text.
+            // Few examples are kept, and only those need a text. Only the new one can still lack it.
             for kept in self
                 .examples
                 .iter_mut()
@@ -608,20 +581,20 @@ impl Campaign {
 
         self.events += run.events;
         for check in run.checks {
-            CheckTotal::of_run(check, seed, plan.strict).add_to(&mut self.checks);
+            CheckTotal::of_run(check, seed, plan.strictness()).add_to(&mut self.checks);
         }
     }
 
     /// Adds the discoveries of all complete batches to the corpus.
     /// Their scenarios are drawn again, so this also restores a saved corpus.
     fn update_corpus(&mut self, generator: &Generator, first_seed: u64) -> Result<(), LoadError> {
-        while self.batches < self.runs / BATCH_SEEDS {
+        while self.batches_in_corpus < self.runs / BATCH_SEEDS {
             // A seed gives the same scenario only with the corpus that its batch saw.
             let before = self.corpus.clone();
             for (index, visits) in self
                 .discoveries
                 .iter_mut()
-                .filter(|(index, _)| index / BATCH_SEEDS == self.batches)
+                .filter(|(index, _)| index / BATCH_SEEDS == self.batches_in_corpus)
             {
                 visits.retain(|visit| self.corpus.is_improved_by(visit));
                 if !visits.is_empty() {
@@ -629,7 +602,7 @@ impl Campaign {
                     self.corpus.add(file, visits);
                 }
             }
-            self.batches += 1;
+            self.batches_in_corpus += 1;
         }
         Ok(())
     }
@@ -703,6 +676,7 @@ fn for_search(check: Check, plan: &Plan, drawn: &Cell) -> Option<Check> {
             ))
         }
         CheckId::Expectation(index) => {
+            // The drawn scenario has only some expectations. Report the index and the place in the user's file.
             let written =
                 kept_expectations(&plan.scenario, plan.profile(drawn.number)).nth(*index)?;
             Some(Check {
@@ -720,7 +694,7 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
-    use crate::fuzz::Fuzzer;
+    use crate::fuzz::{Fuzzer, Shrinking};
     use crate::{Results, Seeds};
 
     const TEXT: &str = "title = 't'\nduration = '20s'\nbrokers = 3\ncompare = ['kafka-4.4']
@@ -744,7 +718,7 @@ fuzz.kinds = ['crash', 'pause']";
         campaign
             .advance(&plan, &(0..5), control, deadline, simulate)
             .unwrap();
-        let fuzzer = Fuzzer::new(plan, None, true);
+        let fuzzer = Fuzzer::new(plan, None, Shrinking::On);
         fuzzer.add_up([Ok((0, campaign))].into_iter()).unwrap()
     }
 

@@ -22,7 +22,7 @@ const FINAL_WRITE_TIME: SimDuration = SimDuration::from_secs(5);
 
 /// Lets the load of a run end once the cluster has recovered, unless it must last.
 ///
-/// `index` is the position of the run's seed in its search, from 0.
+/// `index` is the position of the run's seed in its campaign, from 0.
 pub fn shorten(cell: &mut Cell, index: u64) {
     let mut expectations = cell.scenario.expectations().iter();
     let runs_whole = (index + 1).is_multiple_of(WHOLE_ONE_IN)
@@ -32,6 +32,7 @@ pub fn shorten(cell: &mut Cell, index: u64) {
 
 /// Whether each producer keeps one mean rate for the whole run. Otherwise a calm period says nothing about later ones.
 pub(super) fn has_steady_load(spec: &ClusterSpec) -> bool {
+    // A producer whose first record is due within one interval counts as running from the start.
     spec.producers
         .iter()
         .all(|producer| match producer.arrivals {
@@ -121,6 +122,7 @@ fn final_writers(cell: &Cell) -> impl Iterator<Item = Producer> {
         name: format!("final-writes-{number}"),
         topic: topic.clone(),
         arrivals: Some(file::Arrivals {
+            // This gives each partition at least one record per second.
             rate: Some(Rate::Events(spec.partitions().count() as f64)),
             first: Some(spec.duration.into()),
             until: Some((spec.duration + FINAL_WRITE_TIME).into()),

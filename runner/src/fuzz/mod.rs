@@ -12,8 +12,10 @@ mod generate;
 mod length;
 mod search;
 
-pub use campaign::{BATCH_SEEDS, CAMPAIGN_SEEDS, Campaign, ClassicResult, Example};
+pub use campaign::{BATCH_SEEDS, CAMPAIGN_SEEDS, Campaign};
 pub use corpus::{Corpus, Coverage, Visit};
 pub use generate::{Generator, random_cluster};
 pub use length::shorten;
-pub use search::{Fuzzer, Search, heavy_load};
+pub use search::{Fuzzer, Shrinking, heavy_load};
+
+pub use crate::fuzz_results::{ClassicResult, Example, Search};

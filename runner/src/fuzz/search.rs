@@ -14,12 +14,10 @@ use isrlab_sim::event::{AbstractState, Condition};
 use isrlab_sim::properties::Property;
 use isrlab_sim::protocol::Profile;
 use itertools::Itertools;
-use serde::Serialize;
 
-use super::campaign::{
-    BATCH_SEEDS, CAMPAIGN_SEEDS, Campaign, ClassicResult, Example, check, generator,
-};
+use super::campaign::{BATCH_SEEDS, CAMPAIGN_SEEDS, Campaign, check, generator};
 use crate::folder::CommandKind;
+use crate::fuzz_results::Search;
 use crate::parts::{Part, SAVE_INTERVAL};
 use crate::plan::RUNS_MAX;
 use crate::{
@@ -71,7 +69,7 @@ pub fn heavy_load(plan: &Plan) -> Option<String> {
     } else {
         "arrivals"
     };
-    let spread = if busiest.partition == Some(Partitioner::RoundRobin) {
+    let partitioner_advice = if busiest.partition == Some(Partitioner::RoundRobin) {
         " partition = \"round-robin\" adds many small requests; remove it unless your records have keys."
     } else {
         ""
@@ -80,28 +78,19 @@ pub fn heavy_load(plan: &Plan) -> Option<String> {
     (rates.iter().sum::<f64>() >= HEAVY_RATE).then(|| {
         format!(
             "the load makes this search slow. To try more seeds in the same time, lower producer.{}.{key}. \
-             That can hide failures that need the load.{spread}",
+             That can hide failures that need the load.{partitioner_advice}",
             busiest.name
         )
     })
 }
 
-/// The results that only a search has.
-#[derive(Clone, Debug, Default, Serialize)]
-pub struct Search {
-    /// The classic fault sequences of each profile. Their runs come on top of the plan's.
-    pub classics: Vec<ClassicResult>,
-    /// The number of simulated events, without the repetitions that confirm causes.
-    pub events: u64,
-    /// The number of different combinations of conditions that runs reached.
-    pub states: usize,
-    /// The name of each [`Condition`] that was false in all runs.
-    pub conditions_never_reached: Vec<&'static str>,
-    /// For each finding, the runs with the lowest seeds. The most serious finding comes first.
-    pub examples: Vec<Example>,
-    /// Whether it was interrupted within its budget. The seeds of its plan are then only an upper limit.
-    #[serde(skip)]
-    pub has_budget_left: bool,
+/// Whether a search shrinks its examples.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Shrinking {
+    /// Examples are saved as they were found, and also shrunk.
+    On,
+    /// `--no-shrink`: examples are saved only as they were found.
+    Off,
 }
 
 /// A plan whose seeds draw random scenarios, with the options that only `isrlab fuzz` has.
@@ -111,13 +100,13 @@ pub struct Fuzzer {
     pub plan: Plan,
     /// The wall time after which no new seed starts, and the classic sequences stop.
     pub budget: Option<Duration>,
-    /// `false` with `--no-shrink`: examples are saved only as they were found.
-    pub shrinks: bool,
+    /// Whether the examples are shrunk.
+    pub shrinking: Shrinking,
 }
 
 impl Fuzzer {
     /// Turns a replay into a search. A budget replaces its number of seeds.
-    pub fn new(mut plan: Plan, budget: Option<Duration>, shrinks: bool) -> Self {
+    pub fn new(mut plan: Plan, budget: Option<Duration>, shrinking: Shrinking) -> Self {
         plan.kind = CommandKind::Fuzz;
         if budget.is_some() {
             let seeds_left = (u64::MAX - plan.seeds.first).saturating_add(1);
@@ -126,7 +115,7 @@ impl Fuzzer {
         Fuzzer {
             plan,
             budget,
-            shrinks,
+            shrinking,
         }
     }
 
@@ -140,7 +129,10 @@ impl Fuzzer {
                 None => options("--seeds", [plan.seeds.count]),
             },
             plan.gate_options(),
-            if self.shrinks { "" } else { " --no-shrink" }.to_owned(),
+            match self.shrinking {
+                Shrinking::On => String::new(),
+                Shrinking::Off => " --no-shrink".to_owned(),
+            },
         ]);
 
         if plan.profiles.iter().cloned().eq(Profile::all()) {
@@ -169,14 +161,15 @@ impl Fuzzer {
     pub fn run(&self, parts: &Parts<'_, Campaign>) -> Result<Results, RunError> {
         let plan = &self.plan;
         let started = Instant::now();
-        let campaigns = parts.count() / plan.cells();
+        // The parts are numbered by profile first: all campaigns of cell 0, then those of cell 1, and so on.
+        let campaigns_per_cell = parts.count() / plan.cells();
 
-        for index in 0..campaigns {
+        for index in 0..campaigns_per_cell {
             if parts.control.is_stopped() {
                 break;
             }
-            let open = (0..plan.cells()).map(|cell| parts.load(cell * campaigns + index));
-            let mut open: Vec<_> = open.try_collect()?;
+            let numbers = (0..plan.cells()).map(|cell| cell * campaigns_per_cell + index);
+            let mut open: Vec<_> = numbers.map(|number| parts.load(number)).try_collect()?;
 
             // The first campaigns begin with the classic sequences, which can use up the whole budget.
             if index == 0
@@ -202,13 +195,15 @@ impl Fuzzer {
                 }
             }
 
-            let end = self.take_turns(parts, &mut open, parts.runs(index).len(), started)?;
+            // The open campaigns have the same length, so that of cell 0 stands for all.
+            let seeds_max = parts.runs(index).len();
+            let end = self.take_turns(parts, &mut open, seeds_max, started)?;
             save_all(parts, &open)?;
             if let TurnsEnd::OutOfBudget { seeds } = end {
                 // The results are those of a search with this number of seeds.
                 let mut plan = plan.clone();
                 plan.seeds.count = (index * CAMPAIGN_SEEDS + seeds) as u64;
-                return Fuzzer::new(plan, None, self.shrinks).results(parts);
+                return Fuzzer::new(plan, None, self.shrinking).results(parts);
             }
         }
         self.results(parts)
@@ -315,7 +310,7 @@ impl Fuzzer {
                 .unwrap_or(plan.seeds.first);
             if cell.runs > 0 {
                 for check in gaps(plan, cell.cell, &totals) {
-                    CheckTotal::new(check, plan.strict).add_to(&mut totals);
+                    CheckTotal::new(check, plan.strictness()).add_to(&mut totals);
                 }
             }
             results.add_cell(cell, totals);
@@ -374,7 +369,7 @@ fn gaps(plan: &Plan, cell: usize, totals: &[CheckTotal]) -> Vec<Check> {
         totals
             .iter()
             .map(|total| &total.check)
-            .filter(|check| check.status > Status::NotTested)
+            .filter(|check| check.status != Status::NotTested)
     };
     let lacks = |property: Property| !tested().any(|check| check.is(property));
 
@@ -400,6 +395,7 @@ fn gaps(plan: &Plan, cell: usize, totals: &[CheckTotal]) -> Vec<Check> {
             "the cluster needs a [[producer]] that can write",
         ));
     }
+    // The probes of a search are its `CheckId::FaultKind` checks.
     if !tested().any(|check| check.kind == CheckKind::Probe) {
         gaps.push(Check::not_tested(Fact::NoFaultHadEffect, ""));
     }

@@ -23,11 +23,13 @@ pub(crate) fn reduce_load(search: &mut Search<'_>) {
         let producer = &search.file().producers[index];
         let in_arrivals = producer.arrivals.as_ref().and_then(|table| table.rate);
         let current = in_arrivals.or(producer.rate);
+        // Without a rate in records, the measured rate of all producers is an upper bound.
         let limit = match current {
             Some(Rate::Events(per_second)) => per_second,
             _ => total_rate(search),
         };
 
+        // The current rate comes last, because constant arrivals alone are simpler too.
         let lower = RATES.into_iter().filter(|&rate| rate < limit);
         for rate in lower.map(Rate::Events).chain(current) {
             let make_constant = |file: &mut ScenarioFile| {
@@ -135,6 +137,7 @@ pub(crate) fn remove_brokers(search: &mut Search<'_>) {
             heirs.extend(rest.iter().copied().map(Some));
         }
         for heir in heirs {
+            // The remaining brokers are numbered from 1 again: without broker 2, broker 3 becomes 2.
             let new_id = |id| number_in(&rest, if id == removed { heir? } else { id });
             let edit = |file: &mut ScenarioFile| map_brokers(file, rest.len(), &new_id);
             let is_accepted = match heir {
@@ -199,6 +202,7 @@ fn map_brokers(file: &mut ScenarioFile, count: usize, new_id: NewId<'_>) {
                 .iter_mut()
                 .flatten()
                 .chain(&mut events.broker);
+            // A negative id names no broker, so it stays.
             ids.filter(|id| **id >= 0).for_each(|id| *id = kept_id(*id));
         }
     }
@@ -209,6 +213,7 @@ fn map_arguments(condition: &str, new_id: impl Fn(i32) -> i32) -> String {
     let map = |part: &str| {
         let (before, argument) = part.strip_suffix(')')?.rsplit_once('(')?;
         let id = new_id(argument.trim().parse().ok()?);
+        // Without a name before them, the brackets only group a number.
         before
             .trim_end()
             .ends_with(char::is_alphabetic)

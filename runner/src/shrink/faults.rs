@@ -101,6 +101,7 @@ struct Occurrence {
 struct Occurrences {
     /// The index of the fault in the scenario.
     fault: usize,
+    /// The list stops one entry after [`OCCURRENCES_MAX`], which shows that there were too many.
     starts: Vec<Occurrence>,
 }
 
@@ -120,6 +121,7 @@ impl Observer for Occurrences {
 
 /// Replaces repetitions, triggers and roles with the times and brokers that they had in the run.
 pub(crate) fn pin(search: &mut Search<'_>) {
+    // One fault can become several. Going backwards keeps the remaining indexes valid.
     for index in (0..search.file().faults.len()).rev() {
         let fault = search.file().faults[index].clone();
         let has_role = !matches!(fault.broker, None | Some(BrokerRef::Id(_)));

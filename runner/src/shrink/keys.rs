@@ -81,7 +81,8 @@ fn remove_within(search: &mut Search<'_>, path: Vec<Step>) {
             let is_nested = elements.iter().any(has_children);
             let length = search.remove_ranges(elements.len(), |file, range| {
                 edit(file, &path, |list| {
-                    list.as_array_mut().map(|list| list.drain(range).count())
+                    list.as_array_mut()?.drain(range);
+                    Some(())
                 });
             });
 
@@ -171,6 +172,7 @@ fn edit<T>(file: &mut ScenarioFile, path: &[Step], change: impl FnOnce(&mut Valu
         && let Some(changed) = ScenarioFile::from_value(root)
     {
         *file = changed;
+        // Leave no empty `[settings]` table.
         file.settings
             .take_if(|settings| *settings == Default::default());
     }

@@ -168,14 +168,16 @@ pub fn shrink(
     let oracle = Oracle::new(&start, profile, &finding, control)?;
     let fails = |candidate: &Scenario, seed| oracle.fails(candidate, seed);
     let mut search = Search::new(start, &fails, control.stop);
+    // With weaker settings, a violation with an unknown cause could become one that Kafka allows.
     search.keeps_promises = oracle.has_unknown_cause();
+    // An expectation or invariant is a statement about the user's own settings.
     search.keeps_settings = finding.kind.is_users();
 
     if !finding.kind.is_users() {
         times::add_slack(&mut search);
     }
     search.repeat(&PASSES);
-    let is_complete = !search.is_exhausted();
+    let has_converged = !search.is_exhausted();
 
     search.extend_budget();
     for pass in LAST_PASSES {
@@ -184,7 +186,8 @@ pub fn shrink(
 
     let scenario = search.best;
     let failed = TEST_SEEDS.filter(|&seed| fails(&scenario, seed)).count();
-    let other_seeds = (!control.is_stopped()).then_some(SeedCount {
+    let is_interrupted = control.is_stopped();
+    let other_seeds = (!is_interrupted).then_some(SeedCount {
         failed,
         tried: TEST_SEEDS.count(),
     });
@@ -196,11 +199,11 @@ pub fn shrink(
         finding: finding.clone(),
         checks,
         runs: oracle.runs.get(),
-        before: oracle.size,
+        before: oracle.original_size,
         after,
         other_seeds,
         fails_without_faults: oracle.fails_without_faults,
-        is_complete: is_complete && other_seeds.is_some(),
+        is_complete: has_converged && !is_interrupted,
     })
 }
 
@@ -281,6 +284,7 @@ fn name_faults(search: &mut Search<'_>) {
 /// Drops the seed, or replaces it with a short one.
 fn lower_seed(search: &mut Search<'_>) {
     let current = search.file().seed;
+    // `None` leaves the key out of the file, and compares below every seed.
     let seeds = [None].into_iter().chain(SEARCH_SEEDS.map(Some));
     for seed in seeds.take_while(|&seed| seed < current) {
         if search.attempt(|file| file.seed = seed) {

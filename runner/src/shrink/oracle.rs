@@ -29,11 +29,11 @@ pub(crate) struct Oracle<'a> {
     /// Whether the finding is an expectation or invariant that the original also fails without its faults.
     pub fails_without_faults: bool,
     /// The size of the original.
-    pub size: Size,
+    pub original_size: Size,
     /// All findings of the original.
-    findings: Vec<Finding>,
-    /// No assignment may get shorter than this. A failure with fewer replicas than
-    /// `min.insync.replicas`, or with only one, would surprise nobody.
+    original_findings: Vec<Finding>,
+    /// No assignment may get shorter than this: `min.insync.replicas` or [`REPLICAS_MIN`], whichever is higher.
+    /// If the original has a shorter assignment, that length is the limit.
     replicas_min: usize,
     guard: Guard,
     /// The number of simulations so far.
@@ -84,8 +84,8 @@ impl<'a> Oracle<'a> {
             control,
             original: original.clone(),
             fails_without_faults: false,
-            size,
-            findings,
+            original_size: size,
+            original_findings: findings,
             replicas_min: fewest_replicas(original).min(min_isr as usize),
             guard: Guard::None,
             runs: Counter::new(1),
@@ -98,7 +98,7 @@ impl<'a> Oracle<'a> {
             oracle.guard = match holds {
                 Some(true) => Guard::HoldsWithoutFaults,
                 _ if finding.kind == CheckKind::Invariant => Guard::None,
-                _ => Guard::SameValues(values(&checks)),
+                _ => Guard::SameValues(observed_values(&checks)),
             };
         } else if finding.cause == Some(Cause::Unknown) {
             oracle.guard = Guard::UnknownCause;
@@ -122,7 +122,7 @@ impl<'a> Oracle<'a> {
         let findings = Finding::all_in(&checks);
         let mut new_findings = findings
             .iter()
-            .filter(|finding| !self.findings.contains(finding));
+            .filter(|finding| !self.original_findings.contains(finding));
         let fails_new_self_check = new_findings
             .clone()
             .any(|finding| finding.kind == CheckKind::SelfCheck);
@@ -132,11 +132,13 @@ impl<'a> Oracle<'a> {
 
         match &self.guard {
             Guard::None => true,
-            Guard::UnknownCause => {
-                new_findings.all(|new| self.findings.iter().any(|old| old.cause == new.cause))
-            }
+            Guard::UnknownCause => new_findings.all(|new| {
+                self.original_findings
+                    .iter()
+                    .any(|old| old.cause == new.cause)
+            }),
             Guard::HoldsWithoutFaults => self.holds_without_faults(candidate, seed) == Some(true),
-            Guard::SameValues(original) => values(&checks) == *original,
+            Guard::SameValues(original) => observed_values(&checks) == *original,
         }
     }
 
@@ -146,7 +148,7 @@ impl<'a> Oracle<'a> {
         self.finding.kind.is_users()
             && (longest_fault(candidate) > longest_fault(&self.original)
                 || fewest_replicas(candidate) < fewest_replicas(&self.original)
-                || !factors(candidate).is_subset(&factors(&self.original)))
+                || !replication_factors(candidate).is_subset(&replication_factors(&self.original)))
     }
 
     /// Returns whether the finding disappears without the faults; `None` if the scenario cannot be run that way.
@@ -173,6 +175,7 @@ impl<'a> Oracle<'a> {
             runs_done: runs,
             classics: None,
             budget: None,
+            // The total is an estimate: the mean run so far, times the most runs.
             virtual_ns: (virtual_ns / runs as u64).saturating_mul(RUNS_MAX as u64),
             virtual_ns_done: virtual_ns,
         });
@@ -183,7 +186,7 @@ impl<'a> Oracle<'a> {
 }
 
 /// Returns the values that the expectations observed.
-fn values(checks: &[Check]) -> Vec<String> {
+fn observed_values(checks: &[Check]) -> Vec<String> {
     let verdicts = checks
         .iter()
         .filter(|check| check.kind == CheckKind::Expectation);
@@ -198,7 +201,7 @@ fn longest_fault(scenario: &Scenario) -> Option<SimDuration> {
 }
 
 /// Returns the name of each topic with each of its replication factors.
-fn factors(scenario: &Scenario) -> BTreeSet<(&str, usize)> {
+fn replication_factors(scenario: &Scenario) -> BTreeSet<(&str, usize)> {
     let factors = scenario.file().topics.iter().flat_map(|topic| {
         let lengths = topic
             .replicas
@@ -214,7 +217,9 @@ fn factors(scenario: &Scenario) -> BTreeSet<(&str, usize)> {
 fn fewest_replicas(scenario: &Scenario) -> usize {
     let file = scenario.file();
     let targets = file.faults.iter().flat_map(|fault| &fault.replicas);
-    let factors = factors(scenario).into_iter().map(|(_, factor)| factor);
+    let factors = replication_factors(scenario)
+        .into_iter()
+        .map(|(_, factor)| factor);
     targets.map(Vec::len).chain(factors).min().unwrap_or(0)
 }
 
@@ -264,6 +269,7 @@ fn run(
     seed: u64,
     control: Control<'_>,
 ) -> Result<(Vec<Check>, RunSummary), RunError> {
+    // The run belongs to no plan, so the number of its cell is not used.
     let cell = Cell::new(0, scenario.clone(), profile)?;
     let mut keep_going = |_| !control.is_stopped();
     let simulate = || {

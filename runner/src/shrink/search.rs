@@ -46,9 +46,9 @@ pub(crate) struct Search<'a> {
     /// Digests of all candidates. None is tried twice, so passes cannot undo each other forever.
     tried: HashSet<String>,
     /// The number of edits that were kept.
-    accepted: usize,
+    accepted_edits: usize,
     /// The runs that are left. An invalid candidate counts as one.
-    budget: usize,
+    runs_left: usize,
     stop: &'a AtomicBool,
 }
 
@@ -67,8 +67,8 @@ impl<'a> Search<'a> {
             keeps_settings: false,
             fails,
             tried: HashSet::new(),
-            accepted: 0,
-            budget: RUNS_MAX,
+            accepted_edits: 0,
+            runs_left: RUNS_MAX,
             stop,
         }
     }
@@ -82,7 +82,7 @@ impl<'a> Search<'a> {
         spec.expect("a scenario is valid under its own profiles")
     }
 
-    /// Runs the best scenario again. Returns `None` after an interrupt.
+    /// Runs the best scenario again. Returns `None` if the search is exhausted, or the run cannot be simulated.
     pub(crate) fn observe(&self, observer: &mut dyn Observer) -> Option<RunSummary> {
         let mut keep_going = |_| !self.is_exhausted();
         let spec = self.spec();
@@ -92,22 +92,22 @@ impl<'a> Search<'a> {
 
     /// Whether the budget is used up, or the user has interrupted the search.
     pub(crate) fn is_exhausted(&self) -> bool {
-        self.budget == 0 || self.stop.load(Ordering::Relaxed)
+        self.runs_left == 0 || self.stop.load(Ordering::Relaxed)
     }
 
     /// Adds runs for the steps that follow the search.
     pub(crate) fn extend_budget(&mut self) {
-        self.budget += LAST_RUNS_MAX;
+        self.runs_left += LAST_RUNS_MAX;
     }
 
     /// Runs the passes until none of them changes the scenario.
     pub(crate) fn repeat(&mut self, passes: &[Pass]) {
         loop {
-            let accepted_before = self.accepted;
+            let accepted_before = self.accepted_edits;
             for pass in passes {
                 pass(self);
             }
-            if self.accepted == accepted_before {
+            if self.accepted_edits == accepted_before {
                 return;
             }
         }
@@ -137,7 +137,7 @@ impl<'a> Search<'a> {
             return false;
         }
 
-        self.budget -= 1;
+        self.runs_left -= 1;
         let Ok(candidate) = self.best.with_file(file) else {
             return false;
         };
@@ -147,7 +147,7 @@ impl<'a> Search<'a> {
 
         self.best = candidate;
         self.score = score;
-        self.accepted += 1;
+        self.accepted_edits += 1;
         true
     }
 
@@ -214,7 +214,7 @@ impl<'a> Search<'a> {
 
         // The score counts down from its maximum, so that a hopeless candidate needs no further runs.
         for seed in SEARCH_SEEDS {
-            self.budget = self.budget.saturating_sub(1);
+            self.runs_left = self.runs_left.saturating_sub(1);
             if !(self.fails)(candidate, seed) {
                 score -= 1;
             }

@@ -12,6 +12,9 @@ use super::{Margin, Search};
 /// Round times are multiples of these, the roundest first.
 const UNITS_MS: [u64; 6] = [10_000, 5_000, 1_000, 100, 10, 1];
 
+/// The units to which [`round_lengths`] rounds.
+const LENGTH_UNITS_MS: [u64; 4] = [1_000, 100, 10, 1];
+
 /// The number of units, from the largest, by which [`widen`] tries to lengthen a gap. Each costs runs.
 const WIDENING_UNITS: usize = 3;
 
@@ -28,7 +31,7 @@ pub(crate) fn add_slack(search: &mut Search<'_>) {
 
 /// Ends the run at the first round time after the last step at which it has failed.
 pub(crate) fn cut(search: &mut Search<'_>) {
-    let unit = units(search.file())[0];
+    let unit = largest_unit(search.file());
     let current = search.best.duration();
     let last = steps(search.file()).pop().unwrap_or_default();
     let rounded_last = round_down(last + unit / 2, unit);
@@ -37,6 +40,7 @@ pub(crate) fn cut(search: &mut Search<'_>) {
     let counts = (1..8_u64).chain((3..40).map(|power| 1 << power));
     for count in counts {
         let duration = rounded_last + unit * count;
+        // Rounding may lengthen the run, but by less than one unit.
         if duration == current || duration >= current + unit {
             return;
         }
@@ -106,7 +110,8 @@ fn round_step(search: &mut Search<'_>, index: usize) -> bool {
 /// Returns earlier or rounder times for `step`, in the order in which to try them. All are after the `previous` step.
 fn better_times(file: &ScenarioFile, previous: SimDuration, step: SimDuration) -> Vec<SimDuration> {
     // A move by a multiple of the largest unit keeps the phase of heartbeats and ISR checks.
-    let period = units(file)[0];
+    let period = largest_unit(file);
+    // For example, with a period of 10 s and a previous step at 5 s, a step at 43 s tries 13 s and 23 s.
     let in_phase = step - round_down(step - previous, period);
     let mut targets = vec![in_phase, in_phase + period];
     targets.retain(|&target| target < step);
@@ -115,7 +120,8 @@ fn better_times(file: &ScenarioFile, previous: SimDuration, step: SimDuration) -
         let below = round_down(step, unit);
         let halfway = round_down((previous + step) / 2, unit);
         let earliest = round_down(previous, unit) + unit;
-        if below == step {
+        let is_round = below == step;
+        if is_round {
             // Only long strides are tried, because short ones would use up the runs.
             let earlier = [earliest, halfway, step - period].into_iter();
             targets.extend(earlier.filter(|&target| target < step));
@@ -147,17 +153,20 @@ pub(crate) fn round_delays(search: &mut Search<'_>) {
 /// Rounds the lengths of faults to seconds or less. It runs last, because [`round_steps`] would undo it.
 pub(crate) fn round_lengths(search: &mut Search<'_>) {
     let key: Key = |fault| Some(&mut fault.length.as_mut().or(fault.restart_after.as_mut())?.0);
-    round_key(search, key, &UNITS_MS[2..]);
+    round_key(search, key, &LENGTH_UNITS_MS);
 }
 
 /// Rounds one duration of each fault down or up, to the largest of `units_ms` with which the scenario still fails.
 fn round_key(search: &mut Search<'_>, key: Key, units_ms: &[u64]) {
     for index in 0..search.file().faults.len() {
-        let Some(&mut value) = key(&mut search.file().faults[index].clone()) else {
+        // A key needs mutable access, so read the value from a copy.
+        let mut fault = search.file().faults[index].clone();
+        let Some(&mut value) = key(&mut fault) else {
             continue;
         };
 
         let units = units_ms.iter().copied().map(SimDuration::from_millis);
+        // Skip the units that are much larger than the value, and stop at one in which it is already round.
         let candidates = units
             .filter(|&unit| unit < value * 2)
             .take_while(|&unit| round_down(value, unit) != value)
@@ -214,6 +223,10 @@ fn units(file: &ScenarioFile) -> Vec<SimDuration> {
     let largest_ms = (file.duration.0.as_millis() / 4).max(1);
     let fitting = UNITS_MS.into_iter().filter(|&unit| unit <= largest_ms);
     fitting.map(SimDuration::from_millis).collect()
+}
+
+fn largest_unit(file: &ScenarioFile) -> SimDuration {
+    units(file)[0]
 }
 
 fn round_down(time: SimDuration, unit: SimDuration) -> SimDuration {

@@ -155,12 +155,12 @@ fn by_default_some_runs_meet_each_premise_and_reject_timestamps() {
     for property in WITH_PREMISE {
         let tested = runs
             .iter()
-            .filter(|it| it.history.evaluations.ever_held().contains(property));
+            .filter(|run| run.history.evaluations.ever_held().contains(property));
         assert!((1..runs.len()).contains(&tested.count()), "{property:?}");
     }
     assert!(
         runs.iter()
-            .any(|it| it.timestamps.batches_rejected > 0 && it.timestamps.batches_accepted > 0)
+            .any(|run| run.timestamps.batches_rejected > 0 && run.timestamps.batches_accepted > 0)
     );
 }
 
@@ -187,7 +187,7 @@ proptest! {
     #[test]
     fn no_profile_or_fault_violates_a_property_whose_premise_holds(case in any_cluster()) {
         let violations = case.run(&mut NoObserver, None).history.violations;
-        prop_assert!(violations.iter().all(|it| !WITH_PREMISE.contains(&it.property)), "{violations:?}");
+        prop_assert!(violations.iter().all(|violation| !WITH_PREMISE.contains(&violation.property)), "{violations:?}");
     }
 
     #[test]
@@ -245,8 +245,8 @@ proptest! {
         for case in parent_and_child(&Generator::new(&base, &profile), seed, state) {
             let (spec, faults, mut victims) = (case.spec(), &case.file().faults, Victims::default());
             let violations = case.run(&mut victims, None).history.violations;
-            prop_assert!(violations.iter().all(|it| it.allowed_by.is_none()), "{violations:?}{case:?}");
-            prop_assert!(spec.producers.iter().all(|it| it.settings.acks == Acks::All), "{case:?}");
+            prop_assert!(violations.iter().all(|violation| violation.allowed_by.is_none()), "{violations:?}{case:?}");
+            prop_assert!(spec.producers.iter().all(|producer| producer.settings.acks == Acks::All), "{case:?}");
             prop_assert!(!spec.replication.unclean_leader_election, "{case:?}");
             prop_assert!(faults.iter().all(|fault| fault.kind != UncleanElection), "{case:?}");
             let brokers = |kinds: &[FaultKind]| {

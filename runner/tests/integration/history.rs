@@ -39,9 +39,9 @@ fn clusters() -> impl Strategy<Value = Case> {
                 producer.record_bytes = None;
                 producer.settings.set("batch.size", 300);
 
-                producer
-                    .partition
-                    .take_if(|it| !batches && *it == isrlab_scenarios::file::Partitioner::Sticky);
+                producer.partition.take_if(|partitioner| {
+                    !batches && *partitioner == isrlab_scenarios::file::Partitioner::Sticky
+                });
                 (producer.records, producer.records_per_request) = match batches {
                     true => (Some(4), None),
                     false => (None, Some(2)),

@@ -12,8 +12,13 @@ fn assert_counts_agree(case: &Case) -> RunSummary {
     assert!(summary.requests_acked + summary.requests_failed <= summary.requests);
     assert!(summary.flaps <= summary.isr_expands.min(summary.isr_shrinks));
     let replicas = |kind| {
-        let changes = recording.changes.iter().filter(|it| it.kind == kind);
-        changes.map(|it| it.replicas.len() as u64).sum::<u64>()
+        let changes = recording
+            .changes
+            .iter()
+            .filter(|change| change.kind == kind);
+        changes
+            .map(|change| change.replicas.len() as u64)
+            .sum::<u64>()
     };
     assert_eq!(replicas(IsrChangeKind::Shrink), summary.isr_shrinks);
     assert_eq!(replicas(IsrChangeKind::Expand), summary.isr_expands);
@@ -46,7 +51,7 @@ proptest! {
     fn mild_faults_violate_no_guarantee(case in busy_cluster_with_mild_faults()) {
         let summary = assert_counts_agree(&case);
         // KAFKA-4485 needs no fault. Only the old rule can have that cause.
-        prop_assert_eq!(summary.history.forbidden().find(|it| it.cause != Cause::MovingLogEnd), None);
+        prop_assert_eq!(summary.history.forbidden().find(|violation| violation.cause != Cause::MovingLogEnd), None);
         prop_assert!(summary.isr_expands <= summary.isr_shrinks);
     }
 }

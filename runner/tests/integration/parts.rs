@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicUsize};
 use std::time::Duration;
 
-use isrlab_runner::fuzz::{Campaign, Fuzzer};
+use isrlab_runner::fuzz::{Campaign, Fuzzer, Shrinking};
 use isrlab_runner::{
     Control, ExitCode, Parts, Plan, Progress, Results, RunError, Seeds, parallel, run_unobserved,
 };
@@ -115,7 +115,9 @@ fn a_refused_run_is_bad_input_and_names_its_cell() {
 #[test]
 fn results_end_before_the_first_task_without_one() {
     for threads in [1, 2, 7] {
-        let results = parallel(threads, usize::MAX, |it| Ok((it != 100).then_some(it)));
+        let results = parallel(threads, usize::MAX, |index| {
+            Ok((index != 100).then_some(index))
+        });
         assert_eq!(results.unwrap(), Vec::from_iter(0..100));
     }
 }
@@ -149,6 +151,8 @@ fn a_campaign_is_saved_while_it_runs() {
         _ => stop.store(true, Relaxed),
     };
     let parts = Parts::open(&plan, lab.path(), Control { stop, progress }).unwrap();
-    Fuzzer::new(plan.clone(), None, true).run(&parts).unwrap();
+    Fuzzer::new(plan.clone(), None, Shrinking::On)
+        .run(&parts)
+        .unwrap();
     assert!(stop.load(Relaxed));
 }

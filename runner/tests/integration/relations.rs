@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::path::Path;
 
-use isrlab_runner::fuzz::Fuzzer;
+use isrlab_runner::fuzz::{Fuzzer, Shrinking};
 use isrlab_runner::{CheckKind, Control, Outcome, Parts, Plan, Results, Run, Sampling, Status};
 use isrlab_scenarios::Scenario;
 use isrlab_scenarios::file::*;
@@ -52,7 +52,10 @@ fn relation<T: std::fmt::Debug, const N: usize>(
         }
     }
     println!("{name}: {situations:?} in {cases} cases");
-    if let Some(case) = failures.iter().min_by_key(|it| it.0.source_text().len()) {
+    if let Some(case) = failures
+        .iter()
+        .min_by_key(|failure| failure.0.source_text().len())
+    {
         panic!(
             "{} of {cases} cases fail. The shortest is:{case:?}",
             failures.len()
@@ -132,8 +135,9 @@ fn add_producer(file: &mut ScenarioFile, topic: &str) {
 
 /// Cuts one producer or consumer off from all brokers.
 fn isolate(file: &mut ScenarioFile, client: Index) {
-    let producers = file.producers.iter().map(|it| &it.name);
-    let names = Vec::from_iter(producers.chain(file.consumers.iter().map(|it| &it.name)));
+    let producers = file.producers.iter().map(|producer| &producer.name);
+    let names =
+        Vec::from_iter(producers.chain(file.consumers.iter().map(|consumer| &consumer.name)));
     let fault = isolation(client.get::<&String>(&names));
     file.faults.push(fault);
 }
@@ -153,10 +157,10 @@ fn isolation(client: &str) -> Fault {
 fn traceable(file: &mut ScenarioFile) {
     file.mirrors.clear();
     let is_mirror = |name: &String| name.starts_with("m.");
-    file.faults.retain(|it| {
-        !(it.kind.needs_mirror()
-            || it.client_producer.iter().any(is_mirror)
-            || it
+    file.faults.retain(|fault| {
+        !(fault.kind.needs_mirror()
+            || fault.client_producer.iter().any(is_mirror)
+            || fault
                 .from
                 .iter()
                 .any(|node| matches!(node, Node::Client(name) if is_mirror(name))))
@@ -174,10 +178,10 @@ fn without_contention(file: &mut ScenarioFile) {
     for link in file.links.values_mut() {
         (link.latency, link.bandwidth) = (Some(SimDuration::from_millis(7).into()), None);
     }
-    file.faults.retain(|it| {
-        it.network_bandwidth.is_none()
-            && it.leader_throttled_rate.is_none()
-            && it.kind != FaultKind::SlowDisk
+    file.faults.retain(|fault| {
+        fault.network_bandwidth.is_none()
+            && fault.leader_throttled_rate.is_none()
+            && fault.kind != FaultKind::SlowDisk
     });
 }
 
@@ -220,17 +224,17 @@ fn replay(scenario: &Scenario) -> (Run, Results) {
 }
 
 fn status(run: &Run, kind: CheckKind) -> Status {
-    let check = run.record.checks.iter().find(|it| it.kind == kind);
+    let check = run.record.checks.iter().find(|check| check.kind == kind);
     check.unwrap().status
 }
 
 /// Returns the checks that `--strict` rejects, except those about the generator's idle faults and settings.
 fn objections(results: &Results) -> Vec<String> {
-    let rejected = results.checks.iter().filter(|it| {
-        it.outcome > Outcome::Skipped
-            && !matches!(it.check.kind, CheckKind::Fault | CheckKind::Setting)
+    let rejected = results.checks.iter().filter(|total| {
+        total.outcome > Outcome::Skipped
+            && !matches!(total.check.kind, CheckKind::Fault | CheckKind::Setting)
     });
-    Vec::from_iter(rejected.map(|it| format!("{}: {}", it.check.name, it.check.evidence)))
+    Vec::from_iter(rejected.map(|total| format!("{}: {}", total.check.name, total.check.evidence)))
 }
 
 /// Times from 1 ms to about a minute. Each magnitude is equally likely.
@@ -249,7 +253,7 @@ fn a_comment_a_name_or_a_default_changes_no_verdict() {
     relation("cosmetic", (cases, 0..7usize), |case, choice| {
         let spec = case.spec();
         let (brokers, producer) = (&spec.replication, &spec.producers[0].settings);
-        let time = |it: SimDuration| format!("{}ms", it.as_millis());
+        let time = |duration: SimDuration| format!("{}ms", duration.as_millis());
         let (key, value) = &[
             (
                 "replica.lag.time.max.ms",
@@ -287,7 +291,7 @@ fn a_comment_a_name_or_a_default_changes_no_verdict() {
                 .record
                 .checks
                 .iter()
-                .map(|it| (it.name.clone(), it.status));
+                .map(|check| (check.name.clone(), check.status));
             (
                 results.outcome(),
                 Vec::from_iter(checks),
@@ -308,7 +312,7 @@ fn fuzz(scenario: &Scenario) -> Results {
         strict: true,
         ..Plan::replay(scenario.clone(), "case")
     };
-    let fuzzer = Fuzzer::new(plan, None, false);
+    let fuzzer = Fuzzer::new(plan, None, Shrinking::Off);
     let folder = tempfile::tempdir().unwrap();
     let parts = Parts::open(&fuzzer.plan, folder.path(), Control::default()).unwrap();
     fuzzer.run(&parts).unwrap()
@@ -372,26 +376,33 @@ fn a_producer_of_another_topic_changes_no_outage_or_lag() {
         without_contention(file);
         add_topic(file, "other", vec![1]);
         // The other producer must not set off a fault.
-        file.faults.retain(|it| {
-            it.after != Some(FaultTrigger::Append)
+        file.faults.retain(|fault| {
+            fault.after != Some(FaultTrigger::Append)
                 && !matches!(
-                    it.message,
+                    fault.message,
                     Some(MessageKind::Produce | MessageKind::ProduceResponse)
                 )
         });
     });
     relation("bystander", (cases, Just(())), |case, ()| {
         let joined = case.edit(|file| add_producer(file, "other"));
-        let runs = [case, &joined].map(|it| it.run(&mut NoObserver, None));
-        let [alone, beside] = runs.each_ref().map(|it| {
-            let (_other, partitions) = it.history.outages.observed.partitions.split_last().unwrap();
+        let runs = [case, &joined].map(|variant| variant.run(&mut NoObserver, None));
+        let [alone, beside] = runs.each_ref().map(|run| {
+            let (_other, partitions) = run
+                .history
+                .outages
+                .observed
+                .partitions
+                .split_last()
+                .unwrap();
             partitions
         });
         prop_assert_eq!(alone, beside);
-        for metric in METRICS.iter().filter(|it| {
+        for metric in METRICS.iter().filter(|metric| {
             use Component::*;
-            let is_of_reader = matches!(it.needs, Consumers | Mirrors | ShareGroups);
-            is_of_reader && it.read_at == ReadAt::EndOfLoad || it.id == MetricId::LagMessagesMax
+            let is_of_reader = matches!(metric.needs, Consumers | Mirrors | ShareGroups);
+            is_of_reader && metric.read_at == ReadAt::EndOfLoad
+                || metric.id == MetricId::LagMessagesMax
         }) {
             prop_assert_eq!(
                 metric.value(&runs[0]),
@@ -402,7 +413,10 @@ fn a_producer_of_another_topic_changes_no_outage_or_lag() {
         }
         let is_set = |id: MetricId| id.metric().value(&runs[0]).unwrap().as_f64() > 0.0;
         Ok([
-            ("outage", alone.iter().any(|it| !it.listed().is_empty())),
+            (
+                "outage",
+                alone.iter().any(|outages| !outages.listed().is_empty()),
+            ),
             ("consumer", runs[0].consumers.lag_max > 0),
             ("mirror", is_set(MetricId::MirrorBacklogMax)),
             ("share group", is_set(MetricId::ShareBacklogMax)),
@@ -415,7 +429,7 @@ fn cuttable(file: &mut ScenarioFile) {
     traceable(file);
     without_contention(file);
     // Lost packets make latencies random.
-    file.faults.retain(|it| it.one_in.is_none());
+    file.faults.retain(|fault| fault.one_in.is_none());
     let settings = file.settings.get_or_insert_default();
     // A higher value limits the rate of commits, so later records delay earlier ones.
     settings.set("replica.fetch.min.bytes", 1);
@@ -445,7 +459,7 @@ fn a_shorter_run_hides_no_loss_and_no_wait() {
         let spec = case.spec();
         let mut trace = NaiveChecker::new(&spec);
         let whole = case.run(&mut trace, None);
-        let starts = case.file().faults.iter().map(|it| it.at.time());
+        let starts = case.file().faults.iter().map(|fault| fault.at.time());
         let last_fault = starts.chain(whole.last_fault).max().unwrap_or_default();
         let cut = SimTime::from_millis((last_fault + delay).as_millis()).min(spec.end_of_load());
 
@@ -453,13 +467,15 @@ fn a_shorter_run_hides_no_loss_and_no_wait() {
         let mut waits = trace.waits(SimTime::from_nanos(whole.duration_ns));
         waits.sort_unstable();
         let shared = waits.chunk_by(|a, b| (a.0, a.1, a.3) == (b.0, b.1, b.3));
-        let earlier = shared.filter(|it| it[0].2 < cut).filter_map(|records| {
-            let wait = records[0].3 - records[0].2;
-            let mut offers = records.windows(2).map(|it| (it[0].2, it[1].2));
-            let has_pause =
-                offers.any(|(last, next)| last < cut && next > cut && next - last > wait / 2);
-            (!has_pause).then_some(wait)
-        });
+        let earlier = shared
+            .filter(|records| records[0].2 < cut)
+            .filter_map(|records| {
+                let wait = records[0].3 - records[0].2;
+                let mut offers = records.windows(2).map(|pair| (pair[0].2, pair[1].2));
+                let has_pause =
+                    offers.any(|(last, next)| last < cut && next > cut && next - last > wait / 2);
+                (!has_pause).then_some(wait)
+            });
         let wait = earlier.max().unwrap_or_default();
         let margin_ms = (wait.as_millis() / 4).max(1_500);
         let limit = SimDuration::from_millis(wait.as_millis().saturating_sub(margin_ms));
@@ -517,7 +533,7 @@ fn writable_agrees_with_the_longest_outage() {
             let linger = spec
                 .producers
                 .iter()
-                .map(|it| it.settings.linger)
+                .map(|producer| producer.settings.linger)
                 .max()
                 .unwrap();
             let longest = case

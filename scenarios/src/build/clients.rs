@@ -64,8 +64,8 @@ pub(super) fn producers(
         let template = producer(blueprint, table, at, inputs)?;
         let partitions = blueprint.topics[template.topic].partitions.len();
 
-        // Clones are spread also after a given time. Otherwise they would send in bursts.
-        let is_clone = table.count > Some(1);
+        // Clones are spread over one interval even if `first` gives a time. Otherwise they would send in bursts.
+        let is_clone = table.count.is_some_and(|count| count > 1);
         let first_send = table.arrivals.as_ref().and_then(|arrivals| arrivals.first);
         let has_fixed_phase = first_send.is_some() && !is_clone;
         producers.extend(table_names.into_iter().enumerate().map(|(clone, name)| {
@@ -303,6 +303,7 @@ fn arrivals(
         Ok::<_, Problem>(of_rate.unwrap_or(or_millis(table.interval.or(table.mean), 0)))
     };
 
+    // The schema has checked the keys that a kind requires, so their default of 0 below is never used.
     let first = table.first.unwrap_or_default();
     let start = table.start.unwrap_or_default().time();
     let until = table.until.map(Duration::time);
@@ -328,19 +329,16 @@ fn arrivals(
         ArrivalKind::OnOff => {
             let on = or_millis(table.on, 0);
             let off = or_millis(table.off, 0);
-            let first = first.0;
-            if first >= on {
+            let first_in_burst = first.0;
+            if first_in_burst >= on {
                 let accepted = "less than `on`; otherwise no request would be sent";
-                return at.refuse(
-                    "first",
-                    format!("is {first}, but `on` is only {on}"),
-                    accepted,
-                );
+                let message = format!("is {first_in_burst}, but `on` is only {on}");
+                return at.refuse("first", message, accepted);
             }
             spec::Arrivals::OnOff {
                 on,
                 off,
-                first,
+                first: first_in_burst,
                 interval: gap("interval")?,
                 until,
             }
@@ -364,6 +362,8 @@ pub(super) fn producers_under(
     profile: &Profile,
 ) -> Result<Vec<ProducerSpec>, Problem> {
     let mut producers = blueprint.producers.clone();
+
+    // The producers are in the order of their tables, so each table takes its clones from the front.
     let mut remaining = &mut producers[..];
     for (table, at) in blueprint.root.zip("producer", &blueprint.file.producers) {
         let (clones, rest) = remaining.split_at_mut(table.count.unwrap_or(1));
@@ -384,6 +384,7 @@ pub(super) fn producers_under(
 
         let has_several_partitions = blueprint.topics[clones[0].topic].partitions.len() > 1;
         let stickiness = match table.partition {
+            // The user can ask for it even in a client version that has no sticky partitioner.
             Some(Partitioner::Sticky) => client.stickiness.or(Some(Stickiness::Batch)),
             None if !settings.arrival_is_request => client.stickiness,
             _ => None,
@@ -464,6 +465,7 @@ fn record_time(
     topic: usize,
     at: &Location,
 ) -> Result<SimDuration, Problem> {
+    // A rate in records does not depend on their size.
     let mut record_bytes = 1;
     if let Some(Rate::Bytes(_)) = rate {
         let Some(size) = common_record_bytes(blueprint, topic) else {

@@ -166,7 +166,7 @@ impl CheckBuilder<'_> {
     fn check(&self) -> Result<Check, Problem> {
         let CheckBuilder { table, at, .. } = *self;
         if let Some(text) = &table.holds {
-            self.allow_only(&["holds", "of", "at"])?;
+            self.allow_only("holds", &["of", "at"])?;
             return match table.at {
                 Some(time) => self.sample(text, time),
                 None => self.metrics(text),
@@ -181,7 +181,7 @@ impl CheckBuilder<'_> {
         }
 
         if at.has("events") {
-            self.allow_only(&["events", "of", "within"])?;
+            self.allow_only("events", &["of", "within"])?;
             return self.events();
         }
 
@@ -192,14 +192,16 @@ impl CheckBuilder<'_> {
         )
     }
 
-    /// Refuses the keys of other types of check. The first allowed key chose the type.
-    fn allow_only(&self, allowed: &[&str]) -> Result<(), Problem> {
-        let allowed = [allowed, &["that", "under", "given"]].concat();
+    /// Refuses the keys of other types of check. `deciding_key` chose the type, which also takes `other_keys`.
+    fn allow_only(&self, deciding_key: &str, other_keys: &[&str]) -> Result<(), Problem> {
+        let mut allowed = vec![deciding_key];
+        allowed.extend_from_slice(other_keys);
+        allowed.extend_from_slice(&["that", "under", "given"]);
         let keys = self.at.keys();
         match keys.into_iter().find(|key| !allowed.contains(key)) {
             Some(key) => self.at.refuse(
                 key,
-                format!("cannot be combined with `{}`", allowed[0]),
+                format!("cannot be combined with `{deciding_key}`"),
                 allowed.join(", "),
             ),
             None => Ok(()),
@@ -208,7 +210,7 @@ impl CheckBuilder<'_> {
 
     /// Builds the check that a partition violates the property `name` at `time`.
     fn violates_at(&self, name: &str, time: Duration) -> Result<Check, Problem> {
-        self.allow_only(&["at", "violates", "of"])?;
+        self.allow_only("at", &["violates", "of"])?;
         let name = choose(
             name,
             PropertyHistory::NAMES,
@@ -227,11 +229,11 @@ impl CheckBuilder<'_> {
     fn violates(&self, name: &str) -> Result<Check, Problem> {
         let invariants = || self.blueprint.file.invariant_names();
         if invariants().any(|invariant| invariant == name) {
-            self.allow_only(&["violates"])?;
+            self.allow_only("violates", &[])?;
             return Ok(Check::ViolatesInvariant(name.to_owned()));
         }
 
-        self.allow_only(&["violates", "cause"])?;
+        self.allow_only("violates", &["cause"])?;
         let guarantees = Property::ALL
             .iter()
             .copied()
@@ -327,8 +329,8 @@ impl CheckBuilder<'_> {
     /// of its producers. `index` is the index of the topic.
     fn check_has_own_producers(&self, index: usize) -> Result<(), Problem> {
         for mirror in &self.blueprint.lag.mirrors {
-            let targets = || mirror.partitions.iter().map(|&(_, (topic, _))| topic);
-            if targets().contains(&index) && !targets().all_equal() {
+            let target_topics = || mirror.partitions.iter().map(|&(_source, (topic, _))| topic);
+            if target_topics().contains(&index) && !target_topics().all_equal() {
                 let message = format!(
                     "is one of several targets of mirror {}, whose records are counted together",
                     mirror.name
@@ -394,15 +396,16 @@ impl CheckBuilder<'_> {
         let misplaced = words(text).find_map(Metric::find);
         let help =
             misplaced.map(|metric| format!("{} is about the whole run; remove `at`", metric.name));
-        let absent = match &subject {
+        let broker_without_replica = match &subject {
             Subject::Partition { brokers, .. } => {
                 broker_ids_in(text).find(|id| !brokers.contains(id))
             }
             _ => None,
         };
-        let absent = absent.map(|id: i32| format!("broker {id} has no replica of this partition"));
+        let replica_help = broker_without_replica
+            .map(|id: i32| format!("broker {id} has no replica of this partition"));
 
-        let condition = self.holds(text, names, help.or(absent))?;
+        let condition = self.holds(text, names, help.or(replica_help))?;
         Ok(Check::Sample(SampleCheck {
             subject,
             at: self.sample_time(time)?,
@@ -589,7 +592,8 @@ impl CheckBuilder<'_> {
             let message = "is about the ISR of a partition with one replica, which never changes";
             return Err(at.problem(message));
         }
-        Ok(Series::new(events.clone(), replicas[0]))
+        let first_leader = replicas[0];
+        Ok(Series::new(events.clone(), first_leader))
     }
 }
 

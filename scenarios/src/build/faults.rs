@@ -110,7 +110,10 @@ impl FaultBuilder<'_> {
             SlowDisk => on_brokers(self.slow_disk()?),
             SlowNetwork => on_brokers(self.slow_network()?),
             MetadataDelay => on_brokers(BrokerFault::MetadataDelay(self.length()?)),
-            FetcherStall => on_brokers(BrokerFault::FetcherStall(partition()?, self.length().ok())),
+            FetcherStall => {
+                let optional_length = table.length.map(Into::into);
+                on_brokers(BrokerFault::FetcherStall(partition()?, optional_length))
+            }
             LagTimeout => on_brokers(BrokerFault::LagTimeout(
                 self.required("follower", table.follower)?,
             )),
@@ -136,11 +139,11 @@ impl FaultBuilder<'_> {
                 let one_in = table.one_in.unwrap_or(DEFAULT_LOSS_ONE_IN);
                 self.on_connections(target, Impairment::Loss(one_in))
             }
-            Hold => Ok(Effect::Hold(
-                self.broker()?,
-                self.required("message", table.message)?,
-                self.length()?,
-            )),
+            Hold => Ok(Effect::Hold {
+                broker: self.broker()?,
+                message: self.required("message", table.message)?,
+                length: self.length()?,
+            }),
 
             // The controller, and commands about partitions.
             ControllerFailover => Ok(Effect::Controller(
@@ -158,7 +161,7 @@ impl FaultBuilder<'_> {
             )?)),
             CancelReassignment => admin(Command::CancelReassignment(partition()?)),
             MinIsrChange => {
-                let (topic, _) = partition()?;
+                let topic = blueprint.topic(table.topic.as_deref(), at, "topic")?;
                 let minimum = self.required("min.insync.replicas", table.min_insync_replicas)?;
                 admin(Command::SetMinIsr(topic, minimum))
             }
@@ -193,7 +196,11 @@ impl FaultBuilder<'_> {
         self.at
             .require_one_of(["extra", "disk.throughput"], accepted)?;
         Ok(match self.table.disk_throughput {
-            Some(limit) => BrokerFault::Limit(Device::Disk, limit.into(), self.length()?),
+            Some(limit) => BrokerFault::Limit {
+                device: Device::Disk,
+                limit: limit.into(),
+                length: self.length()?,
+            },
             None => BrokerFault::DiskDelay {
                 extra: self.extra()?,
                 length: self.length()?,
@@ -203,11 +210,11 @@ impl FaultBuilder<'_> {
 
     fn slow_network(&self) -> Result<BrokerFault, Problem> {
         let limit = self.required("network.bandwidth", self.table.network_bandwidth)?;
-        Ok(BrokerFault::Limit(
-            Device::Card,
-            limit.into(),
-            self.length()?,
-        ))
+        Ok(BrokerFault::Limit {
+            device: Device::Card,
+            limit: limit.into(),
+            length: self.length()?,
+        })
     }
 
     /// Returns how the operator restarts each broker in a rolling restart or a replacement.
@@ -225,13 +232,21 @@ impl FaultBuilder<'_> {
             Some(Packets::Held) => Impairment::Stall,
             Some(Packets::Dropped) | None => Impairment::Drop,
         };
-        Ok(Effect::Links(self.sides()?, how, self.length()?))
+        Ok(Effect::Links {
+            links: self.sides()?,
+            how,
+            length: self.length()?,
+        })
     }
 
     /// Returns an effect on the connections from the table's client to `target`, or else to any broker.
     fn on_connections(&self, target: Option<Target>, how: Impairment) -> Result<Effect, Problem> {
         let links = LinkSet::Connections(self.client()?, target);
-        Ok(Effect::Links(links, how, self.length()?))
+        Ok(Effect::Links {
+            links,
+            how,
+            length: self.length()?,
+        })
     }
 
     /// Returns an effect that stops the mirror that the table names, or the only one.
@@ -241,7 +256,11 @@ impl FaultBuilder<'_> {
         let name = self.table.mirror.as_deref();
         let index = find_or_only("mirror", name, names, self.at, "mirror")?;
         let restart_after = self.restart_after().unwrap_or_default();
-        Ok(Effect::Mirror(index, how, restart_after))
+        Ok(Effect::Mirror {
+            mirror: index,
+            how,
+            restart_after,
+        })
     }
 
     /// Returns an effect on the writes of the share group that the table names, or of the only one.
@@ -250,7 +269,11 @@ impl FaultBuilder<'_> {
         let names = groups.iter().map(|group| &group.name);
         let name = self.table.share_group.as_deref();
         let index = find_or_only("share-group", name, names, self.at, "share-group")?;
-        Ok(Effect::ShareWrites(index, how, self.length()?))
+        Ok(Effect::ShareWrites {
+            group: index,
+            fault: how,
+            length: self.length()?,
+        })
     }
 
     /// Returns `target`, or all brokers if the table names none.
@@ -275,13 +298,19 @@ impl FaultBuilder<'_> {
 
     /// Returns the `value` of `key`, or refuses the table if it has none.
     fn required<T>(&self, key: &str, value: Option<T>) -> Result<T, Problem> {
-        value.map_or_else(|| self.at.refuse(key, "is missing or empty", "a value"), Ok)
+        value.map_or_else(|| self.refuse_missing(key), Ok)
+    }
+
+    fn refuse_missing<T>(&self, key: &str) -> Result<T, Problem> {
+        self.at.refuse(key, "is missing or empty", "a value")
     }
 
     /// Returns the links that a network partition cuts.
     fn sides(&self) -> Result<LinkSet, Problem> {
         let from = self.nodes("from", &self.table.from)?;
-        self.required("from", from.first())?;
+        if from.is_empty() {
+            return self.refuse_missing("from");
+        }
         Ok(LinkSet::Between {
             to: match &self.table.to[..] {
                 [] => self.other_nodes(&from),
@@ -294,11 +323,9 @@ impl FaultBuilder<'_> {
 
     /// Returns the new rate of each side that changes, in bytes per second. `None` removes the throttle.
     fn throttle_rates(&self) -> Result<Vec<(ThrottleSide, Option<u64>)>, Problem> {
-        let given = [
-            self.table.leader_throttled_rate,
-            self.table.follower_throttled_rate,
-        ];
-        if given == [None, None] {
+        let leader_rate = self.table.leader_throttled_rate;
+        let follower_rate = self.table.follower_throttled_rate;
+        if leader_rate.is_none() && follower_rate.is_none() {
             let accepted = "this key, `leader.replication.throttled.rate`, or both";
             return self.at.refuse(
                 "follower.replication.throttled.rate",
@@ -307,8 +334,12 @@ impl FaultBuilder<'_> {
             );
         }
 
-        let sides = ThrottleSide::ALL.into_iter().zip(given);
+        let sides = [
+            (ThrottleSide::Leader, leader_rate),
+            (ThrottleSide::Follower, follower_rate),
+        ];
         Ok(sides
+            .into_iter()
             .filter_map(|(side, rate)| Some((side, rate?.0)))
             .collect())
     }

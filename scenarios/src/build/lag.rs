@@ -91,7 +91,7 @@ fn share_group(
         let message = format!("is {describe_gap}, but `describe.interval` is {describe_interval}");
         return at.refuse("describe.gap", message, "less than `describe.interval`");
     }
-    if table.release_times > Some(1) && table.release_every.is_none() {
+    if table.release_times.is_some_and(|times| times > 1) && table.release_every.is_none() {
         let accepted = "`release.every` in the same table, to select the records";
         return at.refuse("release.times", "applies to no record", accepted);
     }

@@ -38,7 +38,7 @@ pub(super) fn build(blueprint: &Blueprint) -> Result<LinksSpec, Problem> {
         racks: vec![],
     };
 
-    // An override of any link adds an empty `[link.rack]`, which must count as absent.
+    // An empty `[link.rack]` counts as absent.
     let rack_table = tables
         .get("rack")
         .filter(|table| **table != Link::default());
@@ -49,8 +49,11 @@ pub(super) fn build(blueprint: &Blueprint) -> Result<LinksSpec, Problem> {
         capacity: rack_table.and_then(|table| table.capacity).map(Into::into),
     };
 
+    // Either all brokers have a rack, or none (`brokers::assign_racks`).
+    let has_racks = blueprint.brokers[0].rack.is_some();
+    // Both the tables and their locations are in the order of the file.
     for ((name, table), at) in tables.iter().zip(&blueprint.root.entry("link").entries) {
-        if name == "rack" && rack_table.is_some() && blueprint.brokers[0].rack.is_none() {
+        if name == "rack" && rack_table.is_some() && !has_racks {
             let problem = at.problem("has no effect, because the brokers have no racks");
             return Err(problem.accepted("this table together with `racks` or `broker.rack`"));
         }

@@ -93,9 +93,10 @@ pub(super) fn grow_targets(file: &mut ScenarioFile) {
 
     // A target that has grown may be the source of another mirror, so repeat until all are large enough.
     let count = |topic: &Topic| topic.partitions.unwrap_or(topic.replicas.len().max(1));
+    let lists_each_partition = |topic: &Topic| topic.replicas.len() > 1;
     let topics = &mut file.topics;
     while let Some(&(from, to)) = pairs.iter().find(|&&(from, to)| {
-        count(&topics[to]) < count(&topics[from]) && topics[to].replicas.len() <= 1
+        count(&topics[to]) < count(&topics[from]) && !lists_each_partition(&topics[to])
     }) {
         topics[to].partitions = Some(count(&topics[from]));
     }
@@ -177,10 +178,10 @@ pub(super) fn build(
         );
     }
 
-    let all_copies = all_copies.copied().collect();
+    let sorted_copies = all_copies.copied().collect();
     if partitions
         .iter()
-        .any(|&(from, to)| reaches(&all_copies, to, from))
+        .any(|&(from, to)| reaches(&sorted_copies, to, from))
     {
         let message = "is the source or is copied back to it, so every record would circle forever";
         return at.refuse(
@@ -194,6 +195,7 @@ pub(super) fn build(
         name: table.name.clone(),
         partitions,
         tasks,
+        // The indexes of the first task's clients, which follow those of the file and of earlier mirrors.
         consumer: blueprint.file.consumers.len() as u32 + earlier_tasks,
         producer: blueprint.producers.len() as u32 + earlier_tasks,
         source_latency: table.source_latency.map_or(latency, Into::into),
@@ -257,9 +259,12 @@ fn reaches(
 }
 
 /// Returns a mirror's producers, without their client settings. The tasks supply their records.
+///
+/// A `ProducerSpec` has room for only one target, so it gets the task's first. The simulator takes all targets
+/// from `LagSpec::copied_by`, and the size of the records from the mirror or its source.
 pub(super) fn producers(mirror: &MirrorSpec) -> impl Iterator<Item = ProducerSpec> {
     let tasks = client_names(mirror, TaskClient::Producer).zip(&mirror.partitions);
-    tasks.map(|(name, &(_, (topic, partition)))| ProducerSpec {
+    tasks.map(|(name, &(_source, (topic, partition)))| ProducerSpec {
         partitioner: Partitioner::Partition(partition),
         record_bytes: mirror.record_bytes.unwrap_or(1),
         ..ProducerSpec::new(&name, topic, Arrivals::Recorded { arrivals: vec![] })
@@ -267,6 +272,8 @@ pub(super) fn producers(mirror: &MirrorSpec) -> impl Iterator<Item = ProducerSpe
 }
 
 /// Returns the consumer of each task, with its settings under a profile.
+///
+/// Its topic is the task's first source. The simulator takes all sources from [`MirrorSpec::partitions`].
 pub(super) fn consumers(
     table: &Mirror,
     mirror: &MirrorSpec,
@@ -278,7 +285,7 @@ pub(super) fn consumers(
         settings::apply_with_prefix(Mirror::CONSUMER, &table.settings, client.consumer, at)?;
 
     let tasks = client_names(mirror, TaskClient::Consumer).zip(&mirror.partitions);
-    let consumers = tasks.map(|(name, &((topic, _), _))| ConsumerSpec {
+    let consumers = tasks.map(|(name, &((topic, _), _target))| ConsumerSpec {
         name,
         topic,
         partition: None,

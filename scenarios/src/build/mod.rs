@@ -84,7 +84,7 @@ pub(crate) struct Blueprint {
     /// The location of the file's top-level table, for error messages.
     pub root: Location,
     /// The keys of `[settings]` whose values come from `server.properties` files.
-    pub properties: Vec<String>,
+    pub imported_keys: Vec<String>,
     /// The profiles in `compare`, or the latest version if it is absent.
     pub listed: Vec<Profile>,
     /// The profiles to run: those `listed`, and the rules that are not.
@@ -113,7 +113,7 @@ impl Blueprint {
     pub(crate) fn new(
         mut file: ScenarioFile,
         root: Location,
-        properties: Vec<String>,
+        imported_keys: Vec<String>,
         inputs: &mut InputFiles,
         origin: Origin<'_>,
     ) -> Result<Self, Problem> {
@@ -132,7 +132,7 @@ impl Blueprint {
                 .map_or_else(|| default_sample_interval(&file, &root), Into::into),
             file,
             root,
-            properties,
+            imported_keys,
             listed: vec![],
             compare: vec![],
             rules: vec![],
@@ -169,6 +169,7 @@ impl Blueprint {
             .chain(blueprint.unlisted_rules())
             .collect();
 
+        // Expectations are checked against the provisional interval. It stays if one of them names a time.
         blueprint.expectations = expect::build(&blueprint, origin)?;
         blueprint.sample_every = blueprint.limited_sample_interval()?;
         blueprint.lag.partition_interval = blueprint.sample_every;
@@ -180,25 +181,7 @@ impl Blueprint {
     /// # Errors
     /// If the file's settings contradict the defaults of the profile.
     pub(crate) fn cluster(&self, profile: &Profile) -> Result<ClusterSpec, Problem> {
-        let defects = &self.file.defects;
-        if let Some(defect) = defects.iter().find(|defect| !defect.occurs_in(profile)) {
-            let accepted = if *defect == Defect::Kip320FirstTry {
-                "a version up to 2.6"
-            } else {
-                "a later version"
-            };
-            return self.root.refuse(
-                "defects",
-                format!("{} cannot happen under {}", defect.name(), profile.name()),
-                accepted,
-            );
-        }
-
-        let mut profile = profile.with_defects(defects, &self.file.fixed);
-        // The profile may come from this scenario with other values of the rule's parameters.
-        if let Some(own) = self.rules.iter().find(|own| own.is_in(&profile)) {
-            profile = profile.with_shared_rule(profile.name(), own.rule.clone());
-        }
+        let mut profile = self.adapt_profile(profile)?;
 
         let settings = supported::settings_under(self, &profile);
         let (replication, cluster) =
@@ -233,19 +216,46 @@ impl Blueprint {
         storage::apply(self, &cluster, &mut spec)?;
         throttle::apply(self, &settings, &mut spec)?;
 
-        // The simulator names an invalid value by its key. Find that key in the file.
         spec.check().map_err(|error| {
-            let path = error.key;
-            let (section, name) = path.split_once('.').unwrap_or_default();
-            let fault = self
-                .root
-                .zip("fault", &self.faults)
-                .find(|(fault, _)| section == "fault" && fault.name == name);
-            let at = fault.map_or(self.root.entry(section).entry(name), |(_, at)| at);
-            Problem::new(at.span, &path, error.message).accepted(error.accepted)
+            let at = self.location_of_key(&error.key);
+            Problem::new(at.span, &error.key, error.message).accepted(error.accepted)
         })?;
         fuzz::check(self, &spec)?;
         Ok(spec)
+    }
+
+    /// Applies the keys `defects` and `fixed` to a profile, and gives its rule the current parameters.
+    fn adapt_profile(&self, profile: &Profile) -> Result<Profile, Problem> {
+        let defects = &self.file.defects;
+        if let Some(defect) = defects.iter().find(|defect| !defect.occurs_in(profile)) {
+            let accepted = if *defect == Defect::Kip320FirstTry {
+                "a version up to 2.6"
+            } else {
+                "a later version"
+            };
+            let message = format!("{} cannot happen under {}", defect.name(), profile.name());
+            return self.root.refuse("defects", message, accepted);
+        }
+
+        let mut adapted = profile.with_defects(defects, &self.file.fixed);
+        // The profile may come from this scenario with other values of the rule's parameters.
+        if let Some(own) = self.rules.iter().find(|own| own.is_in(&adapted)) {
+            adapted = adapted.with_shared_rule(adapted.name(), own.rule.clone());
+        }
+        Ok(adapted)
+    }
+
+    /// Returns the location of a key that the simulator has refused, which is `SECTION.KEY` or `fault.NAME`.
+    fn location_of_key(&self, path: &str) -> &Location {
+        let (section, name) = path.split_once('.').unwrap_or_default();
+        if section == "fault" {
+            for (fault, at) in self.root.zip("fault", &self.faults) {
+                if fault.name == name {
+                    return at;
+                }
+            }
+        }
+        self.root.entry(section).entry(name)
     }
 
     /// Returns the invariants for all profiles, and then those of the profile's rule.
@@ -257,7 +267,9 @@ impl Blueprint {
 
     /// Returns the rules that `compare` does not name, on top of its last profile if that is a Kafka version.
     fn unlisted_rules(&self) -> impl Iterator<Item = Profile> {
-        let version = self.listed.last().filter(|last| !last.changes.is_empty());
+        // A profile that is only an ISR rule describes no `changes` since an earlier version.
+        let is_kafka_version = |profile: &&Profile| !profile.changes.is_empty();
+        let version = self.listed.last().filter(is_kafka_version);
         let is_unlisted = |own: &&OwnRule| !self.listed.iter().any(|profile| own.is_in(profile));
         let unlisted = self.rules.iter().filter(is_unlisted);
         unlisted.map(move |own| version.map_or_else(|| own.alone(), |version| own.on(version)))
@@ -409,6 +421,7 @@ impl Blueprint {
                 "0 to {}, the partitions of topic \"{name}\"",
                 partitions.len() - 1
             );
+            // The value of `of` is a text such as `orders-3`. Other keys hold just the number.
             let verb = if key == "of" { "names partition" } else { "is" };
             return at.refuse(key, format!("{verb} {number}"), accepted);
         }

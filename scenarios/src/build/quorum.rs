@@ -18,7 +18,11 @@ pub(super) fn apply(blueprint: &Blueprint, spec: &mut ClusterSpec) -> Result<(),
     }
 
     for (table, fault) in file.faults.iter().zip(&mut spec.faults) {
-        let Effect::Links(LinkSet::Between { from, to, .. }, ..) = &mut fault.effect else {
+        let Effect::Links {
+            links: LinkSet::Between { from, to, .. },
+            ..
+        } = &mut fault.effect
+        else {
             continue;
         };
 

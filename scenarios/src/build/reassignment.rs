@@ -57,32 +57,44 @@ pub(super) fn build(
         at.forbid_both(["file", key])?;
     }
 
-    let single_request = |targets| Reassignment {
-        targets,
-        ..Reassignment::default()
-    };
-    let (targets, skipped) = if let Some(replicas) = &table.replicas {
+    if let Some(replicas) = &table.replicas {
         let partition = blueprint.topic_partition(table.topic.as_deref(), table.partition, at)?;
         blueprint.check_assignment(replicas, at.entry("replicas"))?;
-        return Ok(single_request([(partition, replicas.clone())].into()));
+        Ok(single_request([(partition, replicas.clone())].into()))
     } else if let Some(name) = &table.file {
         let targets = parse_plan(blueprint, name, &inputs.read(name, at, ACCEPTED)?, at)?;
         if targets.len() == 1 {
-            return Ok(single_request(targets));
+            Ok(single_request(targets))
+        } else {
+            Ok(operation(table, targets))
         }
-        (targets, 0)
-    } else if table.add.or(table.remove).is_some() {
-        add_and_remove(blueprint, table, at, earlier)?
+    } else if table.add.is_some() || table.remove.is_some() {
+        let (targets, skipped) = add_and_remove(blueprint, table, at, earlier)?;
+        Ok(Reassignment {
+            skipped,
+            ..operation(table, targets)
+        })
     } else {
         let accepted = "the new replicas, a `file`, or a broker in `add` or `remove`";
-        return at.refuse("replicas", "is missing", accepted);
-    };
+        at.refuse("replicas", "is missing", accepted)
+    }
+}
 
-    Ok(Reassignment {
-        concurrency: table.concurrency.or(Some(targets.len())),
+/// Returns a reassignment that is requested once, and not repeated if it fails.
+fn single_request(targets: Targets) -> Reassignment {
+    Reassignment {
         targets,
-        skipped,
-    })
+        ..Reassignment::default()
+    }
+}
+
+/// Returns a reassignment that moves up to `concurrency` partitions at the same time; by default all.
+fn operation(table: &Fault, targets: Targets) -> Reassignment {
+    Reassignment {
+        concurrency: Some(table.concurrency.unwrap_or(targets.len())),
+        targets,
+        skipped: 0,
+    }
 }
 
 /// Returns the new replicas of the partitions that have `remove` and lack `add`, and the number

@@ -174,6 +174,7 @@ fn blame_override(table: &file::Rule, at: &Location, faults: &[FaultSpec]) -> Op
 
 /// Parses the clauses and the invariants of an ISR rule.
 fn parse_rule(table: &file::Rule, at: &Location, faults: &[FaultSpec]) -> Result<OwnRule, Problem> {
+    // `ExpressionRule::new` takes the clauses in the order of `Clause::ALL`, with `None` for an absent one.
     let mut clauses = [const { None }; Clause::ALL.len()];
     let mut comparisons = Vec::new();
     for (clause, parsed) in Clause::ALL.into_iter().zip(&mut clauses) {

@@ -87,6 +87,7 @@ fn check_keys(keys: &[&str], at: &Location, profile: &Profile) -> Result<(), Pro
 /// Gives the group the profile's settings, and applies the keys `start` and `defect`.
 fn set_defaults(group: &mut ShareGroupSpec, rules: ShareRules, table: &ShareGroup) {
     group.settings = rules.settings();
+    // A group with a `start` is new, and by default begins at the log end. Other groups begin at offset 0.
     group.offset_reset = table.start.map(|_| OffsetReset::Latest);
     if let Some(defect) = table.defect {
         let defects = &mut group.settings.defects;
@@ -124,6 +125,7 @@ pub(super) fn apply(
 
 /// Returns a count, or a duration in milliseconds.
 fn number(settings: &Settings, name: &str) -> Option<u64> {
+    // `Millis` reads both a plain integer and a text such as "30s".
     settings.get::<Millis>(name).map(|number| number.0)
 }
 

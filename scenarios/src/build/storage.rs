@@ -78,7 +78,8 @@ pub(super) fn retention(table: &Topic, settings: &ClusterSettings) -> Option<Ret
         .map(|millis| TimeMs(millis.0 as i64))
         .or(scaled(settings.log_roll_hours, HOUR));
 
-    // -1 means no limit, both for the time and for the bytes.
+    // -1 means no limit, both for the time and for the bytes. `Millis` and `Bytes` hold it in a `u64`, so
+    // `as i64` restores the sign.
     let time = given_time.unwrap_or(default.time);
     let has_time_limit = time >= TimeMs::ZERO;
     let bytes = table
@@ -86,6 +87,7 @@ pub(super) fn retention(table: &Topic, settings: &ClusterSettings) -> Option<Ret
         .or(settings.log_retention_bytes)
         .and_then(|bytes| u64::try_from(bytes.0 as i64).ok());
     let segment_bytes = table.segment_bytes.or(settings.log_segment_bytes);
+    // The size of a segment matters even if nothing is deleted, because the leader refuses a larger batch.
     if bytes.is_none() && !has_time_limit && segment_bytes.is_none() {
         return None;
     }

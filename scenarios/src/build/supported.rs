@@ -35,28 +35,29 @@ pub(crate) fn has_setting(name: &str, profile: &Profile) -> bool {
     !timestamps::lacks_broker_key(profile, name)
         && !share::lacks_key(profile.share, name)
         && !throttle::lacks_key(profile, name)
-        && (name != "eligible.leader.replicas.version" || profile.with_elr(true).is_some())
+        && (name != "eligible.leader.replicas.version" || profile.supports_elr())
 }
 
 /// Returns `[settings]` without the keys from `server.properties` that the profile lacks.
 pub(crate) fn settings_under(blueprint: &Blueprint, profile: &Profile) -> Settings {
     let mut settings = blueprint.file.settings.clone().unwrap_or_default();
-    let is_property = |key: &str| blueprint.properties.iter().any(|name| name == key);
+    let is_imported = |key: &str| blueprint.imported_keys.iter().any(|name| name == key);
     settings
         .0
-        .retain(|key, _| !is_property(key) || has_setting(key, profile));
+        .retain(|key, _| !is_imported(key) || has_setting(key, profile));
     settings
 }
 
 /// Checks the values from `server.properties`, including those that [`settings_under`] removes.
 pub(crate) fn check_properties(blueprint: &Blueprint) -> Result<(), Problem> {
-    if blueprint.properties.is_empty() {
+    if blueprint.imported_keys.is_empty() {
         return Ok(());
     }
     let Some(given) = &blueprint.file.settings else {
         return Ok(());
     };
 
+    // Converting a value to its field checks it. Only the errors matter, so any defaults will do.
     let at = blueprint.root.entry("settings");
     apply(given, blueprint.compare[0].defaults, at)?;
     apply(given, ClusterSettings::default(), at)?;

@@ -16,6 +16,9 @@ use crate::diagnostic::Problem;
 use crate::document::Location;
 use crate::file::{Duration, PARTITIONS_MAX, Topic, TopicStart};
 
+/// The index of the leader among the replicas of a partition.
+const LEADER_SLOT: usize = 0;
+
 const NANOS_PER_MILLI: u64 = 1_000_000;
 
 /// Returns the topics without their timestamp policies, which depend on the profile.
@@ -148,22 +151,21 @@ fn spread(
 /// Returns the state of the topic's partitions at time 0.
 fn start(table: &Topic, assignment: &[Vec<i32>], at: &Location) -> Result<PartitionStart, Problem> {
     let is_elected = table.start == Some(TopicStart::Elected);
-    let earlier_key = at
-        .keys()
-        .into_iter()
-        .find(|key| key.starts_with("earlier."));
-    match (earlier_key, assignment) {
-        (None, _) if is_elected => Ok(PartitionStart::Elected),
-        (None, _) => Ok(PartitionStart::Established),
-        (Some(_), [replicas]) if is_elected => Ok(PartitionStart::ElectedAfter(
-            earlier_terms(table, replicas, at)?.into(),
-        )),
-        (Some(key), _) => at.refuse(
-            key,
-            "has no effect here",
-            "`start = \"elected\"` and one partition",
-        ),
+    let keys = at.keys();
+    let Some(earlier_key) = keys.into_iter().find(|key| key.starts_with("earlier.")) else {
+        return Ok(if is_elected {
+            PartitionStart::Elected
+        } else {
+            PartitionStart::Established
+        });
+    };
+
+    if is_elected && let [replicas] = assignment {
+        let terms = earlier_terms(table, replicas, at)?;
+        return Ok(PartitionStart::ElectedAfter(terms.into()));
     }
+    let accepted = "`start = \"elected\"` and one partition";
+    at.refuse(earlier_key, "has no effect here", accepted)
 }
 
 /// Reads the `earlier.…` keys: the state that a leader finds when it is elected at time 0.
@@ -188,7 +190,8 @@ fn earlier_terms(table: &Topic, replicas: &[i32], at: &Location) -> Result<Earli
         .earlier_log_ends
         .as_deref()
         .unwrap_or(&[0; REPLICAS_MAX]);
-    if log_ends.iter().any(|&end| end > log_ends[0]) {
+    let leader_end = log_ends[LEADER_SLOT];
+    if log_ends.iter().any(|&end| end > leader_end) {
         let accepted = "no log end above the first, the leader's";
         return at.refuse(
             "earlier.log.ends",
@@ -200,7 +203,7 @@ fn earlier_terms(table: &Topic, replicas: &[i32], at: &Location) -> Result<Earli
     let lowest = isr
         .iter()
         .map(|slot| log_ends[slot])
-        .fold(log_ends[0], i64::min);
+        .fold(leader_end, i64::min);
     let high_watermark = table.earlier_high_watermark.unwrap_or(lowest);
     if high_watermark > lowest {
         let message =
@@ -212,13 +215,14 @@ fn earlier_terms(table: &Topic, replicas: &[i32], at: &Location) -> Result<Earli
         );
     }
 
+    // The array is indexed by slot, so the leader's element keeps its default.
     let mut followers = [EarlierFollower::default(); REPLICAS_MAX];
     for slot in 1..count {
         followers[slot] = earlier_follower(table, slot - 1, log_ends[slot], at)?;
     }
     Ok(EarlierTerms {
         isr,
-        log_end_offset: log_ends[0],
+        log_end_offset: leader_end,
         high_watermark,
         followers,
     })
@@ -238,11 +242,11 @@ fn earlier_isr(table: &Topic, replicas: &[i32], at: &Location) -> Result<Replica
         isr.insert(slot);
     }
 
-    if !isr.contains(0) {
+    if !isr.contains(LEADER_SLOT) {
         return at.refuse(
             "earlier.isr",
             "does not contain the leader",
-            format!("an ISR with the leader, {}", replicas[0]),
+            format!("an ISR with the leader, {}", replicas[LEADER_SLOT]),
         );
     }
     Ok(isr)

@@ -5,6 +5,10 @@
 //!
 //! The schema is the JSON Schema derived from the file's types. A short form is, for example, a
 //! single value in place of an array.
+//!
+//! The checks walk two trees of the same shape: the values, which serde reads afterwards, and the *parsed* text,
+//! which has their positions. They build a third one, of [`Location`]s for later messages. A table's *kind* is the
+//! value of its key `kind`, such as `crash` in `[[fault]]`. It decides which other keys the table may have.
 
 use std::borrow::Cow;
 
@@ -126,7 +130,7 @@ fn check_array(
         .schema
         .subschema("items")
         .expect("arrays have one type of element");
-    let mut parsed = match parsed {
+    let mut parsed_elements = match parsed {
         Some(DeValue::Array(array)) => array.into_iter(),
         _ => Default::default(),
     };
@@ -143,7 +147,7 @@ fn check_array(
             None => at.path.clone(),
         };
         at.elements
-            .push(check(element, parsed.next(), schema, path)?);
+            .push(check(element, parsed_elements.next(), schema, path)?);
     }
     Ok(())
 }
@@ -165,59 +169,108 @@ fn check_table(
     let schema = at.schema;
     let table_path = at.path.text();
 
-    // Joining dotted keys changes the parsed table. The loop below needs the same keys in both tables.
-    let parsed = match parsed {
-        Some(DeValue::Table(mut parsed)) => {
-            join_dotted_keys(&mut parsed, schema, &table_path)?;
-            if parsed.keys().map(Spanned::get_ref).ne(table.keys()) {
-                *table = to_table(&parsed);
-            }
-            parsed
-        }
-        _ => DeTable::new(),
+    let parsed_table = align_keys(table, parsed, schema, &table_path)?;
+    let kind = kind_of(table, &parsed_table, at)?;
+    let keys = TableKeys {
+        table_path: &table_path,
+        schema,
+        kind,
+        allowed: kind.map_or_else(|| schema.key_names(), |kind| schema.keys_for(kind)),
+        map_entry: schema.subschema("additionalProperties"),
     };
 
-    let kind = kind_of(table, &parsed, at)?;
-    let allowed = kind.map_or_else(|| schema.key_names(), |kind| schema.keys_for(kind));
-    // A map such as `[link]` has one schema for all entries, and the user chooses their names.
-    let additional = schema.subschema("additionalProperties");
-
-    let mut parsed = parsed.into_iter();
+    let mut parsed_entries = parsed_table.into_iter();
     at.entries.reserve_exact(table.len());
     for (name, value) in table {
-        let (key, parsed) = parsed.next().unzip();
-        let span = key.map_or(at.span, |key| key.span().into());
-        let path = || join(&table_path, &excerpt(name));
-        let (key, key_schema) = match (schema.key(name), additional, kind) {
-            (Some(declared), ..) if let Some(&key) = allowed.iter().find(|&key| key == name) => {
-                (Cow::from(key), declared)
-            }
-            (_, Some(additional), _) if is_name(name) => (name.clone().into(), additional),
-            (_, Some(_), _) => {
-                let accepted = "a name of 1 to 249 letters, digits, dots, underscores and hyphens";
-                return Err(Problem::new(span, path(), "is not a valid name").accepted(accepted));
-            }
-            (Some(_), _, Some(kind)) => {
-                let message = format!("does not belong to kind {}", kind.get("const"));
-                let owners = quoted_list(&kinds_with_key(schema, name));
-                return Err(Problem::new(span, path(), message)
-                    .accepted(allowed.join(", "))
-                    .help(format!("it belongs to kind {owners}")));
-            }
-            _ => {
-                let name = full_name(name.clone(), value);
-                return Err(unknown_key(&name, span, &table_path, allowed));
-            }
-        };
+        let (parsed_key, parsed_value) = parsed_entries.next().unzip();
+        let key_span = parsed_key.map_or(at.span, |key| key.span().into());
+        let (key, value_schema) = keys.resolve(name, value, key_span)?;
 
         let path = KeyPath {
             table: table_path.clone(),
             key,
         };
-        at.entries.push(check(value, parsed, key_schema, path)?);
+        at.entries
+            .push(check(value, parsed_value, value_schema, path)?);
     }
 
     check_required_keys(kind, at)
+}
+
+/// Joins the dotted keys in both trees, and returns the parsed table.
+///
+/// The result has the keys of `table` in the same order, or is empty if a program has built the values.
+fn align_keys<'a>(
+    table: &mut Table,
+    parsed: Option<DeValue<'a>>,
+    schema: SchemaNode,
+    table_path: &str,
+) -> Result<DeTable<'a>, Problem> {
+    let Some(DeValue::Table(mut parsed_table)) = parsed else {
+        return Ok(DeTable::new());
+    };
+
+    join_dotted_keys(&mut parsed_table, schema, table_path)?;
+    if parsed_table.keys().map(Spanned::get_ref).ne(table.keys()) {
+        *table = to_table(&parsed_table);
+    }
+    Ok(parsed_table)
+}
+
+/// The keys that one table may have.
+struct TableKeys<'a> {
+    table_path: &'a str,
+    /// The schema of the table, which declares the keys of all its kinds.
+    schema: SchemaNode,
+    kind: Option<SchemaNode>,
+    /// The declared keys that fit `kind`.
+    allowed: &'static [&'static str],
+    /// The schema of each entry, if the table is a map such as `[link]`, whose keys the user chooses.
+    map_entry: Option<SchemaNode>,
+}
+
+impl TableKeys<'_> {
+    /// Returns the key `name` with the schema of its value. Fails if the table may not have this key.
+    fn resolve(
+        &self,
+        name: &str,
+        value: &Value,
+        span: Span,
+    ) -> Result<(Cow<'static, str>, SchemaNode), Problem> {
+        let declared = self.schema.key(name);
+        if let Some(value_schema) = declared
+            && let Some(&key) = self.allowed.iter().find(|&&key| key == name)
+        {
+            return Ok((Cow::Borrowed(key), value_schema));
+        }
+
+        let path = || join(self.table_path, &excerpt(name));
+        if let Some(value_schema) = self.map_entry {
+            if !is_name(name) {
+                let accepted = "a name of 1 to 249 letters, digits, dots, underscores and hyphens";
+                return Err(Problem::new(span, path(), "is not a valid name").accepted(accepted));
+            }
+            return Ok((Cow::Owned(name.to_owned()), value_schema));
+        }
+
+        if declared.is_some()
+            && let Some(kind) = self.kind
+        {
+            let message = format!("does not belong to kind {}", kind.get("const"));
+            let owners = quoted_list(&kinds_with_key(self.schema, name));
+            return Err(Problem::new(span, path(), message)
+                .accepted(self.allowed.join(", "))
+                .help(format!("it belongs to kind {owners}")));
+        }
+
+        let written_name = full_name(name.to_owned(), value);
+        Err(unknown_key(
+            &written_name,
+            span,
+            self.table_path,
+            self.allowed,
+        ))
+    }
 }
 
 /// Returns the names of the kinds of a table that take `key`.
@@ -267,11 +320,7 @@ fn kind_of(
     };
     check(value, parsed.get(KIND).cloned(), schema, path)?;
 
-    let index = schema
-        .choices()
-        .iter()
-        .position(|&name| value.as_str() == Some(name));
-    Ok(index.and_then(|index| kinds.nth(index)))
+    Ok(kinds.find(|kind| value.as_str() == Some(kind.text("const"))))
 }
 
 /// Restores an unknown key with dots that TOML has split into nested tables.
@@ -287,8 +336,6 @@ fn full_name(name: String, value: &Value) -> String {
 }
 
 /// Returns the problem for an unknown key, with the most specific help.
-///
-/// The `allowed` keys identify the table: `for` marks a fault, `joins` a rule, and `holds` an expectation.
 fn unknown_key(name: &str, span: Span, table_path: &str, allowed: &[&str]) -> Problem {
     let problem = |message| {
         Problem::new(span, join(table_path, &excerpt(name)), message).accepted(allowed.join(", "))
@@ -300,11 +347,17 @@ fn unknown_key(name: &str, span: Span, table_path: &str, allowed: &[&str]) -> Pr
             .help("remove it".to_owned());
     }
 
+    // Some help fits only one type of table. A key that no other type in `crate::file` has identifies it.
+    let is_fault_with_length = allowed.contains(&"for");
+    let is_reassignment = allowed.contains(&"concurrency");
+    let is_rule = allowed.contains(&"joins");
+    let is_expectation = allowed.contains(&"holds");
+
     // The length of a fault is `for`, but `duration` is the obvious guess.
-    if name == "duration" && allowed.contains(&"for") {
+    if name == "duration" && is_fault_with_length {
         return problem("unknown key").help("did you mean \"for\"?".to_owned());
     }
-    if name.contains("throttle") && allowed.contains(&"concurrency") {
+    if name.contains("throttle") && is_reassignment {
         let help = "set leader.replication.throttled.rate and follower.replication.throttled.rate \
                     under [settings], or in a fault of kind \"throttle-change\"";
         return problem("unknown key").help(help.to_owned());
@@ -316,18 +369,18 @@ fn unknown_key(name: &str, span: Span, table_path: &str, allowed: &[&str]) -> Pr
         let help = format!("there is no table `{parent}` here; set `{key}`, or all of `{parent}`");
         return problem("unknown key").help(help);
     }
-    if allowed.contains(&"joins") {
+    if is_expectation && let Some(hint) = hint_for_expect(name) {
+        return problem("unknown key").help(hint.to_owned());
+    }
+    if is_rule {
         let help = did_you_mean(name, allowed.iter().copied());
         return problem("unknown key").help(help.unwrap_or(RULE_IN_RUST.to_owned()));
     }
 
     let owner = SchemaNode::tables().find(|table| table.key(name).is_some());
     let elsewhere = owner.map(|table| format!("it is a key of {}", table.text("title")));
-    let hint = hint_for_expect(name).filter(|_| allowed.contains(&"holds"));
-    let help = hint
-        .map(str::to_owned)
-        .or(did_you_mean(name, allowed.iter().copied()));
-    problem("unknown key").help(help.or(elsewhere))
+    let similar = did_you_mean(name, allowed.iter().copied());
+    problem("unknown key").help(similar.or(elsewhere))
 }
 
 /// Returns the right form for a key that a user may guess in `[[expect]]`.
@@ -408,7 +461,9 @@ fn check_choice(name: &str, at: &Location) -> Result<(), Problem> {
 }
 
 fn check_string(text: &str, at: &Location) -> Result<(), Problem> {
-    if text.trim().is_empty() && *at.schema.get("minLength") != 0 {
+    // Unlike in JSON Schema, a string without `minLength` must not be empty. A key allows that with `length(min = 0)`.
+    let may_be_empty = || *at.schema.get("minLength") == 0;
+    if text.trim().is_empty() && !may_be_empty() {
         return Err(at.invalid("is an empty string"));
     }
 

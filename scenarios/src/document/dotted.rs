@@ -3,6 +3,8 @@
 //! To TOML, `min.insync.replicas = 2` means `min = { insync = { replicas = 2 } }`. In a scenario it is one key.
 //! [`join_dotted_keys`] converts such tables back, and [`parse`] accepts the dotted keys that TOML would refuse.
 
+use std::ops::Range;
+
 use toml::Spanned;
 use toml::de::{DeString, DeTable, DeValue};
 use toml_parser::Source;
@@ -42,32 +44,35 @@ fn hide_dots(text: &str) -> String {
     let keys: Vec<_> = SchemaNode::tables().flat_map(SchemaNode::keys).collect();
     let mut masked = text.to_owned();
 
-    // The start of the current run of words and dots, and its end.
-    let mut run = None;
+    // The byte range of the latest words and dots without a gap. It is a key if `=` follows.
+    let mut candidate: Option<Range<usize>> = None;
     for token in Source::new(text).lex() {
-        let start = token.span().start();
-        let end = token.span().end();
-        match (token.kind(), run) {
-            (TokenKind::Atom | TokenKind::Dot, Some((run_start, run_end))) if run_end == start => {
-                run = Some((run_start, end));
+        let span = token.span();
+        match token.kind() {
+            TokenKind::Atom | TokenKind::Dot => {
+                let start = match &candidate {
+                    Some(adjacent) if adjacent.end == span.start() => adjacent.start,
+                    _ => span.start(),
+                };
+                candidate = Some(start..span.end());
             }
-            (TokenKind::Atom | TokenKind::Dot, _) => run = Some((start, end)),
-            (TokenKind::Whitespace, _) => {}
-            (TokenKind::Equals, Some((run_start, run_end))) => {
-                let hidden = part_to_hide(&text[run_start..run_end], &keys);
-                masked.replace_range(
-                    run_start..run_start + hidden.len(),
-                    &hidden.replace('.', "_"),
-                );
-                run = None;
+            TokenKind::Whitespace => {}
+            TokenKind::Equals => {
+                if let Some(Range { start, end }) = candidate.take() {
+                    let hidden = part_to_hide(&text[start..end], &keys);
+                    masked.replace_range(start..start + hidden.len(), &hidden.replace('.', "_"));
+                }
             }
-            _ => run = None,
+            _ => candidate = None,
         }
     }
     masked
 }
 
 /// Returns the beginning of `key` whose dots belong to one name. The longest matching key of the schema decides.
+///
+/// That is all of `target.latency`, but only `request.latency` of `request.latency.mean`, because a delay can be a
+/// table. The result is empty for an unknown key.
 fn part_to_hide<'k>(key: &'k str, known_keys: &[(&str, SchemaNode)]) -> &'k str {
     let longest = known_keys
         .iter()
@@ -92,6 +97,7 @@ fn restore_table<'a>(table: DeTable<'a>, text: &str, masked: &str) -> Result<DeT
     let mut restored = DeTable::new();
     for (key, value) in table {
         let span = key.span();
+        // Only masked keys are taken from the text. Other keys may have quotes there.
         let name = match text.get(span.clone()) {
             Some(written) if Some(written) != masked.get(span.clone()) => written,
             _ => key.get_ref().as_ref(),

@@ -45,7 +45,7 @@ pub(crate) struct Document<T> {
     /// be missing.
     pub notes: Vec<String>,
     /// The keys of `[settings]` whose values come from `server.properties` files.
-    pub properties: Vec<String>,
+    pub imported_keys: Vec<String>,
     /// The overridden keys of `[settings]` that a more specific value of the file hides.
     pub hidden: Vec<UnusedSetting>,
 }
@@ -91,13 +91,13 @@ impl<T: DeserializeOwned> Document<T> {
     /// Merges and checks the layers. `schema` is that of `T`.
     pub(crate) fn read(sources: &Sources, schema: SchemaNode) -> Result<Self, Problem> {
         // Storage for the copies of texts that `dotted::parse` may make. The table borrows from them.
-        let mut masked = vec![None; sources.0.len()];
+        let mut masked_texts = vec![None; sources.0.len()];
         let mut table = DeTable::new();
         let mut notes = Vec::new();
-        for ((start, layer), masked) in sources.iter().zip(&mut masked) {
+        for ((start, layer), masked) in sources.iter().zip(&mut masked_texts) {
             match layer.key() {
                 Some(key) => {
-                    let value = &layer.text()[key.len() + 1..];
+                    let value = &layer.text()[key.len() + "=".len()..];
                     notes.extend(overrides::apply(&mut table, key, value, start, sources)?);
                 }
                 None => merge::add_file(
@@ -110,18 +110,18 @@ impl<T: DeserializeOwned> Document<T> {
         }
         let hidden = precedence::resolve(&mut table, sources, &mut notes)?;
 
-        let table = Spanned::new(0..0, DeValue::Table(table));
-        let document = Self::check(check::to_value(table.get_ref()), Some(table), schema)?;
+        let parsed = Spanned::new(0..0, DeValue::Table(table));
+        let document = Self::check(check::to_value(parsed.get_ref()), Some(parsed), schema)?;
 
         let settings = document.root.entry("settings").entries.iter();
-        let properties = settings
+        let imported_keys = settings
             .filter(|at| sources.layer(at.span).kind == LayerKind::Property)
             .map(|at| at.path.key.to_string())
             .collect();
         notes.extend(document.notes);
         Ok(Document {
             notes,
-            properties,
+            imported_keys,
             hidden,
             ..document
         })
@@ -153,7 +153,7 @@ impl<T: DeserializeOwned> Document<T> {
             file,
             root,
             notes,
-            properties: vec![],
+            imported_keys: vec![],
             hidden: vec![],
         })
     }
@@ -162,6 +162,7 @@ impl<T: DeserializeOwned> Document<T> {
 impl Location {
     /// Adds a note for each bandwidth below [`BARE_RATE_MIN`] that has no unit. `value` is the value at this location.
     fn note_bare_rates(&self, value: &Value, notes: &mut Vec<String>) {
+        // The schema has no type for bandwidths, so this relies on the description of types such as `file::Bandwidth`.
         let is_bandwidth = || {
             self.schema
                 .text("x-accepts")
@@ -185,6 +186,7 @@ impl Location {
     pub(crate) fn override_spans(&self) -> Vec<Span> {
         let entries = self.entries.iter().sorted_by_key(|at| &at.path.key);
         let children = entries.chain(&self.elements);
+        // A table counts through its entries, which may come from different layers.
         let own = (self.entries.is_empty() && self.span.is_override()).then_some(self.span);
         children.flat_map(Self::override_spans).chain(own).collect()
     }
@@ -287,12 +289,12 @@ impl Location {
 fn unquoted_quantity(text: &str, offset: usize) -> Option<Problem> {
     // The text did not parse, so find the value by the punctuation around the error.
     let (before, after) = text.split_at_checked(offset)?;
-    let start = before.rfind(['=', '[', ',', '\n'])? + 1;
+    let after_separator = before.rfind(['=', '[', ',', '\n'])? + 1;
     let end = offset
         + after
             .find([',', ']', '}', '#', '\n'])
             .unwrap_or(after.len());
-    let start = end - text[start..end].trim_start().len();
+    let start = end - text[after_separator..end].trim_start().len();
     let value = text[start..end].trim_end();
 
     // The value must be digits and then a unit, outside any string.

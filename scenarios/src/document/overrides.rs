@@ -56,7 +56,8 @@ pub(super) fn apply<'a>(
     sources: &Sources,
 ) -> Result<Vec<String>, Problem> {
     let key_span = start..start + key.len();
-    let value_start = key_span.end + 1 + value.len() - value.trim_start().len();
+    let leading_space = value.len() - value.trim_start().len();
+    let value_start = key_span.end + "=".len() + leading_space;
     add_broker_table(root, key, &key_span);
 
     let has_own_override = |path: &String| {
@@ -88,7 +89,7 @@ pub(super) fn apply<'a>(
                 .help(help)
         })?;
         let target = target.innermost()?;
-        let value = parse_value(value.trim(), value_start, target.schema.key(target.key));
+        let parsed = parse_value(value.trim(), value_start, target.schema.key(target.key));
 
         for other in replaced_keys(target.key) {
             let removed = target
@@ -105,7 +106,7 @@ pub(super) fn apply<'a>(
 
         target.table.insert(
             Spanned::new(key_span.clone(), DeString::Owned(target.key.to_owned())),
-            value,
+            parsed,
         );
     }
     Ok(notes)
@@ -120,6 +121,7 @@ fn full_paths(root: &mut DeTable<'_>, key: &str) -> Vec<String> {
     }
 
     let schema = SchemaNode::section(section);
+    // A key may also lead into a nested table, as `arrivals.rate` does.
     let is_key = |key: &str| {
         let mut tables = key.match_indices('.').map(|(dot, _)| &key[..dot]);
         schema.key(key).is_some() || tables.any(|table| schema.key(table).is_some())
@@ -178,6 +180,8 @@ fn parse_value(text: &str, offset: usize, schema: Option<SchemaNode>) -> Spanned
         .filter(|schema| schema.is_one_or_many())
         .and_then(|list| list.subschema("items"));
     let is_text = element_schema.or(schema).is_some_and(takes_any_text);
+
+    // No key takes a date. A number or a boolean stays text if the key takes any text.
     let parsed = DeValue::parse(text)
         .ok()
         .filter(|value| match value.get_ref() {
@@ -276,6 +280,7 @@ fn find_target<'t, 'a>(
         "link" => {
             // The default links can be set even if the file has no table for them.
             let links = table_or_insert(root, section, span).ok_or(None)?;
+            // `[link.rack]` is optional, so only a key within it creates it.
             let is_wanted = |name: &&str| *name != "rack" || rest.starts_with("rack.");
             for name in DEFAULT_LINKS.into_iter().filter(is_wanted) {
                 table_or_insert(links, name, span);

@@ -119,10 +119,10 @@ impl<'a> Overridden<'a> {
     ) -> Vec<(&str, Span)> {
         let value_at = |span| sources.text_of(span).trim_matches(['"', '\'']);
         let two_way = two_way_key(self.key.get_ref());
-        let yields = |own| match sources.layer(own).kind {
+        let yields = |own_span| match sources.layer(own_span).kind {
             // A mirror has no key for one direction, so it must keep its value for both.
             LayerKind::BuiltIn => section != "mirror" || two_way.is_none(),
-            LayerKind::Property => sources.layer(self.span).kind > LayerKind::Property,
+            LayerKind::Property => sources.layer(self.span).kind.is_set_or_vary(),
             _ => false,
         };
 
@@ -139,13 +139,13 @@ impl<'a> Overridden<'a> {
             let Some(own_value) = table.get(stronger) else {
                 continue;
             };
-            let own = override_in(own_value).unwrap_or(own_value.span().into());
-            if value_at(own) == value_at(self.span) {
+            let own_span = override_in(own_value).unwrap_or(own_value.span().into());
+            if value_at(own_span) == value_at(self.span) {
                 continue;
             }
 
-            if !yields(own) {
-                hiding.push((stronger, own));
+            if !yields(own_span) {
+                hiding.push((stronger, own_span));
             } else if is_two_way {
                 // The other direction keeps its value.
                 table.insert(self.key.clone(), self.value.clone());
@@ -168,37 +168,34 @@ pub(super) fn resolve(
     notes: &mut Vec<String>,
 ) -> Result<Vec<UnusedSetting>, Problem> {
     let mut hidden = Vec::new();
-    let overridden = DEFAULTS.map(|(defaults, _)| Overridden::all_in(root, defaults));
+    // Collect the overrides first, because the loop changes the tables that hold them.
+    let overridden_by_table = DEFAULTS.map(|(defaults, _)| Overridden::all_in(root, defaults));
 
-    for ((defaults, sections), overridden) in DEFAULTS.into_iter().zip(overridden) {
+    for ((defaults, sections), overridden) in DEFAULTS.into_iter().zip(overridden_by_table) {
         for default in overridden {
-            let setting = format!("{defaults}.{}", default.key.get_ref());
-            let setting = setting.trim_start_matches("settings.");
+            let full_key = format!("{defaults}.{}", default.key.get_ref());
+            let setting = full_key.trim_start_matches("settings.");
             let layer = sources.layer(default.span);
 
             for section in sections {
-                let tables = inheriting_tables(root, section, defaults)?.into_iter();
-                let tables = Vec::from_iter(
-                    tables.map(|(path, table)| (path, default.apply_to(table, section, sources))),
-                );
-                let is_hidden_everywhere = layer.kind >= LayerKind::Set
+                let mut hiding_by_table = Vec::new();
+                for (path, table) in inheriting_tables(root, section, defaults)? {
+                    hiding_by_table.push((path, default.apply_to(table, section, sources)));
+                }
+                let is_hidden_everywhere = layer.kind.is_set_or_vary()
                     && COMPLETE_SECTIONS.contains(section)
-                    && tables.iter().all(|(_, hiding)| !hiding.is_empty());
+                    && hiding_by_table.iter().all(|(_, hiding)| !hiding.is_empty());
 
-                for (path, hiding) in tables {
-                    for (key, own) in hiding {
+                for (path, hiding) in hiding_by_table {
+                    for (key, own_span) in hiding {
                         let reason = format!("does not apply to {path}, which has its own {key}");
-                        notes.push(format!(
-                            "{setting} {reason} = {}",
-                            excerpt(sources.text_of(own))
-                        ));
-                        let is_exception = sources.layer(own).kind >= layer.kind;
-                        if is_hidden_everywhere || !is_exception {
-                            hidden.push(UnusedSetting::new(
-                                setting,
-                                &layer.place,
-                                &format!("it {reason}"),
-                            ));
+                        let own_value = excerpt(sources.text_of(own_span));
+                        notes.push(format!("{setting} {reason} = {own_value}"));
+
+                        let is_earlier = sources.layer(own_span).kind.applies_before(layer.kind);
+                        if is_hidden_everywhere || is_earlier {
+                            let clause = format!("it {reason}");
+                            hidden.push(UnusedSetting::new(setting, &layer.place, &clause));
                         }
                     }
                 }
@@ -214,6 +211,7 @@ fn inheriting_tables<'t, 'a>(
     section: &str,
     defaults: &str,
 ) -> Result<Vec<(String, &'t mut DeTable<'a>)>, Problem> {
+    // A stronger key can be in the same table, as `log.retention.ms` is for `log.retention.hours`.
     if section == defaults {
         let table = root.get_mut(section).and_then(as_table);
         return Ok(Vec::from_iter(

@@ -32,10 +32,10 @@ pub(crate) struct EventCheck {
 #[derive(Clone, Debug)]
 pub(crate) struct Series {
     expected: ExpectedEvents,
-    /// The times of the first changes.
-    times: Vec<Duration>,
-    /// The first leader, and then the broker of each of these changes.
-    brokers: Vec<i32>,
+    /// The times of the observed changes, up to [`EXTRA_EVENTS`] more than expected.
+    observed_times: Vec<Duration>,
+    /// For elections: the leader at time 0, and then the new leader at each of these times. Otherwise it is not read.
+    observed_leaders: Vec<i32>,
     /// The number of later changes, which are only counted.
     omitted: u64,
 }
@@ -65,11 +65,13 @@ impl EventCheck {
     /// Whether any change must happen. Otherwise the check only forbids changes.
     pub(super) fn expects_a_change(&self) -> bool {
         self.series.iter().any(|Series { expected, .. }| {
-            expected.at.as_ref().is_some_and(|times| !times.is_empty())
-                || expected
-                    .leaders
-                    .as_ref()
-                    .is_some_and(|leaders| leaders.len() > 1)
+            let lists_a_time = expected.at.as_ref().is_some_and(|times| !times.is_empty());
+            // The first of the `leaders` leads from time 0, without an election.
+            let lists_a_new_leader = expected
+                .leaders
+                .as_ref()
+                .is_some_and(|leaders| leaders.len() > 1);
+            lists_a_time || lists_a_new_leader
         })
     }
 
@@ -116,8 +118,8 @@ impl Series {
     pub(crate) fn new(expected: ExpectedEvents, first_leader: i32) -> Self {
         Series {
             expected,
-            times: Vec::new(),
-            brokers: vec![first_leader],
+            observed_times: Vec::new(),
+            observed_leaders: vec![first_leader],
             omitted: 0,
         }
     }
@@ -131,9 +133,9 @@ impl Series {
 
         let expected_times = at.as_ref().map_or(0, Vec::len);
         let expected_leaders = leaders.as_ref().map_or(0, Vec::len);
-        if self.times.len() < expected_times.max(expected_leaders) + EXTRA_EVENTS {
-            self.times.push((now - SimTime::ZERO).into());
-            self.brokers.push(broker);
+        if self.observed_times.len() < expected_times.max(expected_leaders) + EXTRA_EVENTS {
+            self.observed_times.push((now - SimTime::ZERO).into());
+            self.observed_leaders.push(broker);
         } else {
             self.omitted += 1;
         }
@@ -145,17 +147,26 @@ impl Series {
             expected.max(observed) - expected.min(observed) <= within
         };
         let times_fit = self.expected.at.as_ref().is_none_or(|expected| {
-            expected.len() == self.times.len() && expected.iter().zip(&self.times).all(is_near)
+            expected.len() == self.observed_times.len()
+                && expected.iter().zip(&self.observed_times).all(is_near)
         });
         let leaders = self.expected.leaders.as_ref();
-        times_fit && leaders.is_none_or(|expected| *expected == self.brokers)
+        times_fit && leaders.is_none_or(|expected| *expected == self.observed_leaders)
     }
 
     /// Describes the observed changes in the same form as the expected ones.
     fn describe_observed(&self) -> String {
         let text = describe(&ExpectedEvents {
-            at: self.expected.at.as_ref().map(|_| self.times.clone()),
-            leaders: self.expected.leaders.as_ref().map(|_| self.brokers.clone()),
+            at: self
+                .expected
+                .at
+                .as_ref()
+                .map(|_| self.observed_times.clone()),
+            leaders: self
+                .expected
+                .leaders
+                .as_ref()
+                .map(|_| self.observed_leaders.clone()),
             ..self.expected
         });
         match self.omitted {

@@ -114,6 +114,7 @@ impl Condition<RunQuantity> {
                 Interval::UNKNOWN
             }
         };
+        // `read` ignores the summary. The empty one only says that no fault happened.
         truth(&self.expression, &RunSummary::default(), read) == Interval::FALSE
     }
 
@@ -139,9 +140,10 @@ impl Condition<RunQuantity> {
         };
 
         // Even the shortest period breaks a limit of 0, so this leaves out the metrics with that limit.
-        let mut tolerant = self.metrics();
-        tolerant.retain(|&metric| holds_with(&[metric], SHORTEST_PERIOD_NS));
-        holds_with(&tolerant, SHORTEST_PERIOD_NS) && !holds_with(&tolerant, u64::MAX)
+        let mut with_positive_limit = self.metrics();
+        with_positive_limit.retain(|&metric| holds_with(&[metric], SHORTEST_PERIOD_NS));
+        holds_with(&with_positive_limit, SHORTEST_PERIOD_NS)
+            && !holds_with(&with_positive_limit, u64::MAX)
     }
 
     /// Returns the status of the condition in a run, and the evidence for it.

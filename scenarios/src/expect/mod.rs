@@ -262,6 +262,7 @@ impl Expectation {
     pub(crate) fn allowed_name(&self) -> Option<String> {
         match &self.check {
             Check::Violates(property, None) => Some(property.name().to_owned()),
+            // The name of the unknown cause alone would excuse unexplained violations of every property.
             Check::Violates(property, Some(cause @ Cause::Unknown)) => {
                 Some(format!("{}:{}", property.name(), cause.name()))
             }
@@ -367,7 +368,9 @@ impl Expectation {
             // Each metric has its own premise, which the condition checks.
             Check::Metrics { .. } => Vec::new(),
             Check::Events(check) => check.premises(),
-            Check::Sample(_) if !self.needs_samples() => vec![Premise::LAG],
+            Check::Sample(check) if matches!(check.subject, Subject::Reader { .. }) => {
+                vec![Premise::LAG]
+            }
             _ => vec![Premise::RAN],
         };
         let unmet = premises
@@ -394,6 +397,7 @@ impl Expectation {
                     None => failure("no sample", &format!("{} at {at}", condition.text)),
                 }
             }
+            // `Scenario::evaluate` skips dropped expectations, so only checks of events get here.
             Check::Events(_) | Check::Dropped => match observer.events.get(&self.index) {
                 Some(check) => check.evaluate(),
                 None => (Status::Violated, "the run was not observed".to_owned()),

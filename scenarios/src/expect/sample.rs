@@ -208,6 +208,7 @@ fn of_partition(Sampled { quantity, broker }: Sampled, sample: &Sample<'_>) -> O
         .iter()
         .find(|replica| Some(replica.broker) == broker);
     let assigned = replica.filter(|replica| replica.is_assigned);
+    // `known_leo` is -1 while the leader does not know it.
     let offset = assigned
         .map(|replica| replica.known_leo)
         .filter(|&offset| offset >= 0 && sample.is_led);
@@ -232,6 +233,7 @@ fn of_partition(Sampled { quantity, broker }: Sampled, sample: &Sample<'_>) -> O
 /// Reads a quantity from the sample of a mirror or share group; `None` if it is unknown.
 fn of_lag(quantity: SampleQuantity, sample: &LagSample<'_>) -> Option<i64> {
     use LagParts::Share;
+    // The persisted state has a negative value for "unknown".
     let if_known = |value: i64| (value >= 0).then_some(value);
     match (quantity, sample.parts) {
         (HasReportedLag, _) => Some(sample.reported.is_some().into()),

@@ -75,6 +75,7 @@ fn path_of_huge_integer(value: &serde_json::Value) -> Option<Vec<String>> {
             let name = inner["name"].as_str();
             search(name.map_or(format!("{number}"), str::to_owned), inner)
         }),
+        // This is the integer. Each enclosing table or array puts its own step in front of the empty path.
         _ if value.is_u64() && !value.is_i64() => Some(Vec::new()),
         _ => None,
     }

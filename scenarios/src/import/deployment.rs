@@ -275,7 +275,7 @@ impl Deployment {
         let mut sizes = Vec::new();
         for component in components
             .iter()
-            .filter(|component| component.is_pool() == has_pools)
+            .filter(|component| !has_pools || component.is_pool())
         {
             for value in component.sizes() {
                 if let Ok(size) = value.text.parse::<u16>() {
@@ -285,23 +285,24 @@ impl Deployment {
             }
         }
 
-        // A single service may stand for all brokers, as a `server.properties` does.
+        // A single service may stand for all brokers, as a `server.properties` does. So services count only if
+        // there are several, and if each has an `image`, whose line serves as its place.
         let services = components
             .iter()
             .filter(|service| {
                 service.is_service && service.has_settings && service.has_broker_role != Some(false)
             })
             .map(|service| Some((1, service.first(&["image"])?.place())));
-        let services: Option<Vec<_>> = services.collect();
-        if let Some(services) = services
-            && services.len() > 1
+        if let Some(service_sizes) = services.collect::<Option<Vec<_>>>()
+            && service_sizes.len() > 1
         {
-            sizes.extend(services);
+            sizes.extend(service_sizes);
         }
 
         let total = sizes.iter().map(|(size, _)| size).sum();
         if total > 0 {
-            self.brokers = sizes.into_iter().map(|(_, place)| (total, place)).min();
+            let first_place = sizes.into_iter().map(|(_, place)| place).min();
+            self.brokers = first_place.map(|place| (total, place));
         }
     }
 
@@ -311,6 +312,7 @@ impl Deployment {
             .versions
             .iter()
             .filter_map(|(profile, place)| Some((profile.as_ref()?, place)));
+        // `Profile::all` lists the versions from the oldest to the newest.
         let (profile, place) =
             known.min_by_key(|(profile, _)| Profile::all().position(|other| other == **profile))?;
         Some((with_controller(profile, has_zookeeper), place))

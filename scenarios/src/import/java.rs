@@ -16,7 +16,7 @@ pub(super) struct Entry {
     pub value: String,
     /// The line of the file on which it starts, from 1.
     pub line: usize,
-    /// Identifies the path of its section in a YAML file.
+    /// Identifies the path of its section in a YAML file (a `yaml::PathId`); `None` in other files.
     pub path: Option<u64>,
     /// Whether a later file replaces it. `value` is then the later one, or empty.
     pub is_replaced: bool,

@@ -46,6 +46,7 @@ fn fits(entries: &[Entry]) -> bool {
 
     let known = || entries.iter().filter(|entry| is_setting(bare(entry)));
     let rules_out_broker = |entry: &Entry| !is_setting_of(BROKER, &entry.name);
+    // `librdkafka` and `not-java` are sections of `kafka_settings.txt`.
     let rules_out_java =
         |entry: &Entry| java_name(entry).is_some() || is_setting_of("not-java", bare(entry));
     known().all(|entry| is_setting_of("librdkafka", bare(entry)))
@@ -72,6 +73,7 @@ pub(super) fn translate(entries: &mut [Entry]) -> bool {
         let value = match (bare(entry), entry.value.as_str()) {
             ("auto.offset.reset", "smallest" | "beginning") => "earliest",
             ("auto.offset.reset", "largest" | "end") => "latest",
+            // In librdkafka, 0 means no timeout, or the operating system's buffer size.
             ("delivery.timeout.ms", "0") => "2147483647",
             ("receive.buffer.bytes" | "send.buffer.bytes", "0") => "-1",
             _ => continue,

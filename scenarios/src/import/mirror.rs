@@ -72,6 +72,7 @@ impl Reader {
         } else if has_prefix(&["offset.storage.", "key.converter", FLUSH]) {
             Some(Reader::Worker)
         } else {
+            // A file with only `consumer.*` names is a connector's if the scenario has no other consumers.
             let only_mirrors_read = scenario.consumers.is_empty() && !scenario.mirrors.is_empty();
             let is_for_consumer = |entry: &Entry| entry.name.starts_with(Mirror::CONSUMER);
             (only_mirrors_read && entries.iter().all(is_for_consumer)).then_some(Reader::Connector)
@@ -215,6 +216,7 @@ impl Properties {
         scenario: &ScenarioFile,
     ) -> Result<usize, LoadError> {
         let last = BTreeMap::from_iter(entries.iter().map(|entry| (entry.name.as_str(), entry)));
+        // The settings of another type of connector reach no mirror.
         let is_mirror = last
             .get("connector.class")
             .is_none_or(|entry| entry.value.contains("MirrorSource"));
@@ -235,6 +237,7 @@ impl Properties {
                 .or(flows.first());
             for (rank, route) in routes(reader, flow.copied()).into_iter().enumerate() {
                 let Some(route) = route else { continue };
+                // This is `producer` or `consumer` for the routes to a client. No setting belongs to another word.
                 let (client, _) = route.key_prefix.split_once('.').unwrap_or_default();
                 for Entry {
                     name, value, line, ..
@@ -247,8 +250,8 @@ impl Properties {
                     let key = format!("{}{rest}", route.key_prefix);
                     let place = format!("{file}:{line}");
                     if let Some(schema) = SchemaNode::section("mirror").key(&key) {
-                        let key = format!("mirror.{}.{key}", mirror.name);
-                        self.insert(&key, rank, value, schema, &place, scenario)?;
+                        let full_key = format!("mirror.{}.{key}", mirror.name);
+                        self.insert(&full_key, rank, value, schema, &place, scenario)?;
                         used += 1;
                     } else if is_setting_of(client, rest) {
                         let default = fixed_default(client, rest);
@@ -300,6 +303,7 @@ impl Properties {
             {
                 self.note_unused(known, place, "only the policy All is simulated");
             }
+            // The admin client shares names with the other clients, but is not simulated.
             Some(known) if !is_simulated(known) || name.ends_with(&format!("admin.{known}")) => {
                 self.not_simulated.insert(known.to_owned());
                 if has_mirror {
@@ -307,6 +311,7 @@ impl Properties {
                     return self.check_default(Owner::Mirrors, known, value, default, place);
                 }
             }
+            // The setting is simulated, but no route has brought it to a mirror.
             Some(known) => {
                 let name = with_prefix(name, known);
                 if has_mirror {

@@ -30,6 +30,7 @@ use std::path::PathBuf;
 
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::protocol::Profile;
+use isrlab_sim::protocol::controller::ControllerKind;
 use isrlab_sim::spec::ClusterSpec;
 use itertools::Itertools;
 use java::Entry;
@@ -178,7 +179,7 @@ pub(crate) struct Properties {
     /// of client that the scenario lacks.
     not_applicable: BTreeSet<String>,
     /// `FILE:LINE` of each name that Kafka does not have. The name itself might be a secret.
-    unknown: Vec<String>,
+    unknown_places: Vec<String>,
     /// Whether the brokers use ZooKeeper instead of KRaft; `None` if the files do not say.
     has_zookeeper: Option<bool>,
     /// The first two numbers of `inter.broker.protocol.version`.
@@ -265,11 +266,11 @@ impl Properties {
         let count = self.simulated.len()
             + self.not_simulated.len()
             + self.not_applicable.len()
-            + self.unknown.len();
+            + self.unknown_places.len();
         let lists = [
             list("not simulated", &self.not_simulated),
             list("settings of topics or other clients", &self.not_applicable),
-            list("not settings of Kafka", &self.unknown),
+            list("not settings of Kafka", &self.unknown_places),
             list("overridden by the scenario, --set or --vary", overridden),
         ];
         let total = (count > 0).then(|| format!("{} of {count} settings are used", used.count()));
@@ -341,12 +342,18 @@ impl Properties {
             profile.controller.has_zookeeper() != has_zookeeper
         })?;
 
-        let limit = self
+        // A protocol version such as 2.8 includes every patch release.
+        let version_max = self
             .protocol_version
             .map(|(major, minor)| vec![major.into(), minor.into(), u32::MAX]);
+        let controller = if has_zookeeper {
+            ControllerKind::ZooKeeper
+        } else {
+            ControllerKind::Kraft
+        };
         let suggested = match self.deployment.profile(self.has_zookeeper) {
             Some((profile, _)) if profile.controller.has_zookeeper() == has_zookeeper => profile,
-            _ => Profile::latest(limit.as_deref(), Some(has_zookeeper)),
+            _ => Profile::latest(version_max.as_deref(), Some(controller)),
         };
 
         let reason = format!(
@@ -363,6 +370,7 @@ impl Properties {
                 .values()
                 .flat_map(|setting| setting.layers.clone()),
         );
+        // `false` sorts first.
         layers.sort_by_key(|layer| !layer.key().is_some_and(is_settings_key));
         if let Some(file) = &self.librdkafka_file {
             layers.extend(layers_for(
@@ -402,13 +410,11 @@ impl Properties {
         scenario: &ScenarioFile,
     ) -> Result<(), LoadError> {
         self.files.push(file.clone());
-        let earlier_unused = self.unused.len();
+        let earlier_unused_count = self.unused.len();
         let had_zookeeper = self.has_zookeeper;
-        let mut used = if self.deployment.files.contains(&file) {
-            1
-        } else {
-            0
-        };
+        // `read` has already taken the version and the number of brokers from all files. That counts as a use.
+        let describes_deployment = self.deployment.files.contains(&file);
+        let mut used = if describes_deployment { 1 } else { 0 };
 
         let is_yaml = matches!(content, Content::Yaml(_));
         let mut yaml_help = None;
@@ -444,7 +450,7 @@ impl Properties {
             return Ok(());
         }
 
-        let help = spelling_help(&self.unused[earlier_unused..])
+        let help = spelling_help(&self.unused[earlier_unused_count..])
             .or(yaml_help.map(str::to_owned))
             .unwrap_or_else(|| self.help_for_unused_file(&sections).to_owned());
         let message = "has no setting that isrlab uses";
@@ -555,6 +561,7 @@ impl Properties {
             if !is_last {
                 continue;
             }
+            // A later file has replaced the entry (see `overlay`). That is no reason to refuse this file.
             if entry.is_replaced {
                 used += 1;
                 continue;
@@ -579,8 +586,7 @@ impl Properties {
         Ok(used)
     }
 
-    /// Gives a known setting to its owners, and returns how often it is used.
-    /// The owners are among the `readers` of its section, unless the name itself says otherwise.
+    /// Gives a known setting to its owners, and returns how often it is used. `readers` are those of its section.
     fn add_known(
         &mut self,
         entry: &Entry,
@@ -588,20 +594,11 @@ impl Properties {
         place: &str,
         scenario: &ScenarioFile,
     ) -> Result<usize, LoadError> {
-        let (mut owners, name) = match split_client(&entry.name) {
-            Some((client, name)) if !is_setting(&entry.name) => (vec![client], name),
-            // `[settings]` also has a setting of share consumers.
-            _ if is_only_in_settings(&entry.name) => (vec![BROKER], entry.name.as_str()),
-            _ => (readers.to_vec(), entry.name.as_str()),
-        };
-        owners.retain(|&owner| match owner {
-            BROKER => is_broker_setting(name) || is_settings_key(name),
-            client => is_setting_of(client, name) && !client_names(scenario, client).is_empty(),
-        });
+        let (owners, name) = owners_and_name(entry, readers, scenario);
         if owners.is_empty() {
             self.not_applicable.insert(entry.name.clone());
             let reason = "no broker or client of the scenario reads it from this file";
-            self.add_unused(name, place, reason);
+            self.add_unused_if_critical(name, place, reason);
             return Ok(0);
         }
 
@@ -612,13 +609,15 @@ impl Properties {
             let applies = match name {
                 // In Kafka this selects a follower to fetch from, which is not simulated.
                 "client.rack" => false,
+                // The Java producer lacks this setting.
                 "socket.timeout.ms" => self.is_librdkafka(scenario),
                 _ => true,
             };
             if applies && let Some(schema) = SchemaNode::section(section).key(name) {
                 let key = format!("{section}.{name}");
                 self.insert(&key, DEFAULT_RANK, &entry.value, schema, place, scenario)?;
-                if owner != BROKER && name == entry.name {
+                let has_prefix = name != entry.name;
+                if owner != BROKER && !has_prefix {
                     self.unprefixed.insert(place.to_owned());
                 }
                 is_simulated = true;
@@ -633,12 +632,13 @@ impl Properties {
         }
 
         // This default changes no topic of the scenario, so it is only compared with them.
+        // A value of 1 just repeats Kafka's own default.
         if name == "default.replication.factor" {
             used += 1;
             let fits = |topic| has_factor(topic, &entry.value);
             if entry.value != "1" && !scenario.topics.iter().all(fits) {
                 let reason = "a topic of the scenario has another number of replicas";
-                self.add_unused(name, place, reason);
+                self.add_unused_if_critical(name, place, reason);
             }
         }
         Ok(used)
@@ -673,6 +673,7 @@ impl Properties {
                 }
 
                 let place = format!("{file}:{line}");
+                // These lists are not imported, because `plain_value` accepts only numbers and known words.
                 let schema = if name.ends_with(".throttled.replicas") {
                     None
                 } else {
@@ -685,7 +686,11 @@ impl Properties {
                 } else if !scenario.topics.iter().any(|own| own.name == *topic) {
                     self.not_applicable.insert(name.clone());
                     if !is_complete && !default.is_some_and(|default| is_default(default, value)) {
-                        self.add_unused(name, &place, "the scenario has no topic of this name");
+                        self.add_unused_if_critical(
+                            name,
+                            &place,
+                            "the scenario has no topic of this name",
+                        );
                     }
                 } else if let Some(schema) = schema {
                     let key = format!("topic.{topic}.{name}");
@@ -695,7 +700,11 @@ impl Properties {
                     self.not_simulated.insert(name.clone());
                     used += self.check_default(Owner::Brokers, name, value, default, &place);
                     if default.is_none() {
-                        self.add_unused(name, &place, "it is not simulated for a single topic");
+                        self.add_unused_if_critical(
+                            name,
+                            &place,
+                            "it is not simulated for a single topic",
+                        );
                     }
                 }
             }
@@ -756,7 +765,7 @@ impl Properties {
     }
 
     /// Records an unused setting if it decides about losses and outages.
-    fn add_unused(&mut self, name: &str, place: &str, reason: &str) {
+    fn add_unused_if_critical(&mut self, name: &str, place: &str, reason: &str) {
         if concerns_replication(name) {
             self.unused.push(UnusedSetting::new(name, place, reason));
         }
@@ -775,7 +784,7 @@ impl Properties {
         // `meant` is a setting that the name abbreviates or contains. `near` may also be just similar.
         let mut meant = None;
         let mut near = None;
-        if !is_plugin && self.unknown.len() < SUGGESTIONS_MAX {
+        if !is_plugin && self.unknown_places.len() < SUGGESTIONS_MAX {
             meant = setting_in(name);
             near = meant.or_else(|| nearest(name, names));
         }
@@ -789,7 +798,8 @@ impl Properties {
             let has_prefix = name.ends_with(&format!(".{near}"));
             let reason = if has_prefix { OTHER_NAME } else { MISSPELT };
             self.unused.push(UnusedSetting::new(near, place, reason));
-        } else if self.unknown.len() == SUGGESTIONS_MAX {
+        } else if self.unknown_places.len() == SUGGESTIONS_MAX {
+            // Only the first name beyond the limit is reported. It stands for all later ones.
             self.unused.push(UnusedSetting::new(
                 "an unknown name",
                 place,
@@ -798,7 +808,7 @@ impl Properties {
         }
 
         let hint = near.map(|near| format!(" (did you mean \"{near}\"?)"));
-        self.unknown
+        self.unknown_places
             .push(format!("{place}{}", hint.unwrap_or_default()));
     }
 
@@ -864,6 +874,27 @@ impl Properties {
         });
         self.protocol_version = version.or(self.protocol_version);
     }
+}
+
+/// Returns the owners in the scenario that read a known setting, and its name without a client's prefix.
+/// The owners are among the `readers` of its section, unless the name itself says otherwise.
+fn owners_and_name<'a>(
+    entry: &'a Entry,
+    readers: &[&'a str],
+    scenario: &ScenarioFile,
+) -> (Vec<&'a str>, &'a str) {
+    let (mut owners, name) = match split_client(&entry.name) {
+        // Some settings of brokers only look prefixed, such as `producer.id.expiration.ms`.
+        Some((client, name)) if !is_setting(&entry.name) => (vec![client], name),
+        // `[settings]` also has a setting of share consumers.
+        _ if is_only_in_settings(&entry.name) => (vec![BROKER], entry.name.as_str()),
+        _ => (readers.to_vec(), entry.name.as_str()),
+    };
+    owners.retain(|&owner| match owner {
+        BROKER => is_broker_setting(name) || is_settings_key(name),
+        client => is_setting_of(client, name) && !client_names(scenario, client).is_empty(),
+    });
+    (owners, name)
 }
 
 /// Suggests the correct name for the first of the settings that is unused because of its name.

@@ -43,6 +43,7 @@ impl Content {
 
 /// Marks the entries that a later file replaces.
 pub(super) fn replace_entries(files: &mut [(String, Content)]) {
+    // Going backwards collects the files after each one. They apply in their given order, so the last value wins.
     let mut later_files: Vec<&mut Found> = Vec::new();
     for (_, content) in files.iter_mut().rev() {
         if let Content::Yaml(found) = content {

@@ -36,15 +36,15 @@ pub(crate) const UNPLACED: &str = "the files do not say which of the scenario's 
 /// The facts about the controllers, collected from all files.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Controllers {
-    /// `FILE:LINE` of the latest information; empty without any.
-    place: String,
+    /// `FILE:LINE` of the latest information; `None` if there is none since the voters were last placed.
+    place: Option<String>,
     /// Some node is both a broker and a controller.
     has_combined: bool,
     /// The `node.id` of each node that is only a controller.
-    dedicated: BTreeSet<i32>,
+    dedicated_ids: BTreeSet<i32>,
     /// The id of each listed voter. Bootstrap servers have no ids.
-    listed: Vec<Option<i32>>,
-    /// The pools of controllers, by name. They take precedence over `listed`.
+    listed_ids: Vec<Option<i32>>,
+    /// The pools of controllers, by name. They take precedence over `listed_ids`.
     pools: BTreeMap<String, Pool>,
 }
 
@@ -56,7 +56,7 @@ impl Controllers {
         let is_controller = value(ROLES).contains("controller");
         self.has_combined |= is_broker && is_controller;
         if is_controller && !is_broker {
-            self.dedicated.extend(value("node.id").parse::<i32>());
+            self.dedicated_ids.extend(value("node.id").parse::<i32>());
         }
 
         // A voter is `ID@HOST:PORT`. A single bootstrap server may be a name for all voters, so it does not count.
@@ -72,7 +72,7 @@ impl Controllers {
                 let (id, _address) = voter.split_once('@')?;
                 id.trim().parse().ok()
             };
-            self.listed = value(name).split_terminator(',').map(id_of).collect();
+            self.listed_ids = value(name).split_terminator(',').map(id_of).collect();
         }
 
         let name = match list {
@@ -80,12 +80,12 @@ impl Controllers {
             None if is_controller => ROLES,
             None => return false,
         };
-        self.place = format!("{file}:{}", entries[name].line);
+        self.place = Some(format!("{file}:{}", entries[name].line));
         true
     }
 
     pub(super) fn add_pool(&mut self, pool: &Pool, file: &str) {
-        self.place = format!("{file}:{}", pool.line);
+        self.place = Some(format!("{file}:{}", pool.line));
         self.has_combined |= pool.is_combined;
         self.pools.insert(pool.name.clone(), pool.clone());
     }
@@ -98,8 +98,8 @@ impl Controllers {
         let mut combined: Vec<Option<i32>> = Vec::new();
         let mut dedicated_count = 0;
         if self.pools.is_empty() {
-            for &id in &self.listed {
-                let is_dedicated = id.is_some_and(|id| self.dedicated.contains(&id));
+            for &id in &self.listed_ids {
+                let is_dedicated = id.is_some_and(|id| self.dedicated_ids.contains(&id));
                 if self.has_combined && !is_dedicated {
                     combined.push(id);
                 } else {
@@ -129,7 +129,8 @@ impl Controllers {
             Some(rack) => format!("\"rack {rack}\""),
             None => "\"controller\"".to_owned(),
         });
-        let racks = racks
+        // The rotation counts the combined voters too: after one of them, it continues with the second rack.
+        let dedicated_places = racks
             .unique()
             .cycle()
             .skip(hosts.len())
@@ -139,7 +140,7 @@ impl Controllers {
             hosts
                 .iter()
                 .map(|broker| broker.id.to_string())
-                .chain(racks),
+                .chain(dedicated_places),
         );
         (1..=VOTERS_MAX).contains(&voters.len()).then_some(voters)
     }
@@ -167,10 +168,12 @@ impl Properties {
     /// Adds the voters of all files that were read. A scenario's own voters stay, because the files
     /// lack their racks.
     pub(crate) fn place_voters(&mut self, scenario: &ScenarioFile, brokers: &[BrokerSpec]) {
-        let place = std::mem::take(&mut self.controllers.place);
-        // Without racks, no fault of a broker affects a dedicated voter.
+        let Some(place) = self.controllers.place.take() else {
+            return;
+        };
+        // Without racks, no fault of a broker affects a dedicated voter. Either all brokers have a rack, or none.
         let can_fail = self.controllers.has_combined || brokers[0].rack.is_some();
-        if place.is_empty() || (!can_fail && scenario.voters.is_empty()) {
+        if !can_fail && scenario.voters.is_empty() {
             return;
         }
         let Some(voters) = self.controllers.voters(brokers) else {
@@ -178,6 +181,7 @@ impl Properties {
         };
 
         if !scenario.voters.is_empty() {
+            // Only a combined voter is written as a number, its broker's id.
             let combined = voters.iter().filter(|voter| voter.parse::<i32>().is_ok());
             let own = scenario.voters.iter();
             let own_combined = own.filter(|voter| matches!(voter, Node::Broker(_)));

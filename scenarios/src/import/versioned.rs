@@ -93,6 +93,7 @@ impl Owner {
             .producers
             .iter()
             .map(|producer| producer.settings.rules);
+        // A `ClientProfile` keeps the rules of its version with the producer's settings, also for a consumer.
         let of_consumers = spec
             .consumers
             .iter()
@@ -128,7 +129,8 @@ pub(super) struct VersionedSetting {
     kind: SettingKind,
     owner: Owner,
     /// The default of some version that equals the user's value. The value itself is not kept.
-    value: Option<&'static str>,
+    /// `None` if no version has that default, so that it differs in every cluster.
+    matching_default: Option<&'static str>,
     /// The report for a cluster that simulates another value.
     report: UnusedSetting,
 }
@@ -145,14 +147,14 @@ impl VersionedSetting {
         VersionedSetting {
             kind,
             owner,
-            value: defaults.find(|default| is_default(default, value)),
+            matching_default: defaults.find(|default| is_default(default, value)),
             report: UnusedSetting::new(name, place, &reason),
         }
     }
 
     /// Reports the setting if the cluster simulates another value for one of its owners.
     pub(super) fn unused_in(&self, spec: &ClusterSpec) -> Option<UnusedSetting> {
-        let differs = |simulated: &'static str| Some(simulated) != self.value;
+        let differs = |simulated: &'static str| Some(simulated) != self.matching_default;
         let is_unused = match self.kind {
             SettingKind::MessageFormat => differs(message_format(spec.profile.timestamp_rules)),
             SettingKind::RecoveryStrategy => {

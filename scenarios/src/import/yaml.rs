@@ -34,6 +34,12 @@ const NO_ANCHOR: usize = 0;
 /// A cluster's alias is cut to the longest name that a mirror can have.
 const ALIAS_CHARS_MAX: usize = 249;
 
+/// Stands for the key of a node that has none: a document, or an element of a list.
+const NO_KEY: &str = "";
+
+/// Leaves the names of settings as they are.
+const NO_PREFIX: &str = "";
+
 /// Keys whose settings are not those of brokers or clients.
 const SKIPPED_KEYS: [&str; 4] = ["cruiseControl", "provisioning", "topics", "zookeeper"];
 
@@ -136,7 +142,7 @@ pub(super) fn find(text: &str, file: &str) -> Result<Found, YamlError> {
         ..Found::default()
     };
     for document in parse(text)? {
-        found.visit(&document, "", "", ROOT_PATH);
+        found.visit(&document, NO_KEY, NO_PREFIX, ROOT_PATH);
     }
     Ok(found)
 }
@@ -221,6 +227,7 @@ impl Node {
         }
     }
 
+    /// Returns the text of a scalar, which is empty for `null`; `None` for a list or a mapping.
     fn text(&self) -> Option<&str> {
         match &self.value {
             Value::Null => Some(""),
@@ -243,7 +250,7 @@ impl Node {
 
     /// Whether a chart of Kafka may have its values here, below `key`.
     fn is_chart(&self, key: &str) -> bool {
-        key == "kafka" || key.is_empty() && self.get("kafka").is_none()
+        key == "kafka" || key == NO_KEY && self.get("kafka").is_none()
     }
 
     /// Whether the Compose service called `key` may be a broker.
@@ -254,6 +261,7 @@ impl Node {
         }
         match self.text_at("image") {
             Some(image) => is_kafka(image),
+            // Without `image` and `build`, the service gets its image from another file, so it could be anything.
             None => self.get("build").is_none(),
         }
     }
@@ -303,7 +311,7 @@ impl Node {
             .text_at("topicName")
             .or_else(|| self.get("metadata").unwrap_or(self).text_at("name"));
 
-        let get = |key, default| spec.get(key).or_else(|| defaults?.get(default));
+        let get = |key, default_key| spec.get(key).or_else(|| defaults?.get(default_key));
         let factor = get("replicationFactor", "replicationFactor");
         let nodes = [
             ("partitions", get("partitions", "numPartitions")),
@@ -314,7 +322,7 @@ impl Node {
             .filter_map(|(key, node)| Some(node?.entry(key, node?.text().unwrap_or_default())));
         (
             name.unwrap_or_default().to_owned(),
-            entries.chain(spec.config("")).collect(),
+            entries.chain(spec.config(NO_PREFIX)).collect(),
         )
     }
 
@@ -350,7 +358,8 @@ impl Node {
             is_combined,
             line: size.line,
         };
-        (pool.size != Some(0)).then_some(pool)
+        let has_no_nodes = pool.size == Some(0);
+        if has_no_nodes { None } else { Some(pool) }
     }
 
     /// Reads each `--override NAME=VALUE` of a command, unless it only passes on a `KAFKA_*` variable.
@@ -496,7 +505,7 @@ impl Found {
         self.connect.extend(
             targets
                 .iter()
-                .map(|target| (Reader::Worker, target.config(""))),
+                .map(|target| (Reader::Worker, target.config(NO_PREFIX))),
         );
     }
 
@@ -511,6 +520,7 @@ impl Found {
             path
         };
 
+        // The visit only appends, so the results from these indexes on belong to this node.
         let first_section = self.sections.len();
         let first_topic = self.topics.len();
         let first_connect = self.connect.len();
@@ -549,7 +559,7 @@ impl Found {
             ))
         }));
         // Compose has a `version` of its own format.
-        if key.is_empty() && node.get("services").is_some() {
+        if key == NO_KEY && node.get("services").is_some() {
             values.remove("version");
         }
         if let Some(version) = self.take_version_variable(path, first_section) {
@@ -576,6 +586,7 @@ impl Found {
         let component = Component {
             values,
             node_id: node_id(entries()),
+            // `overlay::replace_variables` sets this later.
             has_kafka_tag: false,
             is_named_kafka: is_broker_image(key),
             is_chart: node.is_chart(key),
@@ -610,7 +621,9 @@ impl Found {
     /// Collects the settings in a node and below it. The arguments are those of [`Found::visit`].
     fn visit_value(&mut self, node: &Node, key: &str, prefix: &str, path: PathId) {
         // Compose and Kubernetes merge lists of variables by name. An empty document replaces nothing.
-        if !matches!(node.value, Value::Mapping(_)) && !matches!(key, "environment" | "env" | "") {
+        if !matches!(node.value, Value::Mapping(_))
+            && !matches!(key, "environment" | "env" | NO_KEY)
+        {
             self.replaced_whole.insert(path);
         }
 
@@ -623,8 +636,8 @@ impl Found {
             Value::List(elements) => {
                 for (index, element) in elements.iter().enumerate() {
                     // An element is identified by its name, or else by its index.
-                    let step = element.text_at("name").ok_or(index);
-                    self.visit(element, "", prefix, child_path(path, step));
+                    let identity: Result<&str, usize> = element.text_at("name").ok_or(index);
+                    self.visit(element, NO_KEY, prefix, child_path(path, identity));
                 }
                 let entries = elements.iter().filter_map(|element| element.as_entry());
                 self.add_section(entries.collect(), key, prefix, path);
@@ -657,10 +670,12 @@ impl Found {
 
         match (kind, node.get("spec")) {
             ("Secret", _) => {}
-            ("KafkaConnect", Some(spec)) => self.connect.push((Reader::Worker, spec.config(""))),
-            ("KafkaConnector", Some(spec)) => {
-                self.connect.push((Reader::Connector, spec.config("")))
+            ("KafkaConnect", Some(spec)) => {
+                self.connect.push((Reader::Worker, spec.config(NO_PREFIX)))
             }
+            ("KafkaConnector", Some(spec)) => self
+                .connect
+                .push((Reader::Connector, spec.config(NO_PREFIX))),
             ("KafkaMirrorMaker2", Some(spec)) => self.visit_mirror_maker(spec),
             _ => {
                 self.has_zookeeper = self.has_zookeeper.or(node.has_zookeeper());

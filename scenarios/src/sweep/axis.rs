@@ -18,7 +18,29 @@ pub struct Axis {
     source_text: String,
     values: Vec<AxisValue>,
     column: String,
-    unit: Option<&'static str>,
+    unit: Option<ColumnUnit>,
+}
+
+/// The unit of the numbers in the column of an axis.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ColumnUnit {
+    /// The unit of durations.
+    Milliseconds,
+    /// The unit of sizes.
+    Bytes,
+    /// The unit of rates.
+    PerSecond,
+}
+
+impl ColumnUnit {
+    /// Returns the unit as the end of a column's name.
+    fn suffix(self) -> &'static str {
+        match self {
+            ColumnUnit::Milliseconds => "ms",
+            ColumnUnit::Bytes => "bytes",
+            ColumnUnit::PerSecond => "per_s",
+        }
+    }
 }
 
 /// One value of an axis.
@@ -67,8 +89,8 @@ impl Axis {
         &self.column
     }
 
-    /// Returns the unit of its column, `ms`, `bytes` or `per_s`; `None` for plain numbers and texts.
-    pub fn unit(&self) -> Option<&'static str> {
+    /// Returns the unit of its column; `None` for plain numbers and texts.
+    pub fn unit(&self) -> Option<ColumnUnit> {
         self.unit
     }
 }
@@ -107,7 +129,7 @@ impl FromStr for Axis {
             }
         }
 
-        let column = match unit {
+        let column = match unit.map(ColumnUnit::suffix) {
             Some(unit) if !key.ends_with(&format!(".{unit}")) => format!("{key}_{unit}"),
             _ => key.to_owned(),
         };
@@ -122,17 +144,17 @@ impl FromStr for Axis {
 }
 
 /// Returns the unit that all values share. Integers are bytes if the key or another value says so.
-fn common_unit(key: &str, values: &[AxisValue]) -> Option<&'static str> {
+fn common_unit(key: &str, values: &[AxisValue]) -> Option<ColumnUnit> {
     let all = |fits: fn(&Quantity) -> bool| values.iter().all(|value| fits(&value.quantity));
     let is_whole = all(|quantity| matches!(quantity, Quantity::Whole(_)));
     let is_size = all(|quantity| matches!(quantity, Quantity::Bytes(_) | Quantity::Whole(_)));
 
     if all(|quantity| matches!(quantity, Quantity::Nanos(_))) {
-        Some("ms")
+        Some(ColumnUnit::Milliseconds)
     } else if is_size && (key.ends_with(".bytes") || !is_whole) {
-        Some("bytes")
+        Some(ColumnUnit::Bytes)
     } else if all(|quantity| matches!(quantity, Quantity::PerSecond(_))) {
-        Some("per_s")
+        Some(ColumnUnit::PerSecond)
     } else {
         None
     }
@@ -183,12 +205,17 @@ fn expand(key: &str, element: &str) -> Result<Vec<(String, Quantity)>, RangeErro
     }
     let (last, options) = rest.split_at(last_end);
 
-    let options: Vec<&str> = options[1..].split('/').map(str::trim).collect();
-    let count = options[0].parse().map_err(|_| RangeError::NoCount)?;
-    let scale = match options[1..] {
-        [] => Scale::Linear,
-        ["log"] => Scale::Logarithmic,
-        _ => return Err(RangeError::UnknownScale),
+    // The options are `/COUNT` or `/COUNT/log`.
+    let after_slash = &options["/".len()..];
+    let (count_text, scale_name) = match after_slash.split_once('/') {
+        Some((count_text, scale_name)) => (count_text, Some(scale_name.trim())),
+        None => (after_slash, None),
+    };
+    let count = count_text.trim().parse().map_err(|_| RangeError::NoCount)?;
+    let scale = match scale_name {
+        None => Scale::Linear,
+        Some("log") => Scale::Logarithmic,
+        Some(_) => return Err(RangeError::UnknownScale),
     };
 
     let values = range::values(
@@ -267,7 +294,7 @@ mod tests {
         let plain: Axis = "replica.fetch.max.bytes=1,2".parse().unwrap();
         assert_eq!(
             (plain.column(), plain.unit()),
-            ("replica.fetch.max.bytes", Some("bytes"))
+            ("replica.fetch.max.bytes", Some(ColumnUnit::Bytes))
         );
         assert_eq!(columns("min.insync.replicas=1,2").0, "min.insync.replicas");
         assert_eq!(

@@ -6,7 +6,7 @@ mod axis;
 mod quantity;
 mod range;
 
-pub use axis::{Axis, AxisValue, VaryError};
+pub use axis::{Axis, AxisValue, ColumnUnit, VaryError};
 
 /// The `[sweep]` table.
 #[derive(Clone, Debug, PartialEq)]

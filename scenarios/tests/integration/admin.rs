@@ -207,7 +207,8 @@ fn each_election_names_its_cause() {
     use crate::fault_runs::{run_text, text};
 
     let check = |version, text: &str, expected: &[&'static str]| {
-        let expected = Vec::from_iter(expected.iter().copied().map(IsrAuthor::Controller));
+        let operations = expected.iter().map(|name| name.parse().unwrap());
+        let expected = Vec::from_iter(operations.map(IsrAuthor::Controller));
         assert_eq!(
             run_text(version, text).elected_by,
             expected,

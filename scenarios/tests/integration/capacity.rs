@@ -44,7 +44,11 @@ impl Run {
     }
 
     fn fullest(&self) -> String {
-        let usage = self.summary.resources.iter().max_by_key(|it| it.full_ns);
+        let usage = self
+            .summary
+            .resources
+            .iter()
+            .max_by_key(|usage| usage.full_ns);
         usage.unwrap().resource.to_string()
     }
 }
@@ -146,7 +150,9 @@ fn samples_and_totals_show_the_same_use() {
     let samples = run.samples.iter().filter(|(other, _)| other == name);
     let busy_s: f64 = samples.map(|(_, share)| share).sum();
     let mut all = run.summary.resources.iter();
-    let usage = all.find(|it| it.resource.to_string() == name).unwrap();
+    let usage = all
+        .find(|usage| usage.resource.to_string() == name)
+        .unwrap();
     assert!((busy_s * 20e6 / usage.bytes as f64 - 1.0).abs() < 1e-6);
     assert!(
         (usage.bytes as f64 * PAYLOAD / 1e9 - 1.0).abs() < 0.02,
@@ -224,7 +230,7 @@ fn a_fetch_that_times_out_frees_the_card() {
         .summary
         .resources
         .iter()
-        .map(|it| it.full_ns)
+        .map(|usage| usage.full_ns)
         .max()
         .unwrap()
         / 1_000_000_000;

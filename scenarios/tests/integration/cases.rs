@@ -2,12 +2,17 @@
 
 use std::path::{Path, PathBuf};
 
-use isrlab_scenarios::Scenario;
+use isrlab_scenarios::{OutsideFiles, Scenario};
 
 use crate::outcome::unmet_expectations;
 
 fn files() -> impl Iterator<Item = PathBuf> {
-    let entries = |folder: PathBuf| folder.read_dir().unwrap().map(|it| it.unwrap().path());
+    let entries = |folder: PathBuf| {
+        folder
+            .read_dir()
+            .unwrap()
+            .map(|entry| entry.unwrap().path())
+    };
     entries(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/cases")).flat_map(entries)
 }
 
@@ -33,9 +38,12 @@ fn every_case_behaves_like_kafka() {
     let scenarios = files()
         .filter(|file| file.extension() == Some("toml".as_ref()))
         .filter(|file| !file.parent().unwrap().ends_with("verdicts"))
-        .map(|file| Scenario::from_path(file, false).unwrap_or_else(|error| panic!("{error}")));
+        .map(|file| {
+            Scenario::from_path(file, OutsideFiles::Refuse)
+                .unwrap_or_else(|error| panic!("{error}"))
+        });
     let mut wrong = String::new();
-    for scenario in scenarios.filter(|it| !it.expectations().is_empty()) {
+    for scenario in scenarios.filter(|scenario| !scenario.expectations().is_empty()) {
         for profile in scenario.profiles() {
             wrong += &unmet_expectations(&scenario, profile, scenario.seed());
         }
@@ -58,7 +66,9 @@ fn the_case_of_a_defect_fails_with_its_fix() {
 #[test]
 fn a_delivery_timeout_below_the_request_timeout_is_refused() {
     let file = path("delivery-below-request-timeout.toml");
-    let error = Scenario::from_path(file, false).unwrap_err().to_string();
+    let error = Scenario::from_path(file, OutsideFiles::Refuse)
+        .unwrap_err()
+        .to_string();
     let reason = "delivery.timeout.ms is 10s; it must be at least linger.ms + request.timeout.ms";
     assert!(error.contains(reason), "{error}");
 }

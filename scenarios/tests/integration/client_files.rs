@@ -18,7 +18,7 @@ fn check(texts: &[&str], table: &str, overrides: &str) -> Vec<String> {
         std::fs::write(&path, text).unwrap();
         path
     }));
-    let pairs = overrides.split(' ').filter_map(|it| it.split_once('='));
+    let pairs = overrides.split(' ').filter_map(|pair| pair.split_once('='));
     let pairs =
         Vec::from_iter(pairs.map(|(key, value)| (format!("{table}.{key}"), value.to_owned())));
     let read = scenario.with_properties(&paths).unwrap();
@@ -28,7 +28,11 @@ fn check(texts: &[&str], table: &str, overrides: &str) -> Vec<String> {
         "{texts:?}"
     );
     assert!(!read.notes(&[]).concat().contains("hunter2"));
-    Vec::from_iter(read.unused_settings(&[]).into_iter().map(|it| it.name))
+    Vec::from_iter(
+        read.unused_settings(&[])
+            .into_iter()
+            .map(|setting| setting.name),
+    )
 }
 
 const FLOWS: &str = "clusters = A, B\nB->A.enabled = true\nA->B.enabled = true\n";
@@ -212,7 +216,7 @@ fn without_a_consumer_its_settings_go_to_the_mirror() {
     for (start, expected) in [("consumer =", false), ("#", true)] {
         let read = with_text(&SCENARIO.replace("consumer =", start), &format!("{name}=9"));
         let mut names = read.file().mirrors[0].settings.names();
-        assert_eq!(names.any(|it| it == name), expected);
+        assert_eq!(names.any(|key| key == name), expected);
     }
 }
 
@@ -225,7 +229,7 @@ fn compression_and_a_change_of_library_get_a_note() {
         ("acks=1\nmessage.max.bytes=5000", [false, true]),
     ] {
         let notes = with_text(SCENARIO, text).notes(&[]).concat();
-        let found = ["compressed size", "librdkafka's"].map(|it| notes.contains(it));
+        let found = ["compressed size", "librdkafka's"].map(|phrase| notes.contains(phrase));
         assert_eq!(found, expected, "{text}");
     }
 }
@@ -273,7 +277,7 @@ fn a_unit_is_refused_as_in_kafka() {
         "follower.replication.throttled.rate=1MB/s",
     ] {
         assert!(
-            read(text).is_err_and(|it| it.contains("without a unit")),
+            read(text).is_err_and(|error| error.contains("without a unit")),
             "{text}"
         );
     }
@@ -295,7 +299,7 @@ fn ignored_lines_are_all_listed_and_told_from_used_ones() {
 
 fn unused(text: &str) -> Vec<String> {
     let unused = read(text).unwrap().unused_settings(&[]);
-    unused.into_iter().map(|it| it.name).collect()
+    unused.into_iter().map(|setting| setting.name).collect()
 }
 
 #[test]
@@ -356,7 +360,7 @@ fn only_the_chart_of_kafka_selects_the_controller() {
 #[test]
 fn a_file_for_other_topics_says_so() {
     let text = include_str!("../cases/clients/other-topic-values.yaml");
-    assert!(read(text).is_err_and(|it| it.contains("no topic of the scenario has the name")));
+    assert!(read(text).is_err_and(|error| error.contains("no topic of the scenario has the name")));
 }
 
 #[test]

@@ -198,9 +198,13 @@ fn clones_have_names_partitions_and_links_of_their_own() {
     );
 
     let (length, extra) = (SimDuration::from_secs(1), SimDuration::from_millis(1));
-    let links = |client, how| Effect::Links(LinkSet::Connections(client, None), how, length);
+    let links = |client, how| Effect::Links {
+        links: LinkSet::Connections(client, None),
+        how,
+        length,
+    };
     assert_eq!(
-        Vec::from_iter(spec.faults.iter().map(|it| it.effect.clone())),
+        Vec::from_iter(spec.faults.iter().map(|fault| fault.effect.clone())),
         [
             links(Some(clone("p-2")), Impairment::Stall),
             links(None, Impairment::Delay(extra))

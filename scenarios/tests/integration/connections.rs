@@ -9,7 +9,7 @@ use crate::outcome::safe_run;
 const POWER: &str = "kind = 'power-loss', at = '10s', broker = 1, unflushed = '0s'";
 
 fn seconds(summary: &RunSummary, name: &str) -> f64 {
-    let metric = METRICS.iter().find(|it| it.name == name).unwrap();
+    let metric = METRICS.iter().find(|metric| metric.name == name).unwrap();
     (metric.value(summary).unwrap().as_f64() / 1e3).round()
 }
 
@@ -127,14 +127,14 @@ fn librdkafka_waits_for_its_socket_timeout_or_until_a_record_expires() {
 fn range(case: &str, keys: &str, result: fn(&RunSummary) -> u64) -> (u64, u64) {
     let scenario = set(&load(case, ""), keys);
     let runs = (1..=12).map(|seed| safe_run(&scenario, &scenario.profiles()[0], seed));
-    let mut results = Vec::from_iter(runs.map(|it| result(&it)));
+    let mut results = Vec::from_iter(runs.map(|summary| result(&summary)));
     results.sort_unstable();
     (results[0], results[11])
 }
 
 #[test]
 fn a_quiet_java_producer_notices_a_timeout_late() {
-    let wait = |it: &RunSummary| seconds(it, "produce_wait_ms_max") as u64;
+    let wait = |summary: &RunSummary| seconds(summary, "produce_wait_ms_max") as u64;
     assert_eq!(range("quiet-producer", "", wait), (13, 13));
     let busy = "producer.app.rate=1000/s";
     assert_eq!(range("quiet-producer", busy, wait), (8, 8));
@@ -148,13 +148,13 @@ fn a_quiet_java_producer_notices_a_timeout_late() {
 #[test]
 fn records_that_waited_for_memory_share_batches() {
     let keys = "producer.app.rate=1000/s producer.app.buffer.memory=65536";
-    let outage = |it: &RunSummary| seconds(it, "unavailable_ms_max") as u64;
+    let outage = |summary: &RunSummary| seconds(summary, "unavailable_ms_max") as u64;
     assert_eq!(range("quiet-producer", keys, outage), (8, 8));
 }
 
 #[test]
 fn a_leader_that_times_out_first_appends_more_duplicates() {
-    let duplicates = |it: &RunSummary| it.history.records.duplicated;
+    let duplicates = |summary: &RunSummary| summary.history.records.duplicated;
     let case = "leader-times-out-first";
     let (min, max) = range(case, "", duplicates);
     assert!(12 <= min && max <= 14, "{min} to {max}");
@@ -164,7 +164,7 @@ fn a_leader_that_times_out_first_appends_more_duplicates() {
 
 #[test]
 fn the_seed_decides_when_an_outage_begins_to_block_send() {
-    let failed = |case, keys| range(case, keys, |it| it.history.records.failed);
+    let failed = |case, keys| range(case, keys, |summary| summary.history.records.failed);
     let case = "outage-blocks-send";
     // Records fail from the rebootstrap on. It can come at any time of the outage of about 34 s, or not at all.
     assert_eq!(failed(case, ""), (0, 336));
@@ -178,7 +178,7 @@ fn the_seed_decides_when_an_outage_begins_to_block_send() {
 
 #[test]
 fn a_failed_refresh_can_keep_a_producer_at_a_silent_leader() {
-    let wait = |it: &RunSummary| seconds(it, "produce_wait_ms_max") as u64;
+    let wait = |summary: &RunSummary| seconds(summary, "produce_wait_ms_max") as u64;
     let waits = |keys| range("refresh-at-silent-leader", keys, wait);
     let (min, max) = waits("");
     assert!(min == 3 && max >= 24, "{min} to {max}");

@@ -7,7 +7,10 @@ use crate::fault_runs::{run_text, text};
 /// Returns a scenario with these cuts. Its requests outlast each cut, unless `timeout` is short.
 /// Each record fills a batch, so the producer notices a timeout in time.
 fn with_cuts(cuts: &[&str], timeout: &str) -> String {
-    let cuts = Vec::from_iter(cuts.iter().map(|it| format!("kind = 'partition', {it}")));
+    let cuts = Vec::from_iter(
+        cuts.iter()
+            .map(|keys| format!("kind = 'partition', {keys}")),
+    );
     let keys = format!(
         "request.timeout.ms = '{timeout}', socket.connection.setup.timeout.ms = '30s', batch.size = 1, acks ="
     );
@@ -16,7 +19,7 @@ fn with_cuts(cuts: &[&str], timeout: &str) -> String {
 }
 
 fn seconds(version: &str, text: &str, name: &str) -> f64 {
-    let metric = METRICS.iter().find(|it| it.name == name).unwrap();
+    let metric = METRICS.iter().find(|metric| metric.name == name).unwrap();
     let summary = run_text(version, text).summary;
     metric.value(&summary).unwrap().as_f64() / 1e3
 }

@@ -65,6 +65,7 @@ fn an_error_is_shown_with_its_line() {
 }
 
 #[test]
+#[expect(clippy::too_many_lines, reason = "a table of cases")]
 fn every_wrong_value_is_named() {
     // The text to replace, its replacement, the key, and a part of the message.
     let cases = [

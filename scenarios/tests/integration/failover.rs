@@ -220,10 +220,13 @@ fn faults_name_brokers_leaders_and_groups_of_nodes() {
         partition: 0,
     };
     let (length, unflushed) = (SimDuration::from_secs(5), SimDuration::from_secs(30));
-    let it = fault("kind = \"power-loss\"\nbroker = \"leader of orders-0\"").unwrap();
+    let power_loss = fault("kind = \"power-loss\"\nbroker = \"leader of orders-0\"").unwrap();
     let stop = BrokerFault::Stop(Stop::PowerLoss(unflushed), None);
-    assert_eq!(it.effect, Effect::Brokers(Target::One(leader), stop));
-    let it = fault("kind = \"partition\"\nfrom = 3\nfor = \"5s\"").unwrap();
+    assert_eq!(
+        power_loss.effect,
+        Effect::Brokers(Target::One(leader), stop)
+    );
+    let cut = fault("kind = \"partition\"\nfrom = 3\nfor = \"5s\"").unwrap();
     let others = vec![
         Node::Broker(1),
         Node::Broker(2),
@@ -235,9 +238,19 @@ fn faults_name_brokers_leaders_and_groups_of_nodes() {
         to: others,
         both_ways: true,
     };
-    assert_eq!(it.effect, Effect::Links(links, Impairment::Drop, length));
-    let it = fault("kind = \"controller-failover\"\nhow = \"pause\"\nfor = \"5s\"").unwrap();
-    assert_eq!(it.effect, Effect::Controller(FailoverCause::Pause, length));
+    assert_eq!(
+        cut.effect,
+        Effect::Links {
+            links,
+            how: Impairment::Drop,
+            length
+        }
+    );
+    let failover = fault("kind = \"controller-failover\"\nhow = \"pause\"\nfor = \"5s\"").unwrap();
+    assert_eq!(
+        failover.effect,
+        Effect::Controller(FailoverCause::Pause, length)
+    );
     for (text, wanted) in [
         (
             "kind = \"crash\"\nbroker = \"leader of order-0\"",

@@ -3,12 +3,14 @@
 use std::fs;
 use std::path::Path;
 
-use isrlab_scenarios::{FILE_BYTES_MAX, Position, Scenario};
+use isrlab_scenarios::{FILE_BYTES_MAX, OutsideFiles, Position, Scenario};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::spec::{Arrivals, RecordedArrival};
 
 fn message(path: &Path) -> String {
-    Scenario::from_path(path, false).unwrap_err().to_string()
+    Scenario::from_path(path, OutsideFiles::Refuse)
+        .unwrap_err()
+        .to_string()
 }
 
 #[test]
@@ -40,7 +42,7 @@ fn folders_large_files_and_other_encodings_are_refused() {
     assert!(message(&large).contains("is larger than"));
     let latin = folder.path().join("latin.toml");
     fs::write(&latin, b"title = \"t\"\nabout = \"caf\xe9\"\n").unwrap();
-    let error = Scenario::from_path(&latin, false).unwrap_err();
+    let error = Scenario::from_path(&latin, OutsideFiles::Refuse).unwrap_err();
     assert_eq!(
         error.position,
         Some(Position {
@@ -63,7 +65,7 @@ fn recorded(csv: &[u8]) -> Result<Scenario, String> {
     let file = folder.path().join("s.toml");
     fs::write(&file, RECORDED).unwrap();
     fs::write(folder.path().join("arrivals.csv"), csv).unwrap();
-    Scenario::from_path(&file, false).map_err(|error| error.to_string())
+    Scenario::from_path(&file, OutsideFiles::Refuse).map_err(|error| error.to_string())
 }
 
 #[test]
@@ -201,7 +203,7 @@ fn recordings_outside_the_folder_need_permission() {
             refused.contains("outside the scenario's folder"),
             "{refused}"
         );
-        let wrong = Scenario::load(file.to_str().unwrap(), true)
+        let wrong = Scenario::load(file.to_str().unwrap(), OutsideFiles::Allow)
             .unwrap_err()
             .to_string();
         assert!(
@@ -214,7 +216,7 @@ fn recordings_outside_the_folder_need_permission() {
         );
     }
     fs::write(&secret, "time_ms\n1\n").unwrap();
-    assert!(Scenario::load(file.to_str().unwrap(), true).is_ok());
+    assert!(Scenario::load(file.to_str().unwrap(), OutsideFiles::Allow).is_ok());
 }
 
 #[test]

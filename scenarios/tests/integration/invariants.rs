@@ -190,13 +190,17 @@ fn violations_come_just_before_the_samples_that_show_them_and_change_nothing() {
         summary.end_of_load.as_mut().unwrap().invariants.clear();
         assert!(summary == plain, "{condition}");
     };
-    check("hw < 900", |it| it.high_watermark < 900);
-    check("leo - hw < 90", |it| it.leo - it.high_watermark < 90);
-    check("lag < 90", |it| it.leo - it.replicas[2].known_leo < 90);
-    check("offset < 90", |it| it.replicas[2].known_leo < 90);
-    check("follower_leo < 90", |it| it.replicas[2].leo < 90);
-    check("since_caught_up < 3s", |it| {
-        it.replicas[2].lag_ms < Some(TimeMs(3_000))
+    check("hw < 900", |sample| sample.high_watermark < 900);
+    check("leo - hw < 90", |sample| {
+        sample.leo - sample.high_watermark < 90
+    });
+    check("lag < 90", |sample| {
+        sample.leo - sample.replicas[2].known_leo < 90
+    });
+    check("offset < 90", |sample| sample.replicas[2].known_leo < 90);
+    check("follower_leo < 90", |sample| sample.replicas[2].leo < 90);
+    check("since_caught_up < 3s", |sample| {
+        sample.replicas[2].lag_ms < Some(TimeMs(3_000))
     });
 }
 

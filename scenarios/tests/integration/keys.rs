@@ -176,7 +176,9 @@ fn every_key_works_quoted_unquoted_and_through_set() {
                     .chain(broker)
                 {
                     let name = name.as_str().unwrap();
-                    values.extend(sample(&table["properties"][name], &root).map(|it| (name, it)));
+                    values.extend(
+                        sample(&table["properties"][name], &root).map(|value| (name, value)),
+                    );
                 }
             }
             values.insert(key, value);
@@ -232,7 +234,7 @@ fn brokers_take_their_threads_and_codec_from_the_settings() {
             .iter()
             .chain(&["log.message.timestamp.type=CreateTime"]);
         let pairs = pairs
-            .filter_map(|it| it.split_once('='))
+            .filter_map(|pair| pair.split_once('='))
             .map(|(key, value)| (key.to_owned(), value.to_owned()));
         let base = load(0, &BTreeMap::new(), "").unwrap();
         let scenario = base.with_overrides(&Vec::from_iter(pairs)).unwrap();

@@ -103,6 +103,7 @@ fn a_mirror_is_sampled_once_for_each_rule() {
 }
 
 #[test]
+#[expect(clippy::too_many_lines, reason = "a table of cases")]
 fn errors_list_the_accepted_values() {
     let cases = [
         (
@@ -391,7 +392,7 @@ fn reaching_zero_is_tested_only_once_the_backlog_is_gone() {
             "end-offsets",
             "flushed",
         ]
-        .map(|it| lag.formula(it).drained)
+        .map(|name| lag.formula(name).drained)
     };
     let (zero, one) = (Drained::Zero, Drained::Stays(1));
     assert_eq!(drained(scenario("kafka-14112")), [one, zero, zero, one]);

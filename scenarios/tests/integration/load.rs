@@ -36,16 +36,22 @@ impl Sent {
     /// Returns how many consecutive records went to one partition. The last group is omitted.
     fn groups(&self) -> Vec<u32> {
         let groups = self.0.chunk_by(|one, next| one.1 == next.1);
-        let mut sizes = Vec::from_iter(groups.map(|group| group.iter().map(|it| it.2).sum()));
+        let mut sizes = Vec::from_iter(groups.map(|group| group.iter().map(|batch| batch.2).sum()));
         sizes.pop();
         sizes
     }
 
     /// Returns the share of a partition in the records from second `from` on.
     fn share(&self, partition: u32, from: u64) -> f64 {
-        let late = self.0.iter().filter(|it| it.0 >= SimTime::from_secs(from));
-        let all: u32 = late.clone().map(|it| it.2).sum();
-        let own: u32 = late.filter(|it| it.1 == partition).map(|it| it.2).sum();
+        let late = self
+            .0
+            .iter()
+            .filter(|batch| batch.0 >= SimTime::from_secs(from));
+        let all: u32 = late.clone().map(|batch| batch.2).sum();
+        let own: u32 = late
+            .filter(|batch| batch.1 == partition)
+            .map(|batch| batch.2)
+            .sum();
         f64::from(own) / f64::from(all)
     }
 }

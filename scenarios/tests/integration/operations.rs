@@ -413,7 +413,7 @@ fn an_empty_broker_gets_no_replicas() {
     ] {
         let spec = spec(&format!("{zones}broker = [{{ id = 4, empty = true }}]"));
         let partitions = spec.topics[0].partitions.iter();
-        let used = BTreeSet::from_iter(partitions.flat_map(|it| it.replicas.clone()));
+        let used = BTreeSet::from_iter(partitions.flat_map(|partition| partition.replicas.clone()));
         assert_eq!(Vec::from_iter(used), [1, 2, 3, 5, 6, 7, 8, 9]);
     }
 }

@@ -86,7 +86,13 @@ fn values_of_every_section_can_be_set() {
         (SimDuration::from_millis(20), true)
     );
     let effect = &spec.faults[0].effect;
-    assert!(matches!(effect, Effect::Links(_, Impairment::Stall, _)));
+    assert!(matches!(
+        effect,
+        Effect::Links {
+            how: Impairment::Stall,
+            ..
+        }
+    ));
     assert_eq!(effect.length(), SimDuration::from_secs(2));
 }
 
@@ -308,7 +314,7 @@ fn a_counted_broker_needs_no_table() {
     ];
     let brokers = spec(&set(&scenario, &edits).unwrap()).brokers;
     assert_eq!(
-        Vec::from_iter(brokers.iter().map(|it| it.io_threads)),
+        Vec::from_iter(brokers.iter().map(|broker| broker.io_threads)),
         [8, 1, 2]
     );
     let error = set(&scenario, &[("broker.4.num.io.threads", "1")]).unwrap_err();

@@ -36,8 +36,8 @@ impl Observer for Seen {
                 self.active
                     .extend((*state == Active).then(|| (at.as_millis(), voter.clone())));
             }
-            Event::Change(Change::Broker(it)) if it.kind == BrokerChangeKind::Fenced => {
-                self.fenced.push((at.as_millis(), it.broker));
+            Event::Change(Change::Broker(change)) if change.kind == BrokerChangeKind::Fenced => {
+                self.fenced.push((at.as_millis(), change.broker));
             }
             _ => {}
         }
@@ -140,7 +140,7 @@ fn a_short_pause_keeps_the_controller_and_a_shutdown_hands_it_over() {
     let seen = run(COMBINED, "'rolling-restart', restart.after = '1s'", 1);
     assert!(seen.active[1].0 < seen.fenced[0].0 + 1_000, "{seen:?}");
     // Broker 2 is fenced again when its old session ends. The others take their sessions with them.
-    let fenced = Vec::from_iter(seen.fenced.iter().map(|it| it.1));
+    let fenced = Vec::from_iter(seen.fenced.iter().map(|fencing| fencing.1));
     assert_eq!(fenced, [1, 2, 2, 3]);
     assert!(!seen.states.contains(&NoMajority));
 }

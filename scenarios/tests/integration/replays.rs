@@ -139,6 +139,7 @@ fn everything_reaches_the_specification() {
 }
 
 #[test]
+#[expect(clippy::too_many_lines, reason = "a table of cases")]
 fn errors_name_their_key() {
     for (from, to, key, message) in [
         (

@@ -108,7 +108,7 @@ fn each_printed_rule_gives_the_results_of_the_built_in_one() {
         let file = RuleFile::load(isr_profile.name()).unwrap();
         for clause in Clause::ALL
             .into_iter()
-            .filter(|&it| it != Clause::TimerRestarts)
+            .filter(|&clause| clause != Clause::TimerRestarts)
         {
             assert!(!file.table().clause(clause).unwrap().contains("base"));
         }
@@ -123,7 +123,7 @@ fn each_printed_rule_gives_the_results_of_the_built_in_one() {
                 let history = &mut summary.history;
                 history
                     .violations
-                    .retain(|it| is_promised || it.property != Property::StaysInIsr);
+                    .retain(|violation| is_promised || violation.property != Property::StaysInIsr);
                 history.evaluations = built_in.1.at(at).history.evaluations.clone();
             };
             align(&mut printed.1, ReadAt::Settled);

@@ -341,10 +341,12 @@ fn an_unclean_election_makes_the_lag_negative() {
 /// Returns the records that a group acknowledges in 10 s. `partitions` lead on three brokers in turn.
 /// The first `filled` have 2,000 records of 100 bytes each, in batches of 10.
 fn acknowledged(profile: &str, (partitions, filled): (u32, u32), group: &str) -> u64 {
-    let replicas = Vec::from_iter((0..partitions).map(|it| [it % 3 + 1, (it + 1) % 3 + 1]));
-    let producers = String::from_iter((0..filled).map(|it| {
+    let replicas = Vec::from_iter(
+        (0..partitions).map(|partition| [partition % 3 + 1, (partition + 1) % 3 + 1]),
+    );
+    let producers = String::from_iter((0..filled).map(|partition| {
         format!(
-            "[[producer]]\nname = 'p{it}'\npartition = {it}\nrecord.bytes = 100\nrecords.per.request = 10\n\
+            "[[producer]]\nname = 'p{partition}'\npartition = {partition}\nrecord.bytes = 100\nrecords.per.request = 10\n\
              arrivals = {{ kind = 'constant', first = '0s', interval = '2ms', until = '400ms' }}\n"
         )
     }));
@@ -535,7 +537,7 @@ fn a_closed_connection_releases_records_from_4_1_on() {
     let group = "request.timeout.ms = '2s'\n[[fault]]\nname = 'f'\nkind = 'partition'\n\
                  from = [1]\nto = ['g']\nboth.ways = false\nat = '900ms'\nfor = '3s'";
     assert_eq!(
-        ["4.0", "4.1"].map(|it| acknowledged(it, (1, 1), group)),
+        ["4.0", "4.1"].map(|profile| acknowledged(profile, (1, 1), group)),
         [0, 2_000]
     );
 }
@@ -613,7 +615,8 @@ fn errors_name_the_versions_that_have_a_key() {
 fn without_a_minimum_a_member_does_not_wait_at_empty_brokers() {
     let text = ONE_OF_THREE.replace("59s", "5s")
         + "share.acquire.mode = 'record_limit'\nfetch.max.wait.ms = 9000\nfetch.min.bytes";
-    let [eager, waiting] = [0, 1].map(|it| lag_of(&format!("{text} = {it}")).groups.acknowledged);
+    let [eager, waiting] =
+        [0, 1].map(|bytes| lag_of(&format!("{text} = {bytes}")).groups.acknowledged);
     assert!(eager > 90 && waiting < 10, "{eager} {waiting}");
     let without_wait = format!("{text} = 1").replace("wait.ms = 9000", "wait.ms = 0");
     assert!(lag_of(&without_wait).groups.acknowledged > 90);
@@ -661,7 +664,7 @@ fn the_version_decides_which_writes_end_the_wait_of_a_fetch() {
             "write.latency = '1s'\nfetch.max.wait.ms = '50s'\nrequest.timeout.ms = '60s'\n{keys}"
         );
         ["kafka-4.0", "kafka-4.1", "kafka-4.2"]
-            .map(|it| Samples::of(it, producer, &group).acknowledged)
+            .map(|profile| Samples::of(profile, producer, &group).acknowledged)
     };
     assert_eq!(acknowledged(&batch(1), "release.every = 1"), [1, 1, 0]);
     let two = batch(1).replace("'100ms'", "'100ms', '200ms'");
@@ -677,7 +680,12 @@ fn a_partly_deleted_batch_is_delivered_and_can_stall_the_partition() {
     let producer = batch(5).replace("'100ms'", "'100ms', '3s', '5s'");
     let group = "process.time = ['20s', '0s']\nlog.start.at = ['2s']\nlog.start.to = [8]\nmax.poll.records = 2";
     let whole = Samples::of("kafka-4.4", &producer, &group.replace("'0s'", "'1s'"));
-    assert!(whole.acquired.iter().any(|it| it.contains(&(5, 1))));
+    assert!(
+        whole
+            .acquired
+            .iter()
+            .any(|acquired| acquired.contains(&(5, 1)))
+    );
     assert_eq!(whole.truth.last(), Some(&0));
     let limited = Samples::of(
         "kafka-4.4",

@@ -14,7 +14,7 @@ const SCENARIO: &str = "title = 't'\nduration = '5s'\nbrokers = 1\ncompare = 'ka
 /// In `overrides`, `p.` stands for `producer.p.`.
 fn run(tables: &str, overrides: &str) -> RunSummary {
     let overrides = format!(" {overrides}").replace(" p.", " producer.p.");
-    let pairs = Vec::from_iter(overrides.split(' ').filter_map(|it| it.split_once('=')));
+    let pairs = Vec::from_iter(overrides.split(' ').filter_map(|pair| pair.split_once('=')));
     let scenario = Scenario::parse(&format!("{SCENARIO}{tables}"), "t.toml").unwrap();
     let scenario = scenario.with_overrides(&pairs).unwrap();
     safe_run(&scenario, &scenario.profiles()[0], 1)
@@ -59,7 +59,8 @@ fn each_limit_is_exact_and_is_named() {
         ),
         ("socket.request.max.bytes", 8000, "socket.request.max.bytes"),
     ] {
-        let [fits, exceeds] = [fitting, fitting - 1].map(|it| run("", &format!("{key}={it}")));
+        let [fits, exceeds] =
+            [fitting, fitting - 1].map(|limit| run("", &format!("{key}={limit}")));
         assert_eq!(
             (fits.history.records.kept, fits.records_appended),
             (8, 8),

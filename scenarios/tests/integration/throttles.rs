@@ -34,7 +34,12 @@ fn seconds_to_join(summary: &RunSummary) -> u64 {
 }
 
 fn limited(summary: &RunSummary) -> Vec<(i32, ThrottleSide)> {
-    Vec::from_iter(summary.throttled.iter().map(|it| (it.broker, it.side)))
+    Vec::from_iter(
+        summary
+            .throttled
+            .iter()
+            .map(|throttle| (throttle.broker, throttle.side)),
+    )
 }
 
 fn moved(settings: &str, topic: &str, fault: &str) -> RunSummary {

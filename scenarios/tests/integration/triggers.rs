@@ -39,7 +39,8 @@ fn each_event_has_its_subject() {
 
 #[test]
 fn the_events_of_one_handler_each_trigger_their_fault() {
-    let [a, b, c] = ["broker-fenced", "election", "isr-shrink"].map(|it| probe(it, "at = '10s'"));
+    let [a, b, c] =
+        ["broker-fenced", "election", "isr-shrink"].map(|event| probe(event, "at = '10s'"));
     let run = run("4.4", &[LEADER_DIES, &a, &b, &c]);
     assert_eq!(run.brokers[1..4], [Some(1), Some(2), Some(1)]);
     assert_eq!(run.starts[2..4], [run.starts[1]; 2]);

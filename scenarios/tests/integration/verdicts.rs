@@ -85,7 +85,7 @@ fn assert_statuses(summary: &RunSummary, cases: &[(&str, Status)]) {
 fn events(shrinks: &str, expands: &str) -> String {
     let listed = [("shrink", shrinks), ("expand", expands)]
         .into_iter()
-        .filter(|it| !it.1.is_empty());
+        .filter(|changes| !changes.1.is_empty());
     let tables =
         listed.map(|(kind, at)| format!("{{ change = 'isr-{kind}', broker = 2, at = {at} }},"));
     format!("of = 'b-0'\nevents = [{}]\n", String::from_iter(tables))
@@ -473,7 +473,7 @@ fn a_partition_with_a_dead_leader_is_not_writable() {
             summary.invariants[0]
                 .violation
                 .as_ref()
-                .map(|it| it.at.as_secs()),
+                .map(|violation| violation.at.as_secs()),
             expected
         );
     }

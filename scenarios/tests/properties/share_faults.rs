@@ -40,11 +40,11 @@ proptest! {
         spec.faults = faults.iter().enumerate().map(|(number, &(at, length, kind))| FaultSpec {
             name: format!("fault-{number}"),
             schedule: Schedule::once(SimTime::from_millis(at)),
-            effect: Effect::ShareWrites(0, match kind {
+            effect: Effect::ShareWrites { group: 0, fault: match kind {
                 0 => WriteFault::Fails,
                 1 => WriteFault::ResponseLost,
                 _ => WriteFault::Late(SimDuration::from_millis(700)),
-            }, SimDuration::from_millis(length)),
+            }, length: SimDuration::from_millis(length) },
         }).collect();
         spec.duration = SimDuration::from_secs(120);
         spec.lag.last_sample = spec.end_of_load();

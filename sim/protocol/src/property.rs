@@ -5,15 +5,30 @@
 //!
 //! This file only names and describes the properties. [`crate::properties`], the nodes and the simulator check them.
 
-use crate::controller::ControllerRules;
-use crate::membership::IsrProfile;
-use crate::profile::{Defect, FollowerTruncation, Profile};
-
 /// The facts about a cluster that decide which properties apply.
+///
+/// [`Subject::of`] fills in those that follow from the Kafka version.
 #[derive(Clone, Copy, Debug)]
-pub struct Subject<'a> {
-    /// The Kafka version, with its defects and any custom rule.
-    pub profile: &'a Profile,
+pub struct Subject {
+    /// A user's rule can change the decisions of the built-in ISR rules.
+    pub has_custom_rule: bool,
+    /// The controller uses ZooKeeper instead of KRaft.
+    pub has_zookeeper: bool,
+    /// The controller keeps eligible leader replicas (KIP-966).
+    pub has_elr: bool,
+    /// Followers truncate by the rules of KIP-320, or later ones.
+    pub has_fenced_truncation: bool,
+    /// Retention deletes only records below the high watermark.
+    pub retention_keeps_uncommitted: bool,
+    /// The built-in rule removes a follower that lags by too many records (before KIP-16).
+    pub limits_lag_in_messages: bool,
+    /// The built-in rule removes every follower that lacks a record for longer than the lag time.
+    pub removes_late_followers: bool,
+    /// A new leader counts the ISR members as caught up (the fix for KAFKA-4441).
+    pub new_leader_trusts_isr: bool,
+    /// A leader remembers the last five batches of each idempotent producer.
+    pub keeps_five_batches: bool,
+
     /// An operator may reassign a partition.
     pub has_reassignment: bool,
     /// Retention can delete records within the run.
@@ -24,21 +39,6 @@ pub struct Subject<'a> {
     pub has_share_group: bool,
     /// The timestamps of a topic are simulated.
     pub has_timestamps: bool,
-}
-
-impl<'a> Subject<'a> {
-    /// Returns a cluster that only replicates records.
-    #[inline]
-    pub fn of(profile: &'a Profile) -> Self {
-        Subject {
-            profile,
-            has_reassignment: false,
-            has_retention: false,
-            has_mirror: false,
-            has_share_group: false,
-            has_timestamps: false,
-        }
-    }
 }
 
 /// The first word of a row in the table of properties.
@@ -90,8 +90,8 @@ macro_rules! properties {
 
             /// Whether the cluster promises it. Results list it as "not tested" only in that case.
             #[inline(always)]
-            pub fn applies(self, subject: &Subject<'_>) -> bool {
-                let applies: fn(&Subject<'_>) -> bool = match self { $(Property::$variant => $applies,)* };
+            pub fn applies(self, subject: &Subject) -> bool {
+                let applies: fn(&Subject) -> bool = match self { $(Property::$variant => $applies,)* };
                 applies(subject)
             }
 
@@ -174,7 +174,7 @@ properties! {
         premise: "a leader with enough members appends, or a follower advances",
         concerns_records: true,
         // A custom rule decides which followers the high watermark waits for.
-        applies: |subject| subject.profile.custom.is_none(),
+        applies: |subject| !subject.has_custom_rule,
     }
     Guarantee TruncationKeepsPrefix {
         name: "truncation-keeps-prefix",
@@ -182,7 +182,7 @@ properties! {
         premise: "a follower truncates its log",
         concerns_records: true,
         // Before KIP-320 a follower can fall back to its own high watermark.
-        applies: |subject| subject.profile.follower_truncation >= FollowerTruncation::SharedEpochEndFenced,
+        applies: |subject| subject.has_fenced_truncation,
     }
     Guarantee CurrentPartitionEpoch {
         name: "current-partition-epoch",
@@ -217,7 +217,7 @@ properties! {
         sentence: "retention never moves a leader's log start offset past its high watermark",
         premise: "retention deletes records of a leader",
         concerns_records: true,
-        applies: |subject| subject.has_retention && subject.profile.retention_keeps_uncommitted,
+        applies: |subject| subject.has_retention && subject.retention_keeps_uncommitted,
     }
     Guarantee IsrContainsLeader {
         name: "isr-contains-leader",
@@ -245,16 +245,14 @@ properties! {
         sentence: "no fenced broker is in the ISR, unless it is the last member",
         premise: "the controller changes a partition",
         concerns_records: false,
-        applies: |subject| !subject.profile.controller.has_zookeeper(),
+        applies: |subject| !subject.has_zookeeper,
     }
     Guarantee IsrAndElrDisjoint {
         name: "isr-and-elr-apart",
         sentence: "no broker is both in the ISR and among the eligible leader replicas",
         premise: "a partition has eligible leader replicas",
         concerns_records: false,
-        applies: |subject| {
-            matches!(subject.profile.controller, ControllerRules::Kraft(rules) if rules.eligible_leader_replicas)
-        },
+        applies: |subject| subject.has_elr,
     }
     Guarantee StaysInIsr {
         name: "stays-in-isr",
@@ -262,14 +260,14 @@ properties! {
         premise: "the leader looks for slow followers while one keeps up",
         concerns_records: false,
         // Before KIP-16 a burst of records removes a follower on purpose.
-        applies: |subject| subject.profile.isr_profile != IsrProfile::MaxMessages || subject.profile.custom.is_some(),
+        applies: |subject| !subject.limits_lag_in_messages || subject.has_custom_rule,
     }
     Guarantee NewLeaderKeepsIsr {
         name: "new-leader-keeps-isr",
         sentence: "a new leader keeps a follower that was in the ISR at the election and keeps up",
         premise: "the leader looks for slow followers while a member has kept up since the election",
         concerns_records: false,
-        applies: |subject| subject.profile.new_leader_reset.counts_members_as_caught_up(),
+        applies: |subject| subject.new_leader_trusts_isr,
     }
     Guarantee G1 {
         name: "g1",
@@ -284,9 +282,7 @@ properties! {
         premise: "an ISR member lacks a record for longer than replica.lag.time.max.ms",
         concerns_records: false,
         // Other rules, and KIP-501, keep such a follower on purpose.
-        applies: |subject| subject.profile.custom.is_none()
-            && !matches!(subject.profile.isr_profile, IsrProfile::MaxMessages | IsrProfile::Proposed4485)
-            && subject.profile.defects.contains(Defect::Kafka8733),
+        applies: |subject| !subject.has_custom_rule && subject.removes_late_followers,
     }
     Guarantee ReassignedInSync {
         name: "reassigned-in-sync",
@@ -307,7 +303,7 @@ properties! {
         sentence: "a leader recognises a retry of one of the last five batches of an idempotent producer",
         premise: "a leader gets a batch that it already has",
         concerns_records: true,
-        applies: |subject| subject.profile.keeps_five_batches,
+        applies: |subject| subject.keeps_five_batches,
     }
 
     // Mirrors and share groups.

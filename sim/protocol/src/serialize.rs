@@ -21,7 +21,7 @@ serialize_as! {
     ControllerError: |error| error.to_string();
     IsrAuthor: |author| match *author {
         IsrAuthor::Leader => "leader",
-        IsrAuthor::Controller(operation) => operation,
+        IsrAuthor::Controller(operation) => operation.name(),
     };
     Removal: |removal| match removal {
         Removal::Truncation(defect) => defect.map_or("follows-leader", Defect::name),

@@ -31,6 +31,7 @@ pub trait EpochLog {
     /// Returns the log's largest epoch, or [`NO_EPOCH`] if it has none.
     #[inline]
     fn latest_epoch(&self) -> i32 {
+        // No epoch is above this bound, so the lookup finds the last one.
         self.end_of_epoch(i32::MAX).epoch
     }
 }
@@ -146,6 +147,7 @@ pub fn truncation_offset<F: EpochLog, L: EpochLog>(
         let response = offset_for_leader_epoch(leader, current_epoch, epoch);
         let step = truncation_step(rule, follower, high_watermark, response);
         match step.next_epoch {
+            // With `NO_EPOCH`, the follower has no earlier epoch to ask about.
             Some(NO_EPOCH) | None => return step.to,
             Some(earlier) => epoch = earlier,
         }

@@ -165,6 +165,8 @@ pub fn parse_duration(text: &str) -> Result<SimDuration, ValueError> {
 }
 
 /// A Kafka setting in milliseconds, from `MIN` to `MAX`. A file has an integer or a duration.
+///
+/// It is written back as a duration, unless it is −1 or too long for one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Millis<const MIN: i64 = 1, const MAX: i64 = INT_MAX>(pub u64);
 

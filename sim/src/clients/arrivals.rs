@@ -146,6 +146,7 @@ impl ArrivalSchedule {
                 to_per_s,
                 until,
             } => (
+                // `count` includes this arrival, which is due when the rate has added up to that number.
                 start + ramp(over, from_per_s, to_per_s, self.count as f64),
                 until,
             ),
@@ -169,6 +170,7 @@ fn ramp(over: SimDuration, from_per_s: f64, to_per_s: f64, count: f64) -> SimDur
     } else {
         let slope = (to_per_s - from_per_s) / over_s;
         let root = libm::sqrt((from_per_s * from_per_s + 2.0 * slope * count).max(0.0));
+        // This form of the quadratic formula also works for a slope of 0.
         2.0 * count / (from_per_s + root)
     };
     SimDuration::from_nanos((seconds * 1e9 + 0.5) as u64)

@@ -15,7 +15,8 @@ use crate::event::{Batch, Evidence, RecordEvent, Stream};
 use crate::hardware::network::Envelope;
 use crate::hardware::scheduled::Scheduled;
 use crate::protocol::client::{
-    self, Leader, ProducerBatch, ProducerEffects, RequestKind, Shortage, StickyPartitioner, Timer,
+    self, Leader, ProducerBatch, ProducerEffects, ProducerTimeout, RequestKind, Shortage,
+    SizeLimit, StickyPartitioner, Timer,
 };
 use crate::protocol::controller::{BrokerIndex, PartitionIndex};
 use crate::protocol::node::{
@@ -67,11 +68,16 @@ struct Sockets {
     generations: Vec<Generation>,
     /// Chooses among equal brokers, and varies backoffs.
     random: Box<engine::Stream>,
-    /// The outcomes that the application has not taken yet; `None` if it does not want them.
+    /// The outcomes that a mirror's task has not taken yet; `None` for any other producer.
     callbacks: Option<Vec<Callback>>,
 }
 
 impl Sockets {
+    /// Whether the producer belongs to a mirror's task. No other application takes callbacks.
+    fn is_of_mirror(&self) -> bool {
+        self.callbacks.is_some()
+    }
+
     fn effects<'a, 'b>(&'a mut self, cx: &'a mut ClientContext<'b>) -> ClientEffects<'a, 'b> {
         ClientEffects { sockets: self, cx }
     }
@@ -115,6 +121,7 @@ impl Producer {
             0
         };
 
+        let is_of_mirror = cluster.lag.task_of_producer(producer).is_some();
         Producer {
             arrivals,
             records_per_arrival: spec.records_per_arrival,
@@ -140,7 +147,7 @@ impl Producer {
                 first_link,
                 generations: vec![Generation::default(); brokers],
                 random: Box::new(streams.stream(&spec.name, "connections")),
-                callbacks: cluster.lag.task_of_producer(producer).map(|_| Vec::new()),
+                callbacks: is_of_mirror.then(Vec::new),
             },
         }
     }
@@ -198,9 +205,9 @@ impl Producer {
         self.schedule_arrival(cx);
     }
 
-    /// Whether an application drives it with [`Self::send`], and takes its callbacks.
+    /// Whether a mirror's task drives it with [`Self::send`], and takes its callbacks.
     pub(crate) fn has_application(&self) -> bool {
-        self.sockets.callbacks.is_some()
+        self.sockets.is_of_mirror()
     }
 
     /// Passes records to the client, unless it has just refused earlier ones.
@@ -297,7 +304,7 @@ impl ClientEffects<'_, '_> {
     }
 
     /// Converts a batch of the client to its form in a request.
-    fn batch(&self, batch: &ProducerBatch) -> ProduceBatch {
+    fn request_batch(&self, batch: &ProducerBatch) -> ProduceBatch {
         ProduceBatch {
             producer: self.sockets.producer,
             partition: PartitionIndex(batch.partition),
@@ -322,7 +329,7 @@ impl ClientEffects<'_, '_> {
     }
 
     /// Converts a batch of the client to its form in events.
-    fn records(&self, batch: &ProducerBatch) -> Batch {
+    fn event_batch(&self, batch: &ProducerBatch) -> Batch {
         Batch {
             stream: self.stream(batch.partition),
             first: batch.first_record,
@@ -351,7 +358,7 @@ impl ClientEffects<'_, '_> {
 
     /// Counts a request that failed. A mirror's does not count, because its records stay in the backlog.
     fn count_failure(&mut self) {
-        if self.sockets.callbacks.is_none() {
+        if !self.sockets.is_of_mirror() {
             self.stats().requests_failed += 1;
         }
     }
@@ -376,13 +383,14 @@ impl ProducerEffects for ClientEffects<'_, '_> {
     ) {
         let mut batches = self.cx.arena.batches.take();
         for batch in sent {
-            batches.push(self.batch(batch));
+            batches.push(self.request_batch(batch));
         }
         let body = Body::Produce(ProduceRequest {
             kind,
             correlation,
             timeout: self.sockets.request_timeout,
             batches,
+            // Only the response carries a version of the metadata.
             metadata: 0,
         });
         self.cx
@@ -429,7 +437,7 @@ impl ProducerEffects for ClientEffects<'_, '_> {
         }
     }
 
-    fn timed_out(&mut self, partition: u32, setting: &'static str) {
+    fn timed_out(&mut self, partition: u32, setting: ProducerTimeout) {
         self.end_wait(partition, WaitEnd::Timeout(setting));
     }
 
@@ -466,7 +474,7 @@ impl ProducerEffects for ClientEffects<'_, '_> {
         self.stats().records_acked += u64::from(batch.records);
         self.cx.emit(RecordEvent::Acknowledged {
             retries: batch.attempts,
-            batch: self.records(batch),
+            batch: self.event_batch(batch),
         });
     }
 
@@ -477,7 +485,7 @@ impl ProducerEffects for ClientEffects<'_, '_> {
             ProduceError::RequestTimedOut | ProduceError::NetworkException
         );
         self.cx.emit(RecordEvent::AttemptFailed {
-            batch: self.records(batch),
+            batch: self.event_batch(batch),
             is_uncertain,
             error: Some(error),
             age_ns: (self.cx.now - batch.created).as_nanos(),
@@ -489,7 +497,7 @@ impl ProducerEffects for ClientEffects<'_, '_> {
     }
 
     fn renumbered(&mut self, batch: &ProducerBatch) {
-        let batch = self.records(batch);
+        let batch = self.event_batch(batch);
         self.cx.emit(Evidence::Renumbered { batch });
     }
 
@@ -497,15 +505,15 @@ impl ProducerEffects for ClientEffects<'_, '_> {
         self.call_back(batch, Some(error));
         self.count_failure();
         self.cx.emit(RecordEvent::Failed {
-            batch: self.records(batch),
+            batch: self.event_batch(batch),
             is_uncertain: batch.expired_in_flight,
             error: Some(error),
             age_ns: (self.cx.now - batch.created).as_nanos(),
         });
     }
 
-    fn too_large(&mut self, setting: &'static str) {
-        *self.stats().too_large.entry(setting).or_default() += 1;
+    fn too_large(&mut self, setting: SizeLimit) {
+        *self.stats().too_large.entry(setting.name()).or_default() += 1;
     }
 
     fn refused(&mut self, partition: u32, records: u32) {
@@ -517,10 +525,11 @@ impl ProducerEffects for ClientEffects<'_, '_> {
                 error: Some(ProduceError::RequestTimedOut),
             });
         } else {
-            self.timed_out(partition, "max.block.ms");
+            self.timed_out(partition, ProducerTimeout::MaxBlock);
         }
 
-        self.created();
+        // Refused records count as one request, which has failed.
+        self.stats().requests += 1;
         self.count_failure();
         self.cx.emit(RecordEvent::Refused {
             stream: self.stream(partition),

@@ -71,6 +71,7 @@ impl Stream {
         // would bias the result.
         let mut product = u128::from(self.next_u64()) * u128::from(n);
         if (product as u64) < n {
+            // This is 2⁶⁴ mod n, computed in 64 bits.
             let excess = n.wrapping_neg() % n;
             while (product as u64) < excess {
                 product = u128::from(self.next_u64()) * u128::from(n);

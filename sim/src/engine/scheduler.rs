@@ -46,8 +46,8 @@ impl<E: Copy + Default> Default for Scheduler<E> {
                 earliest: SimTime::MAX,
                 entries: Vec::new(),
                 free: Vec::new(),
-                levels: 0,
-                occupied: [0; DIGITS],
+                occupied_levels: 0,
+                occupied_buckets: [0; DIGITS],
                 buckets: Box::new([[Bucket::default(); BASE]; DIGITS]),
             },
         }
@@ -108,6 +108,7 @@ impl<E: Copy + Default> Scheduler<E> {
     fn spill(&mut self) {
         let middle = self.soon[SOON_MAX / 2].at;
         let count = self.soon.partition_point(|timed| timed.at >= middle);
+        // `soon` has the latest event first. Reversing it keeps the order of events at equal times.
         for &Timed { at, event } in self.soon[..count].iter().rev() {
             *self.later.reserve(at) = event;
         }
@@ -149,10 +150,10 @@ struct Wheel<E> {
     entries: Vec<Entry<E>>,
     free: Vec<u32>,
     /// A bit for each level that has events.
-    levels: u32,
+    occupied_levels: u32,
     /// A bit for each bucket that has events, in one word for each level.
-    occupied: [u64; DIGITS],
-    /// The buckets, indexed by level and then by digit. Only those marked in `occupied` are valid.
+    occupied_buckets: [u64; DIGITS],
+    /// The buckets, indexed by level and then by digit. Only those marked in `occupied_buckets` are valid.
     buckets: Box<[[Bucket; BASE]; DIGITS]>,
 }
 
@@ -198,11 +199,11 @@ impl<E: Default> Wheel<E> {
         let digit = (at.as_nanos() >> (level * DIGIT_BITS)) as usize % BASE;
 
         let bucket = &mut self.buckets[level as usize][digit];
-        let occupied = &mut self.occupied[level as usize];
-        let is_empty = *occupied & (1 << digit) == 0;
+        let occupied_buckets = &mut self.occupied_buckets[level as usize];
+        let is_empty = *occupied_buckets & (1 << digit) == 0;
         if is_empty {
-            *occupied |= 1 << digit;
-            self.levels |= 1 << level;
+            *occupied_buckets |= 1 << digit;
+            self.occupied_levels |= 1 << level;
             bucket.first = index;
             bucket.earliest = at;
         } else {
@@ -214,8 +215,9 @@ impl<E: Default> Wheel<E> {
 
     /// Returns the bucket of the next event, and its level.
     fn first_bucket(&mut self) -> Option<(&mut Bucket, usize)> {
-        let level = self.levels.trailing_zeros() as usize;
-        let digit = self.occupied.get(level)?.trailing_zeros() as usize;
+        // In an empty wheel no bit is set. `level` is then out of range, and `get` returns `None`.
+        let level = self.occupied_levels.trailing_zeros() as usize;
+        let digit = self.occupied_buckets.get(level)?.trailing_zeros() as usize;
         Some((&mut self.buckets[level][digit], level))
     }
 
@@ -247,9 +249,9 @@ impl<E: Default> Wheel<E> {
     #[inline(always)]
     fn vacate_first_bucket(&mut self, level: usize) {
         // `n & (n - 1)` clears the lowest set bit.
-        self.occupied[level] &= self.occupied[level] - 1;
-        if self.occupied[level] == 0 {
-            self.levels ^= 1 << level;
+        self.occupied_buckets[level] &= self.occupied_buckets[level] - 1;
+        if self.occupied_buckets[level] == 0 {
+            self.occupied_levels ^= 1 << level;
         }
     }
 
@@ -261,6 +263,7 @@ impl<E: Default> Wheel<E> {
             due = self.lower(due);
         }
 
+        // Lower the entries behind the due one. The last entry's `next` is stale, and is never followed.
         let mut current = due;
         let mut next = self.entries[due as usize].next;
         while current != bucket.last {

@@ -67,6 +67,12 @@ impl Cause {
         name
     }
 
+    /// Explains the cause in whole sentences.
+    pub const fn explanation(self) -> &'static str {
+        let (_, explanation) = self.describe();
+        explanation
+    }
+
     /// Returns the name of the cause, and an explanation in whole sentences.
     pub const fn describe(self) -> (&'static str, &'static str) {
         match self {

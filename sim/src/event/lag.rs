@@ -142,8 +142,10 @@ pub enum LagParts<'a> {
     Sum,
     /// A mirror.
     Mirror {
-        /// The number and the state of the partition's task.
-        task: (u32, TaskState),
+        /// The number of the partition's task.
+        task: u32,
+        /// The state of the partition's task.
+        state: TaskState,
     },
     /// A share group.
     Share {

@@ -38,6 +38,7 @@ impl Log {
     pub(crate) fn truncate(&mut self, to: Offset) -> Vec<Span> {
         let removed = self.between(to, Offset::MAX).collect();
         while let Some(last) = self.last.filter(|last| last.end > to) {
+            // Shorten the last span. If nothing is left of it, the one before it becomes the last.
             self.last = last.clip(0, to).or_else(|| self.earlier.pop());
         }
         removed

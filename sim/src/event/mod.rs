@@ -63,7 +63,8 @@ impl dyn Observer + '_ {
     pub(crate) fn emit<'a, E: Into<Event<'a>>>(&mut self, at: SimTime, event: E) {
         let event = event.into();
         self.event(at, &event);
-        // The compiler would call the destructor of `Event` for each record.
+        // An event made from a value without a destructor owns no memory. Forgetting it saves a call of
+        // the destructor of `Event` for each record.
         if !std::mem::needs_drop::<E>() {
             std::mem::forget(event);
         }

@@ -34,7 +34,11 @@ pub(crate) struct MirrorView<'a> {
 }
 
 /// The state of a mirror's partition, with the number and the state of its task.
-pub(crate) type MirrorSample<'a> = (MirrorView<'a>, (u32, TaskState));
+pub(crate) struct MirrorSample<'a> {
+    pub view: MirrorView<'a>,
+    pub task: u32,
+    pub state: TaskState,
+}
 
 /// A step of a mirror in one partition. Offsets are those of the source.
 pub(crate) enum MirrorEvent {

@@ -114,7 +114,7 @@ pub(crate) struct Meter {
     /// The bytes that the resource has carried. The owner of the meter adds them.
     pub bytes: f64,
     /// The current second, counted from 0.
-    second: u64,
+    current_second: u64,
     /// The nanoseconds of the current second that were used.
     busy_ns: f64,
     full: Option<FullSeconds>,
@@ -127,21 +127,23 @@ impl Meter {
     /// current second is ignored.
     #[inline]
     pub(crate) fn add(&mut self, from: SimTime, until: SimTime, share: f64) {
-        let mut from = from.as_nanos().max(self.second.saturating_mul(SECOND_NS));
+        let mut from = from
+            .as_nanos()
+            .max(self.current_second.saturating_mul(SECOND_NS));
         let until = until.as_nanos().max(from);
 
-        while until / SECOND_NS > self.second {
+        while until / SECOND_NS > self.current_second {
             // The period reaches the end of the current second, so the share of that second is final.
-            let end = (self.second + 1) * SECOND_NS;
+            let end = (self.current_second + 1) * SECOND_NS;
             self.busy_ns += end.saturating_sub(from) as f64 * share;
             from = from.max(end);
-            self.close(self.busy_ns / 1e9, 1);
+            self.finish_seconds(self.busy_ns / 1e9, 1);
 
             // Skip the idle seconds before the period. Its whole seconds have the same share, and end together.
-            self.second = from / SECOND_NS;
+            self.current_second = from / SECOND_NS;
             if from.is_multiple_of(SECOND_NS) {
                 let seconds = (until - from) / SECOND_NS;
-                self.close(share, seconds);
+                self.finish_seconds(share, seconds);
                 from += seconds * SECOND_NS;
             }
         }
@@ -150,8 +152,8 @@ impl Meter {
     }
 
     /// Ends a number of seconds in which `share` was used.
-    fn close(&mut self, share: f64, seconds: u64) {
-        let first = self.second;
+    fn finish_seconds(&mut self, share: f64, seconds: u64) {
+        let first = self.current_second;
         let end = first + seconds;
         if seconds > 0 {
             self.peak = self.peak.max(share.min(1.0));
@@ -166,13 +168,13 @@ impl Meter {
             full.count += seconds;
         }
 
-        self.second = end;
+        self.current_second = end;
         self.busy_ns = 0.0;
     }
 
     /// Returns the totals for a run that ends at `end`.
     pub(crate) fn usage(mut self, resource: Resource, end: SimTime) -> ResourceUsage {
-        self.close(self.busy_ns / 1e9, 1);
+        self.finish_seconds(self.busy_ns / 1e9, 1);
         let mut usage = ResourceUsage {
             resource,
             bytes: self.bytes.round() as u64,

@@ -43,10 +43,17 @@ impl Scope {
         match self {
             Scope::Cluster | Scope::Partitions(_) => true,
             Scope::Brokers(ids) => ids.contains(&id),
-            Scope::Links { from, to, .. } => from.as_ref().is_none_or(|from| {
+            // The senders are all brokers and clients.
+            Scope::Links { from: None, .. } => true,
+            Scope::Links {
+                from: Some(from),
+                to,
+                ..
+            } => {
+                // If the fault names no receivers, it singles out only the senders.
                 let to = to.as_deref().unwrap_or_default();
                 cuts_off(from, to) || cuts_off(to, from)
-            }),
+            }
             Scope::Reader(_) => false,
         }
     }

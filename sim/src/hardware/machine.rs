@@ -23,11 +23,23 @@ const ZOOKEEPER_RECONNECT: Distribution = Distribution::Uniform {
 /// The value is a judgement: a lower one would also count short bursts.
 const QUEUE_TIME_MAX: SimDuration = SimDuration::from_secs(1);
 
+/// One sampler for each kind of [`Delay`].
+#[derive(Clone, Debug)]
+struct DelaySamplers {
+    startup: Sampler,
+    recovery: Sampler,
+    reconnect: Sampler,
+    metadata: Sampler,
+    handover: Sampler,
+    shutdown: Sampler,
+    backoff: Sampler,
+}
+
 /// The timing of one broker. It outlasts the broker's restarts.
 #[derive(Clone, Debug)]
 pub(crate) struct Machine {
     /// The indices of the faults that pause the current process.
-    pauses: Vec<u32>,
+    pausing_faults: Vec<u32>,
     /// Events that became due during a pause, in the order in which they will be handled.
     pub deferred: VecDeque<Scheduled>,
     /// The messages that close the broker's connections once the power is back; `None` while the machine has power.
@@ -40,11 +52,10 @@ pub(crate) struct Machine {
     /// The time that slow-disk faults add to each request.
     pub disk_delay: SimDuration,
     /// The time at which each request handler becomes free.
-    handlers: Vec<SimTime>,
+    handlers_free_at: Vec<SimTime>,
     /// When the handlers were last saturated, or until when they will be.
     pub saturated_until: Option<SimTime>,
-    /// One sampler for each [`Delay`], indexed by its discriminant.
-    delays: [Sampler; 7],
+    delays: DelaySamplers,
     /// The random stream that decides the broker's races.
     pub races: Stream,
     /// The time between ISR checks.
@@ -72,24 +83,24 @@ impl Machine {
         );
 
         Machine {
-            pauses: Vec::new(),
+            pausing_faults: Vec::new(),
             deferred: VecDeque::new(),
             resets: None,
             votes_from: None,
             asleep: BTreeMap::new(),
             service_time: sampler(spec.service_time, "service time"),
             disk_delay: SimDuration::ZERO,
-            handlers: vec![SimTime::ZERO; spec.io_threads as usize],
+            handlers_free_at: vec![SimTime::ZERO; spec.io_threads as usize],
             saturated_until: None,
-            delays: [
-                sampler(spec.startup_time, "startup time"),
-                sampler(spec.recovery_time, "recovery time"),
-                sampler(ZOOKEEPER_RECONNECT, "time to reconnect"),
-                sampler(metadata, "metadata time"),
-                sampler(spec.handover(settings), "handover time"),
-                sampler(spec.shutdown_time, "shutdown time"),
-                sampler(backoff, "backoff"),
-            ],
+            delays: DelaySamplers {
+                startup: sampler(spec.startup_time, "startup time"),
+                recovery: sampler(spec.recovery_time, "recovery time"),
+                reconnect: sampler(ZOOKEEPER_RECONNECT, "time to reconnect"),
+                metadata: sampler(metadata, "metadata time"),
+                handover: sampler(spec.handover(settings), "handover time"),
+                shutdown: sampler(spec.shutdown_time, "shutdown time"),
+                backoff: sampler(backoff, "backoff"),
+            },
             races: streams.stream(&actor, "races"),
             check_period,
             next_check: spec
@@ -99,7 +110,26 @@ impl Machine {
     }
 
     pub(crate) fn draw(&mut self, delay: Delay) -> SimDuration {
-        self.delays[delay as usize].sample()
+        let sampler = match delay {
+            Delay::Startup => &mut self.delays.startup,
+            Delay::Recovery => &mut self.delays.recovery,
+            Delay::Reconnect => &mut self.delays.reconnect,
+            Delay::Metadata => &mut self.delays.metadata,
+            Delay::Handover => &mut self.delays.handover,
+            Delay::Shutdown => &mut self.delays.shutdown,
+            Delay::Backoff => &mut self.delays.backoff,
+        };
+        sampler.sample()
+    }
+
+    /// Whether the machine has lost power, and its broker has not started again.
+    pub(crate) fn is_powered_off(&self) -> bool {
+        self.resets.is_some()
+    }
+
+    /// Whether a voter of the controller quorum runs in the broker's process.
+    pub(crate) fn has_voter(&self) -> bool {
+        self.votes_from.is_some()
     }
 
     /// If an ISR check is due, advances the timer and returns the time of the next check.
@@ -112,28 +142,28 @@ impl Machine {
     }
 
     pub(crate) fn is_paused(&self) -> bool {
-        !self.pauses.is_empty()
+        !self.pausing_faults.is_empty()
     }
 
     /// Starts a pause by the fault with this index. Returns true unless it was already paused.
     pub(crate) fn pause(&mut self, fault: u32) -> bool {
         self.stop_waking();
-        self.pauses.push(fault);
-        self.pauses.len() == 1
+        self.pausing_faults.push(fault);
+        self.pausing_faults.len() == 1
     }
 
     /// Ends a pause. Returns whether that was the last one of the current process.
     pub(crate) fn resume(&mut self, fault: u32) -> bool {
-        let was_last = self.pauses == [fault];
-        self.pauses.retain(|&other| other != fault);
+        let was_last = self.pausing_faults == [fault];
+        self.pausing_faults.retain(|&other| other != fault);
         was_last
     }
 
     /// Stops the process: clears its pauses and frees its handlers. Returns the deferred events.
     pub(crate) fn stop(&mut self) -> VecDeque<Scheduled> {
         self.stop_waking();
-        self.pauses.clear();
-        self.handlers.fill(SimTime::ZERO);
+        self.pausing_faults.clear();
+        self.handlers_free_at.fill(SimTime::ZERO);
         self.saturated_until = None;
         std::mem::take(&mut self.deferred)
     }
@@ -170,7 +200,7 @@ impl Machine {
             return None;
         }
 
-        let free_at = self.handlers.iter_mut().min()?;
+        let free_at = self.handlers_free_at.iter_mut().min()?;
         if *free_at > now + QUEUE_TIME_MAX {
             self.saturated_until = Some(*free_at);
         }

@@ -49,14 +49,14 @@ impl Turn {
 
 /// Consecutive records of one term.
 #[derive(Clone, Debug)]
-struct Range {
+struct TermRecords {
     span: Span,
     turns: SmallVec<[Turn; 2]>,
     /// The ends of the blocks at the start of `span`, ascending. The turns of a block are sorted by producer.
     block_ends: Cuts,
 }
 
-impl Range {
+impl TermRecords {
     /// Whether it is known how many records each producer has below `offset`.
     fn can_split_at(&self, offset: Offset) -> bool {
         offset == self.span.start
@@ -80,7 +80,7 @@ impl Range {
         cuts.sort_unstable();
         cuts.dedup();
 
-        // `first` is the index of a block's first turn, and `offset` that of its first record.
+        // `first` is the index of a block's first turn, and `offset` is the offset of its first record.
         let mut first = 0;
         let mut offset = self.span.start;
         for &cut in &cuts {
@@ -145,7 +145,7 @@ fn cuts<'a>(span: Span, logs: impl Iterator<Item = &'a Log>) -> Cuts {
 /// Maps the records of a partition to their producers. Records that it had at time 0 have none.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Authors {
-    ranges: SmallVec<[Range; 1]>,
+    ranges: SmallVec<[TermRecords; 1]>,
     /// A range is compacted when it has at least this many turns, and no spare capacity.
     turns_max: usize,
 }
@@ -173,7 +173,7 @@ impl Authors {
         let mut latest = self.ranges.iter_mut().rev().take(RECENT_RANGES);
         let same_term = latest.find(|range| range.span.term == span.term);
         let Some(range) = same_term.filter(|range| range.span.end == span.start) else {
-            self.ranges.push(Range {
+            self.ranges.push(TermRecords {
                 span,
                 turns: SmallVec::from_slice(&[turn]),
                 block_ends: Cuts::new(),

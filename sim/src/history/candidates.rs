@@ -135,6 +135,7 @@ impl PartitionHistory {
         let mut replicas = self.replicas.clone();
         let election = LeaderChange {
             to: Some(broker),
+            // The imagined leader must replace every real one.
             leader_epoch: i32::MAX,
             defect,
             ..LeaderChange::default()

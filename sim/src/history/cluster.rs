@@ -98,6 +98,7 @@ impl HistoryChecker {
             Evidence::Throttled { partition } => self.recovery.throttled(now, partition),
 
             Evidence::FinalLog { replica, last } => {
+                // No later instant follows, so the checks that wait for one must run now.
                 self.check_candidates();
                 let is_same = self.replicas(replica.partition).log(replica.broker).last() == last;
                 self.check_consistent(is_same, replica.partition);
@@ -106,6 +107,7 @@ impl HistoryChecker {
             Evidence::ReassignedBelowMinIsr { partition } => {
                 self.replicas(partition).begin_shortage()
             }
+            // Nobody leads yet, but the new ISR has decided who will. So it counts as the election.
             Evidence::UncleanIsr(election) => {
                 self.replicas(election.partition).elect(now, election)
             }

@@ -190,7 +190,7 @@ impl Commits {
 
     /// Returns what the partition has failed to commit when the run ends at `end`.
     ///
-    /// - `ready_at`: since when the partition has been healthy.
+    /// - `ready_at`: since when the partition has been healthy; `SimTime::MAX` if it is not.
     /// - `pending_since`: when the oldest pending record was due to be sent.
     /// - `has_uncommitted`: whether the leader's high watermark is below its log end offset.
     /// - `threshold`: the outage threshold.
@@ -202,6 +202,7 @@ impl Commits {
         has_uncommitted: bool,
         threshold: SimDuration,
     ) -> Uncommitted {
+        // A difference of times is never negative, so a `ready_at` of `SimTime::MAX` gives no stall.
         let stalled_at = has_uncommitted.then_some(self.backlog_since);
         let stalled_for = stalled_at.map(|at| end - at.max(self.committed_at).max(ready_at));
         let refused_for = self.refusals.longest_since(ready_at);

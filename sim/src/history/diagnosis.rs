@@ -6,6 +6,7 @@
 //! - *The records* are the lost ones, and the *new leader* is the broker that was elected without them.
 //! - A *removal* takes records from one broker's log. A *fault* is a removal by a power loss or a lost disk.
 //! - A [`Tenure`] is an election, or the moment at which the elected broker begins to lead.
+//! - A *term* is the records that one leader appended without a break. A later term compares as greater.
 //! - A [`Step`] numbers the removals and tenures of a partition in their order.
 //!
 //! For example, broker 2 truncates committed records because of a defect, and is then elected.
@@ -17,7 +18,7 @@ use super::loss::{Loss, allowance};
 use super::replicas::{Affected, Removed, Step, Tenure};
 use crate::event::{Cause, Removal, Status};
 use crate::protocol::profile::Defect;
-use crate::protocol::{Acks, Offset};
+use crate::protocol::{Acks, Offset, TermId};
 
 /// The first rule that applies names the cause. Direct evidence comes first.
 const RULES: &[fn(&Loss) -> Option<Cause>] = &[
@@ -94,8 +95,12 @@ fn removed_by_leader(loss: &Loss) -> Option<Cause> {
 
 /// The producer did not wait until the new leader had the records.
 fn acknowledged_early(loss: &Loss) -> Option<Cause> {
-    loss.leader()?;
-    weak_acks(loss)
+    let has_new_leader = loss.leader().is_some();
+    if has_new_leader {
+        weak_acks(loss)
+    } else {
+        None
+    }
 }
 
 /// The new leader counted as a copy of the records, but had others or none at their offsets.
@@ -108,7 +113,7 @@ fn assumed_replicated(loss: &Loss) -> Option<Cause> {
             Cause::Defect(Defect::StaleMinIsr | Defect::ForgottenProposal | Defect::LateProposal)
         );
         Some(affected.broker) == loss.leader()
-            && (affected.step < loss.until || can_be_late)
+            && (affected.step < loss.dropped_at || can_be_late)
             && span.clip(affected.span.start, affected.span.end).is_some()
     };
 
@@ -116,7 +121,8 @@ fn assumed_replicated(loss: &Loss) -> Option<Cause> {
     let removal = loss.leader().and_then(|leader| loss.final_removal(leader));
     let has_deleted = removal.is_some_and(|removed| removed.reason == Removal::Reassignment);
     let assumed = replicas.assumed_replicated.iter().filter(|assumed| {
-        span.term <= assumed.span.term || (has_deleted && assumed.span.end == Offset::MAX)
+        let covers_future_records = assumed.span.end == Offset::MAX;
+        span.term <= assumed.span.term || (has_deleted && covers_future_records)
     });
     let latest = replicas.kept_wrongly.iter().chain(assumed).rfind(applies)?;
     Some(latest.cause)
@@ -167,14 +173,16 @@ fn led_to_rewrite(loss: &Loss, fault: &Removed, leader: i32) -> bool {
         .filter(|tenure| tenure.step > fault.step);
     let led_again = later
         .next()
-        .is_some_and(|next| next.leads && next.broker == fault.broker);
+        .is_some_and(|next| next.begins_to_lead && next.broker == fault.broker);
     let log = replicas.log(leader);
 
     if destroyed.term == span.term {
         // The destroyed records are the lost ones. The new leader must have their replacements.
-        let next_election = later.find(|tenure| !tenure.leads);
+        let next_election = later.find(|tenure| !tenure.begins_to_lead);
         let term_at_election = next_election.and_then(|election| election.newest_term);
-        let is_rewritten = |term| destroyed.term < term && Some(term) <= term_at_election;
+        let is_rewritten = |term: TermId| {
+            destroyed.term < term && term_at_election.is_some_and(|newest| term <= newest)
+        };
         led_again
             && log
                 .between(destroyed.start, destroyed.end)
@@ -183,7 +191,7 @@ fn led_to_rewrite(loss: &Loss, fault: &Removed, leader: i32) -> bool {
         // The replacements are the lost ones. The new leader must have kept the destroyed records.
         let kept_too_long = replicas.removals(destroyed).any(|removed| {
             let is_later_by_leader = removed.broker == leader && removed.step > fault.step;
-            is_later_by_leader && (removed.is_by_fault() || removed.step > loss.until)
+            is_later_by_leader && (removed.is_by_fault() || removed.step > loss.dropped_at)
         });
         log.overlaps(destroyed) || (led_again && kept_too_long)
     }
@@ -193,15 +201,16 @@ fn led_to_rewrite(loss: &Loss, fault: &Removed, leader: i32) -> bool {
 /// elected again, even after a leader that had them.
 fn earlier_wrong_election(loss: &Loss) -> Option<Cause> {
     let newest_first = loss.replicas.tenures.iter().rev();
-    let mut wrong_elections = newest_first
-        .filter(|tenure| !tenure.leads && tenure.step < loss.until && tenure.eligible_by.is_some());
+    let mut wrong_elections = newest_first.filter(|tenure| {
+        !tenure.begins_to_lead && tenure.step < loss.dropped_at && tenure.eligible_by.is_some()
+    });
 
     let wrong = wrong_elections.find(|election| {
         let Some(newest_term) = election.newest_term else {
             return false;
         };
         let had_term_begun = loss.span.term <= newest_term;
-        let lacked_them = loss.held_until(election.broker) < Some(election.step);
+        let lacked_them = loss.lacks_since(election.broker, election.step);
         (had_term_begun && lacked_them) || deleted_late(loss, election)
     })?;
     wrong.eligible_by.map(Cause::Defect)
@@ -231,7 +240,7 @@ fn earlier_leader_lost_them(loss: &Loss) -> Option<Cause> {
 
     let led_next = |fault: &&Removed| {
         let mut tenures = loss.replicas.tenures.iter();
-        let next = tenures.find(|tenure| tenure.leads && tenure.step > fault.step);
+        let next = tenures.find(|tenure| tenure.begins_to_lead && tenure.step > fault.step);
         next.is_some_and(|tenure| tenure.broker == fault.broker)
     };
     let fault = loss.faults().find(led_next)?;
@@ -278,7 +287,7 @@ fn is_risk_chosen(loss: &Loss) -> bool {
 /// Whether a broker that never had the records was eligible. No fault explains that.
 fn was_unreplicated(loss: &Loss) -> bool {
     loss.elections.first().is_some_and(|first| {
-        let is_clean_election = !first.leads && first.allowed_by.is_none();
+        let is_clean_election = !first.begins_to_lead && first.allowed_by.is_none();
         is_clean_election && loss.held_until(first.broker).is_none()
     })
 }
@@ -305,7 +314,7 @@ fn deleted_late(loss: &Loss, election: &Tenure) -> bool {
         .tenures
         .iter()
         .filter(|tenure| tenure.step > step);
-    let led = later.find(|tenure| tenure.leads && tenure.broker == broker);
+    let led = later.find(|tenure| tenure.begins_to_lead && tenure.broker == broker);
     let steps = step..led.map_or(Step::MAX, |tenure| tenure.step);
 
     election.eligible_by == Some(Defect::RemovedReplicaElected)

@@ -35,7 +35,8 @@ impl Exposure {
 
     /// Whether the scenario has faults, and no record has met any.
     pub(super) fn misses_faults(&self) -> bool {
-        !self.periods.is_empty() && !self.misses.contains(&false)
+        let is_watching_faults = !self.periods.is_empty();
+        is_watching_faults && self.misses.iter().all(|&has_missed| has_missed)
     }
 
     /// Handles the start of the fault with this index in `config`.
@@ -81,7 +82,8 @@ impl Exposure {
         let latest = periods.iter().rfind(|period| period.start <= wait.end);
         if latest.is_some_and(|period| wait.start < period.end) {
             self.misses[stream.producer as usize] = false;
-            if !self.misses.contains(&true) {
+            let have_all_met_one = !self.misses.contains(&true);
+            if have_all_met_one {
                 self.periods = Vec::new();
             }
         }

@@ -6,7 +6,8 @@
 use std::collections::BTreeMap;
 
 use super::{
-    Health, LatencyDistribution, LatencyQuantiles, Outages, Overview, ProducerFindings, Recovery,
+    Health, LatencyDistribution, LatencyQuantiles, MirrorCounts, Outages, Overview,
+    ProducerFindings, ReadCounts, RecordCounts, Recovery, Timeline,
 };
 use crate::engine::{SimDuration, SimTime};
 use crate::event::{Allowance, Cause, Evaluation, Evaluations, PartitionIndex};
@@ -79,54 +80,6 @@ pub struct Findings {
     /// The fixed bugs, if this run repeats another to confirm a cause. Callers only get such a run
     /// if a self-check fails in it.
     pub fixes: Vec<Cause>,
-}
-
-/// The outcomes of all records: `offered + stored = kept + lost + failed + pending`.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct RecordCounts {
-    /// Records that applications passed to producers.
-    pub offered: u64,
-    /// Records that topics had at time 0. They count as acknowledged.
-    pub stored: u64,
-    /// Acknowledged records that are in the final log, or that retention deleted.
-    pub kept: u64,
-    /// Acknowledged records (with acks=0: sent records) that are not in the final log.
-    pub lost: u64,
-    /// Records for which the producer reported an error.
-    pub failed: u64,
-    /// Records without an outcome when the run ended. With acks=0 this includes those on their way to a broker.
-    pub pending: u64,
-    /// Failed records that are in the final log anyway.
-    pub failed_but_written: u64,
-    /// Late records: they waited for longer than [`super::CheckerConfig::outage_threshold`] plus `linger.ms`.
-    pub delayed: u64,
-    /// Records that a leader appended although its log already had them.
-    pub duplicated: u64,
-    /// Records that a follower kept although its new leader had others at their offsets.
-    pub diverged: u64,
-}
-
-/// Counts of records, summed over all consumers.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct ReadCounts {
-    /// All records received, including `again`.
-    pub read: u64,
-    /// Records that the same consumer had read before.
-    pub again: u64,
-    /// Records of the final log that a consumer skipped between its first and its latest record.
-    pub missed: u64,
-    /// Records that were read, and are not in the final log.
-    pub lost: u64,
-}
-
-/// Counts of records, summed over all mirrors.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct MirrorCounts {
-    /// Records appended to the target again, by a retry or by a restarted task. They are part of
-    /// [`RecordCounts::duplicated`].
-    pub duplicated: u64,
-    /// Records that the mirror passed and never copied, because they were deleted or replaced before it read them.
-    pub skipped: u64,
 }
 
 /// A property did not hold in one partition.
@@ -244,6 +197,64 @@ pub struct Duplicate {
 }
 
 impl Findings {
+    /// Returns the records and waits of some of [`Self::producers`]. All other results are empty.
+    ///
+    /// The timelines leave out the partitions without a period, so that this is cheap in a large cluster.
+    pub(crate) fn of_producers(&self, producers: &[&ProducerFindings]) -> Findings {
+        let impaired = &self.outages.impaired.partitions;
+        let mut observed: BTreeMap<PartitionIndex, Timeline> = BTreeMap::new();
+        let mut records = RecordCounts::default();
+        let mut outages = Outages {
+            threshold: self.outages.threshold,
+            ..Outages::default()
+        };
+
+        for producer in producers {
+            let counts = &producer.records;
+            records.offered += counts.offered;
+            records.kept += counts.kept;
+            records.lost += counts.lost;
+            records.failed += counts.failed;
+            records.pending += counts.pending;
+            records.failed_but_written += counts.failed_but_written;
+            records.delayed += counts.delayed;
+            records.duplicated += counts.duplicated;
+
+            let waits = &producer.waits;
+            outages.is_measured |= waits.is_measured && self.outages.is_measured;
+            outages.has_application_records |= waits.wait_max.is_some();
+            outages.wait_max = outages.wait_max.max(waits.wait_max.unwrap_or_default());
+            outages.on_time_max = outages.on_time_max.max(waits.on_time_max);
+            outages.observed.cluster.add_all(&waits.outages);
+            for (partition, timeline) in &waits.by_partition {
+                observed.entry(*partition).or_default().add_all(timeline);
+            }
+
+            // An impaired partition needs an entry even without outages, because the load may have missed one.
+            for partition in producer.partitions.clone().map(PartitionIndex) {
+                if !impaired[partition.index()].listed().is_empty() {
+                    observed.entry(partition).or_default();
+                }
+            }
+        }
+
+        // The two lists must have the same partitions in the same order.
+        for (partition, timeline) in observed {
+            let periods = &impaired[partition.index()];
+            outages.observed.partitions.push(timeline);
+            outages.impaired.partitions.push(periods.clone());
+            outages.impaired.cluster.add_all(periods);
+        }
+
+        Findings {
+            records,
+            outages,
+            has_unknown_losses: producers.iter().any(|producer| producer.has_unknown_losses),
+            misses_faults: producers.iter().all(|producer| producer.misses_faults),
+            ..Findings::default()
+        }
+    }
+
     /// Returns the first violation that shows a bug in isrlab.
     pub fn self_check_failure(&self) -> Option<&Violation> {
         self.violations

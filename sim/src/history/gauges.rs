@@ -75,18 +75,19 @@ impl Gauges {
         self.count(partition, ended, now, now, waits);
     }
 
-    /// Counts periods up to `now`. As impaired periods, they last until `until`.
+    /// Counts periods up to `now`. As impaired periods, they last until `impaired_until`.
+    /// That is `SimTime::MAX` if the run ends during the period, and no open outage reports it.
     fn count(
         &mut self,
         partition: PartitionIndex,
         periods: PartitionGauges,
         now: SimTime,
-        until: SimTime,
+        impaired_until: SimTime,
         waits: &WaitTracker,
     ) {
         if let Some(from) = periods.leaderless_since {
             self.leaderless_max = self.leaderless_max.max(now - from);
-            self.add_impaired(partition, from..until, waits);
+            self.add_impaired(partition, from..impaired_until, waits);
         }
 
         // A small ISR is no obstacle if every producer has written in spite of it.
@@ -94,7 +95,7 @@ impl Gauges {
             let has_stopped_writing =
                 |last_done: SimTime| last_done <= from + waits.outages.threshold;
             if waits.last_done_in(partition).any(has_stopped_writing) {
-                self.add_impaired(partition, from..until, waits);
+                self.add_impaired(partition, from..impaired_until, waits);
             }
         }
     }
@@ -106,6 +107,7 @@ impl Gauges {
         committed_at: SimTime,
         waits: &WaitTracker,
     ) {
+        // The difference is 0 for a commit before the period.
         if committed_at - period.from <= waits.outages.threshold {
             let outage = Outage {
                 from: period.from,
@@ -142,8 +144,14 @@ impl Gauges {
         waits: &WaitTracker,
     ) -> Self {
         for (partition, &is_reported) in PartitionIndex::enumerate(has_open_outage) {
-            let until = if is_reported { end } else { SimTime::MAX };
-            self.count(partition, self.partitions[partition], end, until, waits);
+            let impaired_until = if is_reported { end } else { SimTime::MAX };
+            self.count(
+                partition,
+                self.partitions[partition],
+                end,
+                impaired_until,
+                waits,
+            );
         }
 
         // A record that was on time may have waited for the last part of such a period.
@@ -151,12 +159,12 @@ impl Gauges {
         for (partition, period) in std::mem::take(&mut self.blocked).iter() {
             if period.length() > missed_min {
                 let is_endless = period.until == end && !has_open_outage[partition.index()];
-                let until = if is_endless {
+                let impaired_until = if is_endless {
                     SimTime::MAX
                 } else {
                     period.until
                 };
-                self.add_impaired(partition, period.from..until, waits);
+                self.add_impaired(partition, period.from..impaired_until, waits);
             }
         }
         self

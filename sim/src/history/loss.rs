@@ -6,7 +6,8 @@
 //! the elected broker begins to lead. A *removal* takes records from one log. A [`Step`] numbers both in their order.
 //!
 //! For example, only the leader, broker 1, has the records. It loses its disk in step 3. Broker 2 is elected in step 4,
-//! and leads in step 5. So broker 1 *held* the records until step 3, `elections` has steps 4 and 5, and `until` is 5.
+//! and leads in step 5. So broker 1 *held* the records until step 3.
+//! `elections` has steps 4 and 5, and `dropped_at` is 5.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -43,7 +44,7 @@ pub(super) struct Loss<'a> {
     /// The elections after the last leader that had the records, until a broker led without them.
     pub elections: &'a [Tenure],
     /// The step at which a broker began to lead without the records; `Step::MAX` if none did.
-    pub until: Step,
+    pub dropped_at: Step,
     /// The last step at which each broker had the records; `Step::MAX` if it still has them.
     held: BTreeMap<i32, Step>,
 }
@@ -53,6 +54,7 @@ impl<'a> Loss<'a> {
     ///
     /// All records of `span` must have the same history; see [`Replicas::uniform_parts`].
     pub(super) fn new(replicas: &'a Replicas, span: Span, acks: Acks) -> Self {
+        // Later entries replace earlier ones, so each broker keeps its last step.
         let mut held = BTreeMap::new();
         held.extend(
             replicas
@@ -65,13 +67,17 @@ impl<'a> Loss<'a> {
             span,
             acks,
             elections: &[],
-            until: Step::MAX,
+            dropped_at: Step::MAX,
             held,
         };
 
         loss.elections = loss.tenures_without_records();
-        if let Some(first) = loss.elections.iter().position(|tenure| tenure.leads) {
-            loss.until = loss.elections[first].step;
+        if let Some(first) = loss
+            .elections
+            .iter()
+            .position(|tenure| tenure.begins_to_lead)
+        {
+            loss.dropped_at = loss.elections[first].step;
             loss.elections = &loss.elections[..=first];
         }
         loss
@@ -81,19 +87,20 @@ impl<'a> Loss<'a> {
     fn tenures_without_records(&self) -> &'a [Tenure] {
         let tenures: &'a [Tenure] = &self.replicas.tenures;
         let had_records = |tenure: &Tenure| {
-            self.held_until(tenure.broker) > Some(tenure.step)
-                && !self.removed_in_former_role(tenure)
+            self.held_after(tenure.broker, tenure.step) && !self.removed_in_former_role(tenure)
         };
 
         // Once a broker has led without the records, an election alone does not bring them back.
         // So go back to the earliest such broker after which nobody acted as the leader with them.
         let mut end = tenures.len();
         for (index, tenure) in tenures.iter().enumerate().rev() {
-            let predates_records = tenure.newest_term < Some(self.span.term);
+            let predates_records = tenure
+                .newest_term
+                .is_none_or(|newest| newest < self.span.term);
             if predates_records || (tenure.has_role && had_records(tenure)) {
                 break;
             }
-            if tenure.leads {
+            if tenure.begins_to_lead {
                 end = index;
             }
         }
@@ -107,7 +114,7 @@ impl<'a> Loss<'a> {
     /// Whether an elected broker had not learned of its `election` yet, and removed the records. Either a
     /// former leader lacked them, or an unclean election chose a replica whose deletion was still on its way.
     fn removed_in_former_role(&self, election: &Tenure) -> bool {
-        if election.leads {
+        if election.begins_to_lead {
             return false;
         }
         let Some(removed) = self.final_removal(election.broker) else {
@@ -122,9 +129,10 @@ impl<'a> Loss<'a> {
         }
 
         match removed.reason {
+            // `None` means that no defect caused the truncation.
             Removal::Truncation(None) => {
                 let mut former = tenures.iter().filter(|tenure| tenure.step < election.step);
-                former.any(|leader| self.held_until(leader.broker) < Some(removed.step))
+                former.any(|leader| self.lacks_since(leader.broker, removed.step))
             }
             Removal::Reassignment => election.allowed_by.is_some(),
             _ => false,
@@ -134,6 +142,16 @@ impl<'a> Loss<'a> {
     /// Returns the last step at which a broker had the records; `None` if it never had them.
     pub(super) fn held_until(&self, broker: i32) -> Option<Step> {
         self.held.get(&broker).copied()
+    }
+
+    /// Whether a broker had the records at some time after `step`.
+    fn held_after(&self, broker: i32, step: Step) -> bool {
+        self.held_until(broker).is_some_and(|last| last > step)
+    }
+
+    /// Whether a broker never had the records, or lost them for good before `step`.
+    pub(super) fn lacks_since(&self, broker: i32, step: Step) -> bool {
+        self.held_until(broker).is_none_or(|last| last < step)
     }
 
     /// Whether any broker had the records after `step`.
@@ -153,7 +171,7 @@ impl<'a> Loss<'a> {
     pub(super) fn removals(&self) -> impl Iterator<Item = &Removed> {
         self.replicas
             .removals(self.span)
-            .filter(|removed| removed.step < self.until)
+            .filter(|removed| removed.step < self.dropped_at)
     }
 
     /// Returns those of [`Self::removals`] in which a fault destroyed a copy.
@@ -169,7 +187,7 @@ impl<'a> Loss<'a> {
     /// Returns the lowest effective `min.insync.replicas` between the write and the loss.
     fn guaranteed_copies(&self) -> Option<u32> {
         let changes = self.replicas.min_isr_spans.iter().filter(|change| {
-            change.step < self.until && change.span.intersect(self.span).is_some()
+            change.step < self.dropped_at && change.span.intersect(self.span).is_some()
         });
         let at_faults = self.faults().map(|fault| fault.copies);
         at_faults.chain(changes.map(|change| change.copies)).min()
@@ -189,7 +207,8 @@ impl<'a> Loss<'a> {
 
     /// Returns the time of the election that dropped the records, or else of their last removal.
     pub(super) fn at(&self) -> Option<SimTime> {
-        let last = self.elections.iter().rfind(|tenure| !tenure.leads);
+        // An unclean election is the decisive one. A broker that leads again after a restart may have no election.
+        let last = self.elections.iter().rfind(|tenure| !tenure.begins_to_lead);
         let election = self.unclean_election().or(last).or(self.elections.last());
         match election {
             Some(election) => Some(election.at),

@@ -27,6 +27,7 @@ impl Origins {
     /// entries for these numbers, which a stopped task leaves if its producer never accepted the
     /// records.
     fn add(&mut self, first: u64, span: Span) {
+        // Drop the entries from `first` on, and shorten one that reaches that far.
         self.spans.split_off(&first);
         if let Some((&previous, last)) = self.spans.iter_mut().next_back() {
             last.end = last.end.min(last.start + (first - previous) as Offset);
@@ -102,9 +103,7 @@ impl MirrorHistory {
     pub(crate) fn forward(&mut self, first: Option<u64>, span: Span) {
         match first {
             Some(first) => self.origins.add(first, span),
-            None => {
-                self.copied.read(span);
-            }
+            None => self.copied.add(span),
         }
     }
 

@@ -76,6 +76,7 @@ impl Timeline {
             from: sum.from.min(other.from),
             until: sum.until.max(other.until),
             wait_max: sum.wait_max.max(other.wait_max),
+            // The order of `Shortage` lets memory win over metadata.
             blocked_by: sum.blocked_by.max(other.blocked_by),
         };
 

@@ -1,11 +1,10 @@
-//! The results of single producers, and of groups of them.
+//! The results of single producers.
 //!
 //! A record is *late* if it waits for longer than the outage threshold plus `linger.ms`.
 
-use std::collections::BTreeMap;
 use std::ops::Range;
 
-use super::{Findings, Outage, Outages, RecordCounts, Timeline};
+use super::{Outage, RecordCounts, Timeline};
 use crate::engine::SimDuration;
 use crate::event::PartitionIndex;
 
@@ -14,7 +13,7 @@ use crate::event::PartitionIndex;
 pub struct ProducerFindings {
     /// The indices of the partitions that the producer writes to.
     pub partitions: Range<u32>,
-    /// The producer's share of [`Findings::records`]. Stored and diverged records belong to no producer.
+    /// The producer's share of [`super::Findings::records`]. Stored and diverged records belong to no producer.
     pub records: RecordCounts,
     /// Records that the producer reported as successful.
     pub acknowledged: u64,
@@ -55,65 +54,5 @@ impl ProducerWaits {
         let (_, timeline) = &mut timelines[index];
         timeline.add(outage);
         self.outages.add(outage);
-    }
-}
-
-impl Findings {
-    /// Returns the records and waits of some of [`Self::producers`]. All other results are empty.
-    ///
-    /// The timelines leave out the partitions without a period, so that this is cheap in a large cluster.
-    pub(crate) fn of_producers(&self, producers: &[&ProducerFindings]) -> Findings {
-        let impaired = &self.outages.impaired.partitions;
-        let mut observed: BTreeMap<PartitionIndex, Timeline> = BTreeMap::new();
-        let mut records = RecordCounts::default();
-        let mut outages = Outages {
-            threshold: self.outages.threshold,
-            ..Outages::default()
-        };
-
-        for producer in producers {
-            let counts = &producer.records;
-            records.offered += counts.offered;
-            records.kept += counts.kept;
-            records.lost += counts.lost;
-            records.failed += counts.failed;
-            records.pending += counts.pending;
-            records.failed_but_written += counts.failed_but_written;
-            records.delayed += counts.delayed;
-            records.duplicated += counts.duplicated;
-
-            let waits = &producer.waits;
-            outages.is_measured |= waits.is_measured && self.outages.is_measured;
-            outages.has_application_records |= waits.wait_max.is_some();
-            outages.wait_max = outages.wait_max.max(waits.wait_max.unwrap_or_default());
-            outages.on_time_max = outages.on_time_max.max(waits.on_time_max);
-            outages.observed.cluster.add_all(&waits.outages);
-            for (partition, timeline) in &waits.by_partition {
-                observed.entry(*partition).or_default().add_all(timeline);
-            }
-
-            // An impaired partition needs an entry even without outages, because the load may have missed one.
-            for partition in producer.partitions.clone().map(PartitionIndex) {
-                if !impaired[partition.index()].listed().is_empty() {
-                    observed.entry(partition).or_default();
-                }
-            }
-        }
-
-        // The two lists must have the same partitions in the same order.
-        for (partition, timeline) in observed {
-            let periods = &impaired[partition.index()];
-            outages.observed.partitions.push(timeline);
-            outages.impaired.partitions.push(periods.clone());
-            outages.impaired.cluster.add_all(periods);
-        }
-
-        Findings {
-            records,
-            outages,
-            has_unknown_losses: producers.iter().any(|producer| producer.has_unknown_losses),
-            misses_faults: producers.iter().all(|producer| producer.misses_faults),
-            ..Findings::default()
-        }
     }
 }

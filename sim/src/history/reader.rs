@@ -48,6 +48,12 @@ impl Reader {
         read_again
     }
 
+    /// Adds records to the set, whether or not it already has them.
+    #[inline]
+    pub(crate) fn add(&mut self, span: Span) {
+        self.read(span);
+    }
+
     pub(crate) fn spans(&self) -> impl Iterator<Item = Span> + '_ {
         self.spans.iter().copied()
     }

@@ -96,7 +96,7 @@ pub(super) struct ProducerHistory {
     /// The stream of each partition in `info.partitions`, in order.
     streams: Vec<StreamHistory>,
     /// The memory that idle streams had for their open batches. The last is still in the CPU's cache.
-    spare: Vec<Vec<Copies>>,
+    spare_buffers: Vec<Vec<Copies>>,
     /// What a mirror has copied to each target partition. Empty for the producer of an application.
     ///
     /// A mirror is not an application that waits for its records: its delays are its backlog, and
@@ -111,7 +111,7 @@ impl ProducerHistory {
         ProducerHistory {
             info: info.clone(),
             streams: vec![StreamHistory::default(); info.partitions.len()],
-            spare: Vec::new(),
+            spare_buffers: Vec::new(),
             mirror: mirror.collect(),
         }
     }
@@ -146,7 +146,7 @@ impl ProducerHistory {
         let index = self.stream_index(partition);
         let stream = &mut self.streams[index];
         if stream.open.capacity() == 0
-            && let Some(spare) = self.spare.pop()
+            && let Some(spare) = self.spare_buffers.pop()
         {
             stream.open = spare;
         }
@@ -219,7 +219,7 @@ impl HistoryChecker {
 
             RecordEvent::Stored { partition, span } => self.add_stored(partition, span),
             RecordEvent::Expired { partition, span } => {
-                self.partitions[partition].expired.read(span);
+                self.partitions[partition].expired.add(span);
             }
 
             RecordEvent::Appended {
@@ -249,7 +249,7 @@ impl HistoryChecker {
         let history = self.stream(stream);
         match history.blocked.pop(records) {
             Ok(offer) => history.buffered.push(offer),
-            Err(_) => self.check_consistent(false, stream.partition),
+            Err(_) => self.report_inconsistency(stream.partition),
         }
     }
 
@@ -302,7 +302,7 @@ impl HistoryChecker {
         let producer = &mut self.producers[stream.producer as usize];
         match producer.mirror.get_mut(&stream.partition) {
             Some(mirror) => update(mirror),
-            None => self.check_consistent(false, stream.partition),
+            None => self.report_inconsistency(stream.partition),
         }
     }
 
@@ -351,7 +351,7 @@ impl HistoryChecker {
     fn refuse(&mut self, stream: Stream, records: u32) {
         let producer = &mut self.producers[stream.producer as usize];
         let Ok(offer) = producer.stream(stream.partition).blocked.pop(records) else {
-            return self.check_consistent(false, stream.partition);
+            return self.report_inconsistency(stream.partition);
         };
 
         let next = producer.stream(stream.partition).buffered.end();
@@ -396,6 +396,7 @@ impl HistoryChecker {
             }
         }
 
+        // A mirror keeps its buffer full, so its records wait only since its last progress.
         let mut waits_from = SimTime::ZERO;
         if let Some(mirror) = producer.mirror.get_mut(&partition) {
             waits_from = mirror.progress_at;
@@ -439,8 +440,9 @@ impl HistoryChecker {
         // Without acks=all, acknowledged records still wait for their commit. With acks=1 they have offsets by now.
         let needs_commit =
             acks != Acks::All && outcome == Outcome::Acknowledged && self.config.observes_commits;
-        let copies = (needs_commit && acks == Acks::Leader).then(|| stream.copies(batch).clone());
-        let batching = match &copies {
+        let has_offsets = needs_commit && acks == Acks::Leader;
+        let awaited_copies = has_offsets.then(|| stream.copies(batch).clone());
+        let batching = match &awaited_copies {
             Some(copies) if copies.is_irregular(outcome) => Batching::Irregular,
             _ => Batching::Regular,
         };
@@ -461,10 +463,11 @@ impl HistoryChecker {
                 self.waits.fail(part, now);
             } else if !needs_commit {
                 self.waits.resolve(part, fate, now);
-            } else if let Some(copies) = &copies {
+            } else if let Some(copies) = &awaited_copies {
                 let replicas = &self.partitions[partition].replicas;
                 self.waits.await_commit(part, &copies.spans, replicas, now);
             } else {
+                // With acks=0, no broker has the records yet.
                 self.waits.begin_transit(part);
             }
 
@@ -483,10 +486,12 @@ impl HistoryChecker {
         if acks != Acks::None {
             stream.settle(batch, outcome);
         }
+
+        // An idle stream returns the memory that `ProducerHistory::stream` has lent it.
         let is_idle = stream.buffered.is_empty() && stream.open.is_empty();
         if is_idle && stream.open.capacity() > 0 {
             let open = std::mem::take(&mut stream.open);
-            producer.spare.push(open);
+            producer.spare_buffers.push(open);
         }
         result
     }
@@ -557,6 +562,7 @@ impl HistoryChecker {
         let now = self.now;
         let records = span.records();
 
+        // With acks=0 the batch already has its outcome, so its stream does not track the copies.
         let mut anomalies = AppendAnomalies::default();
         if acks != Acks::None {
             let log = history.replicas.log(broker);

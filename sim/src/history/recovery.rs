@@ -134,12 +134,37 @@ impl PartitionHealth {
     /// Whether the partition has waited for the whole window for a leader, or to end a reassignment that is in sync.
     fn needs_no_data(&self, window: Window) -> bool {
         window.is_covered_since(Some(self.changed_at))
-            && (self.status.is_leaderless || self.status.reassignment_backlog == Some(0))
+            && (self.status.is_leaderless || has_synced_reassignment(self.status))
     }
+}
+
+/// Whether a reassignment is under way, and has all its old and new replicas in the ISR.
+fn has_synced_reassignment(status: Status) -> bool {
+    status.reassignment_backlog == Some(0)
 }
 
 fn can_commit(status: Status) -> bool {
     !(status.is_offline || status.is_leaderless || status.is_under_min_isr)
+}
+
+/// Returns the last period of `trouble` that the faults before the `quiet` period account for.
+///
+/// The next fault's outage begins up to `late_after` before that fault, with the records that are in flight.
+/// So an outage that begins that late and reaches the next fault counts only if a partition was `degraded`.
+fn last_trouble(
+    quiet: &Range<SimTime>,
+    trouble: &[Outage],
+    degraded: &[Outage],
+    late_after: SimDuration,
+) -> Option<Outage> {
+    let mut latest_start = quiet.start.max(quiet.end - late_after);
+    let degraded_earlier = &degraded[..degraded.partition_point(|period| period.from < quiet.end)];
+    if let Some(period) = degraded_earlier.last() {
+        latest_start = latest_start.max(period.from);
+    }
+
+    let counts = |period: &Outage| period.from <= latest_start || period.until < quiet.end;
+    trouble[..trouble.partition_point(counts)].last().copied()
 }
 
 /// Follows the faults of a run and the health of its partitions.
@@ -147,9 +172,9 @@ fn can_commit(status: Status) -> bool {
 pub(super) struct RecoveryCheck {
     partitions: Vec<PartitionHealth>,
     /// The number of active faults.
-    faults: u32,
+    active_faults: u32,
     /// The `broker.id` of each broker that a fault stopped or that could not register, until it restarts.
-    stopped: BTreeSet<i32>,
+    stopped_brokers: BTreeSet<i32>,
     last_fault_end: Option<SimTime>,
     /// The periods between two faults.
     between_faults: Vec<Range<SimTime>>,
@@ -176,12 +201,13 @@ impl RecoveryCheck {
         if !can_commit(old) {
             health.writable_since = at;
         }
+        // A change of `is_at_min_isr` alone is no progress, so the times below keep running.
         if status.only_crosses_min_isr(old) {
             return;
         }
 
         health.changed_at = at;
-        if old.reassignment_backlog == Some(0) {
+        if has_synced_reassignment(old) {
             health.no_backlog_until = Some(at);
         }
         if status.is_failing() {
@@ -257,7 +283,8 @@ impl RecoveryCheck {
     /// Whether a reassignment had all its replicas in the ISR at any time after `since`.
     pub(super) fn could_complete(&self, partition: PartitionIndex, since: SimTime) -> bool {
         let health = &self.partitions[partition];
-        health.status.reassignment_backlog == Some(0) || health.no_backlog_until > Some(since)
+        has_synced_reassignment(health.status)
+            || health.no_backlog_until.is_some_and(|until| until > since)
     }
 
     /// Returns when the oldest unfinished reassignment began.
@@ -276,27 +303,27 @@ impl RecoveryCheck {
 
     pub(crate) fn fault_started(&mut self, at: SimTime) {
         self.end_quiet_period(at);
-        self.faults += 1;
+        self.active_faults += 1;
     }
 
     pub(crate) fn fault_ended(&mut self, at: SimTime) {
-        self.faults -= 1;
+        self.active_faults -= 1;
         self.last_fault_end = Some(at);
     }
 
     pub(crate) fn broker_stopped(&mut self, at: SimTime, broker: i32) {
         self.end_quiet_period(at);
-        self.stopped.insert(broker);
+        self.stopped_brokers.insert(broker);
     }
 
     pub(crate) fn broker_restarted(&mut self, at: SimTime, broker: i32) {
-        if self.stopped.remove(&broker) {
+        if self.stopped_brokers.remove(&broker) {
             self.last_fault_end = Some(at);
         }
     }
 
     pub(crate) fn is_fault_active(&self) -> bool {
-        self.faults > 0 || !self.stopped.is_empty()
+        self.active_faults > 0 || !self.stopped_brokers.is_empty()
     }
 
     /// Returns when the last fault ended; `None` without a fault, or while one is active.
@@ -339,7 +366,6 @@ impl RecoveryCheck {
 
         let mut trouble = degraded.clone();
         trouble.add_all(outages);
-        let trouble = trouble.listed();
 
         let mut longest = SimDuration::ZERO;
         let mut so_far = SimDuration::ZERO;
@@ -350,19 +376,8 @@ impl RecoveryCheck {
                 so_far = SimDuration::ZERO;
             }
 
-            // The next fault's outage begins before that fault, with the records that are in flight.
-            // So an outage that begins that late and reaches the next fault counts only if a partition was degraded.
-            let latest_start = quiet.start.max(quiet.end - late_after);
-            let degraded = degraded.listed();
-            let earlier = &degraded[..degraded.partition_point(|period| period.from < quiet.end)];
-            let latest_start = earlier
-                .last()
-                .map_or(latest_start, |period| latest_start.max(period.from));
-
-            let has_begun =
-                |period: &Outage| period.from <= latest_start || period.until < quiet.end;
-            let begun = &trouble[..trouble.partition_point(has_begun)];
-            healed_at = begun.last().map_or(healed_at, |period| period.until);
+            let last = last_trouble(quiet, trouble.listed(), degraded.listed(), late_after);
+            healed_at = last.map_or(healed_at, |period| period.until);
             so_far += healed_at.clamp(quiet.start, quiet.end) - quiet.start;
             longest = longest.max(so_far);
         }

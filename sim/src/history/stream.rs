@@ -148,6 +148,7 @@ impl StreamHistory {
     fn defect_of_duplicate(&mut self, batch: Batch, log: &Log) -> Option<Defect> {
         let copies = self.copies(batch);
         let in_log = copies.spans.iter().filter(|&&span| log.overlaps(span));
+        // `log` lacks the new copy, so it has as many copies as there will be duplicates.
         let is_renumbered = in_log.count() <= copies.renumberings.into();
 
         let state = self.irregularities.get_or_insert_default();

@@ -34,9 +34,12 @@ pub(super) struct Obstacle {
     pub reason: Unavailability,
     /// The obstacle has been reported up to this time. `reason` applies from here on.
     since: SimTime,
-    /// When it will end if nothing else happens; `SimTime::MAX` if it does not end by itself.
+    /// When it will end if nothing else happens, or [`UNTIL_FURTHER_NOTICE`].
     ends: SimTime,
 }
+
+/// The end of an obstacle that time alone does not remove.
+const UNTIL_FURTHER_NOTICE: SimTime = SimTime::MAX;
 
 /// Returns the time after which a condition that holds now becomes false; `None` if it holds for days.
 fn time_until_false(holds_after: impl Fn(TimeMs) -> bool) -> Option<TimeMs> {
@@ -185,8 +188,8 @@ impl Monitor {
 
     /// Whether a partition has producers, and `holds` is true for the index of each.
     fn all_producers(&self, partition: PartitionIndex, holds: impl Fn(usize) -> bool) -> bool {
-        let mut producers = (0..self.producers.len())
-            .filter(|&producer| self.producers[producer].contains(&partition.0))
+        let mut producers = (0..self.written_partitions.len())
+            .filter(|&producer| self.written_partitions[producer].contains(&partition.0))
             .peekable();
         producers.peek().is_some() && producers.all(holds)
     }
@@ -217,7 +220,7 @@ impl Monitor {
         }
     }
 
-    /// Returns why a partition is unavailable, and when that ends by itself (`SimTime::MAX` for never).
+    /// Returns why a partition is unavailable, and when that ends by itself.
     pub(super) fn find_obstacle(
         &self,
         view: &View<'_>,
@@ -248,7 +251,7 @@ impl Monitor {
                 Unavailability::ProducersRetransmit
             }
         };
-        Some((reason, SimTime::MAX))
+        Some((reason, UNTIL_FURTHER_NOTICE))
     }
 
     /// Returns the obstacle of the follower that holds back the high watermark for longest, and when it ends.
@@ -281,7 +284,7 @@ impl Monitor {
 
             // Any other follower is an obstacle only while its fetcher backs off.
             let resumes = if cannot_fetch || retransmits || is_copying {
-                SimTime::MAX
+                UNTIL_FURTHER_NOTICE
             } else {
                 view.replica(partition, slot)
                     .backoff_until()
@@ -291,13 +294,14 @@ impl Monitor {
             // The leader waits for an ISR member until it removes it, and for another follower only for a while.
             let after = |wait: TimeMs| SimTime::from_millis(now.as_millis()) + wait.to_duration();
             let awaited_until = if state.isr().contains(slot) {
-                SimTime::MAX
+                UNTIL_FURTHER_NOTICE
             } else if !awaited_slots.contains(slot) {
                 return None;
             } else if settings.rules.custom.is_some() {
                 time_until_false(|wait| state.awaited(&settings, clock + wait).contains(slot))
-                    .map_or(SimTime::MAX, after)
+                    .map_or(UNTIL_FURTHER_NOTICE, after)
             } else {
+                // The first millisecond in which the follower's age exceeds the lag time.
                 after(lag_max - follower_state.caught_up_age(clock) + TimeMs(1))
             };
 
@@ -308,6 +312,7 @@ impl Monitor {
             };
             Some((reason, awaited_until.min(resumes)))
         });
+        // The reason only breaks ties.
         awaited.max_by_key(|&(reason, ends)| (ends, reason))
     }
 

@@ -82,6 +82,8 @@ impl Monitor {
                 if !is_wanted || record.isr.contains(slot) {
                     continue;
                 }
+
+                // `lag` includes stopped brokers but no pending moves. For `bytes` it is the other way round.
                 if record.replicas.contains(slot) {
                     lag = lag.saturating_add(
                         view.follower_lag(view.latest_log(partition), view.replica_on(host)),
@@ -99,6 +101,7 @@ impl Monitor {
                 let missing = copied.max(leader.local_start_offset())..leader.log().log_end_offset;
                 replicas += 1;
                 if !missing.is_empty() {
+                    // Without a size limit all records fit, so this gives their total size.
                     let (_, missing_bytes) = records.fit(leader.term(), missing, u64::MAX);
                     bytes = bytes.saturating_add(missing_bytes);
                 }
@@ -106,7 +109,8 @@ impl Monitor {
         }
 
         let backlog = &mut self.backlog;
-        backlog.lag.add(now, lag, lag > 0);
+        let is_behind = lag > 0;
+        backlog.lag.add(now, lag, is_behind);
         self.stats.is_follower_lag_growing = backlog.lag.change_per_s() > 0.0;
         backlog.has_pending_moves = !targets.is_empty();
         backlog.due = now + backlog.interval;

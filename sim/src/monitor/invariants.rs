@@ -33,6 +33,9 @@ use crate::spec::ClusterSpec;
 use crate::spec::invariant::{Invariant, Observed, StateQuantity};
 use crate::summary::{InvariantResult, InvariantViolation};
 
+/// The value of the quantity `leader` while a partition has none.
+const NO_LEADER: i64 = -1;
+
 /// The groups of quantities that an event can change, as bits.
 mod group {
     pub(crate) const LEADER_LOG: u8 = 1;
@@ -79,6 +82,12 @@ enum Reason {
 }
 
 impl Reason {
+    /// Returns the reason to report if both apply.
+    #[inline]
+    fn most_important(self, other: Reason) -> Reason {
+        self.max(other)
+    }
+
     /// Returns the [`group`]s of the quantities that can have changed.
     fn groups(self) -> u8 {
         match self {
@@ -179,6 +188,7 @@ struct Reading<'a> {
     record: &'a PartitionRecord,
     /// The controller's leader, while it acts as the leader.
     leader: Option<(Host, &'a Replica)>,
+    /// The follower's position among the replicas. [`Check::evaluate`] sets it for each follower.
     slot: ReplicaSlot,
     now: SimTime,
     /// The bounds cover this many more milliseconds.
@@ -232,10 +242,11 @@ impl Reading<'_> {
         let value = match quantity {
             Time => return self.growing(self.now.as_millis() as i64),
             SinceCaughtUp => return self.since_caught_up(),
+            // A condition is 0 or 1, so this range means "unknown".
             Writable => return self.writable.map_or(Interval(0, 1), Interval::exactly),
             Faults => Some(self.faults.iter().filter(|fault| fault.is_active()).count() as i64),
             HasLeader => Some(record.leader.is_some().into()),
-            Leader => Some(record.leader.map_or(-1, |slot| self.id(slot).into())),
+            Leader => Some(record.leader.map_or(NO_LEADER, |slot| self.id(slot).into())),
             IsrSize => Some(record.isr.len() as i64),
             MinIsr => Some((self.monitor.min_insync_replicas(view.config, partition)).into()),
             Replicas => Some(record.replicas.len() as i64),
@@ -289,6 +300,7 @@ impl Reading<'_> {
             };
             reading.truth(invariant)
         };
+        // Try the whole span first. A result that holds for all values in it cannot change.
         let lasting = truth_over(span_ms, IdleFetches::Covered);
         if lasting != Truth::Unknown {
             return Forecast {
@@ -343,7 +355,9 @@ impl Reading<'_> {
         for quantity in quantities(invariant).chain([Leader, HighWatermark, Leo]) {
             let value = match (self.value(Observed::State(quantity)), quantity.unit()) {
                 (Interval(low, high), _) if low < high => "unknown".to_owned(),
-                (Interval(-1, _), _) if quantity == Leader => "none".to_owned(),
+                (Interval(id, _), _) if quantity == Leader && id == i128::from(NO_LEADER) => {
+                    "none".to_owned()
+                }
                 (Interval(value, _), Unit::Condition) => (value != 0).to_string(),
                 // Kafka writes 0 and −1 as the time for "never".
                 (Interval(age, _), _)
@@ -394,7 +408,7 @@ struct Failure {
 }
 
 /// The open `within` period of each slot of a partition.
-type Failing = [Option<Failure>; REPLICAS_MAX];
+type OpenPeriods = [Option<Failure>; REPLICAS_MAX];
 
 /// The purpose of a [`Check`]. A `usize` is the index of the user's invariant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -422,7 +436,7 @@ struct Check {
     /// Whether the latest result of each partition depended on an unknown value.
     is_unknown: Vec<bool>,
     /// The open `within` periods of each partition; empty without `within`.
-    failing: Vec<Failing>,
+    open_periods: Vec<OpenPeriods>,
     /// The outages of each partition; empty unless [`Monitor::set_outages`] has set them.
     outages: Vec<Timeline>,
     role: Role,
@@ -439,7 +453,10 @@ impl Check {
                 .any(|quantity| matches!(quantity, Time | SinceCaughtUp)),
             is_violated: vec![false; partitions],
             is_unknown: vec![false; partitions],
-            failing: vec![Failing::default(); invariant.within.as_ref().map_or(0, |_| partitions)],
+            open_periods: vec![
+                OpenPeriods::default();
+                invariant.within.as_ref().map_or(0, |_| partitions)
+            ],
             outages: Vec::new(),
             role,
             result: InvariantResult {
@@ -472,11 +489,14 @@ impl Check {
             .time_limit(reading.view.config.leader.lag.time_max);
 
         // Each open `within` period ends here, unless the loop puts it back.
-        let previous = self.failing.get_mut(partition.index()).map(std::mem::take);
+        let previous = self
+            .open_periods
+            .get_mut(partition.index())
+            .map(std::mem::take);
         self.is_unknown[partition] = false;
         for slot in slots.iter() {
             reading.slot = slot;
-            let earlier = previous.as_ref().and_then(|failing| failing[slot]);
+            let earlier = previous.as_ref().and_then(|periods| periods[slot]);
             match self.truth(&reading, watch) {
                 Truth::NoPremise => {}
 
@@ -485,7 +505,7 @@ impl Check {
                     self.is_unknown[partition] = true;
                     // Only a known value ends a `within` period.
                     if let (Some(Failure { since, .. }), Some(within)) = (earlier, within) {
-                        self.failing[partition][slot] = earlier;
+                        self.open_periods[partition][slot] = earlier;
                         if now < since + within {
                             watch.due = watch.due.min(since + within);
                         } else {
@@ -510,7 +530,7 @@ impl Check {
                         let event = format!("the condition became false at {since}, {reason}");
                         return self.violate(&reading, event);
                     }
-                    self.failing[partition][slot] = Some(Failure { since, reason });
+                    self.open_periods[partition][slot] = Some(Failure { since, reason });
                     watch.due = watch.due.min(now.max(since + within));
                 }
             }
@@ -537,7 +557,7 @@ impl Check {
         watch.due = watch.due.min(changes_at);
 
         if now == outage.from {
-            watch.reason.max(Reason::Outage)
+            watch.reason.most_important(Reason::Outage)
         } else {
             watch.reason
         }
@@ -550,6 +570,7 @@ impl Check {
             return reading.truth(&self.invariant);
         }
 
+        // The forecast must cover each millisecond before the evaluation that is already planned.
         let now_ms = reading.now.as_millis();
         let last_ms = (watch.due - SimDuration::from_nanos(1)).as_millis();
         let wanted_ms = last_ms.saturating_sub(now_ms) as i64;
@@ -585,8 +606,9 @@ impl Check {
 #[derive(Clone, Copy, Debug)]
 struct Watch {
     /// The [`group`]s that the current event has touched.
-    touched: u8,
+    touched_groups: u8,
     reason: Reason,
+    /// When time alone may change a result; `SimTime::MAX` for never.
     due: SimTime,
     /// A fetch that skips the partition can change a result.
     watches_fetches: bool,
@@ -604,7 +626,7 @@ pub(super) struct InvariantChecker {
     /// The partitions that the current event has touched.
     touched: Vec<PartitionIndex>,
     /// Each partition that is due at some time.
-    queue: BTreeSet<(SimTime, PartitionIndex)>,
+    due_times: BTreeSet<(SimTime, PartitionIndex)>,
     /// Whether a producer writes to each partition.
     has_producers: Vec<bool>,
     /// The partitions with [`Watch::watches_fetches`].
@@ -644,7 +666,7 @@ impl InvariantChecker {
             has_producers[stream.partition] = true;
         }
         let watch = Watch {
-            touched: 0,
+            touched_groups: 0,
             reason: Reason::Time,
             due: SimTime::MAX,
             watches_fetches: false,
@@ -668,11 +690,11 @@ impl InvariantChecker {
         let groups = reason.groups();
         let watch = &mut self.watches[partition];
         if groups == group::ALL || groups & self.groups != 0 {
-            if watch.touched == 0 {
+            if watch.touched_groups == 0 {
                 self.touched.push(partition);
             }
-            watch.touched |= groups;
-            watch.reason = watch.reason.max(reason);
+            watch.touched_groups |= groups;
+            watch.reason = watch.reason.most_important(reason);
         }
     }
 
@@ -697,7 +719,7 @@ impl InvariantChecker {
 
     #[inline]
     fn is_due_before(&self, time: SimTime) -> bool {
-        self.queue.first().is_some_and(|&(due, _)| due < time)
+        self.due_times.first().is_some_and(|&(due, _)| due < time)
     }
 
     /// Evaluates the checks that the changes of a partition affect.
@@ -732,18 +754,18 @@ impl InvariantChecker {
         let before = *watch;
         for check in &mut self.checks {
             let is_touched = occasion == Occasion::Due
-                || watch.touched == group::ALL
-                || watch.touched & check.groups != 0;
+                || watch.touched_groups == group::ALL
+                || watch.touched_groups & check.groups != 0;
             if is_touched && !check.is_violated[partition] {
                 check.evaluate(reading, watch, occasion);
             }
         }
 
-        watch.touched = 0;
+        watch.touched_groups = 0;
         watch.reason = Reason::Time;
         if watch.due != before.due {
-            self.queue.remove(&(before.due, partition));
-            self.queue.insert((watch.due, partition));
+            self.due_times.remove(&(before.due, partition));
+            self.due_times.insert((watch.due, partition));
         }
         if watch.watches_fetches && !before.watches_fetches {
             self.watching.push(partition);
@@ -754,7 +776,7 @@ impl InvariantChecker {
     fn results(&self) -> Vec<InvariantResult> {
         let mut results = Vec::new();
         for check in &self.checks {
-            let open = check.failing.iter().flatten().flatten();
+            let open = check.open_periods.iter().flatten().flatten();
             let ends_unknown = check.is_unknown.contains(&true);
             let unknown = ends_unknown
                 .then_some("it needs a value that was unknown at the end; try premise = 'in_isr'");
@@ -851,6 +873,7 @@ impl Monitor {
                 continue;
             }
 
+            // If only this copy fails, the load was too sparse to test the invariant.
             let with_missed = Check {
                 outages: outages.with_missed().partitions,
                 role: Role::WithMissed(index),
@@ -909,7 +932,7 @@ impl Monitor {
     pub(crate) fn check_due(&mut self, view: &View<'_>, time: SimTime) {
         let has_work = |checker: &mut Box<InvariantChecker>| checker.is_due_before(time);
         while let Some(mut checker) = self.invariants.take_if(has_work) {
-            if let Some((due, partition)) = checker.queue.pop_first() {
+            if let Some((due, partition)) = checker.due_times.pop_first() {
                 checker.watches[partition].due = SimTime::MAX;
                 checker.evaluate(self, view, partition, due, Occasion::Due);
             }
@@ -923,6 +946,7 @@ impl Monitor {
         view: &View<'_>,
         now: SimTime,
     ) -> Vec<InvariantResult> {
+        // The extra nanosecond includes the partitions that are due exactly now.
         self.check_due(view, now + SimDuration::from_nanos(1));
         self.invariants
             .as_ref()

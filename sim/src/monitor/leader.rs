@@ -14,7 +14,7 @@ use crate::properties::Property;
 use crate::protocol::controller::kraft::ControllerError;
 use crate::protocol::controller::{BrokerIndex, PartitionIndex};
 use crate::protocol::node::{NodeEvent, REPLICAS_MAX, Replica, clock_ms};
-use crate::protocol::{LogOffsets, PartitionLeader, ReplicaSlot, TimeMs};
+use crate::protocol::{LogOffsets, PartitionLeader, ReplicaSet, ReplicaSlot, TimeMs};
 
 impl Monitor {
     /// Handles a fetch of the follower in `slot`.
@@ -71,6 +71,7 @@ impl Monitor {
             replica.state().isr(),
             IsrAuthor::Leader,
         );
+        // `change_isr` queues a change as the last update.
         if let Some(update) = self.isr_updates.pop() {
             let follower_state = |slot| *replica.state().follower(slot);
             self.report_isr_change(update, replica.log(), follower_state, out);
@@ -127,7 +128,7 @@ impl Monitor {
 
             record.epochs[slot] = epoch;
             if replica.log().high_watermark < replica.log().log_end_offset {
-                record.behind_since[slot] = record.behind_since[slot].min(now);
+                record.begin_stall(slot, now);
             }
             self.record(partition, Property::OneLeaderPerEpoch, !is_shared, out);
         } else {
@@ -179,6 +180,7 @@ impl Monitor {
                     records,
                     leo: log.log_end_offset,
                     hw: log.high_watermark,
+                    // A second fetch in the same millisecond cannot advance the time, but has no lag.
                     caught_up: after.last_caught_up > before.last_caught_up
                         || lag_ms == Some(TimeMs::ZERO),
                     lag_ms,
@@ -187,24 +189,7 @@ impl Monitor {
             }
 
             NodeEvent::IsrChecking { replica, late } => {
-                let partition = replica.partition();
-                let state = replica.state();
-                let settings = replica.settings(config);
-                // A custom rule need not use the lag time.
-                let has_time_limit = settings.rules.custom.is_none();
-                for slot in state.isr_followers() {
-                    let known = *state.follower(slot);
-                    out.emit(Event::IsrCheck {
-                        partition,
-                        broker,
-                        follower: self.id_of(config, partition, slot).broker,
-                        lag_messages: state.log_end_offset() - known.log_end_offset,
-                        lag_ms: lag_ms(known, now),
-                        limit_ms: has_time_limit.then_some(settings.lag.time_max),
-                        out_of_sync: late.contains(slot),
-                    });
-                }
-                return;
+                return self.report_isr_check(replica, late, broker, out);
             }
             _ => return,
         };
@@ -214,6 +199,35 @@ impl Monitor {
             kind,
             leader,
         }));
+    }
+
+    /// Reports the lag of each follower in the ISR of the leader `broker`. The check has found `late` out of sync.
+    fn report_isr_check(
+        &self,
+        replica: &Replica,
+        late: ReplicaSet,
+        broker: i32,
+        out: &mut Reporter<'_>,
+    ) {
+        let Reporter { config, now, .. } = *out;
+        let partition = replica.partition();
+        let state = replica.state();
+        let settings = replica.settings(config);
+        // A custom rule need not use the lag time.
+        let has_time_limit = settings.rules.custom.is_none();
+
+        for slot in state.isr_followers() {
+            let known = *state.follower(slot);
+            out.emit(Event::IsrCheck {
+                partition,
+                broker,
+                follower: self.id_of(config, partition, slot).broker,
+                lag_messages: state.log_end_offset() - known.log_end_offset,
+                lag_ms: lag_ms(known, now),
+                limit_ms: has_time_limit.then_some(settings.lag.time_max),
+                out_of_sync: late.contains(slot),
+            });
+        }
     }
 
     /// Makes the next [`Self::flush`] compare the logs of a partition, and check its availability.

@@ -28,6 +28,12 @@ type Leader = PartitionLeader<REPLICAS_MAX>;
 /// A follower keeps up only with at least this many fetches per lag time, as in `isrlab check isr`.
 const FETCHES_PER_LAG_TIME: i64 = 2;
 
+/// Whether a leader knows the log end offset of a follower. A new leader has −1 until the first fetch.
+#[inline]
+fn has_known_offset(follower: &FollowerState) -> bool {
+    follower.log_end_offset >= 0
+}
+
 /// Consecutive fetches with which a follower has kept up. Times are on the leader's clock.
 #[derive(Clone, Copy, Debug)]
 struct Streak {
@@ -74,7 +80,7 @@ struct Follower {
     /// When the high watermark last passed `offset`.
     passed_at: TimeMs,
     /// When a fetch last started at the log end; 0 if none has.
-    at_log_end: TimeMs,
+    last_idle_fetch: TimeMs,
     streak: Option<Streak>,
     /// The follower was outside the ISR when the epoch began, and has not fetched since. So `offset` says nothing.
     /// A late proposal from before the leader's restart can still add it.
@@ -94,7 +100,7 @@ impl Follower {
     ) {
         let is_idle = offsets.start >= log_end;
         if is_idle {
-            self.at_log_end = now;
+            self.last_idle_fetch = now;
         }
 
         let continued = self
@@ -102,7 +108,7 @@ impl Follower {
             .filter(|streak| offsets.start >= streak.log_end && streak.lasts(known, now, lag_time));
         let established_at = match continued {
             // A rule may compare a fetch with the previous one, which a new leader lacks.
-            _ if is_idle && known.log_end_offset >= 0 => now,
+            _ if is_idle && has_known_offset(known) => now,
             Some(streak) => streak.established_at.min(now + lag_time),
             None => now + lag_time,
         };
@@ -145,7 +151,7 @@ pub(super) struct Membership {
     /// The state of the follower in each slot.
     followers: [Follower; REPLICAS_MAX],
     /// When the broker began to lead without a break.
-    since: TimeMs,
+    leading_since: TimeMs,
     /// The members that the current ISR check must keep for `stays-in-isr`.
     must_stay: ReplicaSet,
     /// The members that the current ISR check must keep for `new-leader-keeps-isr`.
@@ -175,7 +181,7 @@ impl Membership {
 
         Membership {
             leader: leader.slot(),
-            since: clock_ms(now),
+            leading_since: clock_ms(now),
             followers: std::array::from_fn(follower),
             ..Membership::default()
         }
@@ -184,12 +190,12 @@ impl Membership {
     /// Starts another epoch of the same leader. It stays established for its members.
     pub(super) fn reelected(&self, leader: &Leader, now: SimTime) -> Self {
         let mut next = Membership {
-            since: self.since,
+            leading_since: self.leading_since,
             ..Membership::new(leader, now)
         };
         for slot in leader.isr().iter() {
             next.followers[slot].streak = self.followers[slot].streak;
-            next.followers[slot].at_log_end = self.followers[slot].at_log_end;
+            next.followers[slot].last_idle_fetch = self.followers[slot].last_idle_fetch;
         }
         next
     }
@@ -209,7 +215,7 @@ impl Membership {
                     is_idle: true,
                     is_since_election: false,
                 });
-            } else if known.log_end_offset >= 0 || known.last_caught_up != now {
+            } else if has_known_offset(known) || known.last_caught_up != now {
                 // The scenario has given the follower a past, so the run does not start with an election.
                 follower.streak = None;
             }
@@ -283,6 +289,7 @@ impl Monitor {
                     .on_high_watermark(replica.state(), from, out.now);
             }
 
+            // A fault has forced this timeout, so the follower no longer counts as keeping up.
             NodeEvent::LagTimedOut(replica, slot)
                 if self.is_latest(replica.partition(), replica.state()) =>
             {
@@ -320,6 +327,7 @@ impl Monitor {
             is_unknown,
             ..
         } = membership.followers[slot];
+        // Without an offset or a committed record, there is nothing to test.
         if is_unknown || high_watermark == 0 {
             return;
         }
@@ -370,7 +378,7 @@ impl Monitor {
         let mut established = std::mem::take(&mut membership.must_stay);
 
         // No established follower can time out in the leader's first lag time, so keeping one then proves nothing.
-        if clock_ms(out.now) - membership.since <= out.config.leader.lag.time_max {
+        if clock_ms(out.now) - membership.leading_since <= out.config.leader.lag.time_max {
             established = established.without(staying);
         }
 
@@ -397,8 +405,9 @@ impl Monitor {
 
         // For a lag time, no fetch has started at the log end, and no other has counted. That is no guess, so
         // the run need not be repeated with the fix.
-        let at_log_end = self.partitions[replica.partition()].membership.followers[slot].at_log_end;
-        let caught_up = at_log_end.max(replica.state().follower(slot).last_caught_up);
+        let last_idle_fetch =
+            self.partitions[replica.partition()].membership.followers[slot].last_idle_fetch;
+        let caught_up = last_idle_fetch.max(replica.state().follower(slot).last_caught_up);
         if may_have_old_rule && clock_ms(out.now) - caught_up > settings.lag.time_max {
             Cause::MovingLogEnd
         } else {

@@ -52,6 +52,9 @@ use crate::view::View;
 /// the default of `replica.fetch.backoff.ms`.
 const REJOIN_TIME: SimDuration = SimDuration::from_secs(1);
 
+/// The slot of each partition's leader at time 0.
+const FIRST_LEADER: ReplicaSlot = 0;
+
 /// The role of a replica whose high watermark is reported.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum ReplicaRole {
@@ -171,7 +174,7 @@ pub(crate) struct Monitor {
     /// The `broker.id` of each broker, indexed by `BrokerIndex`.
     pub ids: Vec<i32>,
     /// The partitions that each producer writes to.
-    producers: Vec<std::ops::Range<u32>>,
+    written_partitions: Vec<std::ops::Range<u32>>,
     partitions: Vec<PartitionRecord>,
     suspects: Vec<Suspects>,
     retries: Retries,
@@ -207,7 +210,8 @@ impl From<KnownCause> for Cause {
 impl Monitor {
     pub(crate) fn new(spec: &ClusterSpec, config: &Config, brokers: &[Broker]) -> Self {
         let leaders = config.partitions.iter().map(|partition| {
-            brokers[partition.hosts[0].broker.index()].replica(partition.hosts[0].replica)
+            brokers[partition.hosts[FIRST_LEADER].broker.index()]
+                .replica(partition.hosts[FIRST_LEADER].replica)
         });
         let partitions: Vec<_> = leaders
             .map(|leader| PartitionRecord::new(leader, config))
@@ -223,7 +227,7 @@ impl Monitor {
             invariants: InvariantChecker::new(spec, partitions.len()),
             faults_watch_records: spec.faults.iter().any(|fault| fault.watches_records()),
             ids: spec.brokers.iter().map(|broker| broker.id).collect(),
-            producers: (0..spec.producers.len() as u32)
+            written_partitions: (0..spec.producers.len() as u32)
                 .map(|id| spec.partitions_written_by(id))
                 .collect(),
             suspects: partitions.iter().map(Suspects::new).collect(),
@@ -311,12 +315,12 @@ impl Monitor {
                     replica,
                     from: None,
                     offset: state.log().high_watermark,
-                    is_serving_leader: slot == 0,
+                    is_serving_leader: slot == FIRST_LEADER,
                 });
             }
 
-            let replica = self.id_of(view.config, partition, 0);
-            let epoch = view.replica(partition, 0).leader_epoch();
+            let replica = self.id_of(view.config, partition, FIRST_LEADER);
+            let epoch = view.replica(partition, FIRST_LEADER).leader_epoch();
             out.emit(Change::Election(LeaderChange {
                 partition,
                 to: Some(replica.broker),
@@ -341,6 +345,7 @@ impl Monitor {
             NodeEvent::FetchServed => self.stats.fetches += 1,
             NodeEvent::FetchWaits => self.stats.fetches_delayed += 1,
             NodeEvent::Held(_, properties) => {
+                // The history checker needs only the first time that a property holds.
                 return !properties.is_subset_of(self.reported.ever_held());
             }
             NodeEvent::BatchCommitted(_) => {}
@@ -474,8 +479,11 @@ impl Monitor {
             NodeEvent::FollowerChanged(partition) => self.changed_partitions.push(partition),
             NodeEvent::PortsOpened(broker) => self.changed_brokers.push(broker),
             NodeEvent::Checkpointed(_) => out.emit(RecordEvent::Checkpointed { broker: broker_id }),
-            NodeEvent::ProduceHandled(request, until) => {
-                self.on_handled(&request.batches, broker, until, out.now)
+            NodeEvent::ProduceHandling { request, until } => {
+                self.on_handled(&request.batches, broker, Some(until), out.now)
+            }
+            NodeEvent::ProduceHandled(request) => {
+                self.on_handled(&request.batches, broker, None, out.now)
             }
             NodeEvent::ProduceDropped(request) => {
                 request.batches.iter().for_each(|batch| discard(batch, out))
@@ -526,7 +534,9 @@ impl Monitor {
                     self.stats.exercised.isr_checks += 1;
                 }
             }
-            NodeEvent::TooLarge(setting) => *self.stats.too_large.entry(setting).or_default() += 1,
+            NodeEvent::TooLarge(limit) => {
+                *self.stats.too_large.entry(limit.name()).or_default() += 1
+            }
             NodeEvent::ConsumerGap(partition, since) => {
                 self.on_consumer_gap(partition, since..out.now)
             }
@@ -669,6 +679,18 @@ impl Monitor {
         }
     }
 
+    /// Counts the assigned replicas that have left the ISR, and are not back at the `end` of the run.
+    fn count_replicas_outside_isr(&mut self, partition: PartitionIndex, end: SimTime) {
+        let record = &self.partitions[partition];
+        for slot in record.removed.intersection(record.replicas).iter() {
+            if end - record.removed_at[slot] < REJOIN_TIME {
+                self.stats.replicas_left_at_end += 1;
+            } else {
+                self.stats.replicas_stayed_out += 1;
+            }
+        }
+    }
+
     /// Closes all open periods, and returns the summary of the run.
     pub(crate) fn finish(
         &mut self,
@@ -685,10 +707,10 @@ impl Monitor {
             .and_then(|times| times.into_iter().max())
             .map(|time| time.as_nanos());
 
-        for (partition, offset, up_to_date) in consumers.iter().flat_map(Consumer::positions) {
-            let (_, log) = view.latest_leader(partition);
-            if log.log_end_offset > offset {
-                self.on_consumer_gap(partition, up_to_date..now);
+        for position in consumers.iter().flat_map(Consumer::positions) {
+            let (_, log) = view.latest_leader(position.partition);
+            if log.log_end_offset > position.offset {
+                self.on_consumer_gap(position.partition, position.up_to_date..now);
             }
         }
 
@@ -703,17 +725,12 @@ impl Monitor {
             }
             self.report_obstacle(partition, out);
 
-            let state = &self.partitions[partition];
-            for slot in state.removed.intersection(state.replicas).iter() {
-                if now - state.removed_at[slot] < REJOIN_TIME {
-                    self.stats.replicas_left_at_end += 1;
-                } else {
-                    self.stats.replicas_stayed_out += 1;
-                }
-            }
+            self.count_replicas_outside_isr(partition, now);
 
             for slot in 0..view.config.partitions[partition].hosts.len() {
                 self.partitions[partition].end_stall(slot, now, &mut self.stats);
+
+                // The history checker compares this with its own copy of the log.
                 let replica = view.replica(partition, slot);
                 let last = view
                     .history

@@ -11,7 +11,7 @@
 use super::availability::{Obstacle, SlowLeader};
 use super::membership::Membership;
 use super::removal::Progress;
-use super::{Monitor, Reporter, View};
+use super::{FIRST_LEADER, Monitor, Reporter, View};
 use crate::engine::{SimDuration, SimTime};
 use crate::event::{
     Allowance, Candidates, Change, Event, Evidence, IsrAuthor, IsrCause, IsrChange, IsrChangeKind,
@@ -28,6 +28,13 @@ use crate::summary::RunSummary;
 /// A high watermark has stalled if it stays below the log end offset for longer than this.
 const HW_STALL_THRESHOLD: SimDuration = SimDuration::from_secs(1);
 
+/// Marks a high watermark that is at the log end offset. It is later than any time, so `min(now)` starts a stall.
+const NOT_BEHIND: SimTime = SimTime::MAX;
+/// The epoch of a replica that has not led yet. It is below every real epoch.
+const NEVER_LED: i32 = -1;
+/// The `broker.id` in the sample of a partition without a leader.
+const NO_LEADER: i32 = -1;
+
 /// The monitor's state of one partition. The fields that each batch changes come first.
 #[derive(Clone, Debug, Default)]
 #[repr(C, align(64))]
@@ -35,12 +42,12 @@ pub(super) struct PartitionRecord {
     /// The highest high watermark of any leader.
     pub committed: Offset,
     /// By slot of the leader: the time since which its high watermark has been below its log end
-    /// offset without advancing. `SimTime::MAX` if it is not below.
+    /// offset without advancing. [`NOT_BEHIND`] if it is not below.
     pub behind_since: [SimTime; REPLICAS_MAX],
     pub progress: Progress,
     pub membership: Membership,
 
-    /// By slot: the latest epoch in which that replica led, or -1 if it never did.
+    /// By slot: the latest epoch in which that replica led, or [`NEVER_LED`].
     pub epochs: [i32; REPLICAS_MAX],
     /// The replica that began to lead in the highest epoch.
     pub latest: ReplicaSlot,
@@ -198,11 +205,11 @@ impl PartitionRecord {
         let state = leader.state();
         let min_isr = leader.settings(config).min_insync_replicas;
         let mut record = PartitionRecord {
-            behind_since: [SimTime::MAX; REPLICAS_MAX],
+            behind_since: [NOT_BEHIND; REPLICAS_MAX],
             progress: Progress::new(state, SimTime::ZERO),
             membership: Membership::initial(state),
-            epochs: [-1; REPLICAS_MAX],
-            leader: Some(0),
+            epochs: [NEVER_LED; REPLICAS_MAX],
+            leader: Some(FIRST_LEADER),
             leader_epoch: leader.leader_epoch(),
             replicas: state.replicas(),
             original_replicas: state.replicas(),
@@ -214,9 +221,9 @@ impl PartitionRecord {
             ..Self::default()
         };
 
-        record.epochs[0] = record.leader_epoch;
+        record.epochs[FIRST_LEADER] = record.leader_epoch;
         if state.high_watermark() < state.log_end_offset() {
-            record.behind_since[0] = SimTime::ZERO;
+            record.behind_since[FIRST_LEADER] = SimTime::ZERO;
         }
         record
     }
@@ -239,9 +246,16 @@ impl PartitionRecord {
         self.replication_factor = (state.replicas.len() - state.adding.len()) as u32;
     }
 
+    /// Starts to time a leader's high watermark that is below its log end offset, unless it already was.
+    #[inline(always)]
+    pub(crate) fn begin_stall(&mut self, slot: ReplicaSlot, now: SimTime) {
+        self.behind_since[slot] = self.behind_since[slot].min(now);
+    }
+
     /// Counts a stall of a leader's high watermark, if it lasted long enough.
     pub(crate) fn end_stall(&mut self, slot: ReplicaSlot, now: SimTime, stats: &mut RunSummary) {
-        let since = std::mem::replace(&mut self.behind_since[slot], SimTime::MAX);
+        let since = std::mem::replace(&mut self.behind_since[slot], NOT_BEHIND);
+        // A difference of times is never negative, so this is 0 for `NOT_BEHIND`.
         let length = (now - since).as_nanos();
         stats.hw_pause_max_ns = stats.hw_pause_max_ns.max(length);
         if length > HW_STALL_THRESHOLD.as_nanos() {
@@ -438,6 +452,7 @@ impl Monitor {
             IsrChangeReplica {
                 broker,
                 cause,
+                // Kafka writes −1 for an unknown offset.
                 known_leo: Some(follower.log_end_offset).filter(|&offset| offset >= 0),
                 since_caught_up_ms,
             }
@@ -583,7 +598,9 @@ impl Monitor {
                 replicas.push(self.sample_replica(view, partition, slot, follower, leo, at));
             }
 
-            let leader = record.leader.map_or(-1, |slot| replicas[slot].broker);
+            let leader_id = record
+                .leader
+                .map_or(NO_LEADER, |slot| replicas[slot].broker);
             let leads = |slot| view.replica(partition, slot).state().is_leading();
             let is_led = record.leader.is_some_and(leads);
             let isr_size = record.isr.len();
@@ -591,7 +608,7 @@ impl Monitor {
                 at,
                 Event::Sample(Sample {
                     partition,
-                    leader,
+                    leader: leader_id,
                     is_led,
                     leo,
                     high_watermark,

@@ -35,8 +35,7 @@ impl Monitor {
         self.stats.bytes_appended += bytes;
 
         let record = &mut self.partitions[id.partition];
-        let since = &mut record.behind_since[replica.slot()];
-        *since = out.now.min(*since);
+        record.begin_stall(replica.slot(), out.now);
         let term = replica.term();
         let end = replica.log().log_end_offset;
         record.progress.on_append(replica.slot(), out.now);
@@ -161,6 +160,7 @@ impl Monitor {
     fn judge_retry(&mut self, batch: &ProduceBatch, reaction: Reaction, out: &mut Reporter<'_>) {
         if self.retries.is_duplicate(batch) {
             let holds = match reaction {
+                // A recognised retry has no further event. An append or a rejection can still add a violation.
                 Reaction::Received => true,
                 Reaction::Appended => false,
                 Reaction::Rejected => batch.error != Some(ProduceError::OutOfOrderSequenceNumber),

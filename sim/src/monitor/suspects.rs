@@ -35,6 +35,7 @@ pub(super) struct Suspects {
     /// The replicas that the ELR lacks because partition 0 has too few replicas.
     capped_elr: ReplicaSet,
     /// By slot: the partition epochs of its latest stay in the ELR.
+    /// The range ends at `i32::MAX` while the replica is still a member.
     elr_epochs: [Range<i32>; REPLICAS_MAX],
     /// The controller has raised `min.insync.replicas` in this run.
     has_raised_min_isr: bool,
@@ -45,6 +46,16 @@ impl Suspects {
         Suspects {
             intact: initial.isr,
             ..Self::default()
+        }
+    }
+
+    /// Notes which replicas join or leave the ELR in this partition epoch.
+    fn track_elr_stays(&mut self, old_elr: ReplicaSet, new_elr: ReplicaSet, partition_epoch: i32) {
+        for slot in new_elr.without(old_elr).iter() {
+            self.elr_epochs[slot] = partition_epoch..i32::MAX;
+        }
+        for slot in old_elr.without(new_elr).iter() {
+            self.elr_epochs[slot].end = partition_epoch;
         }
     }
 
@@ -123,16 +134,11 @@ impl Monitor {
         }
         suspects.capped_elr = suspects.capped_elr.intersection(replicas).without(isr);
 
-        for slot in elr.without(record.elr).iter() {
-            suspects.elr_epochs[slot] = state.partition_epoch..i32::MAX;
-        }
-        for slot in record.elr.without(elr).iter() {
-            suspects.elr_epochs[slot].end = state.partition_epoch;
-        }
-        suspects.removed_elr = suspects
-            .removed_elr
-            .intersection(elr)
-            .union(elr.without(replicas));
+        suspects.track_elr_stays(record.elr, elr, state.partition_epoch);
+
+        let still_in_elr = suspects.removed_elr.intersection(elr);
+        let unassigned = elr.without(replicas);
+        suspects.removed_elr = still_in_elr.union(unassigned);
         defect
     }
 

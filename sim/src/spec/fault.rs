@@ -36,7 +36,7 @@ impl FaultSpec {
     /// Whether `every` applies. An operation, or a fault that waits for an event or a message,
     /// happens at most once.
     pub fn can_repeat(&self) -> bool {
-        let waits = self.schedule.after.is_some() || matches!(self.effect, Effect::Hold(..));
+        let waits = self.schedule.after.is_some() || matches!(self.effect, Effect::Hold { .. });
         !waits && !self.effect.is_operation()
     }
 
@@ -78,21 +78,49 @@ pub enum Effect {
     Brokers(Target, BrokerFault),
     /// An operator restarts these brokers, one after another.
     Restarts(Target, Restart),
-    /// Also affects the links that are created while it lasts.
-    Links(LinkSet, Impairment, SimDuration),
+    /// Impairs network links, including those that are created while the fault lasts.
+    Links {
+        /// The affected links.
+        links: LinkSet,
+        /// What happens to their messages.
+        how: Impairment,
+        /// How long the fault lasts.
+        length: SimDuration,
+    },
     /// Holds back the next such message that this broker, or any, sends or receives. A role is
     /// resolved when the hold begins to wait.
-    Hold(Option<BrokerRef>, MessageKind, SimDuration),
+    Hold {
+        /// The sender or receiver; `None` for any broker.
+        broker: Option<BrokerRef>,
+        /// The kind of message to wait for.
+        message: MessageKind,
+        /// How long the message is held.
+        length: SimDuration,
+    },
     /// No controller is active.
     Controller(FailoverCause, SimDuration),
     /// An operator sends a request to the controller.
     Admin(Command),
     /// The leader or the replicas of a partition take one step.
     Partition(PartitionRef, PartitionAction),
-    /// Stops all tasks of the mirror with this index.
-    Mirror(usize, MirrorStop, SimDuration),
-    /// Affects the writes of the share group with this index to its share coordinator.
-    ShareWrites(usize, WriteFault, SimDuration),
+    /// Stops all tasks of a mirror.
+    Mirror {
+        /// The index of the mirror.
+        mirror: usize,
+        /// How the tasks stop.
+        how: MirrorStop,
+        /// How long the tasks stay down.
+        restart_after: SimDuration,
+    },
+    /// Affects the writes of a share group to its share coordinator.
+    ShareWrites {
+        /// The index of the share group.
+        group: usize,
+        /// What happens to each write.
+        fault: WriteFault,
+        /// How long the fault lasts.
+        length: SimDuration,
+    },
 }
 
 impl Effect {
@@ -100,17 +128,20 @@ impl Effect {
     pub fn length(&self) -> SimDuration {
         use BrokerFault::*;
         match *self {
-            Self::Links(.., length)
-            | Self::Hold(.., length)
+            Self::Links { length, .. }
+            | Self::Hold { length, .. }
             | Self::Controller(_, length)
-            | Self::Mirror(.., length)
-            | Self::ShareWrites(.., length) => length,
+            | Self::Mirror {
+                restart_after: length,
+                ..
+            }
+            | Self::ShareWrites { length, .. } => length,
             Self::Restarts(_, restart) => restart.after,
             Self::Admin(_) | Self::Partition(..) => SimDuration::ZERO,
             Self::Brokers(_, ref fault) => match *fault {
                 Pause(length)
                 | DiskDelay { length, .. }
-                | Limit(.., length)
+                | Limit { length, .. }
                 | MetadataDelay(length) => length,
                 Stop(_, length) | FetcherStall(_, length) => length.unwrap_or_default(),
                 Throttle(_) | LagTimeout(_) | DeleteCheckpoints | MetadataRefresh
@@ -141,15 +172,18 @@ impl Effect {
     pub fn target(&self) -> Option<Target> {
         match self {
             Self::Brokers(target, _) | Self::Restarts(target, _) => Some(target.clone()),
-            Self::Links(LinkSet::Connections(_, servers), ..) => servers.clone(),
-            Self::Hold(broker, ..) => broker.map(Target::One),
+            Self::Links {
+                links: LinkSet::Connections(_, servers),
+                ..
+            } => servers.clone(),
+            Self::Hold { broker, .. } => broker.map(Target::One),
             &Self::Admin(Command::PreferLeader(_, id)) => Some(id.into()),
-            Self::Links(..)
+            Self::Links { .. }
             | Self::Controller(..)
             | Self::Admin(_)
             | Self::Partition(..)
-            | Self::Mirror(..)
-            | Self::ShareWrites(..) => None,
+            | Self::Mirror { .. }
+            | Self::ShareWrites { .. } => None,
         }
     }
 
@@ -169,12 +203,12 @@ impl Effect {
             Self::Admin(Reassign(moves)) => moves.targets.keys().copied().for_each(visit),
             Self::Brokers(..)
             | Self::Restarts(..)
-            | Self::Links(..)
-            | Self::Hold(..)
+            | Self::Links { .. }
+            | Self::Hold { .. }
             | Self::Controller(..)
             | Self::Admin(SetMinIsr(..))
-            | Self::Mirror(..)
-            | Self::ShareWrites(..) => {}
+            | Self::Mirror { .. }
+            | Self::ShareWrites { .. } => {}
         }
     }
 
@@ -205,7 +239,7 @@ impl Effect {
     /// Returns the device that it limits.
     pub fn device(&self) -> Option<Device> {
         match *self {
-            Self::Brokers(_, BrokerFault::Limit(device, ..)) => Some(device),
+            Self::Brokers(_, BrokerFault::Limit { device, .. }) => Some(device),
             _ => None,
         }
     }
@@ -225,8 +259,15 @@ pub enum BrokerFault {
         /// How long the fault lasts.
         length: SimDuration,
     },
-    /// The device carries only this many bytes per second.
-    Limit(Device, u64, SimDuration),
+    /// A disk or a network card becomes slower.
+    Limit {
+        /// The slow device.
+        device: Device,
+        /// The bytes per second that the device still carries.
+        limit: u64,
+        /// How long the fault lasts.
+        length: SimDuration,
+    },
     /// The broker gets no metadata, and then skips to the latest.
     MetadataDelay(SimDuration),
     /// The broker stops fetching a partition (KIP-461). A new leader epoch or a restart also ends that.

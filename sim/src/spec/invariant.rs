@@ -131,6 +131,7 @@ impl Invariant {
 
     /// Returns the value of [`Self::within`] in a cluster with this `replica.lag.time.max.ms`.
     pub(crate) fn time_limit(&self, lag_time_max: TimeMs) -> Option<SimDuration> {
+        // `lag_time_max` is the only quantity that `within` can read.
         let millis = self
             .within
             .as_ref()?

@@ -30,7 +30,7 @@ pub(crate) use lag::{Gaps, is_every_nth};
 pub use lag::{LagSpec, MirrorSpec, PartitionRef, ShareGroupSpec};
 pub use phases::TimerPhases;
 pub use quorum::{QuorumSpec, Voter};
-pub use storage::{Retention, StorageSpec};
+pub use storage::{BatchLimits, Retention, StorageSpec};
 pub use validate::SpecError;
 
 use crate::engine::{Distribution, SimDuration, SimTime};
@@ -144,8 +144,14 @@ impl ClusterSpec {
         // A delay that began during a fault outlasts it.
         let delays = self.faults.iter().filter_map(|fault| match fault.effect {
             Effect::Brokers(_, BrokerFault::DiskDelay { extra, .. })
-            | Effect::Links(_, Impairment::Delay(extra), _) => Some(extra),
-            Effect::Links(_, Impairment::Drop, _) => Some(self.reconnect_time()),
+            | Effect::Links {
+                how: Impairment::Delay(extra),
+                ..
+            } => Some(extra),
+            Effect::Links {
+                how: Impairment::Drop,
+                ..
+            } => Some(self.reconnect_time()),
             _ => None,
         });
         let timeouts = [
@@ -195,10 +201,9 @@ impl ClusterSpec {
     }
 
     /// Returns the facts that decide which properties apply to its runs.
-    pub fn subject(&self) -> Subject<'_> {
+    pub fn subject(&self) -> Subject {
         let longest_run = self.duration + self.settling_limit();
         Subject {
-            profile: &self.profile,
             has_reassignment: self
                 .faults
                 .iter()
@@ -210,6 +215,7 @@ impl ClusterSpec {
             has_mirror: !self.lag.mirrors.is_empty(),
             has_share_group: !self.lag.share_groups.is_empty(),
             has_timestamps: self.topics.iter().any(|topic| topic.timestamps.is_some()),
+            ..Subject::of(&self.profile)
         }
     }
 
@@ -235,6 +241,7 @@ impl ClusterSpec {
         let election = if self.quorum.voters.is_empty() {
             SimDuration::ZERO
         } else {
+            // The voters first notice the silence. Repeating a failed election takes up to twice its timeout.
             settings.quorum_fetch_timeout + settings.quorum_election_timeout * 2
         };
 

@@ -19,9 +19,18 @@ pub struct StorageSpec {
     pub max_message_bytes: Option<u32>,
 }
 
+/// The sizes in bytes above which a topic refuses a batch.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct BatchLimits {
+    /// `max.message.bytes`, or else the brokers' `message.max.bytes`.
+    pub max_message_bytes: u32,
+    /// `segment.bytes`, capped at `u32::MAX`.
+    pub segment_bytes: u32,
+}
+
 impl TopicSpec {
     /// Returns its `max.message.bytes` and `segment.bytes`.
-    pub fn batch_limits(&self, brokers: &ReplicationSettings) -> [u32; 2] {
+    pub fn batch_limits(&self, brokers: &ReplicationSettings) -> BatchLimits {
         let segment = self
             .storage
             .retention
@@ -31,16 +40,19 @@ impl TopicSpec {
             .storage
             .max_message_bytes
             .unwrap_or(brokers.message_max_bytes);
-        [message, segment.try_into().unwrap_or(u32::MAX)]
+        BatchLimits {
+            max_message_bytes: message,
+            segment_bytes: segment.try_into().unwrap_or(u32::MAX),
+        }
     }
 
     /// Returns its retention, unless that cannot delete anything in a run of this length, settling included.
     pub fn retention_within(&self, duration: SimDuration) -> Option<Retention> {
         self.storage.retention.filter(|retention| {
             // Simulated timestamps can be wrong, and so make a record look old at any time.
-            retention.bytes.is_some()
-                || self.timestamps.is_some()
-                || retention.time - retention.stored_age < duration.into()
+            let can_delete_any_time = retention.bytes.is_some() || self.timestamps.is_some();
+            // Otherwise the oldest records, which have `stored_age` at time 0, must expire within the run.
+            can_delete_any_time || retention.time - retention.stored_age < duration.into()
         })
     }
 

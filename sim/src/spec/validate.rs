@@ -88,7 +88,7 @@ impl ClusterSpec {
         });
 
         // A role, such as the leader of a partition, stands for a broker that only the run can find.
-        let takes_roles = !matches!(fault.effect, Effect::Links(..));
+        let takes_roles = !matches!(fault.effect, Effect::Links { .. });
         let has_brokers = fault.effect.target().is_none_or(|target| match target {
             Target::One(BrokerRef::LeaderOf { .. }) => takes_roles,
             Target::One(BrokerRef::Subject) => takes_roles && fault.schedule.after.is_some(),
@@ -101,8 +101,8 @@ impl ClusterSpec {
                 moves.targets.values().flatten().all(has_broker)
             }
             Effect::Admin(Command::SetMinIsr(topic, _)) => *topic < self.topics.len(),
-            Effect::Mirror(mirror, ..) => *mirror < self.lag.mirrors.len(),
-            Effect::ShareWrites(group, ..) => *group < self.lag.share_groups.len(),
+            Effect::Mirror { mirror, .. } => *mirror < self.lag.mirrors.len(),
+            Effect::ShareWrites { group, .. } => *group < self.lag.share_groups.len(),
             _ => true,
         };
 
@@ -201,22 +201,32 @@ impl ClusterSpec {
 fn zero_key(effect: &Effect) -> Option<&'static str> {
     use {BrokerFault::*, Effect::*};
     match effect {
-        Links(..)
-        | Hold(..)
+        Links { .. }
+        | Hold { .. }
         | Controller(..)
-        | ShareWrites(..)
-        | Brokers(_, Pause(_) | DiskDelay { .. } | Limit(..) | MetadataDelay(_))
+        | ShareWrites { .. }
+        | Brokers(_, Pause(_) | DiskDelay { .. } | Limit { .. } | MetadataDelay(_))
             if effect.length().is_zero() =>
         {
             Some("for")
         }
-        Links(_, Impairment::Delay(extra), _) | Brokers(_, DiskDelay { extra, .. })
+        Links {
+            how: Impairment::Delay(extra),
+            ..
+        }
+        | Brokers(_, DiskDelay { extra, .. })
             if extra.is_zero() =>
         {
             Some("extra")
         }
-        Links(_, Impairment::Loss(0), _) => Some("one.in"),
-        Links(LinkSet::Between { from, .. }, ..) if from.is_empty() => Some("from"),
+        Links {
+            how: Impairment::Loss(0),
+            ..
+        } => Some("one.in"),
+        Links {
+            links: LinkSet::Between { from, .. },
+            ..
+        } if from.is_empty() => Some("from"),
         Brokers(_, Throttle(rates)) if rates.is_empty() => Some("rates"),
         Admin(Command::SetMinIsr(_, 0)) => Some("min.insync.replicas"),
         Admin(Command::Reassign(moves))

@@ -65,11 +65,11 @@ pub struct Backlog {
     /// The time that the reader needs for one poll and its records.
     cycle: SimDuration,
     /// The first and the last time at which the reader had records.
-    busy: Option<(SimTime, SimTime)>,
+    busy_period: Option<(SimTime, SimTime)>,
     /// When `finished` last changed, or the backlog last was empty.
     moved_at: SimTime,
     /// The position of the oldest unprocessed record.
-    oldest: Offset,
+    oldest_position: Offset,
     /// The samples whose records still wait, oldest first.
     arrivals: VecDeque<Arrival>,
     growth: Growth,
@@ -85,7 +85,7 @@ impl Backlog {
     pub(super) fn record(&mut self, at: SimTime, sample: &LagSample<'_>, cycle: SimDuration) {
         let (finished, positions) = match sample.parts {
             LagParts::Sum => return,
-            LagParts::Mirror { task: (_, state) } => {
+            LagParts::Mirror { state, .. } => {
                 self.task = state;
                 let copied = sample.processed as Offset;
                 (sample.processed, copied..copied + sample.backlog)
@@ -131,6 +131,7 @@ impl Backlog {
             is_behind |= part.growth.is_behind();
             self.processed += part.processed;
             self.cycle = part.cycle;
+            // The first task that is not running gives the state of the whole mirror.
             if self.task == TaskState::Running {
                 self.task = part.task;
             }
@@ -142,10 +143,10 @@ impl Backlog {
     fn add(&mut self, at: SimTime, records: i64, finished: u64, positions: Range<Offset>) {
         // The records that an offset reset puts back begin to wait now.
         // That does not excuse a reader that was falling behind.
-        if positions.start < self.oldest && !self.is_falling_behind() {
+        if positions.start < self.oldest_position && !self.is_falling_behind() {
             self.arrivals.clear();
         }
-        self.oldest = positions.start;
+        self.oldest_position = positions.start;
 
         // Without new records the end stays, or falls if some are deleted. The others keep their time.
         let mut arrived_at = at;
@@ -169,8 +170,8 @@ impl Backlog {
     /// Makes a sample the latest one, and records whether the reader has moved since the previous one.
     fn update(&mut self, at: SimTime, records: i64, finished: u64, is_behind: bool) {
         if records > 0 || finished > self.finished {
-            let busy_since = self.busy.map_or(self.at, |(from, _)| from);
-            self.busy = Some((busy_since, at));
+            let busy_since = self.busy_period.map_or(self.at, |(from, _)| from);
+            self.busy_period = Some((busy_since, at));
         }
         if self.records == 0 || finished > self.finished {
             self.moved_at = at;
@@ -208,7 +209,7 @@ impl Backlog {
     /// Returns the records that were processed per second, from the first to the last time at which
     /// the reader had any.
     pub fn throughput_per_s(&self) -> f64 {
-        match self.busy {
+        match self.busy_period {
             Some((from, until)) if from < until => {
                 self.processed as f64 / ((until - from).as_nanos() as f64 / 1e9)
             }
@@ -218,6 +219,7 @@ impl Backlog {
 
     /// Returns whether the reader keeps up, and if not, whether it still processes records.
     pub fn progress(&self) -> Progress {
+        // A stuck reader has not moved in the second half of the time for which it has been behind.
         let is_stuck =
             self.moved_at <= self.growth.middle() && self.is_overdue(self.at - self.moved_at);
         match self.task {

@@ -192,7 +192,7 @@ impl ReaderSummary {
             partition.backlog.record(at, sample, cycle);
 
             match sample.parts {
-                LagParts::Mirror { task: (number, _) } => partition.task = number,
+                LagParts::Mirror { task, .. } => partition.task = task,
                 LagParts::Share {
                     described,
                     unprocessed,

@@ -24,7 +24,7 @@ pub(crate) use growth::Growth;
 pub use invariant::{InvariantResult, InvariantViolation};
 pub use lag::{FormulaViolation, LagCounts, LagSummary, PartitionLag, ReaderSummary, ShareCounts};
 pub use metric::{METRICS, Metric, MetricId, MetricValue};
-pub use operation::OperationSummary;
+pub use operation::{OperationSummary, StepUnit};
 pub use properties::PropertyHistory;
 pub use subset::Subset;
 
@@ -33,6 +33,7 @@ use std::ops::Range;
 use crate::engine::{SimDuration, SimTime};
 use crate::event::{PartitionIndex, ResourceUsage};
 use crate::history::Findings;
+use crate::protocol::client::ProducerTimeout;
 use crate::protocol::quota::ThrottleSide;
 use crate::protocol::timestamp::{NO_TIMESTAMP, SentRecord};
 use crate::protocol::{ProduceError, TimeMs};
@@ -150,9 +151,9 @@ pub struct RunSummary {
     pub resources: Vec<ResourceUsage>,
     /// The replication throttles that held back a replica, in the order of the brokers.
     pub throttled: Vec<ThrottleUsage>,
-    /// The first 100,000 ends of waits in producers, each with its partition and its time in nanoseconds.
+    /// The first 100,000 ends of waits in producers.
     /// Repetitions within a second are omitted.
-    pub wait_ends: std::collections::BTreeSet<(PartitionIndex, u64, WaitEnd)>,
+    pub wait_ends: std::collections::BTreeSet<EndedWait>,
 
     /// The timestamp statistics of all topics together.
     pub timestamps: TimestampStats,
@@ -184,13 +185,24 @@ pub struct CatchUp {
     pub was_out_of_sync: Vec<bool>,
 }
 
+/// A wait in a producer that has ended. Waits are ordered by partition, and then by time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct EndedWait {
+    /// The partition whose records waited.
+    pub partition: PartitionIndex,
+    /// When the wait ended, in nanoseconds.
+    pub at_ns: u64,
+    /// What ended the wait.
+    pub end: WaitEnd,
+}
+
 /// An event that ends a wait in a producer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum WaitEnd {
     /// An attempt to connect ended after more than the outage threshold.
     SlowConnect,
-    /// The producer's timeout with this name passed.
-    Timeout(&'static str),
+    /// A timeout of the producer passed.
+    Timeout(ProducerTimeout),
 }
 
 /// The effect of one broker's replication throttle.
@@ -357,10 +369,14 @@ impl RunSummary {
         /// An equal entry within this time is a repetition. Omitting those keeps a burst from filling the set.
         const REPETITION_NS: u64 = 1_000_000_000;
 
-        let entry = |at_ns| (partition, at_ns, end);
+        let entry = |at_ns| EndedWait {
+            partition,
+            at_ns,
+            end,
+        };
         let since_ns = now.as_nanos().saturating_sub(REPETITION_NS);
         let mut recent = self.wait_ends.range(entry(since_ns)..entry(u64::MAX));
-        let is_repetition = recent.any(|&(_, _, earlier)| earlier == end);
+        let is_repetition = recent.any(|earlier| earlier.end == end);
         if !is_repetition && self.wait_ends.len() < WAIT_ENDS_MAX {
             self.wait_ends.insert(entry(now.as_nanos()));
         }

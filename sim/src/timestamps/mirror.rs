@@ -66,7 +66,7 @@ impl Runs {
 pub(crate) struct MirrorTimestamps {
     pub source: PartitionIndex,
     /// The end offset of the records that the source has had since time 0.
-    initial: Offset,
+    initial_end: Offset,
     /// The settings from which the timestamps of the initial records are computed.
     retention: Retention,
     /// The timestamps in the source's log, by offset.
@@ -83,7 +83,7 @@ impl MirrorTimestamps {
             .expect("the source exists");
         MirrorTimestamps {
             source,
-            initial: topic.stored_records(number),
+            initial_end: topic.stored_records(number),
             retention: topic.storage.retention.unwrap_or(Retention::DEFAULT),
             stored: Runs::default(),
             sent: Runs::default(),
@@ -92,7 +92,8 @@ impl MirrorTimestamps {
 
     /// The source has stored records with these timestamps from the offset `base` on.
     pub(super) fn store(&mut self, base: Offset, timestamps: impl IntoIterator<Item = Timestamp>) {
-        self.initial = self.initial.min(base);
+        // After a truncation, new records can replace initial ones.
+        self.initial_end = self.initial_end.min(base);
         self.stored.write(base as u64, timestamps);
     }
 
@@ -101,11 +102,12 @@ impl MirrorTimestamps {
     /// A record without a timestamp gets the time `now`: `ConnectUtils.checkAndConvertTimestamp`
     /// turns −1 into null, and `KafkaProducer.doSend` then reads its clock.
     pub(crate) fn forward(&mut self, first: u64, offsets: Range<Offset>, now: SimTime) {
+        // If the source's timestamps are not simulated, `stored` is empty, and this ends after the initial records.
         let timestamps = offsets.map_while(|offset| {
-            if offset >= self.initial {
+            if offset >= self.initial_end {
                 return self.stored.get(offset as u64);
             }
-            let value = self.retention.stored_timestamp(offset, self.initial);
+            let value = self.retention.stored_timestamp(offset, self.initial_end);
             Some(Timestamp {
                 value,
                 created: value,

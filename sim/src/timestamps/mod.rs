@@ -36,7 +36,7 @@ struct Mark {
     /// The largest timestamp up to `end_offset`.
     running_max: TimeMs,
     /// The timestamp that the leader gave the batch; `None` unless the topic uses LogAppendTime.
-    appended: Option<AppendTime>,
+    append_time: Option<AppendTime>,
 }
 
 /// A LogAppendTime, and the leader epoch that it is from.
@@ -260,7 +260,7 @@ impl Timestamps {
         let result = append(&policy, &batch, base, clock, &mut self.added);
 
         // The properties judge the leader's decision, whether it accepted the batch or not.
-        let append = Append {
+        let attempt = Append {
             policy: &policy,
             batch: &batch,
             base_offset: base,
@@ -268,11 +268,13 @@ impl Timestamps {
             stored: result.as_ref().ok(),
             added: &self.added,
         };
-        let checked = append.check();
-        for (properties, holds) in [(checked.held, true), (checked.violated, false)] {
-            for property in properties.iter() {
-                monitor.record(request.partition, property, holds, out);
-            }
+        let checked = attempt.check();
+        for property in checked.held.iter() {
+            monitor.record(request.partition, property, Evaluation::Held, out);
+        }
+        for property in checked.violated.iter() {
+            let violated = Evaluation::Violated(Cause::Unknown);
+            monitor.record(request.partition, property, violated, out);
         }
 
         match result {
@@ -289,7 +291,7 @@ impl Timestamps {
                 let valid = self
                     .sent
                     .iter()
-                    .filter(|record| append.is_valid(record.timestamp));
+                    .filter(|record| attempt.is_valid(record.timestamp));
                 let stats = TimestampStats {
                     batches_rejected: 1,
                     records_rejected,
@@ -353,9 +355,9 @@ impl Timestamps {
 
         // A leader that was replaced writes to a log that nobody else has.
         let epoch = self.partitions[partition].epoch;
-        let is_current = leader.leader_epoch() >= epoch;
+        let is_latest_leader = leader.leader_epoch() >= epoch;
         let mut previous_mark = None;
-        if is_current {
+        if is_latest_leader {
             previous_mark = self.partitions[partition].marks.back().copied();
             for mirror in self.mirrors.values_mut() {
                 if mirror.source == partition {
@@ -374,9 +376,9 @@ impl Timestamps {
         }
 
         // LogAppendTime must not go back within one epoch. A new leader has another clock, so that is only counted.
-        let appended = accepted.append_time(epoch);
-        if let Some(current) = appended
-            && let Some(previous) = previous_mark.and_then(|mark| mark.appended)
+        let append_time = accepted.append_time(epoch);
+        if let Some(current) = append_time
+            && let Some(previous) = previous_mark.and_then(|mark| mark.append_time)
         {
             let holds = log_append_time_is_monotonic(previous.time, current.time);
             if previous.epoch == current.epoch {
@@ -387,11 +389,11 @@ impl Timestamps {
             }
         }
 
-        if is_current {
+        if is_latest_leader {
             let mark = Mark {
                 end_offset: stored.end_offset,
                 running_max,
-                appended,
+                append_time,
             };
             self.partitions[partition].push(mark, leader.log().high_watermark);
         }
@@ -454,7 +456,7 @@ mod tests {
         Mark {
             end_offset,
             running_max,
-            appended: None,
+            append_time: None,
         }
     }
 

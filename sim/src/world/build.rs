@@ -25,7 +25,7 @@ use crate::protocol::controller::kraft::BrokerEpoch;
 use crate::protocol::controller::{BrokerIndex, Controller, PartitionIndex};
 use crate::protocol::membership::LagLimits;
 use crate::protocol::node::{
-    Arena, Broker, CLOCK_AT_START_MS, Config, Consumer, ControllerNode, Host, Pace,
+    Arena, Broker, CLOCK_AT_START_MS, Config, Consumer, ControllerNode, Host, InitialLog, Pace,
     PartitionConfig, PartitionSegments, Proposal, ReadLimit, Replica, ReplicaIndex, fetcher_number,
     setup,
 };
@@ -37,8 +37,8 @@ use crate::protocol::{
     UNKNOWN_OFFSET,
 };
 use crate::spec::{
-    ClusterSpec, ConsumerSpec, EarlierTerms, FaultSpec, Node, PartitionSpec, PartitionStart,
-    REPLICAS_MAX, SpecError, Target, TimerPhases,
+    BatchLimits, ClusterSpec, ConsumerSpec, EarlierTerms, FaultSpec, Node, PartitionSpec,
+    PartitionStart, REPLICAS_MAX, SpecError, Target, TimerPhases,
 };
 use crate::timestamps::Timestamps;
 
@@ -46,6 +46,12 @@ use crate::timestamps::Timestamps;
 const KRAFT_CHECKS_PER_SESSION: u64 = 8;
 /// With ZooKeeper, the phase of the session check is drawn as if there were this many per session timeout.
 const ZOOKEEPER_CHECKS_PER_SESSION: u64 = 2;
+
+/// The slot of each partition's leader at time 0. A slot is a position in the partition's list of replicas.
+const LEADER_SLOT: usize = 0;
+
+/// The leader epoch of records from before the election with which a scenario starts.
+const EARLIER_EPOCH: i32 = -1;
 
 /// A replica's log and role, and the term of its last record. A term is the run of records that
 /// one leader appended in one epoch.
@@ -68,8 +74,9 @@ impl Cluster {
         let mut arena = Arena::default();
 
         let replica_counts = spec.partitions().map(|partition| partition.replicas.len());
-        let (mut controller, epochs) = setup::controller(&config, replica_counts);
-        let partitions = create_partitions(spec, &config, &mut controller, &epochs, &mut arena);
+        let (mut controller, broker_epochs) = setup::controller(&config, replica_counts);
+        let partitions =
+            create_partitions(spec, &config, &mut controller, &broker_epochs, &mut arena);
         set_controller_phases(&mut controller, spec, &config, &streams);
 
         // Every node starts with the metadata so far, so none of these records has to be sent.
@@ -85,7 +92,9 @@ impl Cluster {
             .collect();
         let brokers: Vec<_> = (0..)
             .zip(partitions.replicas)
-            .map(|(index, replicas)| Broker::running(BrokerIndex(index), replicas, &epochs, offset))
+            .map(|(index, replicas)| {
+                Broker::running(BrokerIndex(index), replicas, &broker_epochs, offset)
+            })
             .collect();
         let environment = create_environment(spec, &config, network, &brokers, &streams);
 
@@ -197,8 +206,12 @@ impl Cluster {
                 .collect(),
         };
         let logs = Vec::from_iter(partitions.into_iter().map(PartitionIndex).map(|partition| {
-            let leader = view!(self).replica(partition, 0);
-            (partition, leader.term(), leader.log().high_watermark)
+            let leader = view!(self).replica(partition, LEADER_SLOT);
+            InitialLog {
+                partition,
+                term: leader.term(),
+                high_watermark: leader.log().high_watermark,
+            }
         }));
 
         // The network numbers the producers first, and then the consumers.
@@ -248,17 +261,19 @@ impl Cluster {
         let observer = &mut NoObserver;
         let mut fetchers_started = vec![0; spec.brokers.len()];
         for (partition, partition_spec) in spec.partitions().enumerate() {
-            for slot in 1..partition_spec.replicas.len() {
+            for slot in LEADER_SLOT + 1..partition_spec.replicas.len() {
                 let hosts = &self.config.partitions[partition].hosts;
                 let Host {
                     broker: follower,
                     replica,
                 } = hosts[slot];
-                let leader = hosts[0].broker;
+                let leader = hosts[LEADER_SLOT].broker;
 
                 self.broker(follower, observer, |broker, cx| {
                     let fetcher = broker.assign_fetcher(replica, leader, cx);
-                    if fetcher.index() == fetchers_started[follower] {
+                    // A broker numbers its fetchers in the order of their creation.
+                    let is_new = fetcher.index() == fetchers_started[follower];
+                    if is_new {
                         fetchers_started[follower] += 1;
                         broker.start_fetcher(fetcher, spec.brokers[follower].first_fetch, cx);
                     }
@@ -332,6 +347,7 @@ impl Cluster {
 
     /// Describes a fault for the history checker.
     fn fault_info(&self, fault: &FaultSpec) -> FaultInfo {
+        // A dedicated voter has no `broker.id`. If the fault hits its rack, that rack's brokers stand in for it.
         let mut controllers = Vec::new();
         for voter in &self.spec.quorum.voters {
             if let Node::Broker(id) = voter.node {
@@ -361,7 +377,7 @@ impl Cluster {
             .emit_initial_state(view!(self), observer);
 
         for (partition, (topic, number)) in PartitionIndex::enumerate(self.spec.all_partitions()) {
-            let term = view!(self).replica(partition, 0).term();
+            let term = view!(self).replica(partition, LEADER_SLOT).term();
             let stored = 0..topic.stored_records(number);
             for span in self.arena.records.history.spans(term, stored) {
                 observer.emit(SimTime::ZERO, RecordEvent::Stored { partition, span });
@@ -379,12 +395,12 @@ impl Cluster {
 }
 
 /// Creates the replicas of all partitions. Puts their stored records into `arena`, and gives the controller
-/// their ISRs. `epochs` holds the epoch of each broker.
+/// their ISRs. `broker_epochs` holds the epoch of each broker.
 fn create_partitions(
     spec: &ClusterSpec,
     config: &Config,
     controller: &mut Controller,
-    epochs: &[BrokerEpoch],
+    broker_epochs: &[BrokerEpoch],
     arena: &mut Arena,
 ) -> InitialPartitions {
     let longest_run = spec.duration + spec.settling_limit();
@@ -413,10 +429,10 @@ fn create_partitions(
             stored,
             &mut arena.records,
         );
-        let (leader, _) = &states[0];
-        let partition_epochs = set_isr(controller, partition, leader, epochs, config);
+        let (leader, _) = &states[LEADER_SLOT];
+        let partition_epochs = set_isr(controller, partition, leader, broker_epochs, config);
         leaders.push(Leader {
-            broker: hosts[0].broker.0.into(),
+            broker: hosts[LEADER_SLOT].broker.0.into(),
             epoch: partition_epochs.leader,
         });
 
@@ -520,6 +536,7 @@ fn config(spec: &ClusterSpec) -> Config {
     let settings = spec.replication;
     let mut partitions = Vec::new();
     let mut replica_counts = vec![0; spec.brokers.len()];
+    // With this defect, the replicas of a topic's first partition cap `min.insync.replicas` for all its partitions.
     let is_capped = spec.profile.defects.contains(Defect::MinIsrOfPartition0);
 
     for (index, topic) in spec.topics.iter().enumerate() {
@@ -535,7 +552,10 @@ fn config(spec: &ClusterSpec) -> Config {
             });
 
             let fetcher = fetcher_number(&topic.name, number as u32, settings.num_replica_fetchers);
-            let [max_message_bytes, segment_bytes] = topic.batch_limits(&settings);
+            let BatchLimits {
+                max_message_bytes,
+                segment_bytes,
+            } = topic.batch_limits(&settings);
             partitions.push(PartitionConfig {
                 hosts: hosts.collect(),
                 min_insync_replicas: partition
@@ -612,12 +632,12 @@ fn divide_page_caches(spec: &ClusterSpec, partitions: &mut [PartitionConfig]) {
 }
 
 /// Gives the controller the initial ISR of a leader. Returns the leader epoch and the partition
-/// epoch. `epochs` holds the broker epochs, indexed by `BrokerIndex`.
+/// epoch. `broker_epochs` holds the broker epochs, indexed by `BrokerIndex`.
 fn set_isr(
     controller: &mut Controller,
     partition: PartitionIndex,
     leader: &PartitionLeader<REPLICAS_MAX>,
-    epochs: &[BrokerEpoch],
+    broker_epochs: &[BrokerEpoch],
     config: &Config,
 ) -> Epochs {
     if leader.isr() == leader.replicas() {
@@ -628,7 +648,7 @@ fn set_isr(
     }
 
     // The controller starts with a full ISR, so the leader asks it for the smaller one.
-    let broker = config.partitions[partition].hosts[0].broker;
+    let broker = config.partitions[partition].hosts[LEADER_SLOT].broker;
     let isr = leader.isr();
     let proposal = Proposal {
         partition,
@@ -640,7 +660,7 @@ fn set_isr(
     let altered = ControllerNode::alter(
         controller,
         broker,
-        epochs[broker.index()],
+        broker_epochs[broker.index()],
         &proposal,
         config,
     );
@@ -677,7 +697,7 @@ fn initial_states(
             high_watermark,
             ..
         } = **earlier;
-        *term = records.begin(TermId::EMPTY, 0, -1);
+        *term = records.begin(TermId::EMPTY, 0, EARLIER_EPOCH);
         isr = earlier.isr;
         leader.set_log(LogOffsets {
             log_end_offset,

@@ -20,7 +20,7 @@ use crate::hardware::scheduled::Scheduled;
 use crate::protocol::Offset;
 use crate::protocol::controller::{BrokerIndex, PartitionIndex};
 use crate::protocol::node::broker::Disk;
-use crate::protocol::node::{Broker, ConnectionId, Host, NodeEvent};
+use crate::protocol::node::{Broker, ConnectionId, ControllerStop, Host, NodeEvent};
 use crate::spec::{
     BrokerFault, BrokerRef, Command, Effect, FailoverCause, FaultSpec, FaultTrigger, Impairment,
     LinkSet, Node, PartitionAction, Stop, Target,
@@ -63,10 +63,10 @@ pub(super) struct Stall {
 pub(super) struct Fault {
     pub spec: FaultSpec,
     /// When the next occurrence is due. It starts `delay` later.
-    next: Option<SimTime>,
+    next_due: Option<SimTime>,
     delay: SimDuration,
     /// The random stream for `delay`; `None` if the fault has no `spread`.
-    delays: Option<Stream>,
+    delay_stream: Option<Stream>,
     /// The number of occurrences that had an effect.
     pub applied: u64,
     /// The scheduled end of the first occurrence, once that has begun.
@@ -74,10 +74,10 @@ pub(super) struct Fault {
     /// The active occurrences, oldest first.
     active: VecDeque<Occurrence>,
     /// For a power loss: the flushed end offset of each log, by broker.
-    flushed: Vec<Vec<Offset>>,
+    flushed_ends: Vec<Vec<Offset>>,
     /// For a power loss with a trigger: the later end offsets of the logs, oldest first. Its time
-    /// is not known in advance, so `flushed` must follow the clock.
-    unflushed: VecDeque<LogEnd>,
+    /// is not known in advance, so `flushed_ends` must follow the clock.
+    unflushed_ends: VecDeque<LogEnd>,
     /// The subject of its trigger, once that has fired. For a hold, the broker that it watches.
     subject: Option<BrokerIndex>,
 }
@@ -86,14 +86,15 @@ impl Fault {
     pub(crate) fn new(spec: &FaultSpec, streams: &Streams) -> Self {
         let mut fault = Fault {
             spec: spec.clone(),
-            next: None,
+            next_due: None,
             delay: SimDuration::ZERO,
-            delays: (!spec.schedule.spread.is_zero()).then(|| streams.stream(&spec.name, "delay")),
+            delay_stream: (!spec.schedule.spread.is_zero())
+                .then(|| streams.stream(&spec.name, "delay")),
             applied: 0,
             first_end: None,
             active: VecDeque::new(),
-            flushed: Vec::new(),
-            unflushed: VecDeque::new(),
+            flushed_ends: Vec::new(),
+            unflushed_ends: VecDeque::new(),
             subject: None,
         };
         fault.plan(Some(spec.schedule.at));
@@ -102,15 +103,27 @@ impl Fault {
 
     /// Sets the next occurrence to `at` if that is before `until`, and draws its delay.
     fn plan(&mut self, at: Option<SimTime>) {
-        self.next = at.filter(|&at| self.spec.schedule.until.is_none_or(|until| at < until));
-        if let Some(stream) = &mut self.delays {
+        self.next_due = at.filter(|&at| self.spec.schedule.until.is_none_or(|until| at < until));
+        if let Some(stream) = &mut self.delay_stream {
             self.delay = stream.duration_up_to(self.spec.schedule.spread);
         }
     }
 
+    /// Plans the occurrence after the one that starts now. A fault that does not repeat has none.
+    fn plan_repetition(&mut self) {
+        let next = match (self.next_due, self.spec.schedule.every) {
+            (Some(at), Some(every)) if self.spec.can_repeat() => Some(at + every),
+            _ => None,
+        };
+        self.plan(next);
+    }
+
     /// Schedules the next occurrence, if there is one and it needs no trigger.
     pub(crate) fn schedule(&self, index: u32, scheduler: &mut Scheduler<Scheduled>) {
-        let Some(at) = self.next.map(|at| (at + self.delay).max(scheduler.now())) else {
+        let Some(at) = self
+            .next_due
+            .map(|at| (at + self.delay).max(scheduler.now()))
+        else {
             return;
         };
 
@@ -136,13 +149,13 @@ impl Fault {
             + schedule
                 .after
                 .map_or(SimDuration::ZERO, |trigger| trigger.delay);
-        self.next.is_some() && schedule.until.is_none_or(|until| now <= until + delay)
+        self.next_due.is_some() && schedule.until.is_none_or(|until| now <= until + delay)
     }
 
     /// Returns the event with which an occurrence begins.
     fn first_event(&self, index: u32) -> Scheduled {
         match self.spec.effect {
-            Effect::Hold(..) => Scheduled::AwaitMessage(index),
+            Effect::Hold { .. } => Scheduled::AwaitMessage(index),
             _ => Scheduled::FaultStarts(index),
         }
     }
@@ -159,7 +172,7 @@ impl Fault {
         let Some(trigger) = self.spec.schedule.after else {
             return;
         };
-        let Some(from) = self.next else {
+        let Some(from) = self.next_due else {
             return;
         };
 
@@ -175,25 +188,38 @@ impl Fault {
     /// Notes the new end offset of a log, so that a power loss knows which records are on the disk.
     fn on_log_end(&mut self, now: SimTime, host: Host, end: Offset) {
         // The records that replace truncated ones are not on the disk yet.
-        if let Some(flushed) = self.flushed.get_mut(host.broker.index()) {
+        if let Some(flushed) = self.flushed_ends.get_mut(host.broker.index()) {
             flushed[host.replica] = flushed[host.replica].min(end);
         }
 
         if let Some(unflushed) = self.spec.effect.unflushed()
             && self.spec.schedule.after.is_some()
-            && self.next.is_some()
+            && self.next_due.is_some()
         {
-            self.unflushed.push_back(LogEnd { at: now, host, end });
+            self.unflushed_ends.push_back(LogEnd { at: now, host, end });
             self.flush_before(now - unflushed);
         }
     }
 
-    /// Moves the end offsets from before `time` to `flushed`.
+    /// Moves the end offsets from before `time` to `flushed_ends`.
     fn flush_before(&mut self, time: SimTime) {
-        while let Some(LogEnd { host, end, .. }) = self.unflushed.pop_front_if(|log| log.at < time)
+        while let Some(LogEnd { host, end, .. }) =
+            self.unflushed_ends.pop_front_if(|log| log.at < time)
         {
-            self.flushed[host.broker][host.replica] = end;
+            self.flushed_ends[host.broker][host.replica] = end;
         }
+    }
+
+    /// Returns the end offset that each log of a broker keeps in this power loss.
+    fn ends_on_disk(&self, broker: BrokerIndex) -> Vec<Offset> {
+        let mut ends = self.flushed_ends[broker].clone();
+        // A truncation since the flush also removes flushed records.
+        for &LogEnd { host, end, .. } in &self.unflushed_ends {
+            if host.broker == broker {
+                ends[host.replica] = ends[host.replica].min(end);
+            }
+        }
+        ends
     }
 
     /// Records the end of every log. This power loss drops all later appends.
@@ -205,7 +231,7 @@ impl Fault {
                 .map(|replica| replica.log().log_end_offset)
                 .collect()
         };
-        self.flushed = brokers.iter().map(ends).collect();
+        self.flushed_ends = brokers.iter().map(ends).collect();
     }
 }
 
@@ -319,7 +345,10 @@ impl Cluster {
     /// Lets a hold wait for its message.
     pub(super) fn await_message(&mut self, index: u32) {
         let fault = &self.faults[index as usize];
-        if let Effect::Hold(broker, message, _) = fault.spec.effect {
+        if let Effect::Hold {
+            broker, message, ..
+        } = fault.spec.effect
+        {
             let broker = broker.and_then(|named| self.resolve(fault, named));
             let network = &mut self.environment.network;
             network.await_message(index, message, broker, fault.spec.schedule.until);
@@ -331,7 +360,7 @@ impl Cluster {
     fn named_brokers(&self, fault: &Fault) -> Vec<BrokerIndex> {
         match (fault.spec.effect.target(), &fault.spec.effect) {
             (None, _) => Vec::new(),
-            (_, Effect::Hold(..)) => Vec::from_iter(fault.subject),
+            (_, Effect::Hold { .. }) => Vec::from_iter(fault.subject),
             (Some(Target::One(broker)), _) => Vec::from_iter(self.resolve(fault, broker)),
             (Some(Target::List(ids)), _) => {
                 ids.iter().map(|&id| self.spec.broker_index(id)).collect()
@@ -345,12 +374,12 @@ impl Cluster {
         let index_of = |&target| self.spec.partition_index(target);
 
         match effect {
-            Effect::Controller(..) | Effect::Hold(None, ..) => Scope::Cluster,
+            Effect::Controller(..) | Effect::Hold { broker: None, .. } => Scope::Cluster,
             Effect::Brokers(..)
             | Effect::Restarts(..)
-            | Effect::Hold(..)
+            | Effect::Hold { .. }
             | Effect::Admin(PreferLeader(..)) => Scope::Brokers(ids),
-            Effect::Links(links, ..) => match links.clone() {
+            Effect::Links { links, .. } => match links.clone() {
                 LinkSet::Between {
                     from,
                     to,
@@ -381,28 +410,25 @@ impl Cluster {
             &Effect::Admin(SetMinIsr(topic, _)) => {
                 Scope::Partitions(self.spec.partitions_of(topic).map(PartitionIndex).collect())
             }
-            &Effect::Mirror(mirror, ..) => {
+            &Effect::Mirror { mirror, .. } => {
                 let copies = self.spec.lag.mirrors[mirror].partitions.iter();
                 Scope::Reader(copies.map(|(_, target)| index_of(target)).collect())
             }
-            Effect::ShareWrites(..) => Scope::Reader(Vec::new()),
+            Effect::ShareWrites { .. } => Scope::Reader(Vec::new()),
         }
     }
 
     /// Starts an occurrence of a fault, and schedules its end and the next occurrence.
     pub(super) fn start_fault(&mut self, index: u32, observer: &mut dyn Observer) {
         let now = self.now();
-        let fault = &mut self.faults[index as usize];
-        let next = match (fault.next, fault.spec.schedule.every) {
-            (Some(at), Some(every)) if fault.spec.can_repeat() => Some(at + every),
-            _ => None,
-        };
-        fault.plan(next);
-        fault.schedule(index, &mut self.environment.scheduler);
-
-        let spec = fault.spec.clone();
-        fault.first_end.get_or_insert(now + spec.effect.length());
         let fault = index as usize;
+        self.faults[fault].plan_repetition();
+        self.faults[fault].schedule(index, &mut self.environment.scheduler);
+
+        let spec = self.faults[fault].spec.clone();
+        self.faults[fault]
+            .first_end
+            .get_or_insert(now + spec.effect.length());
         let end = now + spec.effect.active_time();
         let brokers = self.named_brokers(&self.faults[fault]);
         self.faults[fault].active.push_back(Occurrence {
@@ -411,7 +437,8 @@ impl Cluster {
         });
 
         let ids = Vec::from_iter(brokers.iter().map(|&broker| self.spec.brokers[broker].id));
-        let broker = matches!(spec.effect.target(), Some(Target::One(_))).then(|| ids[0]);
+        let names_one_broker = matches!(spec.effect.target(), Some(Target::One(_)));
+        let broker = names_one_broker.then(|| ids[0]);
         let scope = self.scope(&spec.effect, ids);
         observer.emit(
             now,
@@ -484,7 +511,11 @@ impl Cluster {
                 true
             }
 
-            Effect::Links(ref links, how, length) => {
+            Effect::Links {
+                ref links,
+                how,
+                length,
+            } => {
                 self.environment.monitor.on_network_fault(how);
                 let network = &mut self.environment.network;
                 let voters = &self.spec.quorum.voters;
@@ -492,22 +523,22 @@ impl Cluster {
             }
 
             // The network has already taken the message.
-            Effect::Hold(..) => true,
+            Effect::Hold { .. } => true,
             Effect::Controller(cause, _) => self.stop_controller(cause, observer),
             Effect::Admin(ref command) => self.send_command(index, command, observer),
             Effect::Partition(target, action) => {
                 self.apply_to_partition(action, self.spec.partition_index(target), observer)
             }
 
-            Effect::Mirror(mirror, how, _) => {
+            Effect::Mirror { mirror, how, .. } => {
                 let mut has_effect = false;
                 for task in self.spec.lag.tasks_of(mirror) {
                     has_effect |= self.mirror(task, observer, |task, cx| task.start_fault(how, cx));
                 }
                 has_effect
             }
-            Effect::ShareWrites(group, fault, _) => {
-                self.share_groups[group].set_write_fault(fault, true);
+            Effect::ShareWrites { group, fault, .. } => {
+                self.share_groups[group].start_write_fault(fault);
                 true
             }
         }
@@ -537,10 +568,8 @@ impl Cluster {
                 self.environment.machines[affected].disk_delay += extra;
                 true
             }
-            Limit(device, limit, _) => {
-                self.environment
-                    .network
-                    .degrade(affected, device, limit, true);
+            Limit { device, limit, .. } => {
+                self.environment.network.add_limit(affected, device, limit);
                 self.environment.advance_transfers();
                 true
             }
@@ -640,25 +669,19 @@ impl Cluster {
         affected: BrokerIndex,
         observer: &mut dyn Observer,
     ) -> bool {
-        let mut ends;
+        let surviving_ends;
         let disk = match how {
             Stop::Shutdown => {
                 return self.broker(affected, observer, |broker, cx| {
                     broker.shut_down(restart_after, cx)
                 });
             }
-            Stop::PowerLoss(unflushed) => {
-                let now = self.now();
+            Stop::PowerLoss(unflushed_time) => {
+                let last_flush = self.now() - unflushed_time;
                 let fault = &mut self.faults[index as usize];
-                fault.flush_before(now - unflushed);
-                ends = fault.flushed[affected].clone();
-                // A truncation since the flush also removes flushed records.
-                for &LogEnd { host, end, .. } in &fault.unflushed {
-                    if host.broker == affected {
-                        ends[host.replica] = ends[host.replica].min(end);
-                    }
-                }
-                Disk::Flushed(&ends)
+                fault.flush_before(last_flush);
+                surviving_ends = fault.ends_on_disk(affected);
+                Disk::Flushed(&surviving_ends)
             }
             Stop::DiskLoss => Disk::Empty,
             Stop::Crash => Disk::Kept,
@@ -698,26 +721,26 @@ impl Cluster {
                     self.revert_on_broker(index, &fault, affected, observer);
                 }
             }
-            Effect::Links(links, how, _) => {
+            Effect::Links { links, how, .. } => {
                 self.environment.monitor.on_network_fault(how);
                 self.environment.network.end_fault(&spec.name);
                 if let (LinkSet::Between { .. }, Impairment::Stall) = (links, how) {
                     self.retry_controller();
                 }
             }
-            Effect::Hold(..) => {
+            Effect::Hold { .. } => {
                 for message in self.environment.network.release(index) {
                     self.arrive(&Scheduled::Deliver(message), observer);
                 }
             }
             Effect::Controller(..) => self.start_controller(observer),
-            Effect::Mirror(mirror, ..) => {
+            Effect::Mirror { mirror, .. } => {
                 for task in self.spec.lag.tasks_of(mirror) {
                     self.mirror(task, observer, MirrorTask::end_fault);
                 }
             }
-            Effect::ShareWrites(group, fault, _) => {
-                self.share_groups[group].set_write_fault(fault, false)
+            Effect::ShareWrites { group, fault, .. } => {
+                self.share_groups[group].end_write_fault(fault)
             }
             Effect::Restarts(..) | Effect::Admin(_) | Effect::Partition(..) => {}
         }
@@ -737,10 +760,10 @@ impl Cluster {
         match *fault {
             Pause(_) => self.resume(index, affected, observer),
             DiskDelay { extra, .. } => self.environment.machines[affected].disk_delay -= extra,
-            Limit(device, limit, _) => {
+            Limit { device, limit, .. } => {
                 self.environment
                     .network
-                    .degrade(affected, device, limit, false);
+                    .remove_limit(affected, device, limit);
                 self.environment.advance_transfers();
             }
             MetadataDelay(_) => self.release_metadata(index, affected, observer),
@@ -848,8 +871,10 @@ impl Cluster {
                 Peer::Fetcher(..) => FOLLOWER_WAKE_STEPS,
                 _ => CLIENT_WAKE_STEPS,
             };
-            let mut stream = streams.stream(&link.ends[0].to_string(), "wake time");
+            let [client, _server] = &*link.ends;
+            let mut stream = streams.stream(&client.to_string(), "wake time");
             let delay: SimDuration = (0..steps).map(|_| stream.duration_up_to(wake_time)).sum();
+            // The link's messages wait in this queue until `Wake`.
             machine.asleep.entry(connection).or_default();
             scheduler.schedule(now + delay, Scheduled::Wake(broker, connection));
         }
@@ -867,11 +892,16 @@ impl Cluster {
 
     /// Pauses or kills the controller. Returns whether it was active.
     fn stop_controller(&mut self, cause: FailoverCause, observer: &mut dyn Observer) -> bool {
-        let pauses = cause == FailoverCause::Pause;
-        let was_active = self.controller(observer, |node, cx| node.stop(pauses, cx));
+        let how = if cause == FailoverCause::Pause {
+            ControllerStop::Pause
+        } else {
+            ControllerStop::Kill
+        };
+        let was_active = self.controller(observer, |node, cx| node.stop(how, cx));
 
         // With ZooKeeper, a killed controller loses its messages in flight.
-        if was_active && !pauses && self.spec.profile.controller.has_zookeeper() {
+        if was_active && how == ControllerStop::Kill && self.spec.profile.controller.has_zookeeper()
+        {
             for (link, envelope) in self
                 .environment
                 .network
@@ -904,6 +934,8 @@ impl Cluster {
             let envelope = Envelope::response(ConnectionId::to_controller(broker), message);
             self.deliver_directly(envelope, observer);
         }
+
+        // An empty command makes the controller run its due tasks, and publish its changes.
         self.controller(observer, |node, cx| node.administer(cx, |_| true));
     }
 }

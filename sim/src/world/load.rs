@@ -118,10 +118,10 @@ impl Cluster {
         self.consumers.iter().all(|consumer| {
             let mut positions = consumer.positions();
             consumer.unprocessed(now) == 0
-                && positions.all(|(partition, offset, _)| {
+                && positions.all(|position| {
                     committed
-                        .get(partition.index())
-                        .is_some_and(|offsets| offset >= offsets.end)
+                        .get(position.partition.index())
+                        .is_some_and(|offsets| position.offset >= offsets.end)
                 })
         })
     }

@@ -11,11 +11,11 @@ use super::Cluster;
 use crate::engine::SimDuration;
 use crate::event::{Evidence, Observer};
 use crate::hardware::scheduled::Scheduled;
-use crate::protocol::controller::{BrokerIndex, Controller, PartitionIndex};
+use crate::protocol::controller::{BrokerIndex, Controller, ControllerOperation, PartitionIndex};
 use crate::protocol::node::broker::Disk;
 use crate::protocol::node::{Broker, Delay, IsrAuthor};
 use crate::spec::{Command, ManualElection, Reassignment, Restart, Wait};
-use crate::summary::OperationSummary;
+use crate::summary::{OperationSummary, StepUnit};
 
 /// The time between two polls of the cluster. A shorter one starts the next step sooner, but costs more events.
 const POLL_INTERVAL: SimDuration = SimDuration::from_millis(100);
@@ -61,9 +61,9 @@ struct Restarts {
     brokers: VecDeque<BrokerIndex>,
     phase: Phase,
     /// The `shutdown.time` of the current broker, if the operator has shut it down.
-    closing: SimDuration,
+    shutdown_time: SimDuration,
     /// The partition that was unhealthy at the last poll. The next poll checks it first.
-    unhealthy: u32,
+    last_unhealthy: u32,
 }
 
 /// The state of the current broker.
@@ -143,7 +143,7 @@ impl Cluster {
             Command::SetMinIsr(topic, value) => {
                 let partitions = self.spec.partitions_of(topic);
                 self.administer(
-                    IsrAuthor::Controller("min-isr-change"),
+                    IsrAuthor::Controller(ControllerOperation::MinIsrChange),
                     observer,
                     |controller| {
                         for partition in partitions.map(PartitionIndex) {
@@ -172,10 +172,11 @@ impl Cluster {
             spec,
             brokers: brokers.iter().copied().collect(),
             phase: Phase::Stopping,
-            closing: SimDuration::ZERO,
-            unhealthy: 0,
+            shutdown_time: SimDuration::ZERO,
+            last_unhealthy: 0,
         };
-        self.begin_operation(index, Work::Restarts(work), 0);
+        let skipped = 0;
+        self.begin_operation(index, Work::Restarts(work), skipped);
     }
 
     /// Requests the moves, or leaves them to an operator. Returns false if the controller refuses one.
@@ -186,6 +187,7 @@ impl Cluster {
                 (self.spec.partition_index(target), replicas.collect())
             }));
 
+        // Without a limit, all moves begin now, and need no operator.
         let Some(concurrency) = moves.concurrency else {
             return pending.iter().all(|(partition, brokers)| {
                 self.administer(IsrAuthor::REASSIGNMENT, observer, |controller| {
@@ -206,8 +208,8 @@ impl Cluster {
     /// Creates the operator of the fault with this index. `skipped` counts the partitions that it leaves out.
     fn begin_operation(&mut self, index: u32, work: Work, skipped: usize) {
         let unit = match work {
-            Work::Restarts(_) => "broker",
-            Work::Moves(_) => "partition",
+            Work::Restarts(_) => StepUnit::Broker,
+            Work::Moves(_) => StepUnit::Partition,
         };
         let summary = OperationSummary {
             name: self.spec.faults[index as usize].name.clone(),
@@ -296,7 +298,7 @@ impl Cluster {
                         return Some(POLL_INTERVAL);
                     }
                     work.phase = Phase::Down;
-                    return Some(std::mem::take(&mut work.closing) + work.spec.after);
+                    return Some(std::mem::take(&mut work.shutdown_time) + work.spec.after);
                 }
 
                 (Phase::Down, wait) => {
@@ -308,17 +310,22 @@ impl Cluster {
                     }
                 }
 
-                (Phase::Started, Wait::FullIsr)
-                    if !self.brokers[index].is_serving()
-                        || self.find_unhealthy(&mut work.unhealthy) =>
-                {
-                    return Some(POLL_INTERVAL);
-                }
+                (Phase::Started, wait) => {
+                    if matches!(wait, Wait::FullIsr) {
+                        if !self.brokers[index].is_serving() {
+                            return Some(POLL_INTERVAL);
+                        }
+                        let unhealthy = self.find_unhealthy(work.last_unhealthy);
+                        work.last_unhealthy = unhealthy.unwrap_or(0);
+                        if unhealthy.is_some() {
+                            return Some(POLL_INTERVAL);
+                        }
+                    }
 
-                (Phase::Started, _) => {
                     work.brokers.pop_front();
                     work.phase = Phase::Stopping;
                     *completed += 1;
+                    // No restart begins after the end of the load.
                     if self.is_settling {
                         return None;
                     }
@@ -349,7 +356,7 @@ impl Cluster {
             observer.emit(self.now(), Evidence::StoppedByFault { broker });
         }
         if begins && !spec.crashes {
-            work.closing = self.environment.machines[index].draw(Delay::Shutdown);
+            work.shutdown_time = self.environment.machines[index].draw(Delay::Shutdown);
         }
 
         let is_down = !self.brokers[index].is_running();
@@ -359,9 +366,9 @@ impl Cluster {
         is_down
     }
 
-    /// Moves `cursor` to the next partition that is offline or under-replicated, and returns
-    /// whether there is one. Replicas that a reassignment adds do not count.
-    fn find_unhealthy(&self, cursor: &mut u32) -> bool {
+    /// Returns a partition that is offline or under-replicated. The search begins at `start`, and wraps around.
+    /// Replicas that a reassignment adds do not count.
+    fn find_unhealthy(&self, start: u32) -> Option<u32> {
         let is_unhealthy = |&partition: &u32| {
             let state = self.controller.state().partition(PartitionIndex(partition));
             state.is_some_and(|state| {
@@ -372,9 +379,7 @@ impl Cluster {
         };
 
         let count = self.config.partitions.len() as u32;
-        let found = (*cursor..count).chain(0..*cursor).find(is_unhealthy);
-        *cursor = found.unwrap_or(0);
-        found.is_some()
+        (start..count).chain(0..start).find(is_unhealthy)
     }
 
     /// Counts the finished moves in `completed`, and requests as many new ones as the concurrency allows.

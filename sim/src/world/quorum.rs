@@ -13,7 +13,7 @@ use crate::engine::{SimDuration, SimTime, Stream, Streams};
 use crate::event::{Change, Evidence, Observer, QuorumState};
 use crate::hardware::network::Envelope;
 use crate::hardware::scheduled::Scheduled;
-use crate::protocol::node::ConnectionId;
+use crate::protocol::node::{ConnectionId, ControllerStop};
 use crate::spec::{BrokerFault, Effect, FaultSpec, Node, QuorumSpec, Stop};
 
 /// The longest time between two responses to a voter (`KafkaRaftClient.MAX_FETCH_WAIT_MS`).
@@ -38,6 +38,7 @@ enum Phase {
 struct Process {
     /// The end of its start-up; `SimTime::MAX` if that is not known.
     ready_at: SimTime,
+    /// The end of its latest pause; `SimTime::MAX` while a broker is paused.
     paused_until: SimTime,
     /// The previous process ended with a controlled shutdown.
     was_shut_down: bool,
@@ -170,6 +171,7 @@ impl Cluster {
             } else {
                 SimTime::ZERO
             },
+            // Only a controlled shutdown flushes all logs.
             was_shut_down: !broker.may_be_unflushed(),
         }
     }
@@ -199,8 +201,7 @@ impl Cluster {
             let previous = std::mem::replace(&mut self.quorum.phase, next);
             match (previous, next) {
                 (Phase::Active, _) => {
-                    let pauses = true;
-                    self.controller(observer, |node, cx| node.stop(pauses, cx));
+                    self.controller(observer, |node, cx| node.stop(ControllerStop::Pause, cx));
                 }
                 (Phase::Electing(_), Phase::Active) => self.elect_voter(&candidates, observer),
                 _ => {}
@@ -228,20 +229,20 @@ impl Cluster {
         let now = self.now();
         let settings = &self.spec.replication;
         let process = self.voter_process(self.quorum.active);
-        let has_ended = now < process.ready_at;
+        let has_stopped = now < process.ready_at;
         let can_continue = candidates.contains(&self.quorum.active);
         let random = &mut self.quorum.random;
 
         match self.quorum.phase {
             Active if can_continue => None,
             // It resigns after its broker has shut down (`KafkaRaftServer.shutdown`).
-            Active if has_ended && process.was_shut_down => Some(Electing(now + ELECTION_TIME)),
+            Active if has_stopped && process.was_shut_down => Some(Electing(now + ELECTION_TIME)),
             Active => {
                 let timeout = settings.quorum_fetch_timeout;
                 let since_response = random.duration_up_to(FETCH_WAIT.min(timeout));
                 Some(Silent(now + (timeout - since_response)))
             }
-            Silent(until) if has_ended || until <= now => {
+            Silent(until) if has_stopped || until <= now => {
                 // The voters time out together. On Kafka 4.4.0, half of the first votes were split.
                 let timeout = settings.quorum_election_timeout;
                 let retry_time = timeout + random.duration_up_to(timeout);
@@ -273,6 +274,7 @@ impl Cluster {
         let network = &mut self.environment.network;
         network.move_controller(winner);
 
+        // The requests of brokers that cannot reach the winner go back into the network.
         let cut_off = self.controller.replace(|broker| {
             network.separates(&Node::Broker(self.spec.brokers[broker].id), winner)
         });

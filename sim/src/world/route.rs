@@ -88,51 +88,57 @@ impl Cluster {
             is_request,
             ..
         } = *network.peek(id);
-        let Link { peer, broker, .. } = *network.link(connection);
+        let Link {
+            peer,
+            broker: link_broker,
+            ..
+        } = *network.link(connection);
 
         // Each arm takes the message itself, so that it is copied only once.
         let mut take = || network.take(id);
-        match (peer, is_request, broker) {
-            (Peer::Controller, true, from) => {
+        match peer {
+            Peer::Controller if is_request => {
                 let message = take();
-                self.controller(observer, |node, cx| node.on_message(from, message, cx))
+                self.controller(observer, |node, cx| {
+                    node.on_message(link_broker, message, cx)
+                })
             }
-            (Peer::Producer(index), false, from) => {
+            Peer::Producer(index) if !is_request => {
                 let message = take();
                 self.producer(index, observer, |producer, cx| {
-                    producer.on_message(from, message, cx)
+                    producer.on_message(link_broker, message, cx)
                 });
             }
-            (Peer::Consumer(index), false, from) => {
+            Peer::Consumer(index) if !is_request => {
                 let message = take();
                 let polled = self.consumer(index, observer, |consumer, cx| {
-                    consumer.on_message(from, message, cx)
+                    consumer.on_message(link_broker, message, cx)
                 });
                 if let Some(polled) = polled
                     && let Some(mirror) = self.spec.lag.task_of_consumer(index)
                 {
                     self.mirror(mirror, observer, |mirror, clients| {
-                        mirror.on_polled(from, polled, clients)
+                        mirror.on_polled(link_broker, polled, clients)
                     });
                 }
             }
-            (Peer::Member(group, member), false, from) => {
+            Peer::Member(group, member) if !is_request => {
                 let message = take();
                 self.share(observer, |groups, cx| {
                     groups[usize::from(group)]
                         .member(member)
-                        .on_message(from, message, cx)
+                        .on_message(link_broker, message, cx)
                 });
             }
             // The share group holds the broker's side of its requests, so both get the message.
-            (Peer::Member(group, member), true, to) => {
+            Peer::Member(group, member) => {
                 let message = take();
-                self.broker(to, observer, |broker, cx| {
+                self.broker(link_broker, observer, |broker, cx| {
                     broker.on_message(connection, message.clone(), cx)
                 });
                 self.share(observer, |groups, cx| {
                     groups[usize::from(group)].on_request(
-                        to,
+                        link_broker,
                         member.into(),
                         connection,
                         message,
@@ -140,10 +146,13 @@ impl Cluster {
                     )
                 });
             }
-            // The rest goes to a broker: a fetcher's response to the follower, all else to the link's broker.
-            (Peer::Fetcher(to, _), false, _) | (_, _, to) => {
+            _ => {
+                let receiver = match peer {
+                    Peer::Fetcher(follower, _) if !is_request => follower,
+                    _ => link_broker,
+                };
                 let message = take();
-                self.broker(to, observer, |broker, cx| {
+                self.broker(receiver, observer, |broker, cx| {
                     broker.on_message(connection, message, cx)
                 });
             }
@@ -192,6 +201,7 @@ impl Cluster {
                         .on_timer(broker, timer, cx)
                 });
             }
+            // Only the controller is left. Producers have `Scheduled::ProducerTimer`.
             _ => self.controller(observer, ControllerNode::on_timer),
         }
     }
@@ -272,6 +282,7 @@ impl Cluster {
         let mut effects = self
             .environment
             .effects(NodeId::Broker(index), &self.config, observer);
+        // The controller's node also plays ZooKeeper, to which leaders of old versions write directly.
         effects.zookeeper = Some(&mut self.controller);
         effects.call(&mut self.arena, |cx| handler(&mut self.brokers[index], cx))
     }

@@ -70,7 +70,8 @@ impl Cluster {
         observer: &mut dyn Observer,
         keep_going: &mut dyn FnMut(SimTime) -> bool,
     ) -> Settled {
-        let growing = self.environment.monitor.reader_falling_behind(&self.spec);
+        // Ask now, because even a slow reader catches up once the load has stopped.
+        let slow_reader = self.environment.monitor.reader_falling_behind(&self.spec);
         self.is_settling = true;
         self.controller.stop_balancing();
         self.environment.network.cancel_waiting_holds();
@@ -108,25 +109,32 @@ impl Cluster {
             }
         };
 
+        // The periodic checks of the lags have ended with the load.
         if self.now() > self.spec.end_of_load() {
             self.check_lags(&mut Tee::new(checker, observer));
         }
 
-        let operations = self
-            .operators
-            .values()
-            .filter(|operator| operator.is_unfinished());
-        let cut_short = operations
-            .map(|operator| CutShort::Operation(operator.summary.name.clone()))
-            .chain(changes.first.into_values())
-            .chain(self.unsettled())
-            .chain(growing.map(CutShort::GrowingBacklog))
-            .collect();
         Settled {
             end,
             at: now,
-            cut_short,
+            cut_short: self.reasons_cut_short(changes, slow_reader),
         }
+    }
+
+    /// Lists what changed after the load, or is still open. `slow_reader` was falling behind when the load ended.
+    fn reasons_cut_short(
+        &self,
+        changes: LateChanges,
+        slow_reader: Option<String>,
+    ) -> Vec<CutShort> {
+        self.operators
+            .values()
+            .filter(|operator| operator.is_unfinished())
+            .map(|operator| CutShort::Operation(operator.summary.name.clone()))
+            .chain(changes.first.into_values())
+            .chain(self.unsettled())
+            .chain(slow_reader.map(CutShort::GrowingBacklog))
+            .collect()
     }
 
     /// Returns the faults whose first occurrence outlasts the load. The metrics show only a part of their cost.
@@ -202,7 +210,9 @@ impl Cluster {
             .map(BrokerIndex)
             .find(|&broker| {
                 controller.session_owner(broker).is_some()
-                    && controller.last_contact_ms(broker) < Some(contact_min)
+                    && controller
+                        .last_contact_ms(broker)
+                        .is_none_or(|contact| contact < contact_min)
             });
         silent.map(|broker| self.spec.brokers[broker].id)
     }

@@ -26,7 +26,9 @@ impl Observer for States {
         {
             self.0.resize(replicas.len(), Vec::new());
             for (reports, state) in self.0.iter_mut().zip(replicas) {
-                let holding = Condition::ALL.iter().filter(|it| state.contains(**it));
+                let holding = Condition::ALL
+                    .iter()
+                    .filter(|condition| state.contains(**condition));
                 reports.push((at.as_millis(), holding.copied().collect()));
             }
         }
@@ -45,8 +47,8 @@ impl States {
     fn assert_reaches(&self, slot: usize, present: &[Condition], absent: &[Condition]) {
         let reports = &self.0[slot];
         let is_reached = reports.iter().any(|(_, holding)| {
-            present.iter().all(|it| holding.contains(it))
-                && !absent.iter().any(|it| holding.contains(it))
+            present.iter().all(|condition| holding.contains(condition))
+                && !absent.iter().any(|condition| holding.contains(condition))
         });
         assert!(is_reached, "{reports:?}");
     }

@@ -200,6 +200,7 @@ impl Harness {
         topics.flat_map(name).collect()
     }
 
+    #[expect(clippy::too_many_lines, reason = "one arm for each operation")]
     fn run(&mut self, now_ms: TimeMs, op: &Op) -> Value {
         let controller = &mut self.controller;
         match op {

@@ -88,7 +88,9 @@ impl Observer for TraceTimes {
 
     fn event(&mut self, at: SimTime, event: &Event<'_>) {
         match event {
-            Event::Change(Change::Truncation(it)) if it.broker == 1 && it.to < it.from => {
+            Event::Change(Change::Truncation(truncation))
+                if truncation.broker == 1 && truncation.to < truncation.from =>
+            {
                 self.truncations.push(at)
             }
             &Event::Record(RecordEvent::HighWatermark {

@@ -200,7 +200,7 @@ fn a_paused_leader_is_fenced_and_comes_back_as_a_follower() {
         shrinks.clone().count() == 6
             && shrinks
                 .clone()
-                .all(|change| change.by == IsrAuthor::Controller("fence"))
+                .all(|change| change.by == IsrAuthor::FENCING)
     );
     assert!(
         recorder
@@ -290,11 +290,11 @@ fn leaders_wait_for_a_silent_follower_until_it_leaves_the_isr() {
 #[test]
 fn kafka_15021_needs_a_follower_that_catches_up_outside_the_isr() {
     let shutdown = |restart_after| stop(1, Stop::Shutdown, restart_after);
-    let stall = Effect::Links(
-        LinkSet::Connections(Some(Node::Broker(1)), None),
-        Impairment::Stall,
-        ms(21_500),
-    );
+    let stall = Effect::Links {
+        links: LinkSet::Connections(Some(Node::Broker(1)), None),
+        how: Impairment::Stall,
+        length: ms(21_500),
+    };
     let late_response = separate(
         vec![Node::Controller],
         vec![Node::Broker(1)],
@@ -321,7 +321,9 @@ fn kafka_15021_needs_a_follower_that_catches_up_outside_the_isr() {
         let waits = recorder.outages.iter().filter(|outage| {
             outage.partition.index() == 1 && outage.reason == Unavailability::WaitsForFollower(1)
         });
-        let wait: u64 = waits.map(|it| (it.until - it.from).as_millis()).sum();
+        let wait: u64 = waits
+            .map(|outage| (outage.until - outage.from).as_millis())
+            .sum();
         let gap = recorder.gap(&[1]);
         assert!(
             expected.contains(&wait) && gap.abs_diff(wait) <= 150,
@@ -564,7 +566,7 @@ fn a_fault_can_target_the_current_leader() {
     assert_eq!(recorder.brokers[0], (30_000, 3, BrokerChangeKind::Paused));
     // It leads two partitions, and the leaders of four wait for it.
     let outages = summary.history.outages.observed.iter();
-    let seconds = Vec::from_iter(outages.map(|(_, it)| it.length().as_secs()));
+    let seconds = Vec::from_iter(outages.map(|(_, outage)| outage.length().as_secs()));
     assert_eq!(seconds, [2; 6]);
     assert_eq!(summary.history.leaderless_max, ms(2_000));
 }
@@ -881,7 +883,7 @@ fn a_power_loss_drops_records_after_a_crash_but_not_after_a_shutdown() {
         ];
         let cuts = simulate(&spec, 1).0.truncated;
         assert_eq!(
-            cuts.iter().filter(|it| it.from - it.to >= 100).count(),
+            cuts.iter().filter(|cut| cut.from - cut.to >= 100).count(),
             expected
         );
     }

@@ -108,7 +108,11 @@ fn a_stalled_link_delivers_all_at_its_end() {
     let mut spec = one_partition("post-4485", 2, 30_000);
     let link = LinkSet::Connections(Some(Node::Broker(2)), None);
     spec.faults = vec![fault(
-        Effect::Links(link, Impairment::Stall, ms(18_000)),
+        Effect::Links {
+            links: link,
+            how: Impairment::Stall,
+            length: ms(18_000),
+        },
         2_000,
     )];
     let (log, summary) = run(&spec, 1, 0);
@@ -116,7 +120,11 @@ fn a_stalled_link_delivers_all_at_its_end() {
     assert_eq!(summary.exercised.faults, [("fault".to_owned(), 1)]);
     let nothing = LinkSet::Connections(Some(Node::Broker(1)), None);
     spec.faults = vec![fault(
-        Effect::Links(nothing, Impairment::Stall, ms(18_000)),
+        Effect::Links {
+            links: nothing,
+            how: Impairment::Stall,
+            length: ms(18_000),
+        },
         2_000,
     )];
     let (_, summary) = run(&spec, 1, 0);
@@ -132,7 +140,11 @@ fn a_delayed_link_is_slower_for_a_while() {
     let mut spec = one_partition("post-4485", 1, 3_000);
     let link = LinkSet::Connections(Some(Node::Client("p".into())), Some(1.into()));
     spec.faults = vec![fault(
-        Effect::Links(link, Impairment::Delay(ms(20)), ms(1_000)),
+        Effect::Links {
+            links: link,
+            how: Impairment::Delay(ms(20)),
+            length: ms(1_000),
+        },
         1_000,
     )];
     let (log, summary) = run(&spec, 1, 0);
@@ -233,7 +245,11 @@ fn a_connection_made_while_a_link_is_slow_is_slow_too() {
     let slow = |from: u64| {
         let mut spec = one_partition("kafka-2.6", 2, 20_000);
         let link = LinkSet::Connections(Some(Node::Broker(1)), None);
-        let delay = Effect::Links(link, Impairment::Delay(ms(400)), ms(10_000));
+        let delay = Effect::Links {
+            links: link,
+            how: Impairment::Delay(ms(400)),
+            length: ms(10_000),
+        };
         spec.faults = vec![
             election(2, 5_000),
             FaultSpec {
@@ -257,21 +273,29 @@ fn a_fault_without_its_target_or_with_a_zero_count_is_refused() {
     let error = |effect| {
         let mut spec = one_partition("kafka-4.4", 2, 3_000);
         spec.faults = vec![fault(effect, 1_000)];
-        spec.check().err().map(|it| it.message)
+        spec.check().err().map(|error| error.message)
     };
     for effect in [
         stop(9, Stop::Crash, None),
         Effect::Brokers(Target::List(vec![]), BrokerFault::Heartbeat),
         Effect::Brokers(1.into(), BrokerFault::LagTimeout(0)),
         Effect::Partition((0, 1), PartitionAction::DeleteRecords),
-        Effect::Mirror(0, MirrorStop::Crash, ms(5)),
+        Effect::Mirror {
+            mirror: 0,
+            how: MirrorStop::Crash,
+            restart_after: ms(5),
+        },
     ] {
         assert!(
             error(effect.clone()).unwrap().contains("does not exist"),
             "{effect:?}"
         );
     }
-    let loss = Effect::Links(LinkSet::Connections(None, None), Impairment::Loss(0), ms(5));
+    let loss = Effect::Links {
+        links: LinkSet::Connections(None, None),
+        how: Impairment::Loss(0),
+        length: ms(5),
+    };
     assert!(error(loss).unwrap().contains("`one.in`"));
     assert!(error(pause(1, 1_000, 0).effect).unwrap().contains("`for`"));
     assert_eq!(error(stop(1, Stop::Crash, None)), None);

@@ -494,7 +494,7 @@ fn a_divergence_under_a_stale_checkpoint_is_allowed_if_the_earlier_loss_was() {
         let found = script.violations();
         let fails = found
             .iter()
-            .any(|it| it.0 == Property::LogsAgree && it.2.is_none());
+            .any(|violation| violation.0 == Property::LogsAgree && violation.2.is_none());
         assert_eq!(fails, !is_unclean, "{found:?}");
     }
 }

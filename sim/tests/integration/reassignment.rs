@@ -107,7 +107,11 @@ fn a_reassignment_waits_for_its_new_replicas_and_can_be_replaced_from_2_4_on() {
             named_fault(
                 "stalled",
                 10_000,
-                Effect::Links(link, Impairment::Stall, ms(30_000)),
+                Effect::Links {
+                    links: link,
+                    how: Impairment::Stall,
+                    length: ms(30_000),
+                },
             ),
             reassignment(20_000, &[1, 3]),
             reassignment(30_000, &[1, 4]),

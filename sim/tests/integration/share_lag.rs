@@ -3,7 +3,7 @@
 use isrlab_sim::properties::lag::ReaderProgress;
 use isrlab_sim::protocol::TimeMs;
 use isrlab_sim::protocol::share::{
-    AcknowledgeBatch, OffsetRange, PersisterError, Record, RecordState, ShareDefects,
+    AcknowledgeBatch, OffsetRange, PersisterError, Record, RecordState, Resolution, ShareDefects,
     SharePartition, ShareRules, ShareSettings, ShareState, StateBatch, StateWrite,
     UNINITIALIZED_OFFSET, UNKNOWN_COUNT, UNKNOWN_LAG, share_offset,
 };
@@ -55,7 +55,8 @@ impl Harness {
 
     fn persist(&mut self, write: StateWrite) {
         let result = self.persisted.write(&write, ShareRules::Kafka44);
-        self.partition.complete_write(write.number, result.is_ok());
+        self.partition
+            .complete_write(write.number, Resolution::of(&result));
         result.expect("nobody fences it");
     }
 
@@ -311,7 +312,9 @@ fn records_with_a_write_in_flight_cannot_be_acquired() {
             .acquire(2, 500, &[OffsetRange::new(1, 4)], harness.now)
             .is_empty()
     );
-    harness.partition.complete_write(write.number, false);
+    harness
+        .partition
+        .complete_write(write.number, Resolution::RollBack);
     assert_eq!(harness.partition.record(1).unwrap().member, MEMBER);
     harness.expire();
     assert_eq!(
@@ -357,7 +360,9 @@ fn a_record_is_released_if_its_lock_expires_before_its_write_fails() {
             .unwrap();
         harness.now += settings.record_lock_duration_ms;
         assert_eq!(harness.partition.expire_lock(harness.now), None);
-        harness.partition.complete_write(write.number, false);
+        harness
+            .partition
+            .complete_write(write.number, Resolution::RollBack);
         assert_eq!(harness.partition.record(0).unwrap().state, state);
         assert_eq!(harness.partition.next_expiry(), None);
         let again = harness
@@ -493,7 +498,9 @@ fn a_log_start_inside_a_batch_archives_only_the_records_below_it() {
 fn the_last_expiry_moves_the_start_offset_even_if_its_write_fails() {
     let mut harness = Harness::with_five_records(1);
     let write = harness.partition.expire_lock(LOCK_MS).unwrap();
-    harness.partition.complete_write(write.number, false);
+    harness
+        .partition
+        .complete_write(write.number, Resolution::RollBack);
     assert_eq!(harness.offsets(), (1, 5, 0));
 }
 

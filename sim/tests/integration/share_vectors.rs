@@ -4,7 +4,7 @@
 use std::path::Path;
 
 use isrlab_sim::protocol::share::{
-    AcknowledgeBatch, AcquireMode, MemberId, OffsetRange, PersisterError, RecordState,
+    AcknowledgeBatch, AcquireMode, MemberId, OffsetRange, PersisterError, RecordState, Resolution,
     ShareDefects, ShareError, SharePartition, ShareRules, ShareSettings, ShareState, StateBatch,
     StateWrite, UNKNOWN_COUNT,
 };
@@ -256,7 +256,7 @@ impl Group {
         };
         if pending.write.leader_epoch == self.leader.epochs().0 {
             self.leader
-                .complete_write(pending.write.number, response.is_ok());
+                .complete_write(pending.write.number, Resolution::of(&response));
         }
         response
     }
@@ -264,8 +264,9 @@ impl Group {
     fn step(&mut self, op: &Op) -> Outcome {
         let result = self.apply(op).unwrap_or_else(exception_of);
         let (leader, summary) = (&self.leader, self.persisted.summary());
-        let records = leader.runs().flat_map(|(run, it)| {
-            (run.first..=run.last).map(|at| (at, it.state.id(), it.delivery_count, it.member))
+        let records = leader.runs().flat_map(|(run, record)| {
+            (run.first..=run.last)
+                .map(|at| (at, record.state.id(), record.delivery_count, record.member))
         });
         Outcome {
             result: result.to_owned(),
@@ -300,7 +301,14 @@ impl Outcome {
 fn assert_equal(outcome: Outcome, mut expected: Outcome, context: &str) {
     if expected.partition_state == "FAILED" {
         // Kafka discards such a leader, so its offsets mean nothing.
-        let failure = |it: Outcome| (it.result, it.partition_state, it.acquired, it.writes);
+        let failure = |result: Outcome| {
+            (
+                result.result,
+                result.partition_state,
+                result.acquired,
+                result.writes,
+            )
+        };
         return assert_eq!(failure(outcome), failure(expected), "{context}");
     }
     // Kafka throws this for some invalid acknowledgements. Any error will do.
@@ -370,7 +378,10 @@ fn with_the_fix_no_sequence_uses_a_deleted_record() {
                 }
                 let (epochs, start) = (group.leader.epochs(), group.leader.start_offset());
                 let outcome = group.step(op);
-                assert!(outcome.acquired.iter().all(|it| it.0 >= start), "{name}");
+                assert!(
+                    outcome.acquired.iter().all(|range| range.0 >= start),
+                    "{name}"
+                );
                 assert!(
                     outcome.spso >= start || group.leader.epochs() != epochs,
                     "{name}"

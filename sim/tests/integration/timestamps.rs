@@ -236,11 +236,11 @@ fn lost_responses(max_in_flight: u32) -> ClusterSpec {
     spec.faults.push(named_fault(
         "stall",
         1_000,
-        Effect::Links(
-            LinkSet::Connections(Some(Node::Client("p".into())), None),
-            Impairment::Stall,
-            SimDuration::from_secs(2),
-        ),
+        Effect::Links {
+            links: LinkSet::Connections(Some(Node::Client("p".into())), None),
+            how: Impairment::Stall,
+            length: SimDuration::from_secs(2),
+        },
     ));
     spec
 }

@@ -100,9 +100,9 @@ fn a_leader_has_its_isr_changes_and_its_network_faults() {
     assert!(
         found
             .iter()
-            .any(|it| it["kind"] == "isr-expand" && it["replicas"][0]["broker"] != 1)
+            .any(|line| line["kind"] == "isr-expand" && line["replicas"][0]["broker"] != 1)
     );
-    assert!(found.iter().any(|it| it["fault"] == "leader-cut-off"));
+    assert!(found.iter().any(|line| line["fault"] == "leader-cut-off"));
 }
 
 #[test]

@@ -131,12 +131,12 @@ fn share_steps_name_the_member_and_its_offsets() {
     assert!(
         found
             .iter()
-            .any(|it| it["kind"] == "share-fetch" && it["member"] == 3)
+            .any(|line| line["kind"] == "share-fetch" && line["member"] == 3)
     );
     assert!(
         found
             .iter()
-            .any(|it| it["member"] == 2 && it["offsets"] == serde_json::json!([1, 1]))
+            .any(|line| line["member"] == 2 && line["offsets"] == serde_json::json!([1, 1]))
     );
 }
 
@@ -148,12 +148,13 @@ fn every_line_has_a_kind_and_time_never_goes_back() {
         "timestamps-failover",
     ] {
         let mut found = lines(&Lab::new(), &format!("{name} --to 2s"));
-        found.retain(|it| it["kind"] != "violation");
-        assert!(found.is_sorted_by_key(|it| it["time_ms"].as_f64().unwrap()));
+        found.retain(|line| line["kind"] != "violation");
+        assert!(found.is_sorted_by_key(|line| line["time_ms"].as_f64().unwrap()));
         for line in found {
             let kind = line["kind"].as_str().unwrap();
             assert!(
-                kind.chars().all(|it| it.is_ascii_alphabetic() || it == '-'),
+                kind.chars()
+                    .all(|character| character.is_ascii_alphabetic() || character == '-'),
                 "{line}"
             );
         }
@@ -166,7 +167,7 @@ fn a_message_to_a_paused_broker_is_deferred() {
         &Lab::new(),
         "follower-pause --around broker-paused --window 1s",
     );
-    assert!(found.iter().any(|it| it["deferred"] == true));
+    assert!(found.iter().any(|line| line["deferred"] == true));
 }
 
 #[test]
@@ -177,7 +178,7 @@ fn only_a_replica_with_records_is_deleted() {
         include_str!("../../../../scenarios/tests/cases/verdicts/removed-replica-is-elected.toml"),
     );
     let mut found = lines(&lab, "case.toml --kind log-deleted");
-    found.retain(|it| it["reason"] == "reassignment");
+    found.retain(|line| line["reason"] == "reassignment");
     assert!(matches!(found.len(), 1..=2), "{found:?}");
     // The first reassignment starts at 30 s.
     assert!(found[0]["time_ms"].as_f64() >= Some(30_000.0));

@@ -86,7 +86,7 @@ impl Measurements {
         let forbidden = findings.forbidden().map(|violation| violation.property);
         // A risk has no effect that a real run could agree or disagree with.
         let forbidden = forbidden.filter(|&property| property != Property::CandidatesComplete);
-        let (observable, others): (Vec<_>, _) =
+        let (observable, unobservable): (Vec<_>, _) =
             forbidden.partition(|property| OBSERVABLE.contains(property));
         let has_loss = findings.losses.iter().any(|loss| loss.acks == Acks::All);
 
@@ -94,7 +94,10 @@ impl Measurements {
         if findings.latency.max_ns > findings.outages.threshold.as_nanos() {
             self.close_open_gaps(&findings.outages.observed, spec.end_of_load());
         }
-        let gaps = longest_gaps(&self.acks, None);
+
+        // The gaps ascend, from the best partition to the worst. The wait for the first read counts from time 0.
+        let ack_gaps = longest_gaps(&self.acks, None);
+        let read_gaps = longest_gaps(&self.reads, Some(0));
         let too_old = self.nearest_rejection(|rejection| {
             rejection.earliest_ms.saturating_sub(rejection.timestamp_ms)
         });
@@ -114,22 +117,22 @@ impl Measurements {
             "produce_wait_ms_max": findings.latency.max_ns / 1_000_000,
             "retried_errors": list(&self.errors, ", "),
             "exited_nodes": list(&self.exited, ","),
-            "ack_gap_ms_worst": gaps.last(),
-            "read_gap_ms_worst": longest_gaps(&self.reads, Some(0)).last(),
+            "ack_gap_ms_worst": ack_gaps.last(),
+            "read_gap_ms_worst": read_gaps.last(),
             "backfill_ms": self.backfill_ms(stored_records_to_read(spec)),
             // These are distances between timestamps. They get no margin of 1 s, so their names lack the unit.
             "timestamp_too_old_min": too_old,
             "timestamp_too_new_min": too_new,
         });
 
-        for property in others {
+        for property in unobservable {
             values[property.name()] = json!("violated");
         }
         if spec.lag.mirrors.is_empty() {
             values["records_read_again"] = json!(reads.again);
         }
-        if gaps.len() > 1 {
-            values["ack_gap_ms_best"] = json!(gaps[0]);
+        if ack_gaps.len() > 1 {
+            values["ack_gap_ms_best"] = json!(ack_gaps[0]);
         }
         if spec.has_shared_limits() {
             let early = self.acks.iter().filter(|ack| ack.at_ms < EARLY_MS);

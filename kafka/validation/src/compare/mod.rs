@@ -66,10 +66,11 @@ impl Prediction {
         }
         set_startup(&mut spec, setup.startup);
 
-        let runs = parallel(threads, SEEDS, |index| {
+        // A stopped simulation gives `None`, and is then missing from the results.
+        let results = parallel(threads, SEEDS, |index| {
             Ok(simulate::run(&spec, warm_up_ms, index as u64 + 1, stop).transpose())
         })?;
-        let runs = runs.into_iter().collect::<Result<Vec<_>>>()?;
+        let runs = results.into_iter().collect::<Result<Vec<_>>>()?;
         if runs.len() != SEEDS {
             return Ok(None);
         }
@@ -95,6 +96,7 @@ impl Prediction {
                     .map(|run| run.get(name).unwrap_or(&Value::Null)),
             );
             let has_occurred = !real.is_null() || seeds.iter().any(|value| !value.is_null());
+            // `events.rs` gives these endings to points in time. Durations and counts have no origin.
             let is_event = name.ends_with("_first_ms") || name.ends_with("_last_ms");
             let origin_of = |ms| if is_event { self.fault_before(ms) } else { 0.0 };
             has_occurred.then(|| row(name, real, &seeds, origin_of))
@@ -140,6 +142,7 @@ fn set_startup(spec: &mut ClusterSpec, measured: Option<Startup>) {
 /// `origin_of` returns the time in ms of the fault before a number. All numbers count from the origin of `real`.
 fn row(name: &str, real: &Value, seeds: &[&Value], origin_of: impl Fn(f64) -> f64) -> Row {
     let mut numbers = Vec::from_iter(seeds.iter().filter_map(|value| value.as_f64()));
+    // If the real run lacks the event, the first seed that has it gives the origin.
     let example = real.as_f64().or(numbers.first().copied());
     numbers.sort_by(f64::total_cmp);
     let origin_ms = example.map_or(0.0, &origin_of);
@@ -169,7 +172,7 @@ fn row(name: &str, real: &Value, seeds: &[&Value], origin_of: impl Fn(f64) -> f6
     };
     let others = seeds.iter().filter(|value| !value.is_number());
     let texts = BTreeSet::from_iter(others.map(|value| text(value)));
-    let real = text(real);
+    let real_text = text(real);
     let simulated = describe_seeds(&ranges, &texts, origin_ms);
 
     let mut name = name.to_owned();
@@ -178,8 +181,8 @@ fn row(name: &str, real: &Value, seeds: &[&Value], origin_of: impl Fn(f64) -> f6
     }
     Row {
         name,
-        is_trivial: real == simulated && ["0", "none"].contains(&real.as_str()),
-        real,
+        is_trivial: real_text == simulated && ["0", "none"].contains(&real_text.as_str()),
+        real: real_text,
         simulated,
         width: describe_width(&numbers, texts.len(), origin_ms),
         agrees,

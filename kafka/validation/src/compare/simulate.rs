@@ -64,6 +64,7 @@ pub(super) fn run(
     let (_, summary) = result.map_err(Error::SelfCheck)?;
     let summary = summary.at(ReadAt::EndOfLoad);
 
+    // A real run only has the errors after which a producer retried.
     if spec
         .producers
         .iter()
@@ -75,7 +76,7 @@ pub(super) fn run(
     let mut values = collector.measured.values(spec, &summary.history);
     // Only older recorders measured these.
     values.insert("records_truncated".into(), summary.records_truncated.into());
-    for (broker, records) in collector.written {
+    for (broker, records) in collector.records_by_broker {
         values.insert(format!("records_written_by_{broker}"), records.into());
     }
 
@@ -144,7 +145,7 @@ struct Collector {
     events: Vec<(i64, recording::RecordedEvent)>,
     measured: Measurements,
     /// The records that each broker added to its logs.
-    written: BTreeMap<i32, u64>,
+    records_by_broker: BTreeMap<i32, u64>,
 }
 
 impl Observer for Collector {
@@ -240,6 +241,7 @@ impl Collector {
         let measured = &mut self.measured;
         match (check.outcome, check.batch.records) {
             (Ok(stored), records) if self.mirror.is_some() => {
+                // `plan.rs` only accepts a mirror of the first topic. The copies are compared if it has one partition.
                 let is_source = check.partition == PartitionIndex(0);
                 for timestamp in records.iter().map(|record| stored.timestamp(record)) {
                     if is_source {
@@ -300,7 +302,7 @@ impl Collector {
             }
             RecordEvent::Appended { replica, span, .. }
             | RecordEvent::Replicated { replica, span } => {
-                *self.written.entry(replica.broker).or_default() += span.records();
+                *self.records_by_broker.entry(replica.broker).or_default() += span.records();
             }
             _ => {}
         }

@@ -36,7 +36,7 @@ use crate::recording::RecordedAction;
 use crate::segments::FinalLog;
 use crate::{Action, Plan};
 
-/// Identifies a record; see `Clients.java`.
+/// Identifies a record; see `Clients.java`. Records from before the scenario have negative keys.
 type Key = i64;
 
 /// Fills the offsets of a log whose records are unknown.
@@ -72,7 +72,9 @@ pub(crate) fn check(plan: &Plan, run: &Observations<'_>) -> Findings {
 
     let time = |time_ms: i64| SimTime::from_millis((time_ms - start).max(0) as u64);
     let mut checker = HistoryChecker::new(CheckerConfig {
+        // Without faults, the checker does not ask whether records met them.
         faults: Vec::new(),
+        // Clients do not see the high watermark move, so an acknowledgement counts as the commit.
         observes_commits: false,
         ..plan.checker.clone()
     });
@@ -89,7 +91,10 @@ pub(crate) fn check(plan: &Plan, run: &Observations<'_>) -> Findings {
 /// Counts the reads of records that were sent before the scenario. Those have negative keys.
 fn warm_up_reads(run: &Observations<'_>) -> u64 {
     let id = |event: &ClientEvent<'_>| (event.partition, event.number);
-    let sends = run.clients.events("sent").filter(|send| send.number < 0);
+    let sends = run
+        .clients
+        .events("sent")
+        .filter(|send| send.predates_scenario());
     let warm_up = BTreeSet::from_iter(sends.map(|send| id(&send)));
 
     let reads = run.clients.events("read");
@@ -115,7 +120,7 @@ pub(crate) fn offsets(plan: &Plan, run: &Observations<'_>) -> String {
 
         for ack in history.client_events("ack") {
             let key = ack.number;
-            // With acks=0 there is no offset.
+            // With acks=0 the clients print the offset -1, which becomes an empty cell.
             let offset = ack.detail.trim_start_matches("-1");
             let is_in_transit = offset.is_empty() && ack.time_ms + TRANSIT_MS >= run.window.end;
             if ack.producer().is_some() && !first_offsets.contains_key(&key) && !is_in_transit {
@@ -338,7 +343,7 @@ impl<'a> PartitionHistory<'a> {
 
     /// Reports each record of the scenario as sent, in a batch of its own.
     fn add_sends(&mut self) {
-        let mut counts = vec![0; self.plan.checker.producers.len()];
+        let mut sent_by_producer = vec![0; self.plan.checker.producers.len()];
         for event in self.client_events("sent") {
             let Some(producer) = event.producer() else {
                 continue;
@@ -350,7 +355,7 @@ impl<'a> PartitionHistory<'a> {
             let record = Record {
                 batch: Batch {
                     stream,
-                    first: counts[producer],
+                    first: sent_by_producer[producer],
                     records: 1,
                 },
                 acks: self.plan.checker.producers[producer].acks,
@@ -358,7 +363,7 @@ impl<'a> PartitionHistory<'a> {
                 is_in_transit: false,
             };
 
-            counts[producer] += 1;
+            sent_by_producer[producer] += 1;
             self.records.insert(event.number, record);
             self.events.push((
                 event.time_ms,
@@ -460,8 +465,10 @@ impl<'a> PartitionHistory<'a> {
         let writes = dropped
             .iter()
             .map(|copy| (self.held_at(copy), Step::Written(*copy)));
+        // The sort is stable, so the steps of one millisecond keep this order.
         let steps = chain!(changes, starts, losses, writes).sorted_by_key(|(time_ms, _)| *time_ms);
 
+        // Both lists begin with the topic's creation.
         let mut state = &states[0];
         let mut leader = leader_starts[0];
         self.emit(Change::Election(self.election(leader.broker)));
@@ -475,6 +482,7 @@ impl<'a> PartitionHistory<'a> {
                     state = new;
                 }
                 Step::Led(start) => {
+                    // An unknown offset is `Offset::MAX`, which removes nothing.
                     self.truncate(start.broker, start.offset as usize, TRUNCATION);
                     self.emit(Change::Role(LocalRoleChange {
                         partition: self.partition,
@@ -503,7 +511,7 @@ impl<'a> PartitionHistory<'a> {
         }
 
         // A replaced leader can still acknowledge records, but not commit them.
-        let writer = match self.last_drop(&copy) {
+        let writer = match self.leaders_around_last_drop(&copy) {
             Some([before, after]) if after.time_ms <= self.now => before.broker,
             _ => leader,
         };
@@ -511,7 +519,9 @@ impl<'a> PartitionHistory<'a> {
     }
 
     /// Returns the leaders before and after the last change that could drop a copy.
-    fn last_drop(&self, copy: &Sighting) -> Option<&'a [LeaderStart; 2]> {
+    ///
+    /// A change can drop it if the new leader's log ends at or before its offset.
+    fn leaders_around_last_drop(&self, copy: &Sighting) -> Option<&'a [LeaderStart; 2]> {
         let mut changes = self.metadata.leader_starts.array_windows();
         changes.rfind(|[_, after]| after.offset <= copy.offset)
     }
@@ -523,7 +533,7 @@ impl<'a> PartitionHistory<'a> {
             .records
             .get(&copy.key)
             .map_or(0, |record| record.sent_ms);
-        match self.last_drop(copy) {
+        match self.leaders_around_last_drop(copy) {
             Some([before, after]) if (sent_ms..=copy.time_ms).contains(&after.time_ms) => {
                 before.time_ms.max(sent_ms)
             }
@@ -632,6 +642,7 @@ impl<'a> PartitionHistory<'a> {
             .get(index)
             .is_some_and(|&old| old == UNKNOWN || old == key);
         if !fits {
+            // This extends a shorter log, and cuts a longer one.
             log.resize(index + 1, UNKNOWN);
         }
         log[index] = key;
@@ -686,7 +697,7 @@ impl<'a> PartitionHistory<'a> {
         is_first.then_some(record.batch)
     }
 
-    /// Cuts a broker's log to `length` records. Does nothing if it is no longer, or if the broker never has a replica.
+    /// Cuts a broker's log to `length` records. Ignores a log within that length, and a broker without a log.
     fn truncate(&mut self, broker: i32, length: usize, reason: Removal) {
         if let Some(log) = self.logs.get_mut(&broker).filter(|log| log.len() > length) {
             let from = log.len() as Offset;
@@ -712,6 +723,7 @@ impl<'a> PartitionHistory<'a> {
                 keys.len() - 1
             });
         if index == self.terms.len() {
+            // Only the id matters, so the term gets no earlier log, offset or epoch.
             self.terms.push(self.term_table.begin(TermId::EMPTY, 0, 0));
         }
         Span {
@@ -752,6 +764,7 @@ fn invalid_record(exception: &str) -> Option<ProduceError> {
 fn keys(log: &FinalLog) -> Vec<Key> {
     let mut keys = Vec::new();
     for &(offset, key) in &log.records {
+        // Fill any gap before this offset.
         keys.resize(offset as usize, UNKNOWN);
         keys.push(key);
     }

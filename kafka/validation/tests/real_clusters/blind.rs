@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::path::Path;
 
-use isrlab_scenarios::Scenario;
+use isrlab_scenarios::{OutsideFiles, Scenario};
 use isrlab_validation::compare::{Prediction, values};
 use isrlab_validation::recording::{Recording, Setup, Values};
 use isrlab_validation::{Plan, Version, read, write};
@@ -20,12 +20,12 @@ fn scenarios() -> Vec<Scenario> {
     let paths = folder(GROUP)
         .read_dir()
         .unwrap()
-        .map(|it| it.unwrap().path());
-    let paths = paths.filter(|it| it.extension().is_some_and(|end| end == "toml"));
+        .map(|entry| entry.unwrap().path());
+    let paths = paths.filter(|path| path.extension().is_some_and(|end| end == "toml"));
     Vec::from_iter(
         paths
             .sorted()
-            .map(|it| Scenario::from_path(it, false).unwrap()),
+            .map(|path| Scenario::from_path(path, OutsideFiles::Refuse).unwrap()),
     )
 }
 
@@ -34,7 +34,7 @@ fn outcome(run: &Values) -> String {
     let [leaders, isrs] = ["leaders", "isrs_at_end"].map(|row| run[row].as_str().unwrap());
     let kinds = ["lost", "failed", "duplicated"].into_iter();
     let harm = kinds
-        .filter(|it| run[&format!("records_{it}")] != 0)
+        .filter(|kind| run[&format!("records_{kind}")] != 0)
         .join(", ");
     let harm = if harm.is_empty() { "unharmed" } else { &harm };
     format!("{leaders} | {isrs} | {harm}")
@@ -88,11 +88,11 @@ fn score(predictions: &str, runs: &[(String, Values)]) -> String {
         let (prefix, outcome) = (format!("| {name} | "), outcome(real));
         let lines = predictions
             .lines()
-            .filter_map(|it| it.strip_prefix(&prefix))
+            .filter_map(|line| line.strip_prefix(&prefix))
             .collect_vec();
         let rank = lines
             .iter()
-            .position(|it| it.ends_with(&format!("| {outcome} |")));
+            .position(|line| line.ends_with(&format!("| {outcome} |")));
         right += usize::from(rank == Some(0));
         possible += usize::from(rank.is_some());
         let verdict = match rank {
@@ -106,7 +106,7 @@ fn score(predictions: &str, runs: &[(String, Values)]) -> String {
             (100.0 * real_ms.abs_diff(predicted_ms) as f64 / real_ms as f64).round() as u64;
         let error = (real_ms.max(predicted_ms) >= 1_000).then_some(percent);
         errors.extend(error);
-        let error = error.map_or("none".to_owned(), |it| format!("{it} %"));
+        let error = error.map_or("none".to_owned(), |percent| format!("{percent} %"));
         table +=
             &format!("{prefix}{outcome} | {verdict} | {real_ms} | {predicted_ms} | {error} |\n");
     }
@@ -157,7 +157,7 @@ fn only_the_most_frequent_outcome_is_right() {
     ];
     let page = score(
         &predicted_lines("s", &seeds),
-        &real.map(|it| ("s".to_owned(), it)),
+        &real.map(|run| ("s".to_owned(), run)),
     );
     for part in [
         "1 of 3 runs, and occurred in some seed in 2",

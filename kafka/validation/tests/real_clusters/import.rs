@@ -104,7 +104,7 @@ fn isr(partition: usize, ids: &Value, by_leader: bool) -> RecordedEvent {
 }
 
 fn leader(partition: usize, to: &Value, epoch: &Value) -> RecordedEvent {
-    let [to, epoch] = [to, epoch].map(|it| it.as_i64().unwrap_or(-1) as i32);
+    let [to, epoch] = [to, epoch].map(|value| value.as_i64().unwrap_or(-1) as i32);
     RecordedEvent::Leader {
         partition,
         to,
@@ -137,7 +137,7 @@ fn faults(actions: &[(i64, &str, String)], end_ms: i64) -> String {
             let until = |ends: &[&str]| {
                 let end = actions[index..]
                     .iter()
-                    .find(|it| it.2 == *target && ends.contains(&it.1))?;
+                    .find(|later| later.2 == *target && ends.contains(&later.1))?;
                 Some(end.0 - at)
             };
             let start = until(&["start"]);
@@ -182,12 +182,13 @@ fn faults(actions: &[(i64, &str, String)], end_ms: i64) -> String {
 
 fn kraft_scenario([settings, start, load, actions]: [&Value; 4]) -> String {
     let (count, end_ms) = (entries(start).count() as i64, number(&load["durationMs"]));
-    let replicas = Value::from_iter((0..count).map(|it| start[it.to_string()]["replicas"].clone()));
-    let actions = items(actions).map(|it| {
+    let replicas =
+        Value::from_iter((0..count).map(|index| start[index.to_string()]["replicas"].clone()));
+    let actions = items(actions).map(|action| {
         (
-            number(&it["atMs"]),
-            text(&it["action"]),
-            text(&it["target"]).replace("broker ", ""),
+            number(&action["atMs"]),
+            text(&action["action"]),
+            text(&action["target"]).replace("broker ", ""),
         )
     });
     let has_elr = settings["eligible.leader.replicas.enable"] == true;
@@ -215,27 +216,27 @@ fn kraft_scenario([settings, start, load, actions]: [&Value; 4]) -> String {
 
 fn kraft_results(run: &Value) -> Observed {
     let (mut events, mut truncated) = (Vec::new(), 0);
-    for it in items(&run["events"]) {
-        let mut add = |event| events.push((number(&it["atMs"]), event));
-        let partitions = items(&it["partitions"]).map(|it| number(it) as usize);
-        match text(&it["event"]) {
-            "fenced" => add(RecordedEvent::Fenced(number(&it["broker"]) as i32)),
-            "unfenced" => add(RecordedEvent::Unfenced(number(&it["broker"]) as i32)),
-            "isr" => {
-                partitions.for_each(|index| add(isr(index, &it["to"], it["by"] != "controller")))
-            }
+    for entry in items(&run["events"]) {
+        let mut add = |event| events.push((number(&entry["atMs"]), event));
+        let partitions = items(&entry["partitions"]).map(|index| number(index) as usize);
+        match text(&entry["event"]) {
+            "fenced" => add(RecordedEvent::Fenced(number(&entry["broker"]) as i32)),
+            "unfenced" => add(RecordedEvent::Unfenced(number(&entry["broker"]) as i32)),
+            "isr" => partitions
+                .for_each(|index| add(isr(index, &entry["to"], entry["by"] != "controller"))),
             "leader" => {
-                partitions.for_each(|index| add(leader(index, &it["to"], &it["leaderEpoch"])))
+                partitions.for_each(|index| add(leader(index, &entry["to"], &entry["leaderEpoch"])))
             }
-            "truncated" => truncated += number(&it["records"]) * partitions.count() as i64,
+            "truncated" => truncated += number(&entry["records"]) * partitions.count() as i64,
             _ => {}
         }
     }
-    let each = |key: &'static str| entries(&run["produce"]).map(move |(_, it)| &it[key]);
+    let each =
+        |key: &'static str| entries(&run["produce"]).map(move |(_, produced)| &produced[key]);
     let errors = BTreeSet::from_iter(
         each("retriedErrors")
             .flat_map(entries)
-            .map(|it| it.0.as_str()),
+            .map(|error| error.0.as_str()),
     );
     let errors = if errors.is_empty() {
         "none".to_owned()
@@ -272,7 +273,7 @@ fn zookeeper_scenario(
     );
     let until = load["stop_ms"].as_i64().map_or(end_ms, |ms| IDLE_MS + ms);
     let mut times = Vec::from_iter(
-        items(&load["records"]).map(|it| format!("{}ms", IDLE_MS + number(&it["sent_ms"]))),
+        items(&load["records"]).map(|record| format!("{}ms", IDLE_MS + number(&record["sent_ms"]))),
     );
     if times.is_empty() {
         times.push(format!("{IDLE_MS}ms"));
@@ -295,23 +296,32 @@ fn zookeeper_scenario(
             "\n[[producer]]\nname = 'p{index}'\nacks = '{acks}'\nrecords.per.request = 1\narrivals = {{ {arrivals} }}\n"
         );
     }
-    let actions = items(actions).map(|it| {
+    let actions = items(actions).map(|action| {
         (
-            IDLE_MS + number(&it["t_ms"]),
-            text(&it["action"]),
-            it["broker"].to_string(),
+            IDLE_MS + number(&action["t_ms"]),
+            text(&action["action"]),
+            action["broker"].to_string(),
         )
     });
     file + &faults(&Vec::from_iter(actions), end_ms)
 }
 
 fn zookeeper_results(run: &Value) -> Observed {
-    let at = |it: &Value| IDLE_MS + number(&it["t_ms"]);
-    let isrs = items(&run["isr_changes"])
-        .map(|it| (at(it), isr(0, &it["isr"], it["decided_by"] == "leader")));
-    let leaders =
-        items(&run["leadership_changes"]).filter(|it| it["leader_from"] != it["leader_to"]);
-    let leaders = leaders.map(|it| (at(it), leader(0, &it["leader_to"], &it["leader_epoch"])));
+    let at = |change: &Value| IDLE_MS + number(&change["t_ms"]);
+    let isrs = items(&run["isr_changes"]).map(|change| {
+        (
+            at(change),
+            isr(0, &change["isr"], change["decided_by"] == "leader"),
+        )
+    });
+    let leaders = items(&run["leadership_changes"])
+        .filter(|change| change["leader_from"] != change["leader_to"]);
+    let leaders = leaders.map(|change| {
+        (
+            at(change),
+            leader(0, &change["leader_to"], &change["leader_epoch"]),
+        )
+    });
     let gaps =
         items(&run["load"]["measured"]["gaps_between_answers_ms"]).map(|gap| number(&gap[1]));
     observed(
@@ -414,20 +424,21 @@ fn capacity_results(run: &Value, start: i64) -> Observed {
         _ => None,
     }));
     events.extend(at(&setup["unfenced_at_s"]).map(|at| (at, RecordedEvent::Unfenced(3))));
-    events.extend(items(&run["isr_changes"]).map(|it| {
-        let (topic, index) = text(&it[1]).split_once('-').unwrap();
+    events.extend(items(&run["isr_changes"]).map(|change| {
+        let (topic, index) = text(&change[1]).split_once('-').unwrap();
         let index = index.parse::<usize>().unwrap() + if topic == "cold" { count } else { 0 };
-        (at(&it[0]).unwrap(), isr(index, &it[2], true))
+        (at(&change[0]).unwrap(), isr(index, &change[2], true))
     }));
-    let windows = |end| items(&run["acks"]).filter(move |it| (0..end).contains(&number(&it[0])));
-    let acked = |end| windows(end).map(|it| number(&it[1])).sum::<i64>();
-    let sizes = Vec::from_iter(items(&run["log_bytes"]).map(|it| number(&it[3])));
+    let windows =
+        |end| items(&run["acks"]).filter(move |window| (0..end).contains(&number(&window[0])));
+    let acked = |end| windows(end).map(|window| number(&window[1])).sum::<i64>();
+    let sizes = Vec::from_iter(items(&run["log_bytes"]).map(|sample| number(&sample[3])));
     let values = json!({
         "records_acked": acked(i64::MAX),
         "records_acked_in_30s": acked(30),
-        "records_failed": entries(&run["errors"]).map(|it| number(it.1)).sum::<i64>(),
+        "records_failed": entries(&run["errors"]).map(|error| number(error.1)).sum::<i64>(),
         "records_written_by_3": sizes.last().map(|last| (last - sizes[0]) / RECORD_BYTES),
-        "produce_wait_ms_max": windows(i64::MAX).map(|it| number(&it[4])).max(),
+        "produce_wait_ms_max": windows(i64::MAX).map(|window| number(&window[4])).max(),
     });
     let mut results = observed(events, &values);
     results.values.insert(

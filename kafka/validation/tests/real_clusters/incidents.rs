@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use flate2::Compression;
 use flate2::write::GzEncoder;
-use isrlab_kafka::logs::{Author, Logs, NO_LEADER};
+use isrlab_kafka::logs::{Author, Direction, Logs, NO_LEADER};
 use isrlab_runner::folder::AtomicFile;
 use isrlab_scenarios::Scenario;
 use isrlab_validation::recording::RecordedEvent;
@@ -57,7 +57,9 @@ const INCIDENTS: [Incident; 4] = [
         inject: |cluster, _| {
             // The broker notices the file at its next checkpoint, and goes on with its other directory.
             let mut disks = DISKS.iter().map(|name| cluster.folder.join(name));
-            let disk = disks.find(|it| it.join("orders-0").exists()).unwrap();
+            let disk = disks
+                .find(|folder| folder.join("orders-0").exists())
+                .unwrap();
             std::fs::rename(&disk, disk.with_extension("failed")).unwrap();
             write(&disk, "")?;
             cluster.wait_for(2, LEADS)
@@ -168,12 +170,15 @@ impl Incident {
         let context = format!("{release} {}: {history:#?}", self.name);
         let partition = &history.partitions[0];
         assert_eq!(partition.isr.as_deref(), Some(self.isr), "{context}");
-        let elected = history.elections.iter().rfind(|it| it.to > Some(NO_LEADER));
+        let elected = history
+            .elections
+            .iter()
+            .rfind(|election| election.to > Some(NO_LEADER));
         let expected = self
             .elected
             .map(|to| (Some(to), self.name == "unclean-election"));
         assert_eq!(
-            elected.map(|it| (it.to, it.is_unclean)),
+            elected.map(|election| (election.to, election.is_unclean)),
             expected,
             "{context}"
         );
@@ -182,7 +187,7 @@ impl Incident {
         assert_eq!(is_offline, self.elected.is_none(), "{context}");
         assert_eq!(Vec::from_iter(&history.versions), [release]);
         assert!(
-            input.messages.iter().all(|it| !it.is_malformed),
+            input.messages.iter().all(|message| !message.is_malformed),
             "{:#?}",
             input.messages
         );
@@ -240,13 +245,13 @@ fn logs_of_kafka_0_10_have_the_isr_changes_that_another_recorder_found() {
             .history
             .changes
             .iter()
-            .filter(|it| it.author == Author::Leader && it.status.is_applied());
+            .filter(|change| change.author == Author::Leader && change.status.is_applied());
         let events = recording.observed.events.unwrap().into_iter();
         let recorded = events.filter_map(|(_, event)| match event {
             RecordedEvent::Isr { to, by_leader, .. } if by_leader => Some(Vec::from_iter(to)),
             _ => None,
         });
-        let found = Vec::from_iter(by_leader.map(|it| it.new_isr.clone()));
+        let found = Vec::from_iter(by_leader.map(|change| change.new_isr.clone()));
         assert_eq!(found, Vec::from_iter(recorded), "{name}");
         runs += 1;
     }
@@ -276,7 +281,7 @@ fn logs_of_kafka_3_9_have_the_truncations_and_leaders_that_another_recorder_foun
         assert_eq!(
             logs.truncations
                 .iter()
-                .map(|it| it.records)
+                .map(|truncation| truncation.records)
                 .sum::<Option<i64>>(),
             recording.observed.values["records_truncated"].as_i64(),
             "{name}"
@@ -298,13 +303,13 @@ fn logs_of_kafka_3_9_have_the_truncations_and_leaders_that_another_recorder_foun
 fn a_change_that_the_controller_logs_twice_counts_once() {
     let run = stored("new")
         .into_iter()
-        .find(|it| it.id == "repeated-stalls-3.9.2");
+        .find(|run| run.id == "repeated-stalls-3.9.2");
     let changes = read_text(&run.unwrap().recording.log.join("\n"))
         .history
         .changes;
     // A follower leaves and joins two ISRs three times.
     assert_eq!(
-        Vec::from_iter(changes.iter().map(|it| it.author)),
+        Vec::from_iter(changes.iter().map(|change| change.author)),
         [Author::Leader; 12]
     );
 }
@@ -320,7 +325,7 @@ fn only_brokers_with_an_injected_fault_left_an_isr() {
             .filter(|change| change.status.is_applied());
         let removals = applied
             .flat_map(|change| change.replicas())
-            .filter(|(_, has_joined)| !has_joined);
+            .filter(|&(_, direction)| direction == Direction::Left);
         let expected = match recording.name.as_str() {
             _ if recording.observed.events.unwrap().is_empty() => vec![],
             "rolling-restart" | "all-killed" | "controller-paused-10s" => continue,

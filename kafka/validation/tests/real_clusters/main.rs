@@ -8,7 +8,7 @@ mod recordings;
 
 use std::path::{Path, PathBuf};
 
-use isrlab_scenarios::Scenario;
+use isrlab_scenarios::{OutsideFiles, Scenario};
 
 fn in_repository(path: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR"))
@@ -18,5 +18,5 @@ fn in_repository(path: &str) -> PathBuf {
 
 fn harness_scenario(name: &str) -> Scenario {
     let path = format!("kafka/validation/scenarios/{name}.toml");
-    Scenario::from_path(in_repository(&path), false).unwrap()
+    Scenario::from_path(in_repository(&path), OutsideFiles::Refuse).unwrap()
 }

@@ -54,7 +54,7 @@ fn unsupported_features_are_named() {
         let words = Vec::from_iter(words.split(' '));
         let (scenario, version) = (crate::harness_scenario(words[0]), words[1].parse().unwrap());
         Plan::new(&scenario, &version).unwrap();
-        let overrides = Vec::from_iter(words.iter().filter_map(|it| it.split_once('=')));
+        let overrides = Vec::from_iter(words.iter().filter_map(|word| word.split_once('=')));
         let changed = scenario.with_overrides(&overrides).unwrap();
         assert_refused(Plan::new(&changed, &version), wanted);
     }

@@ -5,8 +5,8 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
 
-use isrlab_kafka::logs::Author;
-use isrlab_scenarios::Scenario;
+use isrlab_kafka::logs::{Author, Direction};
+use isrlab_scenarios::{OutsideFiles, Scenario};
 use isrlab_validation::compare::{Prediction, Row};
 use isrlab_validation::recording::{RecordedEvent, Recording, Startup};
 use isrlab_validation::{Version, read};
@@ -43,7 +43,7 @@ impl Run {
 
     fn row(&self, name: &str) -> Row {
         let mut rows = self.rows(1).into_iter();
-        rows.find(|it| it.name.starts_with(name)).unwrap()
+        rows.find(|row| row.name.starts_with(name)).unwrap()
     }
 }
 
@@ -77,7 +77,7 @@ fn load(group: &str, id: &str) -> Run {
         "faults" => harness_scenario(&recording.name),
         _ => Scenario::from_path(
             folder(group).join(format!("{}.toml", recording.name)),
-            false,
+            OutsideFiles::Refuse,
         )
         .unwrap(),
     };
@@ -144,7 +144,7 @@ fn tally(tables: &str) -> String {
     let runs = Vec::from_iter(tables.split("| --- | --- | --- | --- | --- |\n").skip(1));
     let lines = runs
         .iter()
-        .flat_map(|run| run.lines().take_while(|it| !it.is_empty()));
+        .flat_map(|run| run.lines().take_while(|line| !line.is_empty()));
     let (mut all, mut agreeing, mut easy, mut widths) = (0, 0, 0, Vec::new());
     for line in lines {
         let [_, name, real, _, width, mark, _] = Vec::from_iter(line.split('|').map(str::trim))[..]
@@ -373,7 +373,7 @@ fn seeds_vary_the_phases_of_isr_checks_and_zookeeper_sessions() {
         let ends = Vec::from_iter(
             row.simulated
                 .split(' ')
-                .filter_map(|it| it.parse::<i64>().ok()),
+                .filter_map(|word| word.parse::<i64>().ok()),
         );
         assert!(ends[1] - ends[0] > width_min_ms, "{row:?}");
     }
@@ -421,9 +421,12 @@ fn the_controller_removes_the_old_replicas_of_a_reassignment() {
     let changes = crate::incidents::read_text(&run.recording.log.join("\n"))
         .history
         .changes;
-    let authors = changes
-        .iter()
-        .map(|it| [it.author_of(true), it.author_of(false)]);
+    let authors = changes.iter().map(|change| {
+        [
+            change.author_of(Direction::Joined),
+            change.author_of(Direction::Left),
+        ]
+    });
     assert_eq!(
         Vec::from_iter(authors),
         [[Author::Leader, Author::Controller]; 2]

@@ -47,7 +47,7 @@ pub struct Graph {
     /// The index of each state in `states`; empty once the graph is complete.
     index_of: AHashMap<State, u32>,
     /// The number of initial states. They come first.
-    pub(crate) initial: usize,
+    pub(crate) initial_count: usize,
     /// For each explored state, the index of its first edge; then the number of edges.
     first_edge: Vec<u32>,
     pub(crate) edges: Vec<Edge>,
@@ -83,7 +83,7 @@ impl Graph {
         Ok(Graph {
             setting: setting.clone(),
             index_of,
-            initial: states.len(),
+            initial_count: states.len(),
             first_edge: vec![0],
             edges: Vec::new(),
             parents: vec![NO_PARENT; states.len()],
@@ -149,6 +149,7 @@ impl Graph {
 
     /// Returns the index in [`Graph::all_edges`] of a state's first edge.
     pub(crate) fn first_edge(&self, state: u32) -> usize {
+        // An unexplored state gets the end of the list, so its range of edges is empty.
         self.first_edge[self.explored().min(state as usize)] as usize
     }
 
@@ -156,7 +157,7 @@ impl Graph {
     pub(crate) fn path_to(&self, state: u32) -> (State, Vec<Action>) {
         let mut actions = Vec::new();
         let mut at = state;
-        while at as usize >= self.initial {
+        while at as usize >= self.initial_count {
             let Parent { from, action } = self.parents[at as usize];
             actions.push(action);
             at = from;

@@ -104,7 +104,7 @@ fn largest_value(
 ) -> Result<Option<u16>, StopReason> {
     // Every state is reachable, so 0 is a lower bound for each.
     let mut values = vec![0; graph.states.len()];
-    values[..graph.initial].fill((counter.initial)(&graph.setting));
+    values[..graph.initial_count].fill((counter.initial)(&graph.setting));
 
     // The queue has the states that have not passed on their current value yet.
     let mut queued = vec![true; values.len()];

@@ -47,6 +47,7 @@ pub fn verify(
         .iter()
         .filter(|(_, bound)| !matches!(bound, Bound::Unbounded(_)));
     let monitors = finite.map(|&(counter, ref bound)| {
+        // `Bound::Never` has no size. Its premise is never true, so any limit will do.
         let exact = bound.size().unwrap_or(0);
         Monitor {
             counter,
@@ -111,7 +112,7 @@ pub(crate) fn counterexample(
     };
 
     let (report, paths) = budget.search(&model, vec![name.to_owned()]);
-    match report.properties[0].verdict {
+    match report.property(name).expect("the model has it").verdict {
         Verdict::Holds | Verdict::NotTested => Err(Mismatch::NotConfirmed(name)),
         _ => Ok(discovered_run(&model, &paths, counter)),
     }

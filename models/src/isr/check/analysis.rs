@@ -17,7 +17,7 @@ use crate::isr::bounds::verify::{Mismatch, counterexample, verify};
 use crate::isr::bounds::{Bound, exact_bound};
 use crate::isr::counter::Counter;
 use crate::isr::custom::coverage::RuleCoverage;
-use crate::isr::custom::invariant::OWN;
+use crate::isr::custom::invariant::OWN_FOR_BROKER_3;
 use crate::isr::setting::Setting;
 
 /// An incomplete graph grows by this factor between two analyses. Together they then cost twice as much as the last.
@@ -108,19 +108,19 @@ impl Analysis<'_> {
     ) -> Result<Vec<(&'static Counter, Bound)>, StopReason> {
         let mut bounds = Vec::new();
         for &counter in self.counters {
-            let first = exact_bound(graph, counter, budget)?;
+            let of_broker_2 = exact_bound(graph, counter, budget)?;
 
             let invariant = counter.invariant(self.setting);
             if self.setting.followers == 2
                 && invariant.is_some_and(|own| own.reads(StateQuantity::is_of_follower))
             {
-                let second = exact_bound(graph, OWN[1], budget)?;
-                if second.size() > first.size() {
-                    bounds.push((OWN[1], second));
+                let of_broker_3 = exact_bound(graph, OWN_FOR_BROKER_3, budget)?;
+                if of_broker_3.size() > of_broker_2.size() {
+                    bounds.push((OWN_FOR_BROKER_3, of_broker_3));
                     continue;
                 }
             }
-            bounds.push((counter, first));
+            bounds.push((counter, of_broker_2));
         }
         Ok(bounds)
     }

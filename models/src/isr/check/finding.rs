@@ -69,7 +69,7 @@ impl Finding {
     ) -> Self {
         let verdict = bound.verdict(counter.limit_in(setting));
         let is_unconfirmed =
-            verdict == Verdict::Violated && (setting.hidden > 0 || witness.is_none());
+            verdict == Verdict::Violated && (setting.has_hidden_followers() || witness.is_none());
         Finding {
             setting: setting.clone(),
             counter,
@@ -242,6 +242,7 @@ impl Finding {
                 property,
                 comparison,
                 Arc::new(Checker::described(model)),
+                // The scenario comes from the witness, but exists only if the results show that run.
                 Box::new(move |trace| trace.and(witness.as_ref()).map(scenario).transpose()),
             )
         }
@@ -251,6 +252,7 @@ impl Finding {
     pub(super) fn detail(&self) -> String {
         match (&self.bound, self.counter.limit) {
             (Some(Bound::Unbounded(_)), _) => "no limit".to_owned(),
+            // No ISR member lacks a committed record for even one tick.
             (Some(Bound::Exactly(0)), _) if self.counter == G1 => "always".to_owned(),
             (Some(Bound::Exactly(0)), Limit::FiniteRemovals) => "never".to_owned(),
             (Some(Bound::Exactly(1)), Limit::FiniteRemovals) => "once".to_owned(),
@@ -259,8 +261,7 @@ impl Finding {
                 let setting = &self.setting;
                 let time = setting.time(*ticks);
                 // A rule that counts records can wait longer under less load.
-                let rule_counts_records = setting.abstraction().far() > 1;
-                if self.counter.limit == Limit::FiniteDelay && rule_counts_records {
+                if self.counter.limit == Limit::FiniteDelay && setting.counts_records() {
                     // The smallest load is one batch in each tick.
                     let rate = setting.records(1) as f64 * 1_000.0 / setting.tick_ms as f64;
                     let rounded_up = (rate * 100.0).ceil() / 100.0;

@@ -27,7 +27,7 @@ use self::selection::settings;
 use self::table::Table;
 use super::counter::Counter;
 use super::custom::coverage::RuleCoverage;
-use super::custom::invariant::OWN;
+use super::custom::invariant::OWN_FOR_BROKER_2;
 use super::properties;
 use super::setting::{Behaviour, Setting, Start};
 use crate::check::{ModelCheck, Models, Request, Results, Search};
@@ -121,8 +121,9 @@ fn search_all(search: &mut Search<'_>, results: &mut Results) -> Result<(), Chec
     let settings = settings(values).map_err(|error| values.restore_argument(error))?;
 
     // Reject an unknown property name before any search starts.
-    let invariants = settings.iter().filter_map(Setting::own_invariant);
-    let invariants = invariants
+    let invariants = settings
+        .iter()
+        .filter_map(Setting::own_invariant)
         .map(|own| (&*own.invariant.name, &*own.invariant.text))
         .unique()
         .collect_vec();
@@ -141,16 +142,7 @@ fn search_all(search: &mut Search<'_>, results: &mut Results) -> Result<(), Chec
     plan.run(search)?;
     plan.drop_settled();
 
-    // Only complete searches can show that a comparison is never tested.
-    for rule in &coverage {
-        let mut tasks = plan
-            .tasks
-            .iter()
-            .filter(|task| rule.is_tested_in(&task.setting));
-        if !tasks.any(Task::is_partial) {
-            results.untested.extend(rule.untested());
-        }
-    }
+    add_untested_comparisons(&coverage, &plan.tasks, results);
 
     if !request.stops_at_counterexample {
         results.summary = summary::warnings(&plan.tasks, own_timeout);
@@ -171,7 +163,7 @@ fn search_all(search: &mut Search<'_>, results: &mut Results) -> Result<(), Chec
     };
     let own_rows = invariants
         .iter()
-        .map(|(name, text)| table.row(OWN[0], name, text));
+        .map(|(name, text)| table.row(OWN_FOR_BROKER_2, name, text));
     let rows = counters
         .iter()
         .map(|counter| table.row(counter, counter.info.name, counter.info.statement));
@@ -179,6 +171,16 @@ fn search_all(search: &mut Search<'_>, results: &mut Results) -> Result<(), Chec
         .filter(|row| !row.results.is_empty())
         .collect();
     Ok(())
+}
+
+/// Lists the comparisons of the user's rules that never had both results. Only complete searches can show that.
+fn add_untested_comparisons(coverage: &[Arc<RuleCoverage>], tasks: &[Task], results: &mut Results) {
+    for rule in coverage {
+        let mut of_rule = tasks.iter().filter(|task| rule.is_tested_in(&task.setting));
+        if !of_rule.any(Task::is_partial) {
+            results.untested.extend(rule.untested());
+        }
+    }
 }
 
 /// Returns the built-in properties. An optional one needs `--all`, or an option that names it.
@@ -201,6 +203,7 @@ fn add_cells(tasks: Vec<Task>, request: &Request, results: &mut Results) -> Vec<
             continue;
         };
 
+        // stateright's properties only confirm the bounds. The user's results are the findings.
         report.properties = task
             .findings
             .iter()

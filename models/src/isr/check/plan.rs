@@ -26,7 +26,7 @@ use crate::check::{Request, Search};
 use crate::error::CheckError;
 use crate::isr::counter::Counter;
 use crate::isr::custom::coverage::RuleCoverage;
-use crate::isr::custom::invariant::OWN;
+use crate::isr::custom::invariant::OWN_FOR_BROKER_2;
 use crate::isr::setting::Setting;
 
 /// The limit on the states of a graph in the first pass. Such a search takes less than a second.
@@ -231,11 +231,13 @@ impl<'a> Plan<'a> {
             if !is_skipped && !self.counters_of(task).is_empty() {
                 due.push(index);
             } else if let Some(report) = &mut self.tasks[index].report {
+                // Unlike a limit, this reason does not make the check incomplete: see `Results::reached_limit`.
                 report.stopped = Some(StopReason::Found);
             }
         }
 
         // The user's own searches come first, because only they have a default time limit.
+        // (`false` sorts first.) The other keys put small searches before large ones.
         due.sort_by_key(|&index| {
             let setting = &self.tasks[index].setting;
             (
@@ -294,7 +296,7 @@ impl<'a> Plan<'a> {
     fn counters_of(&self, task: &Task) -> Vec<&'static Counter> {
         let setting = &task.setting;
         let mut counters = match task.role {
-            _ if setting.own_invariant().is_some() => vec![OWN[0]],
+            _ if setting.own_invariant().is_some() => vec![OWN_FOR_BROKER_2],
             Role::Exact | Role::Hidden => self.counters.to_vec(),
             Role::Confirms(hidden) => {
                 let findings = self.tasks[hidden].findings.iter();
@@ -343,6 +345,7 @@ impl<'a> Plan<'a> {
             first_states: match pass {
                 Pass::Small if confirms => CONFIRMATION_STATES,
                 Pass::Small => SMALL_STATES,
+                // The first pass has already analysed a graph of `SMALL_STATES`.
                 Pass::Large => 2 * SMALL_STATES,
             },
             max_states: match pass {

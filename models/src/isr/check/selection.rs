@@ -69,6 +69,7 @@ pub(super) fn confirmations(setting: &Setting, values: &Values) -> Vec<Setting> 
     };
     if may_freeze && setting.focus == Focus::Membership && min_isr > 1 {
         settings.push(Setting {
+            // With the leader, that is exactly the minimum. So one removal freezes the high watermark.
             followers: min_isr as u8 - 1,
             hidden: 0,
             min_isr,
@@ -142,8 +143,8 @@ fn profiles(values: &Values) -> Result<Vec<(Profile, Option<usize>)>, CheckError
 fn defaults(values: &Values) -> Result<Vec<Setting>, CheckError> {
     let definitions = &values.definitions;
     let mut defaults = Vec::new();
-    for (base, rule) in profiles(values)? {
-        let rule = rule.map(|index| &definitions.rules[index]);
+    for (base, rule_index) in profiles(values)? {
+        let rule = rule_index.map(|index| &definitions.rules[index]);
         defaults.push(match rule {
             Some(_) => with_custom(&base, Custom::new(&base, rule, None, values)?),
             None => built_in(&base, values)?,
@@ -180,7 +181,7 @@ fn with_custom(base: &Profile, custom: Custom) -> Setting {
         lag: (custom.limits.time_max.as_millis() / custom.tick_ms) as u8,
         period: custom.period,
         // No expression can tell a larger append from this one.
-        writes: custom.abstraction.far(),
+        writes: custom.abstraction.beyond_constants(),
         custom: Some(Arc::new(custom)),
         base_name: base.base_name(),
         ..Setting::of(base.isr_profile)
@@ -237,6 +238,33 @@ fn with_options(default: Setting, values: &Values) -> Setting {
 
 /// Returns `base` with each number of followers and each `min.insync.replicas`, the smallest cluster first.
 fn clusters(base: &Setting, values: &Values) -> Result<Vec<Setting>, CheckError> {
+    let given_min_isr = values.definitions.min_isr();
+    let reads_min_isr = base.reads(StateQuantity::MinIsr);
+
+    let mut clusters: Vec<Setting> = Vec::new();
+    for size in cluster_sizes(base, values)? {
+        let minimums = match given_min_isr {
+            Some(given) => given..=given,
+            None if !reads_min_isr => 1..=1,
+            // With Kafka's default of 1, the ISR is never below the minimum.
+            None if base.own_invariant().is_some() => 2..=2,
+            None => 1..=size.replicas().into(),
+        };
+        for min_isr in minimums {
+            let cluster = Setting {
+                min_isr,
+                ..size.clone()
+            };
+            if !is_covered(&cluster, &clusters) {
+                clusters.push(cluster);
+            }
+        }
+    }
+    Ok(clusters)
+}
+
+/// Returns `base` with each number of real and hidden followers that its rule needs, the smallest first.
+fn cluster_sizes(base: &Setting, values: &Values) -> Result<Vec<Setting>, CheckError> {
     let with_real = |followers| Setting {
         followers,
         ..base.clone()
@@ -269,36 +297,18 @@ fn clusters(base: &Setting, values: &Values) -> Result<Vec<Setting>, CheckError>
                 .map(|replicas| with_hidden(replicas - 2))
                 .collect()
         }
+        // The rule does not count replicas, so one hidden follower stands for any number.
         _ => vec![base.clone(), with_hidden(1)],
     };
-
-    let mut clusters: Vec<Setting> = Vec::new();
-    for size in sizes {
-        let minimums = match given_min_isr {
-            Some(given) => given..=given,
-            None if !reads_min_isr => 1..=1,
-            // With Kafka's default of 1, the ISR is never below the minimum.
-            None if base.own_invariant().is_some() => 2..=2,
-            None => 1..=size.replicas().into(),
-        };
-        for min_isr in minimums {
-            let cluster = Setting {
-                min_isr,
-                ..size.clone()
-            };
-            if !is_covered(&cluster, &clusters) {
-                clusters.push(cluster);
-            }
-        }
-    }
-    Ok(clusters)
+    Ok(sizes)
 }
 
 /// Whether one of the `smaller` clusters has all runs of this one. A cluster that real followers can confirm never
 /// counts as covered.
 fn is_covered(cluster: &Setting, smaller: &[Setting]) -> bool {
     let counts = visible_counts(cluster);
-    let covers = |other: &Setting| other.hidden > 0 && counts.is_subset(&visible_counts(other));
+    let covers =
+        |other: &Setting| other.has_hidden_followers() && counts.is_subset(&visible_counts(other));
     cluster.hidden > 1 && smaller.iter().any(covers)
 }
 

@@ -296,6 +296,7 @@ fn for_each_subject(settings: &[Setting], describe: fn(&[&Setting]) -> Vec<Strin
 
 /// Defines the times that the properties of one rule or invariant refer to.
 fn terms_of(settings: &[&Setting]) -> Vec<String> {
+    // The settings of one subject share their rule, times and load, so any of them will do.
     let setting = settings[0];
     vec![
         format!(
@@ -311,6 +312,7 @@ fn terms_of(settings: &[&Setting]) -> Vec<String> {
 
 /// Describes the settings of one rule or invariant.
 fn scope_of(settings: &[&Setting]) -> Vec<String> {
+    // The settings of one subject share their rule, times and load, so any of them will do.
     let setting = settings[0];
     let mut starts =
         settings
@@ -326,7 +328,10 @@ fn scope_of(settings: &[&Setting]) -> Vec<String> {
         "A ✓ covers {}, unless it says otherwise.",
         clusters(settings)
     )];
-    if settings.iter().any(|setting| setting.hidden > 0) {
+    if settings
+        .iter()
+        .any(|setting| setting.has_hidden_followers())
+    {
         lines.push("The time of commits-resume is for one follower.".to_owned());
     }
     lines.push(format!(

@@ -22,7 +22,10 @@ pub(super) const MAX_REPLICAS: u8 = 5;
 pub(super) fn clusters(settings: &[&Setting]) -> String {
     let sizes = settings.iter().map(|setting| setting.replicas());
     let (fewest, most) = sizes.minmax().into_option().expect("there is a setting");
-    match settings.iter().find(|setting| setting.hidden > 0) {
+    match settings
+        .iter()
+        .find(|setting| setting.has_hidden_followers())
+    {
         Some(setting) if !setting.counts_replicas() => "any number of followers".to_owned(),
         // A larger cluster has no setting if the rule cannot tell it from a smaller one.
         Some(_) if fewest < MAX_REPLICAS => format!("{fewest} to {MAX_REPLICAS} replicas"),
@@ -73,10 +76,13 @@ impl Table<'_> {
 
     /// Combines the findings at the indices `cells`. Returns `None` if the profile does not have the property.
     fn entry(&self, profile: &str, counter: &Counter, cells: &[usize]) -> Option<ProfileResult> {
-        let selected = self.settings.iter().filter(|setting| {
-            setting.profile_name() == profile && setting.own_invariant().is_none()
-        });
-        let selected = selected.collect_vec();
+        let selected = self
+            .settings
+            .iter()
+            .filter(|setting| {
+                setting.profile_name() == profile && setting.own_invariant().is_none()
+            })
+            .collect_vec();
         let findings = cells.iter().map(|&cell| &self.findings[cell]).collect_vec();
 
         // Of equally bad results, the first has the simplest setting. Without `rev`, `max_by_key` returns the last.
@@ -96,6 +102,7 @@ impl Table<'_> {
         };
         let Some(worst) = result.cell.map(|cell| &self.findings[cell]) else {
             // An invariant in one rule's file does not apply to the others.
+            // A built-in property without a finding shows as not tested, if the rule promises it.
             let is_expected = !OWN.contains(&counter) && (counter.is_promised)(selected[0]);
             return is_expected.then_some(result);
         };
@@ -143,6 +150,7 @@ fn severity(finding: &Finding) -> impl Ord {
         Some(bound) if is_comparable => bound.size(),
         _ => None,
     };
+    // The order of verdicts is `NotTested`, `Holds`, `Inconclusive`, `Violated`.
     (finding.verdict, finding.is_unconfirmed, size)
 }
 

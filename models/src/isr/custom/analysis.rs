@@ -50,6 +50,10 @@ const LEADER: &str = StateQuantity::Leader.name();
 const FOLLOWER: &str = StateQuantity::Follower.name();
 const NAMED_FAULT: &str = "fault(…)";
 
+// The sign of the right operand in a sum and in a difference.
+const PLUS: i64 = 1;
+const MINUS: i64 = -1;
+
 /// Limits the linear forms of one comparison. Each `min` or `max` in a sum doubles them.
 const FORMS_MAX: usize = 256;
 
@@ -323,7 +327,7 @@ impl Analysis {
                 let unit = operands[0].unit();
                 if matches!(unit, Some(Unit::Time | Unit::Offset | Unit::Records)) {
                     // The result depends on the sign of `left - right`.
-                    for form in self.sums(operands, -1)? {
+                    for form in self.sums(operands, MINUS)? {
                         let needed = match unit {
                             Some(Unit::Time) => age_threshold(&form)?,
                             _ => offset_threshold(&form, *operator)?,
@@ -365,8 +369,8 @@ impl Analysis {
                 LOG_LAG => Linear::of(&[(LEO, 1), (FOLLOWER_LEO, -1)], 0),
                 name => Linear::of(&[(name, 1)], 0),
             }]),
-            Expression::Binary(Operator::Add, operands) => self.sums(operands, 1),
-            Expression::Binary(Operator::Subtract, operands) => self.sums(operands, -1),
+            Expression::Binary(Operator::Add, operands) => self.sums(operands, PLUS),
+            Expression::Binary(Operator::Subtract, operands) => self.sums(operands, MINUS),
             Expression::Binary(Operator::Min | Operator::Max, operands) => {
                 Ok([self.forms(&operands[0])?, self.forms(&operands[1])?].concat())
             }
@@ -382,7 +386,7 @@ impl Analysis {
         }
     }
 
-    /// Returns the forms of `left + sign * right`.
+    /// Returns the forms of `left + sign * right`. `sign` is [`PLUS`] or [`MINUS`].
     fn sums<Q: Named>(
         &self,
         [left, right]: &[Expression<Q>; 2],
@@ -444,6 +448,7 @@ fn offset_threshold(form: &Linear, operator: Operator) -> Result<Option<(Compare
         [] => Ok(None),
 
         // One offset: the state only knows whether it is at least 0.
+        // That decides `offset >= 0`, and also `offset + 1 > 0`, whose constant has the sign of the factor.
         [(EPOCH_START, _)] => Err(Refusal::EpochStart),
         [(_, factor)] if tests_reaching(factor) || form.constant.signum() == factor.signum() => {
             Ok(None)

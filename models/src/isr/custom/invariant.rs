@@ -14,7 +14,13 @@ use crate::isr::state::{State, expand};
 use crate::isr::step::Action;
 
 /// The counters for the user's own invariant in a setting: one for broker 2, and one for broker 3.
-pub const OWN: [&Counter; 2] = [&own::<0>(), &own::<1>()];
+pub const OWN: [&Counter; 2] = [OWN_FOR_BROKER_2, OWN_FOR_BROKER_3];
+
+/// The counter that stands for the user's invariant in plans and tables.
+pub(crate) const OWN_FOR_BROKER_2: &Counter = &own::<0>();
+
+/// The counter that replaces [`OWN_FOR_BROKER_2`] in a finding, if broker 3 has the larger bound.
+pub(crate) const OWN_FOR_BROKER_3: &Counter = &own::<1>();
 
 /// Returns the counter for the follower with the index `FOLLOWER`.
 const fn own<const FOLLOWER: usize>() -> Counter {
@@ -88,9 +94,11 @@ fn status(
     delay_ms: i64,
 ) -> Status {
     let expanded = expand(setting, state);
+    // The leader has slot 0.
+    let slot = index + 1;
     let view = expanded
         .leader
-        .view(leader, index + 1, expanded.now + TimeMs(delay_ms));
+        .view(leader, slot, expanded.now + TimeMs(delay_ms));
     let followers = &state.followers[..setting.followers.into()];
 
     let value_of = |name| {

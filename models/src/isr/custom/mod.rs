@@ -77,12 +77,12 @@ impl Custom {
         }
 
         // A threshold of 0 fits every tick and every batch.
-        let (times, records): (Vec<_>, Vec<_>) = analysis
+        let (ages, records): (Vec<_>, Vec<_>) = analysis
             .thresholds
             .iter()
             .filter(|threshold| threshold.value > 0)
             .partition(|threshold| matches!(threshold.compared, Compared::Age(_)));
-        let mut times = Vec::from_iter(times.iter().map(|time| (&*time.key, time.value)));
+        let mut times = Vec::from_iter(ages.iter().map(|age| (&*age.key, age.value)));
         let period_ms = profile.rules().check_period(limits.time_max).as_millis();
         if !values.is_given("period") {
             times.push(("check.period", period_ms));
@@ -106,6 +106,7 @@ impl Custom {
             quantities: analysis.quantities.iter().copied().collect(),
             abstraction: abstraction(&analysis, own, tick_ms, batch),
             limits,
+            // `equal-leo` is the rule of all releases since 2.1, which include those that freeze.
             may_freeze: base.high_watermark_frozen_below_min_isr
                 || base.name() == IsrProfile::EqualLeo.name(),
             counts_replicas: own.is_some_and(|own| counts_replicas(&own.rule)),

@@ -151,8 +151,8 @@ impl Describe for IsrModel {
             "slow-fetch" => (0..setting.followers.into())
                 .any(|index| setting.behaviour_of(index) != Behaviour::Diligent),
             "mark" => setting.focus == Focus::RecordAge,
-            "commit" => setting.hidden > 0,
-            "resize" => setting.hidden > 0 && setting.counts_replicas(),
+            "commit" => setting.has_hidden_followers(),
+            "resize" => setting.has_hidden_followers() && setting.counts_replicas(),
             _ => true,
         }
     }

@@ -50,7 +50,8 @@ impl Witness {
 
     /// Whether the run violates the property.
     pub(crate) fn violates(&self) -> bool {
-        !self.rounds.is_empty()
+        let is_unbounded = !self.rounds.is_empty();
+        is_unbounded
             || self
                 .counter
                 .limit_in(&self.setting)
@@ -148,7 +149,7 @@ impl Witness {
         if self.counter.shows_commits {
             sentences.push(describe_state(setting, end));
         }
-        if setting.hidden > 0 {
+        if setting.has_hidden_followers() {
             sentences.push(
                 "This run is not confirmed: real followers may be unable to have these effects."
                     .to_owned(),
@@ -209,7 +210,7 @@ impl Story<'_> {
                 setting.min_isr
             );
         }
-        if setting.hidden > 0 {
+        if setting.has_hidden_followers() {
             let others = if setting.counts_replicas() {
                 counted(setting.hidden, "other follower") + ", at first outside the ISR"
             } else {
@@ -271,7 +272,8 @@ impl Story<'_> {
             if !is_pause || (is_last && ticks == 0) {
                 let mut text = capitalize(&describe_action(setting, actions[index], before, after));
                 let committed = before.high_watermark..after.high_watermark;
-                let shows_commits = self.witness.counter.shows_commits || setting.hidden > 0;
+                let shows_commits =
+                    self.witness.counter.shows_commits || setting.has_hidden_followers();
                 if shows_commits && !committed.is_empty() {
                     text += &format!(". The leader commits {}", records(committed));
                 }
@@ -292,7 +294,7 @@ impl Story<'_> {
         }
     }
 
-    /// Adds a step that ends in the state with this index.
+    /// Adds a step that ends in the state with this index. The start and the summary of a cycle have no `action`.
     fn push(&mut self, text: String, action: Option<Action>, state_index: usize) {
         let after = &self.states[state_index];
         let mut state = vec![
@@ -386,7 +388,7 @@ fn log_ends(state: &Snapshot) -> impl Iterator<Item = (String, i64)> {
 /// Describes the ISR, the high watermark and the logs, in full sentences.
 fn describe_state(setting: &Setting, state: &Snapshot) -> String {
     let others = match state.hidden_members {
-        0 if setting.hidden > 0 && !setting.counts_replicas() => {
+        0 if setting.has_hidden_followers() && !setting.counts_replicas() => {
             " with any other followers".to_owned()
         }
         0 => String::new(),
@@ -489,8 +491,7 @@ fn describe_removed(setting: &Setting, slot: usize, before: &Snapshot, leo: i64)
     );
 
     let offset = before.known_leo[index];
-    let rule_counts_records = setting.abstraction().far() > 1;
-    if offset >= 0 && rule_counts_records {
+    if offset >= 0 && setting.counts_records() {
         text += &format!(
             " and whose last fetch offset is now {} below the log end",
             leo - offset

@@ -13,7 +13,7 @@ use isrlab_scenarios::file::{
     PartitionChange, Producer, ScenarioFile, Settings, TimerPhases, Topic, TopicStart,
 };
 use isrlab_sim::engine::SimDuration;
-use isrlab_sim::protocol::{Acks, LeaderSettings, Offset, Profile, ReplicaSet};
+use isrlab_sim::protocol::{Acks, LeaderSettings, Offset, Profile, ReplicaSet, UNKNOWN_OFFSET};
 use isrlab_sim::spec::invariant::StateQuantity;
 use itertools::Itertools;
 
@@ -32,7 +32,7 @@ use crate::replay::{ReplayError, timed_step};
 /// and the reset of the setting.
 pub fn scenario(witness: &Witness) -> Result<String, ReplayError> {
     let setting = &witness.setting;
-    if setting.hidden > 0 {
+    if setting.has_hidden_followers() {
         return Err(ReplayError::Unsupported(
             "this run has hidden followers, which have no fetches to replay; try `isrlab fuzz` with your rule and a cluster of that size",
         ));
@@ -222,6 +222,7 @@ fn add_loss(file: &mut ScenarioFile, schedule: &Schedule, timing: Timing) {
     file.expectations.retain(|expect| expect.events.is_empty());
 
     let truncated_at = (end + ELECTION_MICROS).next_multiple_of(sample_every);
+    // The mark is the offset after the previous leader's last committed record.
     let record = last.mark - 1;
     let loss = format!("broker 2 is elected, and every broker loses the committed record {record}");
     if let Some(marked) = file.expectations.last_mut() {
@@ -273,6 +274,7 @@ fn add_definitions(file: &mut ScenarioFile, witness: &Witness, profile: &Profile
 /// Returns a profile with the built-in rules of a setting. It tries [`Profile::of_isr`] first, and
 /// then each Kafka version.
 pub fn profile_of(setting: &Setting) -> Option<Profile> {
+    // Only the rules must match. The scenario itself sets the user's rule and the limits on the lag.
     let built_in = Setting {
         custom: None,
         ..*setting
@@ -373,7 +375,7 @@ fn topic(schedule: &Schedule) -> Topic {
         .map(|follower| micros(ticks_to_micros(&schedule.setting, follower.caught_up_age)));
     let fetched_at = followers.iter().map(|follower| {
         if follower.leader_leo_at_fetch == UNKNOWN {
-            -1
+            UNKNOWN_OFFSET
         } else {
             log_end_offset
         }

@@ -122,7 +122,7 @@ impl Schedule {
             .fold(initial.leader.high_watermark(), Offset::min);
         if setting.custom.is_some() && setting.start == Start::Election {
             // An unknown offset must be further behind than every constant.
-            base_offset -= setting.records(setting.abstraction().far());
+            base_offset -= setting.records(setting.abstraction().beyond_constants());
         }
 
         let mut states = vec![Snapshot::of(setting, initial, base_offset)];

@@ -3,6 +3,9 @@
 //! Most compare the lag with the *backlog*: the records that the mirror has left to copy. The LRO is the last
 //! replicated offset. In each definition, `premise` says whether a state tests the property, and `explain` writes the
 //! last sentence of a counterexample.
+//!
+//! The *meter* computes the lag from the LRO and the source's log end offset (LEO). Some properties are about that
+//! moment, or compare two moments. The step then leaves a flag in the state, and a comment below says where.
 
 use isrlab_checker::PropertyInfo;
 use isrlab_sim::properties::Property;
@@ -19,13 +22,15 @@ const PROPERTIES: [PropertyDef<MirrorLag>; 9] = [
     PropertyDef {
         info: MONOTONE,
         premise: |_, state| state.rises.last_lag().is_some(),
-        holds: |_, state| !state.rises.rose,
+        // `Rises::report` compares each lag with the previous one, unless records have arrived in between.
+        holds: |_, state| !state.rises.lag_rose,
         explain: explain_rise,
     },
     PropertyDef {
         info: RISE_IS_REAL,
         premise: |_, state| state.rises.last_lag().is_some(),
-        holds: |_, state| !state.rises.rose_alone,
+        // The same comparison, but the lag may rise if the backlog has risen too, as after a restart.
+        holds: |_, state| !state.rises.lag_rose_without_backlog,
         explain: explain_rise,
     },
     PropertyDef {
@@ -37,6 +42,7 @@ const PROPERTIES: [PropertyDef<MirrorLag>; 9] = [
     PropertyDef {
         info: shared(Property::LagNeverNegative),
         premise: |_, state| lag_of_this_topic(state).is_some(),
+        // This is wider than the premise. A lag from a deleted topic counts as no test, but must not be negative.
         holds: |_, state| state.reported().is_none_or(|lag| lag >= 0),
         explain: explain_lag,
     },
@@ -44,12 +50,15 @@ const PROPERTIES: [PropertyDef<MirrorLag>; 9] = [
         info: shared(Property::LagNeverUnderstated),
         premise: |_, state| lag_of_this_topic(state).is_some(),
         holds: |_, state| {
-            let end = state.seen_end;
+            // The meter cannot know of later records. This is the true end offset at its reading, whereas `meter_leo`
+            // is the formula's input, which for `last-polled` is only the last polled offset.
+            let end = state.true_end_at_reading;
+
             lag_of_this_topic(state).is_none_or(|lag| !state.is_understated(LagReport { lag, end }))
         },
         explain: |_, _, state| {
             let lag = or_unknown(state.reported());
-            let end = state.seen_end;
+            let end = state.true_end_at_reading;
             let backlog = state.backlog_in(0..end);
             format!("The lag is {lag}, but the backlog below end offset {end} is {backlog}.")
         },
@@ -57,7 +66,8 @@ const PROPERTIES: [PropertyDef<MirrorLag>; 9] = [
     PropertyDef {
         info: shared(Property::LagNeverOverstated),
         premise: |_, state| lag_of_this_topic(state).is_some(),
-        holds: |_, state| !state.overstated,
+        // `MirrorLag::record_end_offset` compares each new lag with `lag_limit`. The backlog may shrink afterwards.
+        holds: |_, state| !state.lag_exceeded_limit,
         explain: |model, _, state| {
             let lag = or_unknown(state.reported());
             let max = state.lag_limit(model.profile);
@@ -89,6 +99,7 @@ const PROPERTIES: [PropertyDef<MirrorLag>; 9] = [
             "a last replicated offset is known",
         ),
         premise: |_, state| state.lro.is_some(),
+        // `MirrorLag::update_lro` compares the LRO before and after each callback and flush.
         holds: |_, state| !state.lro_went_back,
         explain: |_, before, state| {
             let from = or_unknown(before.lro);
@@ -102,9 +113,9 @@ const PROPERTIES: [PropertyDef<MirrorLag>; 9] = [
             "there is no lag without an end offset and an LRO",
             "an end offset or a last replicated offset is not known",
         ),
-        premise: |_, state| state.leo.is_none() || state.lro.is_none(),
+        premise: |_, state| state.meter_leo.is_none() || state.lro.is_none(),
         holds: |_, state| {
-            state.reported().is_none() || (state.leo.is_some() && state.lro.is_some())
+            state.reported().is_none() || (state.meter_leo.is_some() && state.lro.is_some())
         },
         explain: |_, _, state| {
             let lag = or_unknown(state.reported());
@@ -143,20 +154,20 @@ pub(crate) fn of(model: &MirrorLag) -> impl Iterator<Item = &'static PropertyDef
 
 /// Returns the reported lag, unless its end offset is from a topic that was deleted since.
 fn lag_of_this_topic(state: &MirrorState) -> Option<i64> {
-    if state.seen_this_topic {
+    if state.reading_is_of_this_topic {
         state.reported()
     } else {
         None
     }
 }
 
-/// Whether all records (at least one) are in the target, and two
-/// responses have arrived since. A profile that reads the flushed offset also needs the last flush.
+/// Whether the lag must be 0 by now: all records (at least one) are in the target, and two responses have arrived
+/// since. A profile that reads the flushed offset also needs the last flush.
 fn is_settled(model: &MirrorLag, state: &MirrorState) -> bool {
     state.is_done()
         && state.log.contains(&Entry::InTarget)
         && state.responses_since_done == RESPONSES_TO_SETTLE
-        && (!model.profile.reads_flushes() || state.stored == state.task.committable())
+        && (!model.profile.reads_flushes() || state.flushed_offset == state.task.committable())
 }
 
 fn explain_rise(_: &MirrorLag, before: &MirrorState, state: &MirrorState) -> String {

@@ -21,13 +21,14 @@ const PROPERTIES: [PropertyDef<ShareLag>; 13] = [
     PropertyDef {
         info: MONOTONE,
         premise: |_, state| state.rises.last_lag().is_some(),
-        holds: |_, state| !state.rises.rose,
+        // `Rises::report` compares each lag with the previous one, unless records have arrived in between.
+        holds: |_, state| !state.rises.lag_rose,
         explain: explain_rise,
     },
     PropertyDef {
         info: RISE_IS_REAL,
         premise: |_, state| state.rises.last_lag().is_some(),
-        holds: |_, state| !state.rises.rose_alone,
+        holds: |_, state| !state.rises.lag_rose_without_backlog,
         explain: explain_rise,
     },
     PropertyDef {
@@ -38,9 +39,10 @@ const PROPERTIES: [PropertyDef<ShareLag>; 13] = [
     },
     PropertyDef {
         info: shared(Property::LagExact),
-        premise: is_current,
+        premise: has_current_inputs,
         holds: |model, state| {
-            !is_current(model, state) || model.lag_if_reported(state) == Some(state.backlog())
+            !has_current_inputs(model, state)
+                || model.lag_if_reported(state) == Some(state.backlog())
         },
         explain: explain_lag,
     },
@@ -92,6 +94,7 @@ const PROPERTIES: [PropertyDef<ShareLag>; 13] = [
         holds: |_, state| !state.leader_is_current() || lost_record(state).is_none(),
         explain: |_, _, state| {
             let record = lost_record(state).unwrap_or(0);
+            // Broker 1 leads epoch 0, and each fail-over moves to the next broker.
             let leader = state.leader_epoch + 1;
             format!("Record {record} is not finished, but broker {leader} has skipped it.")
         },
@@ -103,6 +106,7 @@ const PROPERTIES: [PropertyDef<ShareLag>; 13] = [
             "the persisted count is above 0",
         ),
         premise: |_, state| state.persisted.count > Some(0),
+        // `ShareLagState::set_share_state` compares each new count with the previous one.
         holds: |_, state| !state.count_fell,
         explain: |_, before, state| {
             let from = or_unknown(before.persisted.count);
@@ -157,9 +161,11 @@ pub(crate) fn of(model: &ShareLag) -> impl Iterator<Item = &'static PropertyDef<
 }
 
 /// Whether a lag can be reported, and all of its inputs are up to date.
-fn is_current(model: &ShareLag, state: &ShareLagState) -> bool {
+fn has_current_inputs(model: &ShareLag, state: &ShareLagState) -> bool {
     let reading_is_current = match model.profile {
-        ShareProfile::EndFirst => state.read.is_some_and(|read| read.offset == state.log_end),
+        ShareProfile::EndFirst => state
+            .first_reading
+            .is_some_and(|read| read.offset == state.log_end),
         _ => state.read_is_current,
     };
     model.lag_if_reported(state).is_some() && reading_is_current && state.writes.is_empty()
@@ -167,12 +173,12 @@ fn is_current(model: &ShareLag, state: &ShareLagState) -> bool {
 
 /// Whether the group has finished all records (at least one), and the inputs of the lag are up to date.
 fn is_drained(model: &ShareLag, state: &ShareLagState) -> bool {
-    state.log_end > 0 && is_current(model, state) && state.backlog() == 0
+    state.log_end > 0 && has_current_inputs(model, state) && state.backlog() == 0
 }
 
 /// Returns the first offset that the leader has passed although it is unfinished, or that it does not track.
 fn lost_record(state: &ShareLagState) -> Option<Offset> {
-    let passed = (0..state.start_offset).find(|&offset| !state.done[offset as usize]);
+    let passed = (0..state.start_offset).find(|&offset| !state.ever_finished[offset as usize]);
     let mut in_flight = state.start_offset..state.end_offset;
     passed.or_else(|| in_flight.find(|&offset| state.records[offset as usize].state.is_none()))
 }
@@ -196,6 +202,7 @@ fn explain_rise(_: &ShareLag, before: &ShareLagState, state: &ShareLagState) -> 
 }
 
 fn explain_lag(model: &ShareLag, _: &ShareLagState, state: &ShareLagState) -> String {
+    // The counterexample ends just before the second reading, so this describes that step too.
     let reading = model.action_label(state, &ShareAction::SecondReading);
     format!("The backlog is {}, but {reading}.", state.backlog())
 }

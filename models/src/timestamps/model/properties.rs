@@ -21,6 +21,8 @@ use crate::timestamps::state::{Entry, TimestampState, time};
 const OUT_OF_ORDER: &str = "a stored time is below the one before it";
 
 /// Defines a guarantee that is checked at each append, as in runs.
+///
+/// `Timestamps::produce` calls `Append::check`, and leaves its results in `state.checked`.
 macro_rules! of_append {
     ($property:ident, $explain:expr) => {
         PropertyDef {
@@ -43,8 +45,8 @@ const CREATE_TIME: [PropertyDef<Timestamps>; 2] = [
 const LOG_APPEND_TIME: [PropertyDef<Timestamps>; 2] = [
     PropertyDef {
         info: shared(Property::LogAppendTimeMonotonic),
-        premise: |_, state| neighbours(state, u8::eq).next().is_some(),
-        holds: |_, state| neighbours(state, u8::eq).all(is_monotonic),
+        premise: |_, state| neighbours(state, Epochs::Same).next().is_some(),
+        holds: |_, state| neighbours(state, Epochs::Same).all(is_monotonic),
         explain: explain_fall,
     },
     PropertyDef {
@@ -53,8 +55,8 @@ const LOG_APPEND_TIME: [PropertyDef<Timestamps>; 2] = [
             "LogAppendTime never falls when the leader changes",
             "records of two epochs are stored",
         ),
-        premise: |_, state| neighbours(state, u8::ne).next().is_some(),
-        holds: |_, state| neighbours(state, u8::ne).all(is_monotonic),
+        premise: |_, state| neighbours(state, Epochs::Different).next().is_some(),
+        holds: |_, state| neighbours(state, Epochs::Different).all(is_monotonic),
         explain: explain_fall,
     },
 ];
@@ -101,15 +103,19 @@ pub(crate) fn of(model: &Timestamps) -> impl Iterator<Item = &'static PropertyDe
     of_type.iter().chain(&BATCHES).chain(&LOOKUPS)
 }
 
-/// Returns the pairs of neighbouring records whose epochs have this relation.
-fn neighbours(
-    state: &TimestampState,
-    relation: fn(&u8, &u8) -> bool,
-) -> impl Iterator<Item = &[Entry]> {
-    state
-        .records()
-        .windows(2)
-        .filter(move |pair| relation(&pair[0].epoch, &pair[1].epoch))
+/// The relation between the leader epochs of two records.
+#[derive(Clone, Copy)]
+enum Epochs {
+    Same,
+    Different,
+}
+
+/// Returns the pairs of neighbouring records whose epochs have this relation, each with the earlier record first.
+fn neighbours(state: &TimestampState, epochs: Epochs) -> impl Iterator<Item = &[Entry]> {
+    state.records().windows(2).filter(move |pair| match epochs {
+        Epochs::Same => pair[0].epoch == pair[1].epoch,
+        Epochs::Different => pair[0].epoch != pair[1].epoch,
+    })
 }
 
 fn is_monotonic(pair: &[Entry]) -> bool {

@@ -36,7 +36,7 @@ fn a_search_stops_once_all_wanted_properties_are_violated() {
             ..Grid::new(10)
         };
         let limits = Limits {
-            until_violated: names.iter().map(|&it| it.to_owned()).collect(),
+            until_violated: names.iter().map(|&name| name.to_owned()).collect(),
             ..Limits::default()
         };
         check(&grid, &limits, &mut |_| ())

@@ -122,12 +122,12 @@ fn blocked_followers(run: &RunDetails) -> Option<String> {
 /// Says how long an operation took, or how far it got.
 fn operation(operation: &OperationSummary) -> String {
     let name = &operation.name;
-    let steps = counted(operation.steps, operation.unit);
+    let steps = counted(operation.steps, operation.unit.name());
     let skipped = match operation.skipped {
         0 => String::new(),
         skipped => format!(
             " (it skipped {} with a replica on the added broker)",
-            counted(skipped, operation.unit)
+            counted(skipped, operation.unit.name())
         ),
     };
 

@@ -1,12 +1,11 @@
 //! Lists the checks that did not pass, and counts the others.
 //!
 //! A [`CheckTotal`] is the result of one check over all seeds of one *cell*: one profile with one value of each varied
-//! key. A *group* holds the totals of the same check with the same status in different cells. It is never empty, and
-//! its first total stands for all. A *problem* is a group that did not pass.
+//! key. A *problem* is a [`Group`] of totals that did not pass.
 
 use std::cmp::Reverse;
 
-use isrlab_runner::{CheckKind, CheckTotal, Finding, Outcome, Plan, Results, Status};
+use isrlab_runner::{Check, CheckKind, CheckTotal, Finding, Outcome, Plan, Results, Status};
 use itertools::Itertools;
 
 use crate::document::{self, Block, Item, Section};
@@ -30,34 +29,73 @@ pub(crate) struct Quotation {
 /// A function that words the evidence of a check. Simulations, searches and real runs each have their own.
 type Quote = fn(&Results, &CheckTotal) -> Quotation;
 
+/// The totals of the same check with the same status, in different cells.
+pub(crate) struct Group<'a> {
+    /// Never empty.
+    pub totals: Vec<&'a CheckTotal>,
+}
+
+impl<'a> Group<'a> {
+    /// Returns the total that stands for the whole group, which is its first.
+    pub(crate) fn representative(&self) -> &'a CheckTotal {
+        self.totals[0]
+    }
+
+    /// Returns the check of the [representative](Self::representative).
+    pub(crate) fn check(&self) -> &'a Check {
+        &self.representative().check
+    }
+}
+
+/// One way to fail, with the totals that show it.
+pub(crate) struct Found<'a> {
+    pub finding: Finding,
+    /// Never empty, and in the order of [`problems`].
+    pub totals: Vec<&'a CheckTotal>,
+}
+
+impl<'a> Found<'a> {
+    /// Returns the total with the worst outcome.
+    pub(crate) fn worst(&self) -> &'a CheckTotal {
+        self.totals[0]
+    }
+}
+
 /// Groups the same check in different cells, the worst first.
-fn groups(results: &Results, is_wanted: impl Fn(&CheckTotal) -> bool) -> Vec<Vec<&CheckTotal>> {
+fn groups(results: &Results, is_wanted: impl Fn(&CheckTotal) -> bool) -> Vec<Group<'_>> {
     let totals = results.checks.iter().filter(|total| is_wanted(total));
-    let groups = grouped(totals.map(|total| ((total.check.key(), total.check.status), total)))
+    let mut groups = grouped(totals.map(|total| ((total.check.key(), total.check.status), total)))
         .into_iter()
-        .map(|(_, totals)| totals);
+        .map(|(_, totals)| Group { totals })
+        .collect_vec();
+
+    // A greater `Outcome` is worse, but a smaller `CheckKind` is more serious.
+    groups.sort_by_key(|group| {
+        let total = group.representative();
+        let is_about_whole_command = total.cell.is_none();
+        (
+            Reverse(total.outcome),
+            is_about_whole_command,
+            total.check.kind,
+        )
+    });
     groups
-        .sorted_by_key(|totals| {
-            (
-                Reverse(totals[0].outcome),
-                totals[0].cell.is_none(),
-                totals[0].check.kind,
-            )
-        })
-        .collect()
 }
 
 /// Returns the groups that did not pass, the worst first. Harms are left to the headline.
-pub(crate) fn problems(results: &Results) -> Vec<Vec<&CheckTotal>> {
+pub(crate) fn problems(results: &Results) -> Vec<Group<'_>> {
     groups(results, |total| {
-        total.outcome > Outcome::Passed && total.check.kind != CheckKind::Harm
+        total.outcome.needs_attention() && total.check.kind != CheckKind::Harm
     })
 }
 
 /// Returns each finding with its checks in all cells, the most serious first.
-pub(crate) fn findings(results: &Results) -> Vec<(Finding, Vec<&CheckTotal>)> {
-    let totals = problems(results).into_iter().flatten();
+pub(crate) fn findings(results: &Results) -> Vec<Found<'_>> {
+    let totals = problems(results).into_iter().flat_map(|group| group.totals);
     grouped(totals.filter_map(|total| Some((Finding::shown_by(&total.check)?, total))))
+        .into_iter()
+        .map(|(finding, totals)| Found { finding, totals })
+        .collect()
 }
 
 /// Returns the properties and invariants that a whole run is expected to violate, and the required ones.
@@ -90,8 +128,7 @@ pub(crate) fn result_in(results: &Results, cell: usize, name: &str) -> &'static 
 /// The list of problems is then only a detail.
 pub(crate) fn is_brief(results: &Results) -> bool {
     let plan = &results.plan;
-    let has_column =
-        |totals: &Vec<&CheckTotal>| named_properties(plan).contains(&&*totals[0].check.name);
+    let has_column = |group: &Group<'_>| named_properties(plan).contains(&&*group.check().name);
     has_true_summary(results) && plan.seeds.count == 1 && problems(results).iter().all(has_column)
 }
 
@@ -107,10 +144,12 @@ pub(crate) fn section(blocks: impl Iterator<Item = Block>) -> Section {
 }
 
 /// Lists the problems, without repeating an explanation or a command in consecutive entries.
-pub(crate) fn list(results: &Results, problems: &[Vec<&CheckTotal>], quote: Quote) -> Block {
-    let mut items = Vec::from_iter(problems.iter().map(|totals| item(results, totals, quote)));
+pub(crate) fn list(results: &Results, problems: &[Group<'_>], quote: Quote) -> Block {
+    let mut items = Vec::from_iter(problems.iter().map(|group| item(results, group, quote)));
 
     // One cause often violates several properties, and one change skips several expectations.
+    // Only a repeated explanation is dropped. Unlike a line of evidence, it ends with a full stop.
+    // Going backwards compares each entry with the complete one before it.
     for index in (1..items.len()).rev() {
         let earlier = items[index - 1].details.clone();
         items[index]
@@ -133,7 +172,7 @@ pub(crate) fn tally(results: &Results, advice: Option<&str>, quote: Quote) -> Ve
     let is_clean = |total: &CheckTotal| {
         problems
             .iter()
-            .all(|totals| totals[0].check.id != total.check.id)
+            .all(|group| group.check().id != total.check.id)
     };
     let held = groups(results, |total| {
         total.check.status == Status::Held && is_clean(total)
@@ -145,8 +184,8 @@ pub(crate) fn tally(results: &Results, advice: Option<&str>, quote: Quote) -> Ve
     });
     let (excused, untested): (Vec<_>, Vec<_>) = not_applicable
         .into_iter()
-        .filter(|totals| !is_tested(results, totals[0]))
-        .partition(|totals| totals.iter().any(|total| total.check.was_false));
+        .filter(|group| !is_tested(results, group.representative()))
+        .partition(|group| group.totals.iter().any(|total| total.check.was_false));
 
     let mut sentences = vec![outcome_sentence(results.outcome()).to_owned()];
     sentences.extend(held_sentence(&held));
@@ -167,12 +206,12 @@ pub(crate) fn tally(results: &Results, advice: Option<&str>, quote: Quote) -> Ve
 
     let users_checks = held
         .iter()
-        .filter(|totals| totals[0].check.kind.is_users())
-        .map(|totals| item(results, totals, quote));
+        .filter(|group| group.check().kind.is_users())
+        .map(|group| item(results, group, quote));
     vec![
         Block::Note(sentences.join(" ")),
         Block::verbose([untested_list(&untested)]),
-        Block::Note(excused.iter().map(|totals| exception(totals)).join("\n")),
+        Block::Note(excused.iter().map(|group| exception(group)).join("\n")),
         Block::collapsed(
             "Expectations and invariants that held",
             [Block::items(users_checks)],
@@ -190,7 +229,7 @@ fn outcome_sentence(outcome: Outcome) -> &'static str {
 }
 
 /// Counts the groups by kind, as in `2 expectations and 9 guarantees held.` Returns `None` if all counts are 0.
-fn held_sentence(held: &[Vec<&CheckTotal>]) -> Option<String> {
+fn held_sentence(held: &[Group<'_>]) -> Option<String> {
     let kinds = [
         (CheckKind::Expectation, "expectation"),
         (CheckKind::Invariant, "invariant"),
@@ -201,7 +240,7 @@ fn held_sentence(held: &[Vec<&CheckTotal>]) -> Option<String> {
     for (kind, noun) in kinds {
         let number = held
             .iter()
-            .filter(|totals| totals[0].check.kind == kind)
+            .filter(|group| group.check().kind == kind)
             .count();
         if number > 0 {
             counts.push(counted(number, noun));
@@ -211,10 +250,10 @@ fn held_sentence(held: &[Vec<&CheckTotal>]) -> Option<String> {
 }
 
 /// Lists the untested guarantees. Those with the same reason share an entry.
-fn untested_list(untested: &[Vec<&CheckTotal>]) -> Block {
-    let by_reason = grouped(untested.iter().map(|totals| {
-        let reasons = totals.iter().map(|total| &total.check.evidence);
-        (reasons.unique().join(", or "), &totals[0].check.name)
+fn untested_list(untested: &[Group<'_>]) -> Block {
+    let by_reason = grouped(untested.iter().map(|group| {
+        let reasons = group.totals.iter().map(|total| &total.check.evidence);
+        (reasons.unique().join(", or "), &group.check().name)
     }));
     Block::items(by_reason.into_iter().map(|(reason, names)| {
         let text = format!("Not tested: {} ({reason})", listed(names));
@@ -223,12 +262,12 @@ fn untested_list(untested: &[Vec<&CheckTotal>]) -> Block {
 }
 
 /// Explains a guarantee that was false in a situation to which it does not apply.
-fn exception(totals: &[&CheckTotal]) -> String {
-    let false_ones = totals.iter().filter(|total| total.check.was_false);
+fn exception(group: &Group<'_>) -> String {
+    let false_ones = group.totals.iter().filter(|total| total.check.was_false);
     let reasons = false_ones.map(|total| &total.check.evidence);
     format!(
         "The guarantee {} did not hold. This is no failure: it is {}.",
-        stated(&totals[0].check),
+        stated(group.check()),
         listed(reasons.unique())
     )
 }
@@ -236,7 +275,7 @@ fn exception(totals: &[&CheckTotal]) -> String {
 /// Whether some cell has tested the same property. A cell to which it does not apply has no such check.
 fn is_tested(results: &Results, property: &CheckTotal) -> bool {
     let mut same = results.about(property.check.id.clone());
-    same.any(|total| total.check.status > Status::NotTested)
+    same.any(|total| total.check.status != Status::NotTested)
 }
 
 /// Names the guarantees that a custom rule left untested, although they held under another profile.
@@ -249,7 +288,7 @@ fn untested_by_rules(results: &Results) -> Vec<String> {
         let tested = results
             .checks
             .iter()
-            .filter(|total| total.check.status > Status::NotTested);
+            .filter(|total| total.check.status != Status::NotTested);
         let (own, others): (Vec<_>, Vec<_>) = tested.partition(|total| total.profile == name);
 
         let guarantees = others
@@ -288,18 +327,18 @@ pub(crate) fn quote(results: &Results, total: &CheckTotal) -> Quotation {
 }
 
 /// Builds the list entry of one group: its result, the evidence, an explanation, and how to repeat a failure.
-fn item(results: &Results, totals: &[&CheckTotal], quote: Quote) -> Item {
+fn item(results: &Results, group: &Group<'_>, quote: Quote) -> Item {
     let plan = &results.plan;
     let CheckTotal {
         check,
         outcome,
         command,
         ..
-    } = totals[0];
+    } = group.representative();
 
     let mut text = capitalized(&clause(check));
-    if !plan.axes.is_empty() && totals[0].cell.is_some() {
-        text += &format!(" in {}", counted(totals.len(), "combination"));
+    if !plan.axes.is_empty() && group.representative().cell.is_some() {
+        text += &format!(" in {}", counted(group.totals.len(), "combination"));
     }
     if !check.place.is_empty() {
         text += &format!(" ({})", check.place);
@@ -308,13 +347,13 @@ fn item(results: &Results, totals: &[&CheckTotal], quote: Quote) -> Item {
         text += &format!(". It says: {}", check.sentence());
     }
 
-    let mut details = evidence_lines(results, totals, quote);
+    let mut details = evidence_lines(results, group, quote);
     if check.kind != CheckKind::SelfCheck {
         details.push(check.explanation());
     }
     details.retain(|line| !line.is_empty());
 
-    let shows_command = *outcome >= Outcome::Failed && !command.is_empty();
+    let shows_command = outcome.is_failure() && !command.is_empty();
     Item {
         mark: document::Mark::from(*outcome),
         text,
@@ -324,13 +363,13 @@ fn item(results: &Results, totals: &[&CheckTotal], quote: Quote) -> Item {
 }
 
 /// Returns lines of the form `CELLS: EVIDENCE` for one group. Cells with the same evidence share a line.
-fn evidence_lines(results: &Results, totals: &[&CheckTotal], quote: Quote) -> Vec<String> {
+fn evidence_lines(results: &Results, group: &Group<'_>, quote: Quote) -> Vec<String> {
     let plan = &results.plan;
     // The grid shows the other cells of a sweep.
     let quoted = if plan.axes.is_empty() {
-        totals
+        &group.totals[..]
     } else {
-        &totals[..1]
+        &group.totals[..1]
     };
     let quotations = quoted.iter().map(|total| quote(results, total));
     let by_evidence =
@@ -340,7 +379,7 @@ fn evidence_lines(results: &Results, totals: &[&CheckTotal], quote: Quote) -> Ve
     for (evidence, cells) in by_evidence.iter().take(QUOTED_MAX) {
         let line = joined(&listed(cells), ": ", evidence);
         // The name of the only profile says nothing by itself.
-        if plan.cells() > 1 || line != totals[0].profile {
+        if plan.cells() > 1 || line != group.representative().profile {
             lines.push(line);
         }
     }
@@ -355,7 +394,7 @@ fn evidence_lines(results: &Results, totals: &[&CheckTotal], quote: Quote) -> Ve
 /// That is known only if the scenario is unchanged, and its expectations held.
 pub(crate) fn has_true_summary(results: &Results) -> bool {
     let plan = &results.plan;
-    results.outcome() <= Outcome::Tolerated
+    results.outcome().is_pass()
         && plan.axes.is_empty()
         && plan.overrides().is_empty()
         && !plan.scenario.expectations().is_empty()

@@ -53,7 +53,7 @@ fn spaced(groups: impl IntoIterator<Item = Vec<Block>>) -> Vec<Block> {
     let mut blocks = Vec::new();
     for group in groups {
         if !blocks.is_empty() {
-            blocks.push(Block::Rendered("\n".into(), maud::Markup::default()));
+            blocks.push(Block::terminal_only("\n".into()));
         }
         blocks.extend(group);
     }
@@ -65,13 +65,13 @@ fn spaced(groups: impl IntoIterator<Item = Vec<Block>>) -> Vec<Block> {
 fn main_grids(grid: &Grid<'_>, metrics: &[Statistic]) -> Vec<Vec<Block>> {
     let Results { plan, cells, .. } = grid.results;
     let violated = violated_metrics(grid.results);
-    let metrics = if violated.is_empty() {
+    let candidates = if violated.is_empty() {
         metrics
     } else {
         &violated
     };
-    let varying = metrics.iter().find(|&&metric| grid.varies(metric));
-    let Some(first) = varying.or(metrics.first()) else {
+    let varying = candidates.iter().find(|&&metric| grid.varies(metric));
+    let Some(first) = varying.or(candidates.first()) else {
         return vec![outcomes(grid)];
     };
     let shown = match &plan.plots[..] {
@@ -81,7 +81,7 @@ fn main_grids(grid: &Grid<'_>, metrics: &[Statistic]) -> Vec<Vec<Block>> {
 
     let has_problem = cells
         .iter()
-        .any(|cell| cell.outcome > Outcome::Skipped || has_loss(cell));
+        .any(|cell| cell.outcome.fails_command() || has_loss(cell));
     let needs_results = has_problem || !cells.iter().map(result).all_equal();
     let suffix = |cell: &CellResult| {
         if needs_results {
@@ -115,7 +115,7 @@ fn violated_metrics(results: &Results) -> Vec<Statistic> {
     let is_violated = |id: CheckId| {
         results
             .about(id)
-            .any(|total| total.check.status > Status::Held)
+            .any(|total| matches!(total.check.status, Status::Allowed | Status::Violated))
     };
     let expectations = results.plan.scenario.expectations().iter();
     let failed = expectations
@@ -221,6 +221,7 @@ fn outcomes(grid: &Grid<'_>) -> Vec<Block> {
     }
 
     // A margin is the distance of a value from the limit of an expectation. Find the smallest one in each cell.
+    // Each check lists its smallest margin first.
     let margins = checks
         .iter()
         .filter_map(|total| Some((total.cell?, (total.check.margins.first()?, total))));
@@ -238,7 +239,7 @@ fn outcomes(grid: &Grid<'_>) -> Vec<Block> {
         Some((margin, _)) if !grid.is_large() => Some(&margin.value),
         _ => None,
     };
-    let shows_seed = |cell: &CellResult| cell.outcome >= Outcome::Failed && plan.seeds.count > 1;
+    let shows_seed = |cell: &CellResult| cell.outcome.is_failure() && plan.seeds.count > 1;
 
     let mut legend = Vec::new();
     if cells.iter().any(|cell| shown_value(cell).is_some()) {
@@ -284,7 +285,7 @@ struct Row<'a> {
     /// The profiles that share the row, because all their texts are equal.
     profiles: &'a [&'a str],
     /// For each key that runs down, the index of its value; `None` if the key does not affect these profiles.
-    values: Vec<Option<usize>>,
+    value_indexes: Vec<Option<usize>>,
     /// The texts of all cells of these profiles.
     texts: &'a ByPoint<String>,
 }
@@ -301,30 +302,30 @@ fn tables(grid: &Grid<'_>, title: &str, text: impl Fn(&CellResult) -> String) ->
 
     // With one key a profile has only one row, which stays unless all profiles are equal.
     // With more keys, a sentence can replace the rows of each group separately.
-    let judged_together = if down.is_empty() {
+    let groups_per_sentence = if down.is_empty() {
         groups.len().max(1)
     } else {
         1
     };
-    for groups in groups.chunks(judged_together) {
-        let mut texts = groups.iter().flat_map(|(texts, _)| texts.values());
+    for judged in groups.chunks(groups_per_sentence) {
+        let mut texts = judged.iter().flat_map(|(texts, _)| texts.values());
         if let Ok(text) = texts.all_equal_value()
             && grid.results.is_complete()
         {
-            let profiles = listed(groups.iter().flat_map(|(_, profiles)| profiles));
+            let profiles = listed(judged.iter().flat_map(|(_, profiles)| profiles));
             sentences.push(Block::Text(format!(
                 "{profiles}: {text} in every combination"
             )));
             continue;
         }
 
-        for (texts, profiles) in groups {
+        for (texts, profiles) in judged {
             let values = (0..down.len()).map(|key| row_values(grid, key, profiles));
             let all = values.multi_cartesian_product();
             combinations += all.clone().count() * across.values.len();
-            rows.extend(all.take(ROWS_MAX).map(|values| Row {
+            rows.extend(all.take(ROWS_MAX).map(|value_indexes| Row {
                 profiles,
-                values,
+                value_indexes,
                 texts,
             }));
         }
@@ -356,7 +357,7 @@ fn table(grid: &Grid<'_>, title: &str, rows: Vec<Row<'_>>) -> Block {
     }
     for (position, key) in down.iter().enumerate() {
         table.text(&key.title, |row| {
-            row.values[position].map_or("any", |value| &key.values[value])
+            row.value_indexes[position].map_or("any", |value| &key.values[value])
         });
     }
 
@@ -364,7 +365,7 @@ fn table(grid: &Grid<'_>, title: &str, rows: Vec<Row<'_>>) -> Block {
         table.number(&across.values[column], |row| {
             // The first value of a key without an effect stands for all.
             let point = row
-                .values
+                .value_indexes
                 .iter()
                 .map(|value| value.unwrap_or(0))
                 .chain([column])
@@ -399,7 +400,7 @@ fn checked_cells(results: &Results) -> usize {
 }
 
 fn passes(cell: &CellResult) -> bool {
-    cell.outcome <= Outcome::Tolerated
+    cell.outcome.is_pass()
 }
 
 /// Counts the cells that pass, for the headline. If none could pass, it counts those that fail.
@@ -416,9 +417,7 @@ pub(crate) fn tally(results: &Results) -> Option<String> {
     let cells = || results.cells.iter();
     let passing = cells().filter(|cell| passes(cell)).count();
     if passing == 0 && cells().any(|cell| cell.outcome == Outcome::Skipped) {
-        let failing = cells()
-            .filter(|cell| cell.outcome >= Outcome::Failed)
-            .count();
+        let failing = cells().filter(|cell| cell.outcome.is_failure()).count();
         return (failing > 0).then(|| clause(failing, "fail"));
     }
 

@@ -150,7 +150,7 @@ fn sentence(clause: &str) -> String {
 fn explanations(results: &Results) -> Vec<String> {
     checks::problems(results)
         .iter()
-        .map(|totals| totals[0].check.explanation())
+        .map(|group| group.check().explanation())
         .filter(|explanation| !explanation.is_empty())
         .unique()
         .map(|explanation| format!("Why: {explanation}"))
@@ -177,7 +177,7 @@ pub(crate) fn from_answers(grid: &Grid<'_>, mut answers: Vec<String>) -> Verdict
     let is_explained =
         harms(results).first().and_then(|harm| harm.metric) == Some(TimestampRecordsRejected);
     let worst = worst_check(results);
-    if outcome > Outcome::Passed && (worst.is_some() || !is_explained) {
+    if outcome.needs_attention() && (worst.is_some() || !is_explained) {
         let reason = clauses(grid, worst).into_iter().next();
         answers.extend(reason.map(|reason| format!("the mark ! is a warning that {reason}")));
     }
@@ -228,11 +228,12 @@ pub(crate) fn clauses(grid: &Grid<'_>, worst: Option<String>) -> Vec<String> {
         _ => harm_clause(grid, harm),
     }));
 
-    // A loss matters more than a check that does not fail the command.
-    if has_loss(&harms) && outcome <= Outcome::Skipped {
+    // A loss matters more than a check that does not fail the command, so that check moves to the end.
+    if has_loss(&harms) && !outcome.fails_command() {
         clauses.rotate_left(check_clauses);
     }
 
+    // A sweep with varied keys has too many values to quote in a neutral clause.
     if grid.keys.is_empty() {
         let shown = harms
             .iter()
@@ -270,17 +271,17 @@ fn is_remark(total: &CheckTotal) -> bool {
 /// Describes the check that decides the outcome. Harm says more than an allowed loss or a skipped expectation.
 pub(crate) fn worst_check(results: &Results) -> Option<String> {
     let harms = harms(results);
-    let mut groups = checks::problems(results);
-    groups.retain(|group| !is_remark(group[0]));
+    let mut problems = checks::problems(results);
+    problems.retain(|group| !is_remark(group.representative()));
 
-    let mut groups = groups
+    let mut worst_first = problems
         .iter()
-        .skip_while(|group| !harms.is_empty() && is_minor(group[0]));
-    let first = groups.next()?;
-    let CheckTotal { outcome, check, .. } = first[0];
+        .skip_while(|group| !harms.is_empty() && is_minor(group.representative()));
+    let worst = worst_first.next()?;
+    let CheckTotal { outcome, check, .. } = worst.representative();
 
-    let others = groups.filter(|group| group[0].outcome == *outcome).count();
-    let others = match others {
+    let equally_bad = worst_first.filter(|group| group.representative().outcome == *outcome);
+    let others = match equally_bad.count() {
         0 => String::new(),
         1 => ". There is 1 more problem".to_owned(),
         many => format!(". There are {many} more problems"),
@@ -293,7 +294,7 @@ pub(crate) fn worst_check(results: &Results) -> Option<String> {
         check.cause_label()
     };
     let cause = in_brackets("cause: ", cause.into_iter());
-    let cells = cells_of(results, first);
+    let cells = cells_of(results, &worst.totals);
     Some(format!(
         "{}{}{cause}{others}",
         wording::explained_clause(check),
@@ -306,7 +307,7 @@ fn is_minor(total: &CheckTotal) -> bool {
     let is_allowed_loss = total.check.kind == CheckKind::AllowedLoss;
     let is_expectation_without_cell =
         total.check.kind == CheckKind::Expectation && total.cell.is_none();
-    total.outcome <= Outcome::Skipped && (is_allowed_loss || is_expectation_without_cell)
+    !total.outcome.fails_command() && (is_allowed_loss || is_expectation_without_cell)
 }
 
 /// Returns the suffix ` (cause: …)` for the lost records. It is empty without a cause.

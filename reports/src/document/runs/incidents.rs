@@ -338,7 +338,7 @@ pub(crate) fn partitions<'a>(names: impl Iterator<Item = &'a String>) -> String 
 fn leaders(episodes: &[&Episode]) -> String {
     let leaders = &episodes[0].leaders;
     if episodes.iter().any(|episode| episode.leaders != *leaders) {
-        let mut has_changed = episodes.iter().map(|episode| episode.leaders.len() > 1);
+        let mut has_changed = episodes.iter().map(|episode| episode.has_leader_change());
         let summary = match has_changed.all_equal_value() {
             Ok(true) => "changed",
             Ok(false) => "same",

@@ -15,7 +15,7 @@ use isrlab_sim::spec::{Effect, PartitionAction};
 use isrlab_sim::summary::{Backlog, LagCounts, LagSummary, PartitionLag, Progress, ReaderSummary};
 use itertools::{Itertools, chain};
 
-use super::definition;
+use super::{definition, has_rows};
 use crate::document::{Block, Cell};
 use crate::human::{self, count, ms};
 use crate::run_log::{Details, RunDetails};
@@ -153,7 +153,7 @@ pub(crate) fn backlogs(details: &Details) -> Vec<Block> {
         "reported lag",
     ];
     let mut blocks = details.table(titles, backlog_rows);
-    if !blocks[0].is_empty() {
+    if has_rows(&blocks) {
         blocks.push(Block::Note(format!(
             "{BACKLOG} The table shows it when the load ends."
         )));
@@ -309,6 +309,7 @@ fn why_unprocessed(run: &RunDetails, group: &str, partition: &PartitionLag) -> &
 /// Returns the formulas of one kind of reader, each with its counts over all those readers.
 fn formulas(run: &RunDetails, kind: ReaderKind) -> Vec<(&Formula, LagCounts)> {
     let lag = &run.end_of_load().lag;
+    // The first reader of this kind supplies only the list of formulas.
     let reader = lag.readers.values().find(|reader| reader.kind == kind);
     let all = reader.into_iter().flat_map(|reader| &reader.formulas);
     all.map(|(formula, _)| (formula, lag.formula(formula.name())))
@@ -388,6 +389,7 @@ fn errors(counts: &LagCounts) -> String {
 }
 
 /// Says whether the reported lag rose while no new records arrived.
+/// Of the `compared` pairs of reports, it rose in `count`, and in `alone` of those the backlog did not.
 fn monotone(rises: QuietRises) -> &'static str {
     match rises {
         QuietRises { compared: 0, .. } => "not tested",
@@ -447,7 +449,7 @@ pub(crate) fn comparison(results: &Results, details: &Details) -> Vec<Block> {
             })
         };
         let main = table(is_main);
-        if !main[0].is_empty() {
+        if has_rows(&main) {
             blocks.extend(main);
             let others = table(|formula| !is_main(formula));
             blocks.push(Block::collapsed("Other proposals", others));

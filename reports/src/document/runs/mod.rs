@@ -21,7 +21,7 @@ mod story;
 mod timestamps;
 
 use isrlab_runner::folder::{Folder, REPORT_FILE};
-use isrlab_runner::{CellResult, CheckId, HEADLINES, Outcome, Plan, Results, Statistic, VERSION};
+use isrlab_runner::{CellResult, CheckId, HEADLINES, Plan, Results, Statistic, VERSION};
 use isrlab_sim::summary::{METRICS, MetricId};
 use itertools::{Itertools, chain};
 pub use real::reproduction;
@@ -65,8 +65,8 @@ pub fn replay(
     folder: Option<&Folder>,
 ) -> Document {
     let grid = Grid::new(results);
-    let first = metrics(&grid, UNLABELLED_MAX);
-    let mut document = simulated(&grid, first, details, figures, folder);
+    let main_table = metrics(&grid, UNLABELLED_MAX);
+    let mut document = simulated(&grid, main_table, details, figures, folder);
     suggest(&mut document, after_replay(results));
     document
 }
@@ -74,12 +74,12 @@ pub fn replay(
 /// Builds the document of `isrlab sweep`.
 pub fn sweep(results: &Results, figures: &[Figure], folder: Option<&Folder>) -> Document {
     let grid = Grid::new(results);
-    let first = if results.plan.axes.is_empty() {
+    let main_table = if results.plan.axes.is_empty() {
         metrics(&grid, usize::MAX)
     } else {
         grids::section(&grid)
     };
-    let mut document = simulated(&grid, first, &Details::default(), figures, folder);
+    let mut document = simulated(&grid, main_table, &Details::default(), figures, folder);
     let remarks = &mut document.verdict.remarks;
     remarks.extend(grids::failure_rate(results));
     suggest(&mut document, after_sweep(results));
@@ -88,9 +88,9 @@ pub fn sweep(results: &Results, figures: &[Figure], folder: Option<&Folder>) -> 
 
 /// Ends the terminal text with the next command, in one paragraph with the list of files.
 fn suggest(document: &mut Document, next: Option<Block>) {
-    // Only the list of files has no id.
+    // The list of files is the only section that the page lacks.
     match document.sections.last_mut() {
-        Some(files) if files.id.is_empty() => files.blocks.extend(next),
+        Some(files) if !files.is_on_page() => files.blocks.extend(next),
         _ => document.sections.push(Section::terminal_only(next)),
     }
 }
@@ -291,7 +291,7 @@ fn arranged(
     if results.plan.seeds.count > 1
         && let Some(run) = details.runs.first()
     {
-        let reason = if results.outcome() >= Outcome::Failed {
+        let reason = if results.outcome().is_failure() {
             "which failed"
         } else {
             "in which clients and replicas were affected most"
@@ -350,13 +350,14 @@ fn document(
     let plan = &results.plan;
     sections.extend(folder.map(files));
 
-    let findings = checks::findings(results)
-        .into_iter()
-        .map(|(finding, totals)| {
-            let mut entry = json!({"kind": finding.kind, "property": finding.property, "cause": finding.detail});
-            entry["outcome"] = json!(totals[0].outcome);
-            entry
-        });
+    let findings = checks::findings(results).into_iter().map(|found| {
+        json!({
+            "kind": found.finding.kind,
+            "property": found.finding.property,
+            "cause": found.finding.detail,
+            "outcome": found.worst().outcome,
+        })
+    });
 
     Document {
         kind: plan.kind.into(),
@@ -649,6 +650,7 @@ fn caveats(results: &Results) -> impl Iterator<Item = Block> {
         .flat_map(|cell| cell.scenario.file().clone_rates())
         .unique()
         .collect_vec();
+    // The corner cells begin with one cell of each profile.
     let specs = cells
         .iter()
         .take(plan.profiles.len())
@@ -666,29 +668,29 @@ fn same_bytes() -> String {
 /// Builds the page's section with the command and the input files. `repeatability` says how exact a repetition is.
 fn reproduce(results: &Results, repeatability: &str) -> Section {
     let plan = &results.plan;
-    let files = plan
-        .scenario
-        .layers()
-        .iter()
-        .filter(|layer| layer.key().is_none());
-    let files = files.map(|layer| {
+    let layers = plan.scenario.layers();
+
+    // A layer is one source of the scenario's settings. Those without a key are whole files.
+    let mut files = Vec::new();
+    for layer in layers.iter().filter(|layer| layer.key().is_none()) {
         let label = layer
             .option()
             .map(|(option, file)| format!("{option} {file}:"));
-        Block::command(&label.unwrap_or_default(), layer.text())
-    });
+        files.push(Block::command(&label.unwrap_or_default(), layer.text()));
+    }
 
     // The report's reader may lack the files of `--properties`.
-    let layers = plan.scenario.layers().iter();
-    let settings = Vec::from_iter(
-        layers
-            .filter(|layer| layer.is_from_settings_file())
-            .map(|layer| layer.text()),
-    );
-    let files = files.chain(
-        (!settings.is_empty())
-            .then(|| Block::command("Settings from --properties:", &settings.join("\n"))),
-    );
+    let settings = layers
+        .iter()
+        .filter(|layer| layer.is_from_settings_file())
+        .map(|layer| layer.text())
+        .collect_vec();
+    if !settings.is_empty() {
+        files.push(Block::command(
+            "Settings from --properties:",
+            &settings.join("\n"),
+        ));
+    }
 
     let about = plan.scenario.file().about().split("\n\n");
     let blocks = about.map(str::trim).map(Block::text).chain([
@@ -699,14 +701,27 @@ fn reproduce(results: &Results, repeatability: &str) -> Section {
     Section::new("reproduce", "Reproduce", [Block::on_page(blocks)])
 }
 
+/// The profiles whose runs have some value.
+#[derive(PartialEq)]
+enum Profiles {
+    All,
+    /// The names of the profiles, separated by commas.
+    Only(String),
+}
+
+/// Whether a result of [`Details::table`] has any rows.
+fn has_rows(table: &[Block]) -> bool {
+    table.first().is_some_and(|block| !block.is_empty())
+}
+
 impl Details {
     /// Returns the values of all runs, and merges equal ones.
     ///
-    /// Each value comes with the names of the profiles that have it. That text is empty if all profiles have it.
+    /// Each value comes with the profiles that have it.
     fn merged<'a, T: PartialEq>(
         &'a self,
         of_run: impl Fn(&'a RunDetails) -> Vec<T>,
-    ) -> Vec<(T, String)> {
+    ) -> Vec<(T, Profiles)> {
         let all = self.runs.iter().flat_map(|run| {
             of_run(run)
                 .into_iter()
@@ -714,9 +729,9 @@ impl Details {
         });
         let names = |names: Vec<&str>| {
             if names.len() == self.runs.len() {
-                String::new()
+                Profiles::All
             } else {
-                names.join(", ")
+                Profiles::Only(names.join(", "))
             }
         };
         grouped(all)
@@ -735,13 +750,13 @@ impl Details {
     ) -> Vec<Block> {
         let merged = self.merged(|run| rows(run).into_iter().take(ROWS_MAX).collect());
         let mut table = TableBuilder::new(titles[0], &merged);
-        if merged.iter().any(|(_, profiles)| !profiles.is_empty()) {
-            table.text("profile", |(_, profiles)| {
-                if profiles.is_empty() {
-                    "all".to_owned()
-                } else {
-                    profiles.clone()
-                }
+        if merged
+            .iter()
+            .any(|(_, profiles)| *profiles != Profiles::All)
+        {
+            table.text("profile", |(_, profiles)| match profiles {
+                Profiles::All => "all".to_owned(),
+                Profiles::Only(names) => names.clone(),
             });
         }
 
@@ -769,22 +784,22 @@ impl Details {
     /// Returns the clauses of all runs. One that only some runs have begins with their profiles.
     fn clauses(&self, of_run: impl Fn(&RunDetails) -> Vec<String>) -> Vec<String> {
         let merged = self.merged(of_run).into_iter();
-        let clauses = merged.map(|(clause, profiles)| match profiles.as_str() {
-            "" => clause,
-            _ => format!("under {profiles}, {clause}"),
+        let clauses = merged.map(|(clause, profiles)| match profiles {
+            Profiles::All => clause,
+            Profiles::Only(names) => format!("under {names}, {clause}"),
         });
         clauses.collect()
     }
 
     /// Returns a note for each clause, with the profiles that have it.
     fn notes(&self, clauses: impl Fn(&RunDetails) -> Vec<String>) -> Vec<Block> {
-        let notes =
-            self.merged(clauses)
-                .into_iter()
-                .map(|(clause, profiles)| match profiles.as_str() {
-                    "" => human::capitalized(&clause) + ".",
-                    _ => format!("{profiles}: {clause}."),
-                });
+        let notes = self
+            .merged(clauses)
+            .into_iter()
+            .map(|(clause, profiles)| match profiles {
+                Profiles::All => human::capitalized(&clause) + ".",
+                Profiles::Only(names) => format!("{names}: {clause}."),
+            });
         notes.map(Block::Note).collect()
     }
 }

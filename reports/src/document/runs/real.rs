@@ -93,7 +93,7 @@ fn scope(results: &Results, real: &Reproduction) -> String {
 /// Returns the clauses of the headline. A pass claims only the facts that real runs observe.
 fn clauses(grid: &Grid<'_>) -> Vec<String> {
     let results = grid.results;
-    if results.outcome() > Outcome::Skipped {
+    if results.outcome().fails_command() {
         return headline::clauses(grid, headline::worst_check(results));
     }
 
@@ -139,6 +139,7 @@ fn frequency(results: &Results, real: &Reproduction) -> String {
         text += &format!("; {incomplete} had no verdict");
     }
 
+    // All real runs have the same profile and settings, so they form one cell.
     let flapped_share = results.cells[0].metric(Statistic::FLAPPED).mean();
     let flapped = flapped_share.unwrap_or(0.0) * runs as f64;
     // Flapping violates no guarantee that real runs test, but can be the reason for the runs.

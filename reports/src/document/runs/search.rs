@@ -14,7 +14,7 @@ use isrlab_sim::properties::Property;
 use itertools::{Itertools, chain};
 use maud::html;
 
-use super::checks::{self, Quotation, findings};
+use super::checks::{self, Found, Quotation, findings};
 use super::{NAMED_MAX, headline};
 use crate::document::{Block, Document, Item, Section, TableBuilder, play_command};
 use crate::group::grouped;
@@ -28,19 +28,20 @@ const LOSS_NOTE: &str = "A finding marked ! does not fail the search: you allowe
 /// Builds the document of `isrlab fuzz`.
 pub fn search(results: &Results, folder: Option<&Folder>) -> Document {
     let mut problems = checks::problems(results);
-    // The list of findings has the others.
-    problems.retain(|totals| {
-        Finding::shown_by(&totals[0].check).is_none() || totals[0].outcome == Outcome::Bug
+    // Findings have their own section. Only a bug of isrlab is listed in both.
+    problems.retain(|group| {
+        let is_finding = Finding::shown_by(group.check()).is_some();
+        !is_finding || group.representative().outcome == Outcome::Bug
     });
     let list = checks::list(results, &problems, quote);
-    // Unfinished classic sequences start again.
+    // Without a finished run there is nothing to resume, because unfinished classic sequences start again.
     let advice = (results.runs_finished > 0).then_some(checks::HOW_TO_RESUME);
     let tally = checks::tally(results, advice, quote);
 
     let findings = findings(results);
     let items = Block::items(findings.iter().map(|found| describe(results, found)));
     let notes = notes(results, &findings).into_iter().map(Block::Note);
-    let steps = examples(results).flat_map(steps);
+    let steps = saved_examples(results).flat_map(steps);
     let sections = vec![
         Section::new("findings", "Findings", chain!([items], notes)),
         Section::new("classics", CLASSICS, [classics(results)]),
@@ -54,7 +55,7 @@ pub fn search(results: &Results, folder: Option<&Folder>) -> Document {
     let outcome = results.outcome();
     let mut remarks = Vec::new();
     // If nothing failed but something was not tested, the worst check says what is missing.
-    let has_gap = outcome > Outcome::Tolerated && outcome < Outcome::Failed;
+    let has_gap = !outcome.is_pass() && !outcome.is_failure();
     if has_gap && let Some(gap) = headline::worst_check(results) {
         remarks.push(human::capitalized(&gap) + ".");
     }
@@ -109,17 +110,17 @@ fn summary(results: &Results) -> String {
 
     let has_allowed = findings
         .iter()
-        .any(|(_, totals)| totals[0].check.status == Status::Allowed);
+        .any(|found| found.worst().check.status == Status::Allowed);
     let new = if has_allowed { "new " } else { "" };
-    let worst = findings.iter().map(|(_, totals)| totals[0]);
-    let failures = worst
-        .filter(|total| total.outcome >= Outcome::Failed)
+    let failures = findings
+        .iter()
+        .filter(|found| found.worst().outcome.is_failure())
         .count();
     if failures > 0 {
         return format!("{} in {runs}", counted(failures, &format!("{new}finding")));
     }
 
-    let totals = findings.iter().flat_map(|(_, totals)| totals);
+    let totals = findings.iter().flat_map(|found| &found.totals);
     let losses = totals.filter(|total| total.check.kind == CheckKind::AllowedLoss);
     let causes = losses
         .filter_map(|total| total.check.cause)
@@ -130,7 +131,7 @@ fn summary(results: &Results) -> String {
     if !causes.is_empty() {
         text = format!("the settings allow a loss (cause: {causes}); otherwise {text}");
     }
-    if results.outcome() > Outcome::Tolerated {
+    if !results.outcome().is_pass() {
         text += ", but not everything was tested";
     }
     text
@@ -176,38 +177,57 @@ fn survival(result: &ClassicResult) -> String {
     }
 }
 
-/// A finding with its totals, the worst first.
-type Found<'a> = (Finding, Vec<&'a CheckTotal>);
+/// An example that was written to the result folder.
+struct SavedExample<'a> {
+    example: &'a Example,
+    /// The name of the file to show: the minimised scenario if there is one, or else the one that was found.
+    file: &'a String,
+    /// The scenario as it was found, if `file` has a minimised one.
+    original_file: Option<&'a String>,
+}
 
-/// Iterates over the examples that were saved.
-fn examples(results: &Results) -> impl Iterator<Item = &Example> {
+impl<'a> SavedExample<'a> {
+    /// Names the entries of [`Example::files`]. Returns `None` if the example was not saved.
+    fn of(example: &'a Example) -> Option<Self> {
+        Some(SavedExample {
+            example,
+            file: example.files.first()?,
+            original_file: example.files.get(1),
+        })
+    }
+}
+
+fn saved_examples(results: &Results) -> impl Iterator<Item = SavedExample<'_>> {
     let all = results.search.iter().flat_map(|search| &search.examples);
-    all.filter(|example| !example.files.is_empty())
+    all.filter_map(SavedExample::of)
 }
 
 /// Says what is violated, how often and why.
-fn describe(results: &Results, (finding, totals): &Found<'_>) -> Item {
-    let check = &totals[0].check;
+fn describe(results: &Results, found: &Found<'_>) -> Item {
+    let Found { finding, totals } = found;
+    let check = &found.worst().check;
     let runs = counted(totals.iter().map(|total| total.runs).sum::<u64>(), "run");
     let name = &check.name;
-    let sentence = match (finding.kind, check.sentence()) {
-        (CheckKind::Expectation, _) => format!("The expectation \"{name}\" fails in {runs}."),
-        (_, "") => format!("{name} in {runs}: {}", evidence(check)),
-        _ => {
-            let cause = human::in_brackets("cause: ", check.cause_label().into_iter());
-            format!("{name} is violated in {runs}{cause}.")
-        }
+
+    // Only built-in properties and invariants state what should hold. A panic, for example, has only evidence.
+    let has_statement = !check.sentence().is_empty();
+    let sentence = if finding.kind == CheckKind::Expectation {
+        format!("The expectation \"{name}\" fails in {runs}.")
+    } else if has_statement {
+        let cause = human::in_brackets("cause: ", check.cause_label().into_iter());
+        format!("{name} is violated in {runs}{cause}.")
+    } else {
+        format!("{name} in {runs}: {}", evidence(check))
     };
 
     let mut details = Vec::new();
-    if finding.kind != CheckKind::Expectation && !check.sentence().is_empty() {
-        details.push(format!("What should hold: {}.", check.sentence()));
-    }
     if finding.kind == CheckKind::Expectation {
         if !check.place.is_empty() {
             details.push(format!("It is written at {}.", check.place));
         }
         details.push(format!("In the first of them: {}", evidence(check)));
+    } else if has_statement {
+        details.push(format!("What should hold: {}.", check.sentence()));
     }
     if !check.explanation().is_empty() {
         details.push(format!("Why it fails: {}", check.explanation()));
@@ -224,33 +244,34 @@ fn describe(results: &Results, (finding, totals): &Found<'_>) -> Item {
 
     let mut examples = results.search.iter().flat_map(|search| &search.examples);
     let example = examples.find(|example| example.finding == *finding);
-    details.extend(example.map(|example| match example.files.first() {
-        Some(file) => format!("Example: {file}, from {}", example.origin()),
+    details.extend(example.map(|example| match SavedExample::of(example) {
+        Some(SavedExample { file, .. }) => format!("Example: {file}, from {}", example.origin()),
         None => format!("First found with {}.", example.origin()),
     }));
-    Item::new(totals[0].outcome.into(), sentence, details)
+    Item::new(found.worst().outcome.into(), sentence, details)
 }
 
 /// Tells one example step by step. The page must not depend on the name of its folder.
-fn steps(example: &Example) -> [Block; 2] {
+fn steps(saved: SavedExample<'_>) -> [Block; 2] {
+    let example = saved.example;
     let Finding {
         property, detail, ..
     } = &example.finding;
-    let labels = ["The scenario", "Before it was minimised"];
     let markup = html! {
         h3 { (property) @if !detail.is_empty() { ": " (detail) } }
         p { "Found with " (example.origin()) " under " (example.profile) "." }
         @if !example.story.is_empty() {
             ol { @for step in &example.story { li { (step) } } }
         }
-        p { @for (label, file) in labels.iter().zip(&example.files) {
-            (label) ": " a href=(file) { (file) } ". "
-        } }
+        p {
+            "The scenario: " a href=(saved.file) { (saved.file) } ". "
+            @if let Some(file) = saved.original_file { "Before it was minimised: " a href=(file) { (file) } ". " }
+        }
     };
 
-    let play = play_command(example.files[0].as_ref());
+    let play = play_command(saved.file.as_ref());
     [
-        Block::Rendered(String::new(), markup),
+        Block::page_only(markup),
         Block::command("Watch it, from this folder:", &play),
     ]
 }
@@ -260,16 +281,22 @@ fn notes(results: &Results, findings: &[Found<'_>]) -> Vec<String> {
     let mut notes = Vec::new();
     let tolerated = findings
         .iter()
-        .map(|(_, totals)| totals[0])
-        .filter(|total| total.outcome < Outcome::Failed);
-    match tolerated.map(|total| total.check.status).max() {
-        Some(Status::Violated) => notes.push(LOSS_NOTE.to_owned()),
-        Some(_) => notes.push("You allowed the findings marked !.".to_owned()),
-        None => {}
+        .map(|found| found.worst())
+        .filter(|total| !total.outcome.is_failure())
+        .collect_vec();
+    // A finding that the user allowed has the status `Allowed`. So `Violated` means that the settings allow it.
+    if tolerated
+        .iter()
+        .any(|total| total.check.status == Status::Violated)
+    {
+        notes.push(LOSS_NOTE.to_owned());
+    } else if !tolerated.is_empty() {
+        notes.push("You allowed the findings marked !.".to_owned());
     }
 
-    for example in examples(results).unique_by(|example| &example.files[0]) {
-        let file = &example.files[0];
+    // Several findings can share one file.
+    for SavedExample { example, file, .. } in saved_examples(results).unique_by(|saved| saved.file)
+    {
         if example.fails_without_faults {
             notes.push(format!("{file} also fails without faults."));
         } else if let Some(seeds) = example.other_seeds.filter(|seeds| seeds.needs_luck()) {
@@ -293,7 +320,7 @@ fn unused_allowances(results: &Results, findings: &[Found<'_>]) -> String {
         let id = CheckId::Setting(name.to_owned());
         results.about(id).next().is_some()
     };
-    let is_found = |name: &str| findings.iter().any(|(finding, _)| finding.is_named(name));
+    let is_found = |name: &str| findings.iter().any(|found| found.finding.is_named(name));
 
     let gate = results.plan.gate.with_scenario(&results.plan.scenario);
     gate.allow
@@ -306,24 +333,24 @@ fn unused_allowances(results: &Results, findings: &[Found<'_>]) -> String {
 /// Returns the commands to run next.
 fn commands(results: &Results, findings: &[Found<'_>], folder: Option<&Folder>) -> Vec<Block> {
     let mut commands = Vec::new();
-    let first_example = findings
-        .iter()
-        .find_map(|(finding, _)| examples(results).find(|example| example.finding == *finding));
-    if let Some(example) = first_example
+    let first_example = findings.iter().find_map(|found| {
+        saved_examples(results).find(|saved| saved.example.finding == found.finding)
+    });
+    if let Some(saved) = first_example
         && let Some(folder) = folder
     {
-        commands.extend(example_commands(results, example, folder));
+        commands.extend(example_commands(results, &saved, folder));
     }
     if results.is_complete() {
         let repeat = Block::command("Repeat this search:", &results.command);
         commands.push(Block::verbose([repeat]));
     }
 
-    let failures = findings.iter().filter(|(_, totals)| {
-        totals[0].outcome == Outcome::Failed && !totals[0].check.is_required()
+    let failures = findings.iter().filter(|found| {
+        found.worst().outcome == Outcome::Failed && !found.worst().check.is_required()
     });
     let options = failures
-        .filter_map(|(finding, _)| allow_name(finding))
+        .filter_map(|found| allow_name(&found.finding))
         .map(|name| format!("--allow {}", quoted(name)))
         .unique()
         .join(" ");
@@ -335,12 +362,12 @@ fn commands(results: &Results, findings: &[Found<'_>], folder: Option<&Folder>) 
 }
 
 /// Returns the commands that replay a saved example, and that open it in the playground.
-fn example_commands(results: &Results, example: &Example, folder: &Folder) -> [Block; 2] {
+fn example_commands(results: &Results, saved: &SavedExample<'_>, folder: &Folder) -> [Block; 2] {
     // Some findings fail a replay only with an option.
     let plan = &results.plan;
     let gate = plan.gate.with_scenario(&plan.scenario);
-    let Finding { kind, property, .. } = &example.finding;
-    let option = if gate.requires(property) || example.finding.is_risk() {
+    let Finding { kind, property, .. } = &saved.example.finding;
+    let option = if gate.requires(property) || saved.example.finding.is_risk() {
         format!(" --require {}", quoted(property))
     } else if *kind == CheckKind::AllowedLoss && plan.strict {
         " --strict".to_owned()
@@ -354,18 +381,17 @@ fn example_commands(results: &Results, example: &Example, folder: &Folder) -> [B
         )
     };
 
-    let smallest = &example.files[0];
     let main = Block::command(
         "report.html tells each finding step by step. Replay the first:",
-        &replay(smallest),
+        &replay(saved.file),
     );
-    let original = example.files.get(1).map(|file| {
+    let original = saved.original_file.map(|file| {
         Block::command(
             "Replay it as it was before it was minimised:",
             &replay(file),
         )
     });
-    let play = play_command(&folder.file(smallest));
+    let play = play_command(&folder.file(saved.file));
     let play = Block::command("Watch it in the browser:", &play);
     [main, Block::verbose(chain!(original, [play]))]
 }
@@ -380,16 +406,16 @@ fn coverage(results: &Results) -> Vec<Block> {
 /// Counts the events, situations and runs, and names the situations and faults that never occurred.
 fn coverage_counts(results: &Results) -> Block {
     let search = results.search.clone().unwrap_or_default();
-    let runs_with = |id: CheckId| -> u64 {
+    let runs_that_tested = |id: CheckId| -> u64 {
         results
             .about(id)
-            .filter(|total| total.check.status > Status::NotTested)
+            .filter(|total| total.check.status != Status::NotTested)
             .map(|total| total.runs)
             .sum()
     };
-    let idle_kinds = results
+    let faults_without_effect = results
         .of_kind(CheckKind::Probe)
-        .filter(|total| runs_with(total.check.id.clone()) == 0)
+        .filter(|total| runs_that_tested(total.check.id.clone()) == 0)
         .map(|total| total.check.name.as_str());
     let or_none = |names: Vec<&str>| {
         if names.is_empty() {
@@ -408,18 +434,21 @@ fn coverage_counts(results: &Results) -> Block {
         ),
         (
             "faults that never had an effect",
-            or_none(idle_kinds.unique().collect()),
+            or_none(faults_without_effect.unique().collect()),
         ),
     ];
 
     let recovers = CheckId::Property(Property::Recovers);
     if findings(results)
         .iter()
-        .all(|(finding, _)| finding.id != recovers)
+        .all(|found| found.finding.id != recovers)
     {
-        pairs.push(("runs that tested recovery", count(runs_with(recovers))));
+        pairs.push((
+            "runs that tested recovery",
+            count(runs_that_tested(recovers)),
+        ));
     }
-    let cut_short = runs_with(Fact::RunsCutShort.into());
+    let cut_short = runs_that_tested(Fact::RunsCutShort.into());
     if cut_short > 0 {
         pairs.push(("runs that were cut short", count(cut_short)));
     }
@@ -432,7 +461,8 @@ fn omitted_faults(results: &Results) -> Vec<Block> {
     let mut blocks = Vec::new();
 
     let limits = file.fuzz.clone().unwrap_or_default();
-    if limits.safe != Some(false) {
+    let is_safe = limits.safe.unwrap_or(true);
+    if is_safe {
         let is_random = limits.random_cluster == Some(true);
         let floor = if results.plan.strict && !is_random {
             " (at least 2)"

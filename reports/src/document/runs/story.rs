@@ -32,7 +32,8 @@ pub(crate) fn section(results: &Results, details: &Details) -> Section {
             check.name,
             run.spec.profile.name()
         );
-        if blocks.is_empty() && !is_ordinary(&check) {
+        let is_worst = blocks.is_empty();
+        if is_worst && !is_ordinary(&check) {
             blocks.push(Block::Note(format!("{title}: the main steps")));
             blocks.extend(short_story(&steps).map(Block::Text));
         }
@@ -62,6 +63,7 @@ fn violated_checks<'a>(results: &Results, details: &'a Details) -> Vec<(&'a RunD
         }
     }
 
+    // A greater status is worse: `Violated` comes before `Allowed`.
     violated
         .into_iter()
         .sorted_by_key(|(_, check)| (is_ordinary(check), Reverse(check.status)))

@@ -13,7 +13,7 @@ use isrlab_sim::spec::clock::ClockSpec;
 use isrlab_sim::summary::TimestampStats;
 use itertools::Itertools;
 
-use super::{ROWS_MAX, definition};
+use super::{ROWS_MAX, definition, has_rows};
 use crate::document::{Block, Cell};
 use crate::group::grouped;
 use crate::human;
@@ -102,10 +102,10 @@ pub(crate) fn blocks(results: &Results, details: &Details) -> Vec<Block> {
         }
         rows
     });
-    let mut blocks = without_wrappers.into_iter().map(Block::brief).collect_vec();
-    if blocks[0].is_empty() {
-        return blocks;
+    if !has_rows(&without_wrappers) {
+        return Vec::new();
     }
+    let mut blocks = without_wrappers.into_iter().map(Block::brief).collect_vec();
     blocks.push(Block::verbose(details.table(titles, rows)));
 
     blocks.push(definition(
@@ -181,7 +181,7 @@ fn row(run: &RunDetails, index: usize, stats: &TimestampStats) -> [Cell; 8] {
 /// Names the timestamps of the stored records, and those of their wrappers. The guarantees
 /// `record-time` and `batch-time` check both. A mirror can write to topics with different policies.
 fn describe_stored(stats: &TimestampStats) -> [&'static str; 2] {
-    let [stored, wrapper] = match stats.records_overwritten {
+    let [stored, wrapper_with_time] = match stats.records_overwritten {
         _ if stats.records_accepted == 0 => ["", ""],
         0 => ["as sent", "largest"],
         count if count == stats.records_accepted => ["overwritten"; 2],
@@ -189,7 +189,7 @@ fn describe_stored(stats: &TimestampStats) -> [&'static str; 2] {
     };
     let wrapper = match stats.wrappers_without_time {
         _ if stats.wrappers == 0 => "",
-        0 => wrapper,
+        0 => wrapper_with_time,
         count if count == stats.wrappers => "−1",
         _ => "varies",
     };
@@ -285,7 +285,7 @@ fn likely_unit(ahead_ms: i64, behind_ms: i64) -> Option<&'static str> {
         .map(|(unit, _)| unit)
 }
 
-/// Describes distances such as `2 h ahead` or `1 ms ahead, 3 s behind`; empty if both are 0.
+/// Describes distances such as `2 h ahead` or `1 ms ahead, 3 s behind`. Leaves out one that is not positive.
 fn distances(ahead_ms: i64, behind_ms: i64) -> String {
     let both = [(ahead_ms, "ahead"), (behind_ms, "behind")].into_iter();
     both.filter(|(ms, _)| *ms > 0)

@@ -49,7 +49,7 @@ pub(crate) struct Impact {
     /// The reasons for the unavailability and the waits, in the order of [`Impact::sort_reasons`].
     pub reasons: Vec<Reason>,
     /// The time that records waited for each reason. Of several episodes, the longest time counts.
-    pub(super) reason_ns: BTreeMap<Reason, u64>,
+    pub(super) wait_ns_by_reason: BTreeMap<Reason, u64>,
     /// Failed attempts to send a batch, by Kafka's name for the error.
     pub errors: BTreeMap<&'static str, u64>,
     /// The number of lost acknowledged records, by the name of the cause.
@@ -77,8 +77,8 @@ impl Impact {
         for reason in &other.reasons {
             self.add_reason(reason.clone());
         }
-        for (reason, &ns) in &other.reason_ns {
-            let longest = self.reason_ns.entry(reason.clone()).or_default();
+        for (reason, &ns) in &other.wait_ns_by_reason {
+            let longest = self.wait_ns_by_reason.entry(reason.clone()).or_default();
             *longest = ns.max(*longest);
         }
 
@@ -101,13 +101,13 @@ impl Impact {
     /// Adds a reason, and `ns` to the time that records waited for it.
     pub(super) fn add_wait(&mut self, reason: Reason, ns: u64) {
         self.add_reason(reason.clone());
-        *self.reason_ns.entry(reason).or_default() += ns;
+        *self.wait_ns_by_reason.entry(reason).or_default() += ns;
     }
 
     /// Sorts the reasons by their [`Role`], and then puts the longest wait first.
     pub(super) fn sort_reasons(&mut self) {
         self.reasons
-            .sort_by_key(|reason| (reason.role(), Reverse(self.reason_ns.get(reason))));
+            .sort_by_key(|reason| (reason.role(), Reverse(self.wait_ns_by_reason.get(reason))));
     }
 
     /// Combines the impacts of episodes.
@@ -133,6 +133,15 @@ impl Impact {
 }
 
 impl Episode {
+    pub(crate) fn has_leader_change(&self) -> bool {
+        self.leaders.len() > 1
+    }
+
+    /// Returns the leader at the start; `None` if the partition had none.
+    pub(super) fn first_leader(&self) -> Option<i32> {
+        self.leaders[0]
+    }
+
     /// Creates an episode of the partition `name`, with the leaders that it had during the impact.
     pub(super) fn new(name: &str, history: &PartitionHistory, impact: Impact) -> Self {
         // The last leader from before the episode still leads at its start.

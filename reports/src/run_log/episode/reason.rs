@@ -91,11 +91,14 @@ impl Reason {
     }
 
     /// Returns the label for tables, and a clause in the past tense.
-    fn wordings(&self) -> [String; 2] {
-        let texts: [&str; 2] = match self {
+    fn wordings(&self) -> Wordings {
+        let [label, clause]: [&str; 2] = match self {
             Self::Obstacle(obstacle) => {
                 let ObstacleWordings { label, past, .. } = obstacle_wordings(*obstacle);
-                return [label, past];
+                return Wordings {
+                    label,
+                    clause: past,
+                };
             }
             Self::DuringFault(name) => [
                 &format!("during fault {name}"),
@@ -186,7 +189,10 @@ impl Reason {
             Self::Unknown => ["reason unknown", "not all reasons are known"],
         };
 
-        texts.map(str::to_owned)
+        Wordings {
+            label: label.to_owned(),
+            clause: clause.to_owned(),
+        }
     }
 
     /// Returns the id of the follower that the leader waited for.
@@ -201,7 +207,7 @@ impl Reason {
 
     /// Returns a clause in lower case and in the past tense. `events` are those of the incident.
     pub(crate) fn clause(&self, events: &[BrokerEvent]) -> String {
-        let [_, clause] = self.wordings();
+        let clause = self.wordings().clause;
         let first = events
             .iter()
             .find(|event| Some(event.broker) == self.follower());
@@ -219,9 +225,14 @@ impl Reason {
 
 impl fmt::Display for Reason {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let [label, _] = self.wordings();
-        formatter.write_str(&label)
+        formatter.write_str(&self.wordings().label)
     }
+}
+
+/// The label of a reason, and its clause in the past tense.
+struct Wordings {
+    label: String,
+    clause: String,
 }
 
 /// The label of an obstacle, and its clause in two tenses.

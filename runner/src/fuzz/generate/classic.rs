@@ -108,10 +108,16 @@ pub(crate) struct Sequence {
     pub name: String,
     /// One scenario for each different set of nodes with the sequence's roles.
     pub scenarios: Vec<Scenario>,
-    /// For each aim: the index of its scenario, and its partitions.
-    /// One of those must get a record during the first step.
-    pub partitions: Vec<(usize, Vec<PartitionIndex>)>,
+    pub aims: Vec<AimedPartitions>,
     pub obstacle: Option<Obstacle>,
+}
+
+/// The partitions that one aim is meant to test.
+pub(crate) struct AimedPartitions {
+    /// The index of the aim's scenario in [`Sequence::scenarios`].
+    pub scenario_index: usize,
+    /// One of these partitions must get a record during the first step.
+    pub partitions: Vec<PartitionIndex>,
 }
 
 impl Generator {
@@ -149,7 +155,7 @@ impl Generator {
         let Definition { name, steps } = definition;
         let spec = target.spec;
         let mut scenarios: Vec<Scenario> = Vec::new();
-        let mut partitions = Vec::new();
+        let mut aimed = Vec::new();
         let mut obstacle = aims.is_empty().then_some(Obstacle::NoProducer);
 
         for aim in aims {
@@ -158,6 +164,7 @@ impl Generator {
                 Ok(faults) if faults.is_empty() && !steps.is_empty() => continue,
                 Ok(faults) => faults,
                 Err(reason) => {
+                    // Only one obstacle is kept. An inconclusive one affects the outcome, so it replaces any other.
                     if obstacle.is_none() || reason.is_inconclusive() {
                         obstacle = Some(reason);
                     }
@@ -168,7 +175,10 @@ impl Generator {
             let same = scenarios
                 .iter()
                 .position(|scenario| scenario.file().faults == faults);
-            partitions.push((same.unwrap_or(scenarios.len()), aim.partitions(spec)));
+            aimed.push(AimedPartitions {
+                scenario_index: same.unwrap_or(scenarios.len()),
+                partitions: aim.partitions(spec),
+            });
             if same.is_none() {
                 let mut file = self.template.clone();
                 file.seed = Some(seed);
@@ -184,7 +194,7 @@ impl Generator {
         Ok(Sequence {
             name,
             scenarios,
-            partitions,
+            aims: aimed,
             obstacle,
         })
     }
@@ -202,7 +212,7 @@ impl Generator {
         let mut at = first_step(aim.producer, spec);
         let mut faults: Vec<Fault> = Vec::new();
         // The number of random faults that would have the same effect.
-        let mut count = 0;
+        let mut random_fault_count = 0;
 
         for step in steps {
             let ids = aim.brokers(step.role, spec);
@@ -230,16 +240,22 @@ impl Generator {
                 FaultKind::RollingRestart => FaultKind::Shutdown,
                 _ => kind,
             };
-            count += if kind.accepts("from") { 1 } else { ids.len() };
+            let cuts_network = kind.accepts("from");
+            random_fault_count += if cuts_network { 1 } else { ids.len() };
 
             let allowed_kinds = self.kinds();
             if !allowed_kinds.contains(&kind) && !allowed_kinds.contains(&basic_kind) {
                 return Err(Obstacle::MissingKind(basic_kind));
             }
-            if self.limits.faults_max.is_some_and(|max| count > max) {
+            if self
+                .limits
+                .faults_max
+                .is_some_and(|max| random_fault_count > max)
+            {
                 return Err(Obstacle::FaultsMax);
             }
-            if faults.iter().any(|earlier| earlier.end() <= Some(at)) {
+            let has_earlier_step_ended = faults.iter().any(|earlier| earlier.end() <= Some(at));
+            if has_earlier_step_ended {
                 return Err(match self.limits.length_max {
                     Some(_) => Obstacle::LengthMax,
                     None => Obstacle::DefaultLengthMax,
@@ -358,7 +374,7 @@ fn aims<'a>(spec: &'a ClusterSpec, sends: &LastSends) -> Vec<Aim<'a>> {
             .chain(partitions)
             .map(move |partition| (producer, &partition.replicas))
     });
-    let written = written.unique_by(|(producer, replicas)| {
+    let representatives = written.unique_by(|(producer, replicas)| {
         (
             producer.topic,
             producer.settings.acks,
@@ -372,7 +388,7 @@ fn aims<'a>(spec: &'a ClusterSpec, sends: &LastSends) -> Vec<Aim<'a>> {
         .iter()
         .map(|broker| broker.rack.as_ref())
         .unique();
-    iproduct!(written, racks)
+    iproduct!(representatives, racks)
         .map(|((producer, replicas), rack)| Aim {
             producer,
             replicas,
@@ -382,11 +398,16 @@ fn aims<'a>(spec: &'a ClusterSpec, sends: &LastSends) -> Vec<Aim<'a>> {
 }
 
 impl Aim<'_> {
+    /// Returns the id of the broker that leads at the start.
+    fn leader(&self) -> i32 {
+        self.replicas[0]
+    }
+
     /// Returns the partitions of the topic that have the same leader.
     fn partitions(&self, spec: &ClusterSpec) -> Vec<PartitionIndex> {
         let topic = self.producer.topic;
         (spec.topics[topic].partitions.iter())
-            .positions(|partition| partition.replicas[0] == self.replicas[0])
+            .positions(|partition| partition.replicas[0] == self.leader())
             .map(|number| spec.partition_index((topic, number)))
             .collect()
     }
@@ -394,7 +415,7 @@ impl Aim<'_> {
     /// Returns the ids of the brokers that have a role. There may be none.
     fn brokers(&self, role: Role, spec: &ClusterSpec) -> Vec<i32> {
         match role {
-            Role::Leader | Role::LeaderAndProducer => self.replicas[..1].to_vec(),
+            Role::Leader | Role::LeaderAndProducer => vec![self.leader()],
             Role::Followers => self.replicas[1..].to_vec(),
             Role::LastFollower => Vec::from_iter(self.replicas[1..].last().copied()),
             Role::AllButLastFollower => self.replicas[..self.replicas.len() - 1].to_vec(),
@@ -433,7 +454,7 @@ impl Aim<'_> {
             let stall = |&id| Fault {
                 name: format!("link-stall-{id}"),
                 client_broker: Some(id),
-                broker: Some(BrokerRef::Id(self.replicas[0])),
+                broker: Some(BrokerRef::Id(self.leader())),
                 ..of_kind(FaultKind::LinkStall)
             };
             return ids.iter().map(stall).collect();

@@ -18,6 +18,10 @@ use super::Random;
 const LAG_SAMPLE_MS: u64 = 2_000;
 /// The highest replication factor, even if `min.insync.replicas` is higher.
 const REPLICATION_FACTOR_MAX: usize = 8;
+/// The first topic of every random cluster. All producers write to it.
+const MAIN_TOPIC: &str = "a";
+/// The topic to which a mirror copies the main topic.
+const MIRROR_TOPIC: &str = "b";
 const SETUP_TIMEOUT: &str = "socket.connection.setup.timeout.ms";
 
 /// The facts about a cluster that its producers must fit.
@@ -68,7 +72,7 @@ pub(crate) fn draw(file: &mut ScenarioFile, profile: &Profile, is_safe: bool, ra
     file.brokers = Vec::from_iter(random.one_in(6).then(|| busy_broker(random)));
     file.topics = vec![Topic {
         start: random.maybe(8, &[TopicStart::Elected]),
-        ..topic("a", assignments)
+        ..topic(MAIN_TOPIC, assignments)
     }];
     file.voters.clear();
     file.active_voter = None;
@@ -90,7 +94,7 @@ pub(crate) fn draw(file: &mut ScenarioFile, profile: &Profile, is_safe: bool, ra
 
     file.consumers = Vec::from_iter(random.one_in(4).then(|| Consumer {
         name: "c".into(),
-        topic: Some("a".into()),
+        topic: Some(MAIN_TOPIC.into()),
         client_version: client_version(random),
         ..Consumer::default()
     }));
@@ -156,7 +160,7 @@ pub(crate) fn draw_busy_partition(file: &mut ScenarioFile, random: &mut Random) 
     file.producers.extend((0..4).map(|index| {
         Producer {
             name: format!("busy{index}"),
-            topic: Some("a".into()),
+            topic: Some(MAIN_TOPIC.into()),
             partition: Some(Partitioner::Fixed(0)),
             record_bytes: Some(Bytes(10)),
             arrivals: Some(poisson(5.0)),
@@ -171,8 +175,14 @@ pub(crate) fn draw_busy_partition(file: &mut ScenarioFile, random: &mut Random) 
 
 /// Gives some clusters threads that are slow, or that take no time.
 pub(crate) fn draw_races(settings: &mut Settings, profile: &Profile, random: &mut Random) {
-    let controller = (profile.controller.has_zookeeper()).then_some("controller.partition.time");
-    for key in ["metadata.time", "wake.time"].into_iter().chain(controller) {
+    let controller_key = profile
+        .controller
+        .has_zookeeper()
+        .then_some("controller.partition.time");
+    for key in ["metadata.time", "wake.time"]
+        .into_iter()
+        .chain(controller_key)
+    {
         set(settings, key, random.maybe(8, &["0s", "100ms"]));
     }
 }
@@ -239,6 +249,7 @@ fn draw_settings(settings: &mut Settings, profile: &Profile, is_safe: bool, rand
         "leader.imbalance.check.interval.seconds",
         random.maybe(6, &[5, 20]),
     );
+    // Share groups and eligible leader replicas both came with Kafka 4.0.
     if profile.share.is_some() {
         set(
             settings,
@@ -342,7 +353,7 @@ fn producer(index: usize, limits: ProducerLimits, random: &mut Random) -> Produc
 
     let mut producer = Producer {
         name: format!("p{index}"),
-        topic: Some("a".into()),
+        topic: Some(MAIN_TOPIC.into()),
         rate: if arrivals.is_none() { rate } else { None },
         arrivals,
         // At these rates a sticky producer would leave most partitions idle.
@@ -394,7 +405,7 @@ fn producer(index: usize, limits: ProducerLimits, random: &mut Random) -> Produc
 pub(crate) fn add_mirror(file: &mut ScenarioFile, random: &mut Random) {
     let mut replicas = file.topics[0].replicas.clone();
     replicas.iter_mut().for_each(|ids| ids.reverse());
-    file.topics.push(topic("b", replicas));
+    file.topics.push(topic(MIRROR_TOPIC, replicas));
     file.sample_every
         .get_or_insert(Duration::from_millis(LAG_SAMPLE_MS));
 
@@ -402,8 +413,8 @@ pub(crate) fn add_mirror(file: &mut ScenarioFile, random: &mut Random) {
     let may_reorder = random.one_in(2);
     file.mirrors.push(Mirror {
         name: "m".into(),
-        source: vec!["a".into()],
-        target: vec!["b".into()],
+        source: vec![MAIN_TOPIC.into()],
+        target: vec![MIRROR_TOPIC.into()],
         poll_interval: Some(Duration::from_millis(random.pick(&[500, 1_500]))),
         lag_refresh_interval: Some(Duration::from_millis(1_000)),
         offset_flush_interval_ms: random.maybe(2, &[Millis(3_000)]),
@@ -426,6 +437,7 @@ pub(crate) fn add_share_group(file: &mut ScenarioFile, profile: &Profile, random
     let has_modes = profile
         .share
         .is_some_and(|rules| rules.has_setting("share.acquire.mode"));
+    // The mode is drawn even if the version has none, so later draws do not depend on that.
     let mode = random.maybe(2, &["record_limit"]).filter(|_| has_modes);
 
     // The low offsets mostly rewind the group. The others can skip records, or pass the log's end.
@@ -439,7 +451,7 @@ pub(crate) fn add_share_group(file: &mut ScenarioFile, profile: &Profile, random
     file.share_groups.push(ShareGroup {
         settings: Settings::default().with("share.acquire.mode", mode),
         name: "s".into(),
-        topic: Some("a".into()),
+        topic: Some(MAIN_TOPIC.into()),
         members: random.maybe(2, &[2, 4]),
         fetch_interval: random.maybe(2, &[500, 2_000]).map(Duration::from_millis),
         process_time: Vec::from_iter(random.maybe(2, &[Duration::from_millis(700)])),
@@ -483,7 +495,7 @@ pub(crate) fn add_timestamps(file: &mut ScenarioFile, profile: &Profile, random:
     let offset_ms = direction * limit_ms as i64 + random.pick(&[500, 1_500, 1_500]);
     file.producers.push(Producer {
         name: "skewed".into(),
-        topic: Some("a".into()),
+        topic: Some(MAIN_TOPIC.into()),
         partition: Some(Partitioner::Fixed(0)),
         arrivals: Some(poisson(1.0)),
         record_spacing: Some(Duration::from_millis(400)),

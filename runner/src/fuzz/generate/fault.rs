@@ -120,17 +120,23 @@ impl Target<'_> {
         let (topic, partition) = focused.unwrap_or_else(|| {
             let topic = &spec.topics[random.between(0, spec.topics.len() - 1)];
             // Most faults aim at the first partition, so that they interact.
-            let number = random.between(0, topic.partitions.len() - 1) * random.between(0, 1);
-            (topic, number)
+            let number = random.between(0, topic.partitions.len() - 1);
+            let takes_first = random.one_in(2);
+            (topic, if takes_first { 0 } else { number })
         });
 
-        let first = &topic.partitions[partition].replicas;
+        let first_replicas = &topic.partitions[partition].replicas;
         let is_about_partition = |fault: &&Fault| {
             fault.topic.as_ref() == Some(&topic.name) && fault.partition == Some(partition)
         };
         let assigned = others.iter().filter(is_about_partition);
         let later = assigned.flat_map(|fault| fault.replicas.iter().flatten());
-        let replicas = first.iter().chain(later).copied().unique().collect_vec();
+        let replicas = first_replicas
+            .iter()
+            .chain(later)
+            .copied()
+            .unique()
+            .collect_vec();
 
         let id = match focus.and_then(|visit| replicas.get(visit.slot)) {
             Some(&id) if random.one_in(2) => id,
@@ -192,6 +198,7 @@ impl Target<'_> {
                 fault.both_ways = random.maybe(2, &[false]);
             }
             _ if kind.affects_links() => {
+                // The fault affects the connections of a client, those to the victim, or those that the victim opens.
                 match (random.between(0, 3), self.client(random)) {
                     (0, Some(producer)) => fault.client_producer = Some(producer),
                     (1, _) => fault.broker = Some(BrokerRef::Id(id)),
@@ -308,6 +315,7 @@ impl Target<'_> {
             candidates.push(new);
         }
 
+        // A safe target keeps enough replicas for the highest `min.insync.replicas`, if the partition had that many.
         let fewest = if self.is_safe {
             self.spec
                 .effective_min_isrs()
@@ -358,11 +366,12 @@ impl Target<'_> {
 
         // Every minimum that a partition has during the run must exceed the number of stopped brokers.
         let changed = faults().filter_map(|fault| Some(fault.min_insync_replicas? as usize));
-        let lowest = if self.is_strict { 2 } else { 1 };
+        // With `--strict`, weaker settings get the faults that `min.insync.replicas=2` survives.
+        let assumed_min_isr = if self.is_strict { 2 } else { 1 };
         let mut minimums = self
             .spec
             .effective_min_isrs()
-            .map(|min_isr| min_isr.max(lowest))
+            .map(|min_isr| min_isr.max(assumed_min_isr))
             .chain(changed);
         (self.is_strict || !self.has_elr_disabled)
             && minimums.all(|minimum| stopped.len() < minimum)

@@ -23,6 +23,7 @@ use isrlab_sim::protocol::controller::ControllerRules;
 use isrlab_sim::spec::ClusterSpec;
 use random::Random;
 
+use super::corpus::Parent;
 use super::{Corpus, Visit};
 
 /// The default of `fuzz.faults.max`, the most faults in one scenario.
@@ -80,7 +81,7 @@ impl Generator {
 
         let limits = template.fuzz.take().unwrap_or_default();
         template.faults.clear();
-        // The search applies it, so that an example still fails when it is replayed.
+        // The search applies `allow` itself. Without that key, an example still fails when it is replayed.
         template.allow.clear();
         template.summary = None;
         template.about = None;
@@ -176,25 +177,17 @@ impl Generator {
             }
         }
 
-        let load = || {
-            self.base
-                .with_file(file.clone())?
-                .cluster_spec(&self.profile)
-        };
-        let spec = match parent {
-            _ if !self.has_random_cluster() => self.base.cluster_spec(&self.profile),
-            Some((parent, _)) => parent.cluster.get_or_init(load).clone(),
-            None => load(),
-        }?;
+        let spec = self.cluster_of(&file, parent.map(|(parent, _)| parent))?;
         let target = self.target(&spec, parent.map(|(_, visit)| visit));
 
         let faults_max = self.limits.faults_max.unwrap_or(FAULTS_MAX);
-        let (start_ms, new_faults) = match parent {
+        let (start_ms, new_fault_count) = match parent {
             Some((_, visit)) => {
                 let at = SimTime::from_nanos(visit.at_ns);
                 rewind(&mut faults, at, &target, random);
                 // A fault just before the state can catch the messages of its step.
                 let start_ms = at.as_millis() + random.pick(&[0, 1]);
+                // Half of the mutations continue without a gap.
                 let gap_ms = random.pick(&[0, 1]) * random.magnitude(1, 16_000);
                 (start_ms + gap_ms, random.between(1, 4))
             }
@@ -205,7 +198,7 @@ impl Generator {
             }
         };
 
-        let count = faults_max.min(faults.len() + new_faults);
+        let count = faults_max.min(faults.len() + new_fault_count);
         self.add_faults(&mut faults, count, start_ms, &kinds, &target, random);
         for (number, fault) in (1..).zip(&mut faults) {
             fault.name = format!("{}-{number}", fault.kind.name());
@@ -214,6 +207,27 @@ impl Generator {
         file.duration = self.duration(&faults, file.partition_packets, &spec).into();
         file.faults = faults;
         Ok(file)
+    }
+
+    /// Returns the cluster of `file`, which has no faults yet. All mutations of a `parent` share its cluster.
+    fn cluster_of(
+        &self,
+        file: &ScenarioFile,
+        parent: Option<&Parent>,
+    ) -> Result<ClusterSpec, LoadError> {
+        if !self.has_random_cluster() {
+            return self.base.cluster_spec(&self.profile);
+        }
+
+        let load = || {
+            self.base
+                .with_file(file.clone())?
+                .cluster_spec(&self.profile)
+        };
+        match parent {
+            Some(parent) => parent.cluster.get_or_init(load).clone(),
+            None => load(),
+        }
     }
 
     /// Combines a cluster with the limits of its faults. `focus` is the visit that a mutation continues from.
@@ -296,6 +310,7 @@ impl Generator {
     ///
     /// Some seeds ignore the weights, so that two rare kinds also meet.
     fn swarm(&self, random: &mut Random) -> Vec<FaultKind> {
+        // A maximum of 1 makes all kinds equally likely. The minimum of 1 keeps the kinds that only `fuzz.kinds` names.
         let weight_max = random.pick(&[1, usize::MAX, usize::MAX, usize::MAX]);
         let weighted: Vec<FaultKind> = (self.kinds().into_iter())
             .filter(|kind| {
@@ -349,6 +364,7 @@ impl Generator {
             .map(|broker| broker.startup_time.likely_max() + broker.recovery_time.likely_max());
         let restart = RESTART_TIME + starts.max().unwrap_or_default();
 
+        // Estimate the end of each fault from its latest start. A rolling restart takes one turn for each broker.
         let ends = faults.iter().map(|fault| {
             let start = fault.at.0.max(or_zero(fault.until)) + fault.delay.unwrap_or_default().0;
             let length = or_zero(fault.length.or(fault.restart_after));
@@ -359,8 +375,9 @@ impl Generator {
             start + (length + restart * 2) * earlier_turns + length + or_zero(fault.extra) * 2
         });
 
-        let written = (!self.has_random_cluster()).then_some(self.template.duration.0);
-        let end = ends.chain(written).max().unwrap_or_default();
+        // A run of the user's cluster is never shorter than the user's scenario.
+        let written_duration = (!self.has_random_cluster()).then_some(self.template.duration.0);
+        let end = ends.chain(written_duration).max().unwrap_or_default();
 
         // After a cut that drops packets, the nodes also need time to connect again.
         let mut quiet_time = spec.quiet_time();

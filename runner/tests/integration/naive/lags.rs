@@ -36,7 +36,7 @@ impl Partition {
     }
 
     fn follower_lag(&self) -> Offset {
-        let log = |broker| self.logs.get(broker).map_or(&[][..], |it| it);
+        let log = |broker| self.logs.get(broker).map_or(&[][..], |records| records);
         let leader = self.final_log.as_deref().unwrap_or(log(&self.leader));
         let shared = self.replicas.iter().map(|broker| {
             if *broker == self.leader {
@@ -56,7 +56,9 @@ impl Partition {
 
     fn consumer_lag(&self) -> Offset {
         let slowest = self.positions.values().min();
-        slowest.map_or(0, |&it| self.high_watermark() - it.max(self.deleted))
+        slowest.map_or(0, |&position| {
+            self.high_watermark() - position.max(self.deleted)
+        })
     }
 }
 
@@ -74,18 +76,24 @@ impl NaiveLags {
     pub(crate) fn new(spec: &ClusterSpec) -> Self {
         let mut partitions = Vec::new();
         for (index, topic) in spec.topics.iter().enumerate() {
-            let consumers = (0..).zip(&spec.consumers).filter(|it| it.1.topic == index);
-            partitions.extend(topic.partitions.iter().map(|it| Partition {
-                replicas: it.replicas.iter().copied().collect(),
-                leader: it.replicas[0],
-                positions: consumers.clone().map(|it| (it.0, 0)).collect(),
+            let consumers = (0..)
+                .zip(&spec.consumers)
+                .filter(|consumer| consumer.1.topic == index);
+            partitions.extend(topic.partitions.iter().map(|partition| Partition {
+                replicas: partition.replicas.iter().copied().collect(),
+                leader: partition.replicas[0],
+                positions: consumers.clone().map(|consumer| (consumer.0, 0)).collect(),
                 ..Partition::default()
             }));
         }
         NaiveLags {
             partitions,
             terms: Vec::new(),
-            faults: spec.faults.iter().map(|it| it.effect.clone()).collect(),
+            faults: spec
+                .faults
+                .iter()
+                .map(|fault| fault.effect.clone())
+                .collect(),
             has_reassignment: false,
             end_of_load: spec.end_of_load(),
             follower_max: 0,
@@ -97,7 +105,10 @@ impl NaiveLags {
     /// nor when a replica is added or a consumer moves back. Then they give only lower bounds.
     pub(crate) fn compare(mut self, found: &RunSummary) -> Result<bool, TestCaseError> {
         self.measure();
-        let is_whole = self.partitions.iter().all(|it| it.deleted == 0);
+        let is_whole = self
+            .partitions
+            .iter()
+            .all(|partition| partition.deleted == 0);
         let only_advances = is_whole && found.consumers.rewinds == 0;
         for (who, lag, naive, is_exact) in [
             (
@@ -122,7 +133,11 @@ impl NaiveLags {
     }
 
     fn measure(&mut self) {
-        for partition in self.partitions.iter_mut().filter(|it| it.has_changed) {
+        for partition in self
+            .partitions
+            .iter_mut()
+            .filter(|partition| partition.has_changed)
+        {
             partition.has_changed = false;
             self.follower_max = self.follower_max.max(partition.follower_lag());
             self.consumer_max = self.consumer_max.max(partition.consumer_lag());
@@ -145,7 +160,11 @@ impl NaiveLags {
                 if !self.terms.contains(&span.term) {
                     self.terms.push(span.term);
                 }
-                let term = self.terms.iter().position(|&it| it == span.term).unwrap();
+                let term = self
+                    .terms
+                    .iter()
+                    .position(|&known| known == span.term)
+                    .unwrap();
                 self.log(replica.partition, replica.broker)
                     .resize(span.end as usize, term);
             }
@@ -162,7 +181,9 @@ impl NaiveLags {
                 span,
             } => {
                 let positions = &mut self.partition(partition).positions;
-                positions.entry(consumer).and_modify(|it| *it = span.end);
+                positions
+                    .entry(consumer)
+                    .and_modify(|position| *position = span.end);
             }
             RecordEvent::Expired { partition, span } => {
                 let partition = self.partition(partition);
@@ -174,7 +195,9 @@ impl NaiveLags {
 
     fn on_change(&mut self, change: &Change) {
         match change {
-            Change::Truncation(it) => self.log(it.partition, it.broker).truncate(it.to as usize),
+            Change::Truncation(truncation) => self
+                .log(truncation.partition, truncation.broker)
+                .truncate(truncation.to as usize),
             &Change::LogDeleted {
                 partition, broker, ..
             } => {
@@ -188,7 +211,7 @@ impl NaiveLags {
             } => {
                 let replicas = &mut self.partition(*partition).replicas;
                 replicas.extend(added.iter());
-                replicas.retain(|it| !removed.contains(it));
+                replicas.retain(|broker| !removed.contains(broker));
             }
             &Change::FaultStarted { fault, .. }
                 if matches!(
@@ -196,23 +219,32 @@ impl NaiveLags {
                     Effect::Partition(_, PartitionAction::DeleteRecords)
                 ) =>
             {
-                for it in &mut self.partitions {
-                    it.deleted = it
+                for partition in &mut self.partitions {
+                    partition.deleted = partition
                         .high_watermarks
                         .values()
                         .copied()
-                        .fold(it.deleted, Ord::max);
+                        .fold(partition.deleted, Ord::max);
                 }
             }
             Change::Role(role) => {
-                let it = self.partition(role.partition);
-                if role.leads && role.leader_epoch >= it.epoch {
-                    (it.leader, it.epoch, it.final_high_watermark) =
-                        (role.broker, role.leader_epoch, None);
-                    it.final_log = None;
-                } else if !role.leads && role.broker == it.leader {
-                    it.final_high_watermark = Some(it.high_watermark());
-                    it.final_log = Some(it.logs.get(&it.leader).cloned().unwrap_or_default());
+                let partition = self.partition(role.partition);
+                if role.leads && role.leader_epoch >= partition.epoch {
+                    (
+                        partition.leader,
+                        partition.epoch,
+                        partition.final_high_watermark,
+                    ) = (role.broker, role.leader_epoch, None);
+                    partition.final_log = None;
+                } else if !role.leads && role.broker == partition.leader {
+                    partition.final_high_watermark = Some(partition.high_watermark());
+                    partition.final_log = Some(
+                        partition
+                            .logs
+                            .get(&partition.leader)
+                            .cloned()
+                            .unwrap_or_default(),
+                    );
                 }
             }
             _ => {}

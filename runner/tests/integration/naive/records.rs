@@ -88,9 +88,13 @@ fn replica(partition: PartitionIndex, broker: i32) -> Replica {
 
 impl NaiveChecker {
     pub(crate) fn new(spec: &ClusterSpec) -> Self {
-        let leaders = spec.partitions().map(|it| it.replicas[0]);
+        let leaders = spec.partitions().map(|partition| partition.replicas[0]);
         NaiveChecker {
-            acks: spec.producers.iter().map(|it| it.settings.acks).collect(),
+            acks: spec
+                .producers
+                .iter()
+                .map(|producer| producer.settings.acks)
+                .collect(),
             latest: leaders.clone().map(|broker| (broker, 0, None)).collect(),
             elected: leaders.collect(),
             ..NaiveChecker::default()
@@ -251,7 +255,10 @@ impl NaiveChecker {
     }
 
     fn kept(&self) -> BTreeSet<RecordId> {
-        self.surviving().iter().map(|it| self.content[it]).collect()
+        self.surviving()
+            .iter()
+            .map(|position| self.content[position])
+            .collect()
     }
 
     fn is_in_transit(&self, id: &RecordId) -> bool {
@@ -300,9 +307,12 @@ impl NaiveChecker {
             // Before Kafka 0.11 a leader can have only the start of a batch, which it then never commits as a whole.
             let has = |copy: &Position| {
                 let (last, _) = self.batches.range(copy..).next().unwrap();
-                log.and_then(|it| it.get(last.2 as usize)) == Some(last)
+                log.and_then(|records| records.get(last.2 as usize)) == Some(last)
             };
-            if self.copies.get(&id).is_some_and(|it| !it.iter().any(has))
+            if self
+                .copies
+                .get(&id)
+                .is_some_and(|copies| !copies.iter().any(has))
                 && self.uncommitted.remove(&id)
             {
                 self.lost.insert(id, at);
@@ -318,7 +328,7 @@ impl NaiveChecker {
         {
             // The offer, the end, and whether the record failed or was lost.
             let mut records = Vec::new();
-            let times = self.offered.get(key).map_or(&[][..], |it| it);
+            let times = self.offered.get(key).map_or(&[][..], |times| times);
             for number in 0..=times.len() {
                 let id = (producer, partition, number as u64);
                 records.extend(
@@ -362,7 +372,7 @@ impl NaiveChecker {
                 .chunk_by(|one, other| is_dropped(one) && is_dropped(other))
                 .rev()
             {
-                let last = series.iter().map(|it| it.1).max().unwrap();
+                let last = series.iter().map(|record| record.1).max().unwrap();
                 next = if is_dropped(&series[0]) {
                     next.min(last)
                 } else {
@@ -407,6 +417,7 @@ impl Observer for NaiveChecker {
         }
     }
 
+    #[expect(clippy::too_many_lines, reason = "one arm for each event")]
     fn event(&mut self, at: SimTime, event: &Event<'_>) {
         match event {
             Event::Record(event) => {
@@ -521,9 +532,9 @@ impl Observer for NaiveChecker {
                     _ => {}
                 }
             }
-            Event::Change(Change::Truncation(it)) => self
-                .log(replica(it.partition, it.broker))
-                .truncate(it.to as usize),
+            Event::Change(Change::Truncation(truncation)) => self
+                .log(replica(truncation.partition, truncation.broker))
+                .truncate(truncation.to as usize),
             &Event::Change(Change::LogDeleted {
                 partition, broker, ..
             }) => self.log(replica(partition, broker)).clear(),
@@ -532,17 +543,17 @@ impl Observer for NaiveChecker {
                 to: Some(broker),
                 ..
             })) => self.elected[partition] = broker,
-            Event::Change(Change::Role(it)) if it.leads && !it.is_starting => {
-                self.lead(at, replica(it.partition, it.broker), it.leader_epoch)
+            Event::Change(Change::Role(role)) if role.leads && !role.is_starting => {
+                self.lead(at, replica(role.partition, role.broker), role.leader_epoch)
             }
             &Event::Evidence(Evidence::LeaderServes { replica, epoch }) => {
                 self.lead(at, replica, epoch)
             }
-            Event::Change(Change::Role(it))
-                if !it.leads && self.latest[it.partition].0 == it.broker =>
+            Event::Change(Change::Role(role))
+                if !role.leads && self.latest[role.partition].0 == role.broker =>
             {
-                let log = self.log(replica(it.partition, it.broker)).clone();
-                self.latest[it.partition].2.get_or_insert(log);
+                let log = self.log(replica(role.partition, role.broker)).clone();
+                self.latest[role.partition].2.get_or_insert(log);
             }
             _ => {}
         }

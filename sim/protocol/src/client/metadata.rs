@@ -89,9 +89,14 @@ impl VersionedLeaders {
         };
     }
 
-    /// Records that a broker is fenced or unfenced from `version` on.
-    pub(crate) fn set_fenced(&mut self, version: u32, broker: usize, is_fenced: bool) {
-        self.fenced.insert((broker, version), is_fenced);
+    /// Records that a broker is fenced from `version` on.
+    pub(crate) fn fence(&mut self, version: u32, broker: usize) {
+        self.fenced.insert((broker, version), true);
+    }
+
+    /// Records that a broker is unfenced from `version` on.
+    pub(crate) fn unfence(&mut self, version: u32, broker: usize) {
+        self.fenced.insert((broker, version), false);
     }
 
     /// Whether a metadata version has a broker's address. It omits fenced brokers. Version 0 stands

@@ -9,12 +9,14 @@
 //! newer, and 0 means no metadata. It is not Kafka's `metadata.version` feature level.
 
 mod batch;
+mod limits;
 mod metadata;
 mod producer;
 mod settings;
 mod timer;
 
 pub use batch::{ProducerBatch, RequestKind};
+pub use limits::{ProducerTimeout, SizeLimit};
 pub use metadata::{Leader, VersionedLeaders};
 pub use producer::{Producer, ProducerEffects, Shortage, StickyPartitioner, Timer};
 pub(crate) use settings::setup_timeout;

@@ -4,6 +4,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::limits::ProducerTimeout;
 use crate::Acks;
 use crate::time::{SimDuration, millis};
 use crate::timestamp::Compression;
@@ -49,6 +50,28 @@ pub struct ClientRules {
     /// The client is librdkafka. A request has one partition, and a batch takes only the memory of its records.
     /// This client also has its own [timeouts](ProducerSettings::response_timeout).
     pub is_librdkafka: bool,
+}
+
+impl ClientRules {
+    /// Returns the retry backoff after this many failed attempts. In newer clients it grows from `first` to `max`.
+    fn backoff(&self, first: SimDuration, max: SimDuration, attempts: u32) -> SimDuration {
+        if self.exponential_backoff {
+            exponential(first, max, attempts)
+        } else {
+            first
+        }
+    }
+
+    /// Returns the timeout of an attempt to connect. `first` and `max` are the client's two setup timeouts.
+    fn connect_timeout(&self, first: SimDuration, max: SimDuration, failures: u16) -> SimDuration {
+        if !self.has_setup_timeout {
+            LINUX_CONNECT_TIMEOUT
+        } else if self.is_librdkafka {
+            first
+        } else {
+            setup_timeout(first, max, failures)
+        }
+    }
 }
 
 /// How long a sticky partitioner stays with one partition.
@@ -282,32 +305,24 @@ impl ProducerSettings {
     /// Returns the backoff after this many consecutive failures. Kafka adds up to 20 % of jitter to
     /// the exponential backoff; this is its mean.
     pub(crate) fn backoff(&self, attempts: u32) -> SimDuration {
-        if self.rules.exponential_backoff {
-            exponential(self.retry_backoff, self.retry_backoff_max, attempts)
-        } else {
-            self.retry_backoff
-        }
+        self.rules
+            .backoff(self.retry_backoff, self.retry_backoff_max, attempts)
     }
 
-    /// Returns how long the producer waits for a response, and the name of that setting. librdkafka
+    /// Returns how long the producer waits for a response, and the setting that decides it. librdkafka
     /// leaves `request.timeout.ms` to the broker.
-    pub fn response_timeout(&self) -> (SimDuration, &'static str) {
+    pub fn response_timeout(&self) -> (SimDuration, ProducerTimeout) {
         if self.rules.is_librdkafka {
-            (self.socket_timeout, "socket.timeout.ms")
+            (self.socket_timeout, ProducerTimeout::Socket)
         } else {
-            (self.request_timeout, "request.timeout.ms")
+            (self.request_timeout, ProducerTimeout::Request)
         }
     }
 
     /// Returns the timeout of an attempt to connect, after this many have failed in a row.
     pub fn connect_timeout(&self, failures: u16) -> SimDuration {
-        if !self.rules.has_setup_timeout {
-            LINUX_CONNECT_TIMEOUT
-        } else if self.rules.is_librdkafka {
-            self.setup_timeout
-        } else {
-            setup_timeout(self.setup_timeout, self.setup_timeout_max, failures)
-        }
+        self.rules
+            .connect_timeout(self.setup_timeout, self.setup_timeout_max, failures)
     }
 
     /// Returns the wait before the next attempt to connect, after this many have failed in a row. Has no jitter.
@@ -389,6 +404,18 @@ pub struct ConsumerSettings {
 }
 
 impl ConsumerSettings {
+    /// Returns the backoff after this many failed attempts. It grows like that of the same client's `producer`.
+    pub(crate) fn backoff(&self, producer: &ProducerSettings, attempts: u32) -> SimDuration {
+        producer
+            .rules
+            .backoff(self.retry_backoff, producer.retry_backoff_max, attempts)
+    }
+
+    /// Returns the timeout of an attempt to connect, after this many have failed in a row.
+    pub(crate) fn connect_timeout(&self, rules: &ClientRules, failures: u16) -> SimDuration {
+        rules.connect_timeout(self.setup_timeout, self.setup_timeout_max, failures)
+    }
+
     /// Returns the longest wait of a fetch. If `fetch.min.bytes` or `fetch.max.wait.ms` is 0, Kafka has
     /// none. Here it is 1 ms, because time must pass, also on a link without latency.
     pub fn longest_wait(&self) -> SimDuration {

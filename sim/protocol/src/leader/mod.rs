@@ -271,7 +271,11 @@ impl<const R: usize> PartitionLeader<R> {
     /// Raises the high watermark to the smallest log end offset of the replicas that it waits for
     /// (`Partition.maybeIncrementLeaderHW`). Returns whether it rose.
     #[inline(always)]
-    fn maybe_raise_high_watermark(&mut self, settings: &LeaderSettings, now: TimeMs) -> bool {
+    pub(crate) fn maybe_raise_high_watermark(
+        &mut self,
+        settings: &LeaderSettings,
+        now: TimeMs,
+    ) -> bool {
         if settings.high_watermark_frozen_below_min_isr && self.is_under_min_isr(settings) {
             return false;
         }

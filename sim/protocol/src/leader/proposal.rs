@@ -64,7 +64,12 @@ impl<const R: usize> PartitionLeader<R> {
     ) -> bool {
         self.set_isr(isr, now);
         self.drop_proposal();
-        !settings.approval_keeps_high_watermark && self.evaluate_high_watermark(settings, now)
+
+        // With KAFKA-13091, the high watermark waits for the next append or fetch.
+        if settings.approval_keeps_high_watermark {
+            return false;
+        }
+        self.evaluate_high_watermark(settings, now)
     }
 
     /// Discards the pending proposal. The committed ISR stays.

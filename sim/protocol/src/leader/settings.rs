@@ -77,6 +77,7 @@ impl<'a> LeaderSettings<'a> {
         let defects = profile.defects;
 
         let mut rules = profile.isr_profile.rules();
+        // `produce-stall` comes from waiting for followers outside the ISR, so its fix waits only for members.
         if !defects.contains(Defect::ProduceStall) {
             rules.high_watermark = HighWatermarkRule::Isr;
         }
@@ -96,6 +97,7 @@ impl<'a> LeaderSettings<'a> {
                 || !controller.checks_members(),
             waits_for_unassigned: controller.has_zookeeper()
                 && !defects.contains(Defect::UnassignedIsrMember),
+            // Versions without the frozen high watermark have neither KAFKA-19996 nor its fix.
             joins_caught_up_below_min_isr: profile.high_watermark_frozen_below_min_isr
                 && !defects.contains(Defect::Kafka19996),
             ..LeaderSettings::built_in(profile)

@@ -100,7 +100,10 @@ impl ExpressionRule {
         base: IsrProfile,
         clauses: [Option<Expression<RuleQuantity>>; Clause::ALL.len()],
     ) -> Self {
-        let [now, at_previous_fetch, timer_restarts, ..] = &clauses;
+        let now = &clauses[Clause::CaughtUpNow as usize];
+        let at_previous_fetch = &clauses[Clause::CaughtUpAtPreviousFetch as usize];
+        let timer_restarts = &clauses[Clause::TimerRestarts as usize];
+
         let caught_up_clauses = now.iter().chain(at_previous_fetch);
         let reads_time = caught_up_clauses
             .flat_map(Expression::quantities)
@@ -212,6 +215,7 @@ impl<T: ClauseRule> IsrRule for T {
     }
 
     fn restarts_timer(&self, follower: &FollowerView) -> bool {
+        // No built-in rule has a timer, so without this clause it never restarts.
         self.decide(Clause::TimerRestarts, follower, false)
     }
 

@@ -21,7 +21,7 @@ pub struct Reading {
 /// The state of a [`LagMeter`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Default)]
 pub struct MeterState {
-    /// The end offset that the metric is based on.
+    /// The end offset that the metric is based on; for `last-polled`, the offset of the last polled record.
     pub leo: Option<Reading>,
     /// The last replicated offset; for `flushed`, the offset in the offset store.
     pub lro: Option<Reading>,
@@ -33,7 +33,11 @@ impl MeterState {
     /// Returns the lag by a user's formula, from the state of `corrected-14112` right after a poll.
     /// It is unknown if that lag is: without an LRO, or with the LRO of an earlier topic.
     pub fn lag_by(&self, formula: &OwnFormula) -> Option<i64> {
-        self.reported.and_then(|_| formula.evaluate(self.inputs()))
+        if self.reported.is_some() {
+            formula.evaluate(self.inputs())
+        } else {
+            None
+        }
     }
 
     fn inputs(&self) -> LagInputs {

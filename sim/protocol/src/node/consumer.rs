@@ -16,7 +16,7 @@ use super::{
     Body, ConnectionId, Context, FetchClient, FetchOutcome, FetchPosition, FetchResult, Generation,
     Message, NodeEvent, Socket, Timer,
 };
-use crate::client::{Deadline, Leader, OffsetReset, ProducerSettings};
+use crate::client::{Deadline, Leader, OffsetReset};
 use crate::controller::{BrokerIndex, PartitionIndex};
 use crate::partition::FetchError;
 use crate::profile::ClientProfile;
@@ -89,7 +89,7 @@ struct Connection {
     /// The pending `ConsumerTimer::Timeout` timer.
     timeout: Deadline,
     /// The number of partitions in the fetch session.
-    partitions: usize,
+    session_size: usize,
     /// Indices into `Consumer::positions` that the next fetch has to add, update or remove.
     changed: Vec<usize>,
     /// Partitions that the next fetch removes from the session.
@@ -102,8 +102,8 @@ struct Connection {
 #[derive(Clone, Copy, Debug)]
 struct Position {
     partition: PartitionIndex,
-    /// The value of `Consumer::responses` at the last response that included the partition.
-    read_in: u64,
+    /// The value of `Consumer::response_count` at the last response that included the partition.
+    last_response_number: u64,
     /// The next offset to read. If the consumer starts after time 0, it is [`UNKNOWN_OFFSET`] until a reset.
     offset: Offset,
     /// The term of the record before `offset`; [`TermId::EMPTY`] if it is unknown.
@@ -136,6 +136,28 @@ impl Position {
     }
 }
 
+/// The log of a partition's leader when a consumer is created.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct InitialLog {
+    /// The partition to read.
+    pub partition: PartitionIndex,
+    /// The term of the leader's log.
+    pub term: TermId,
+    /// The end of the records that a consumer can read.
+    pub high_watermark: Offset,
+}
+
+/// How far a consumer has read one partition.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ReadProgress {
+    /// The partition that the consumer reads.
+    pub partition: PartitionIndex,
+    /// The next offset to read; 0 while it is unknown.
+    pub offset: Offset,
+    /// When the consumer was last up to date.
+    pub up_to_date: SimTime,
+}
+
 /// Kafka's Java consumer with a fixed assignment. It has no group, and commits no offsets.
 #[derive(Clone, Debug)]
 pub struct Consumer {
@@ -151,12 +173,12 @@ pub struct Consumer {
     /// One position for each assigned partition, in ascending order of the partitions.
     positions: Vec<Position>,
     /// The number of fetch responses so far.
-    responses: u64,
+    response_count: u64,
     /// The link to broker 0. The link to broker `n` has this id plus `n`.
     first_link: ConnectionId,
     connections: Vec<Connection>,
     /// The version of its metadata.
-    metadata: u32,
+    metadata_version: u32,
     /// The broker with a metadata request in flight, and when that times out.
     metadata_request: Option<(BrokerIndex, SimTime)>,
     /// The end of the backoff between two metadata requests.
@@ -170,26 +192,31 @@ pub struct Consumer {
 }
 
 impl Consumer {
-    /// Returns a consumer that is connected to the leaders of its partitions. `logs` has the term and
-    /// the high watermark of each, in ascending order. Its metadata expires at `first_refresh`.
+    /// Returns a consumer that is connected to the leaders of its partitions. `logs` has an entry for
+    /// each partition, in ascending order. Its metadata expires at `first_refresh`.
     pub fn new(
         id: u32,
         first_link: ConnectionId,
         client: ClientProfile,
         pace: Pace,
-        logs: &[(PartitionIndex, TermId, Offset)],
+        logs: &[InitialLog],
         first_refresh: SimTime,
         cx: &mut Context<'_>,
     ) -> Self {
-        let metadata = cx.arena.metadata.newest();
-        let position = |&(partition, term, high_watermark): &(PartitionIndex, _, _)| {
+        let metadata_version = cx.arena.metadata.newest();
+        let position = |log: &InitialLog| {
+            let InitialLog {
+                partition,
+                term,
+                high_watermark,
+            } = *log;
             let offset = reset_offset(&client, 0..high_watermark);
             Position {
                 partition,
-                read_in: 0,
+                last_response_number: 0,
                 offset,
                 term: cx.arena.records.history.at(term, offset),
-                leader: cx.arena.metadata.leader(metadata, partition.0),
+                leader: cx.arena.metadata.leader(metadata_version, partition.0),
                 session: None,
                 retry_at: SimTime::ZERO,
                 up_to_date: SimTime::ZERO,
@@ -205,11 +232,11 @@ impl Consumer {
             busy_until: SimTime::ZERO,
             start: SimTime::ZERO,
             is_paused: pace == Pace::Polled,
-            responses: 0,
+            response_count: 0,
             positions: logs.iter().map(position).collect(),
             first_link,
             connections: vec![Connection::default(); cx.config.brokers],
-            metadata,
+            metadata_version,
             metadata_request: None,
             refresh_not_before: SimTime::ZERO,
             unchanged_responses: 0,
@@ -217,7 +244,7 @@ impl Consumer {
             refresh: Deadline::NONE,
         };
 
-        for (index, &(partition, ..)) in logs.iter().enumerate() {
+        for (index, &InitialLog { partition, .. }) in logs.iter().enumerate() {
             consumer.mark_changed(index);
             consumer.start_connected(partition, cx);
         }
@@ -232,7 +259,7 @@ impl Consumer {
 
     /// Adds a connection to a partition's leader that is open when the simulation starts.
     pub fn start_connected(&mut self, partition: PartitionIndex, cx: &Context<'_>) {
-        if let Some(leader) = cx.arena.metadata.leader(self.metadata, partition.0) {
+        if let Some(leader) = cx.arena.metadata.leader(self.metadata_version, partition.0) {
             self.connections[leader.broker as usize].state = ConnectionState::Idle;
         }
     }
@@ -271,11 +298,12 @@ impl Consumer {
         Some(last - self.start)
     }
 
-    /// Returns each partition with the next offset to read, and when the consumer was last up to date.
-    pub fn positions(&self) -> impl Iterator<Item = (PartitionIndex, Offset, SimTime)> {
-        self.positions.iter().map(|position| {
-            let up_to_date = position.up_to_date(&self.connections);
-            (position.partition, position.offset.max(0), up_to_date)
+    /// Returns how far the consumer has read each of its partitions.
+    pub fn positions(&self) -> impl Iterator<Item = ReadProgress> {
+        self.positions.iter().map(|position| ReadProgress {
+            partition: position.partition,
+            offset: position.offset.max(0),
+            up_to_date: position.up_to_date(&self.connections),
         })
     }
 
@@ -342,7 +370,7 @@ impl Consumer {
             Body::ShareFetchResponse(response) => {
                 connection.state = ConnectionState::Idle;
                 if let Some(version) = response.metadata {
-                    self.metadata = self.metadata.max(version);
+                    self.metadata_version = self.metadata_version.max(version);
                     self.refresh_metadata(cx);
                 }
             }
@@ -382,7 +410,8 @@ impl Consumer {
     pub fn omitted_by(&self, broker: BrokerIndex) -> impl Iterator<Item = usize> {
         let positions = self.positions.iter().enumerate();
         positions.filter_map(move |(index, position)| {
-            let is_omitted = position.session == Some(broker) && position.read_in != self.responses;
+            let is_omitted = position.session == Some(broker)
+                && position.last_response_number != self.response_count;
             is_omitted.then_some(index)
         })
     }
@@ -399,7 +428,7 @@ impl Consumer {
         partition: PartitionIndex,
         cx: &mut Context<'_>,
     ) -> Option<BrokerIndex> {
-        let leader = cx.arena.metadata.leader(self.metadata, partition.0);
+        let leader = cx.arena.metadata.leader(self.metadata_version, partition.0);
         if leader.is_none() {
             self.refresh_metadata(cx);
         }
@@ -492,7 +521,7 @@ impl Consumer {
         position.up_to_date = position.up_to_date(&self.connections);
         position.is_at_end = false;
         if let Some(broker) = position.session.take() {
-            self.connections[broker].partitions -= 1;
+            self.connections[broker].session_size -= 1;
             self.connections[broker].forgotten.push(position.partition);
         }
     }
@@ -505,12 +534,11 @@ impl Consumer {
                 self.set_timer(broker, ConsumerTimer::Poll, at, cx)
             }
             (ConnectionState::Closed, _) => {
-                let settings = ProducerSettings {
-                    setup_timeout: self.client.consumer.setup_timeout,
-                    setup_timeout_max: self.client.consumer.setup_timeout_max,
-                    ..self.client.producer
-                };
-                let timeout_at = cx.now + settings.connect_timeout(connection.attempts);
+                let timeout = self
+                    .client
+                    .consumer
+                    .connect_timeout(&self.client.producer.rules, connection.attempts);
+                let timeout_at = cx.now + timeout;
                 connection.attempts = connection.attempts.saturating_add(1);
                 connection.state = ConnectionState::Connecting;
                 connection.timeout_at = timeout_at;
@@ -546,6 +574,7 @@ impl Consumer {
             let is_led = position.is_led_by(broker);
             let is_member = position.session == Some(broker);
             let is_wanted = is_led && position.retry_at <= cx.now;
+            // A position that joins this session must first leave that of its former leader.
             if is_wanted != is_member {
                 self.leave_session(index);
             }
@@ -554,7 +583,7 @@ impl Consumer {
             if is_wanted && let Some(leader) = position.leader {
                 position.session = Some(broker);
                 if !is_member {
-                    self.connections[broker].partitions += 1;
+                    self.connections[broker].session_size += 1;
                 }
                 request.changed.push(FetchPosition {
                     partition: position.partition,
@@ -570,11 +599,11 @@ impl Consumer {
 
         let connection = &mut self.connections[broker];
         connection.changed = indices;
-        if connection.partitions == 0 {
+        if connection.session_size == 0 {
             cx.arena.fetches.push(request);
             return self.set_timer(broker, ConsumerTimer::Poll, retry_at, cx);
         }
-        request.partitions = connection.partitions;
+        request.partitions = connection.session_size;
         request.forgotten.append(&mut connection.forgotten);
         self.send_fetch(broker, Body::Fetch(request), cx);
     }
@@ -589,13 +618,13 @@ impl Consumer {
         let mut records = 0;
         let mut errors = 0;
         let mut polled = Vec::new();
-        self.responses += 1;
+        self.response_count += 1;
         for result in &results {
             let index = self.index_of(result.partition);
             if self.positions[index].session != Some(broker) {
                 continue;
             }
-            self.positions[index].read_in = self.responses;
+            self.positions[index].last_response_number = self.response_count;
             records += result.records();
             let has_succeeded = self.read(index, result, cx);
             if !has_succeeded {
@@ -621,7 +650,7 @@ impl Consumer {
 
         match self.pace {
             // At least one partition had no error.
-            Pace::Polled if self.connections[broker].partitions > errors => {
+            Pace::Polled if self.connections[broker].session_size > errors => {
                 self.is_paused = true;
                 return Some(polled);
             }
@@ -678,7 +707,8 @@ impl Consumer {
         if to >= result.high_watermark {
             position.caught_up_at.get_or_insert(cx.now);
         }
-        if to != from + result.records() {
+        let has_jumped = to != from + result.records();
+        if has_jumped {
             cx.emit(NodeEvent::ConsumerMoved {
                 partition: result.partition,
                 is_rewind: to < from,
@@ -759,12 +789,13 @@ impl Consumer {
         let first = cx.effects.race(count);
         let connections = &self.connections;
         let metadata = &cx.arena.metadata;
-        let is_listed = |index| metadata.lists(self.metadata, index);
+        let is_listed = |index| metadata.lists(self.metadata_version, index);
         // If all brokers in its metadata have failed, it tries its bootstrap servers.
-        let is_lost = (0..count).all(|index| !is_listed(index) || connections[index].failures > 0);
+        let uses_bootstrap_servers =
+            (0..count).all(|index| !is_listed(index) || connections[index].failures > 0);
         let candidates = (first..count)
             .chain(0..first)
-            .filter(|&index| is_lost || is_listed(index))
+            .filter(|&index| uses_bootstrap_servers || is_listed(index))
             .map(|index| BrokerIndex(index as u16));
         let in_state = |state| {
             candidates
@@ -796,7 +827,7 @@ impl Consumer {
 
     /// Takes the leaders from a metadata response if that is newer, and schedules the next refresh.
     fn on_metadata(&mut self, version: u32, cx: &mut Context<'_>) {
-        let is_new = version > self.metadata;
+        let is_new = version > self.metadata_version;
         self.metadata_request = None;
         self.refresh = Deadline::NONE;
         self.unchanged_responses = if is_new {
@@ -805,14 +836,14 @@ impl Consumer {
             self.unchanged_responses + 1
         };
 
-        let settings = ProducerSettings {
-            retry_backoff: self.client.consumer.retry_backoff,
-            ..self.client.producer
-        };
-        self.refresh_not_before = cx.now + settings.backoff(self.unchanged_responses);
+        let backoff = self
+            .client
+            .consumer
+            .backoff(&self.client.producer, self.unchanged_responses);
+        self.refresh_not_before = cx.now + backoff;
 
         if is_new {
-            self.metadata = version;
+            self.metadata_version = version;
             for index in 0..self.positions.len() {
                 let position = &mut self.positions[index];
                 let leader = cx.arena.metadata.leader(version, position.partition.0);

@@ -5,8 +5,9 @@
 
 use super::replica::Replica;
 use super::{ProduceBatch, ProduceRequest, REPLICAS_MAX};
+use crate::client::SizeLimit;
 use crate::controller::kraft::{ControllerError, PartitionState};
-use crate::controller::{BrokerIndex, PartitionIndex};
+use crate::controller::{BrokerIndex, ControllerOperation, PartitionIndex};
 use crate::log::{History, Span};
 use crate::profile::Defect;
 use crate::property::{Property, PropertySet};
@@ -27,12 +28,19 @@ pub enum NodeEvent<'a> {
     /// A broker writes its high watermark checkpoints.
     Checkpointed(BrokerIndex),
 
-    /// A handler works on a request until this time; `None` when it is done.
-    ProduceHandled(&'a ProduceRequest, Option<SimTime>),
+    /// A handler begins to work on a request. Not emitted if that takes no time.
+    ProduceHandling {
+        /// The request that occupies the handler.
+        request: &'a ProduceRequest,
+        /// When the handler will be done.
+        until: SimTime,
+    },
+    /// The work that [`Self::ProduceHandling`] announced is done.
+    ProduceHandled(&'a ProduceRequest),
     /// The connection closed before the broker read the request.
     ProduceDropped(&'a ProduceRequest),
     /// A batch or a request is larger than this setting.
-    TooLarge(&'static str),
+    TooLarge(SizeLimit),
     /// A batch has failed with its `error`. It may be in the log nevertheless.
     BatchRejected(&'a ProduceBatch),
     /// The high watermark has passed a batch with `acks=all`.
@@ -266,18 +274,19 @@ pub enum Removal {
 pub enum IsrAuthor {
     /// The partition's leader.
     Leader,
-    /// The controller, in this operation: `fence`, `unfence`, `register`, `shutdown`, `reassign`,
-    /// `preferred-election`, `unclean-election`, `periodic-unclean-election`, `min-isr-change` or `failover`.
-    Controller(&'static str),
+    /// The controller, in this operation.
+    Controller(ControllerOperation),
 }
 
 impl IsrAuthor {
+    /// The controller fences a broker.
+    pub const FENCING: Self = Self::Controller(ControllerOperation::Fence);
     /// An operator starts or cancels a reassignment, or the controller completes it.
-    pub const REASSIGNMENT: Self = Self::Controller("reassign");
+    pub const REASSIGNMENT: Self = Self::Controller(ControllerOperation::Reassign);
     /// An operator or the controller moves the leadership to the first replica.
-    pub const PREFERRED_ELECTION: Self = Self::Controller("preferred-election");
+    pub const PREFERRED_ELECTION: Self = Self::Controller(ControllerOperation::PreferredElection);
     /// An operator requests an unclean election.
-    pub const UNCLEAN_ELECTION: Self = Self::Controller("unclean-election");
+    pub const UNCLEAN_ELECTION: Self = Self::Controller(ControllerOperation::UncleanElection);
 }
 
 named_enum! {

@@ -54,10 +54,10 @@ impl Retention {
         stored_age: TimeMs::ZERO,
     };
 
-    /// Returns the timestamp of the record at `offset`, in a partition with `stored` records at time 0.
-    pub fn stored_timestamp(&self, offset: Offset, stored: Offset) -> TimeMs {
-        let age = self.stored_age.as_millis() as u128 * (stored - offset).max(0) as u128;
-        CLOCK_AT_START_MS - TimeMs(age.div_ceil(stored.max(1) as u128) as i64)
+    /// Returns the timestamp of the record at `offset`, in a partition with `stored_records` at time 0.
+    pub fn stored_timestamp(&self, offset: Offset, stored_records: Offset) -> TimeMs {
+        let age = self.stored_age.as_millis() as u128 * (stored_records - offset).max(0) as u128;
+        CLOCK_AT_START_MS - TimeMs(age.div_ceil(stored_records.max(1) as u128) as i64)
     }
 }
 
@@ -68,9 +68,9 @@ struct Segment {
     end: Offset,
     bytes: u64,
     /// The largest timestamp of the first batch. Negative if that has none.
-    first: TimeMs,
+    first_timestamp: TimeMs,
     /// The largest timestamp of all batches. Negative if they have none.
-    largest: TimeMs,
+    largest_timestamp: TimeMs,
     /// The true time of the first append.
     created: TimeMs,
     /// The true time of the last append.
@@ -84,8 +84,8 @@ impl Segment {
             start: offsets.start,
             end: offsets.end,
             bytes,
-            first: timestamp,
-            largest: timestamp,
+            first_timestamp: timestamp,
+            largest_timestamp: timestamp,
             created: now,
             modified: now,
         }
@@ -93,8 +93,9 @@ impl Segment {
 
     /// Appends a batch. Returns `None` if the log must roll first.
     fn with(self, batch: Segment, limits: &Retention) -> Option<Self> {
-        let waited = if self.first >= TimeMs::ZERO {
-            batch.largest.saturating_sub(self.first)
+        // Without timestamps, `segment.ms` counts in true time.
+        let waited = if self.first_timestamp >= TimeMs::ZERO {
+            batch.largest_timestamp.saturating_sub(self.first_timestamp)
         } else {
             batch.created.saturating_sub(self.created)
         };
@@ -106,7 +107,7 @@ impl Segment {
         Some(Segment {
             end: batch.end,
             bytes,
-            largest: self.largest.max(batch.largest),
+            largest_timestamp: self.largest_timestamp.max(batch.largest_timestamp),
             modified: batch.modified,
             ..self
         })
@@ -114,8 +115,8 @@ impl Segment {
 
     /// Returns the age of the largest timestamp by the broker's `clock`, or else the age of the file.
     fn age(self, clock: TimeMs, now: TimeMs) -> TimeMs {
-        if self.largest >= TimeMs::ZERO {
-            clock.saturating_sub(self.largest)
+        if self.largest_timestamp >= TimeMs::ZERO {
+            clock.saturating_sub(self.largest_timestamp)
         } else {
             // The broker's clock also dates its files, so an offset of that clock cancels out.
             now.saturating_sub(self.modified)
@@ -125,7 +126,9 @@ impl Segment {
     /// Returns how far the largest timestamp is ahead of the true time of the last append.
     fn skew(&self) -> TimeMs {
         // Timestamps in a wrong unit would jump with every append, so they are capped.
-        self.largest.clamp(TimeMs::ZERO, CLOCK_AT_START_MS * 2) - self.modified
+        self.largest_timestamp
+            .clamp(TimeMs::ZERO, CLOCK_AT_START_MS * 2)
+            - self.modified
     }
 }
 
@@ -175,12 +178,12 @@ pub struct PartitionSegments {
 }
 
 impl PartitionSegments {
-    /// Starts with `stored` records. `has_clocks` says whether timestamps can be wrong.
-    pub fn new(limits: Retention, stored: Offset, has_clocks: bool) -> Self {
+    /// Starts with `stored_records` in the log. `has_clocks` says whether timestamps can be wrong.
+    pub fn new(limits: Retention, stored_records: Offset, has_clocks: bool) -> Self {
         let actual = Segments {
             limits,
-            stored,
-            terms: BTreeMap::new(),
+            stored_records,
+            states_by_term: BTreeMap::new(),
             deleted_log: TermId::EMPTY,
             deleted_until: 0,
         };
@@ -197,8 +200,8 @@ impl PartitionSegments {
 pub(super) struct Segments {
     limits: Retention,
     /// The number of records at time 0.
-    stored: Offset,
-    terms: BTreeMap<TermId, States>,
+    stored_records: Offset,
+    states_by_term: BTreeMap<TermId, States>,
     /// The last term of the log that a leader deleted from last.
     deleted_log: TermId,
     /// The start offset of `deleted_log` after that deletion.
@@ -208,16 +211,18 @@ pub(super) struct Segments {
 impl Segments {
     /// Returns the first state that includes the record at `offset`, cut to the replica's log.
     fn at(&self, replica: &Replica, offset: Offset, records: &Records) -> Segment {
+        // The runs come newest first.
         let mut runs = (records.history).runs(replica.term, replica.state.log_end_offset());
         let run = (runs.find(|run| run.start <= offset)).expect("the log has the record");
         let states = self
-            .terms
+            .states_by_term
             .get(&run.term)
             .map_or(&[][..], |states| &states.by_end);
 
         let position = states.partition_point(|state| state.end <= offset);
         let state = match states.get(position) {
             Some(&state) => state,
+            // No append has left a state, so the record is from before the run.
             None => self.stored_at(offset, run.end, records.batch_at(run.term, 0, run.end)),
         };
         let end = state.end.min(run.end);
@@ -226,24 +231,29 @@ impl Segments {
 
     /// Returns the segment of a record from before the run, in a log that ends at `end`.
     fn stored_at(&self, offset: Offset, end: Offset, batch: BatchSize) -> Segment {
-        let Segments { limits, stored, .. } = *self;
+        let Segments {
+            limits,
+            stored_records,
+            ..
+        } = *self;
 
         // All such segments have the same number of records: as many as both limits allow, in whole batches.
-        let by_time = (stored as u128 * limits.segment_time.as_millis() as u128)
+        let by_time = (stored_records as u128 * limits.segment_time.as_millis() as u128)
             .checked_div(limits.stored_age.as_millis() as u128)
             .map_or(end, |count| count.min(end as u128) as Offset);
         let by_time_and_size = batch.fit(by_time, limits.segment_bytes);
-        let unrounded = by_time_and_size.max(stored / STORED_SEGMENTS_MAX + 1) as u64;
+        let unrounded = by_time_and_size.max(stored_records / STORED_SEGMENTS_MAX + 1) as u64;
         let per_segment = unrounded.next_multiple_of(batch.records.into()) as Offset;
 
         let start = offset - offset % per_segment;
         let end = end.min(start + per_segment);
-        let first = limits.stored_timestamp(start, stored);
-        let last = limits.stored_timestamp(end - 1, stored);
+        let first_timestamp = limits.stored_timestamp(start, stored_records);
+        let last_timestamp = limits.stored_timestamp(end - 1, stored_records);
+        // The size stays 0: only an active segment needs it, and `append` computes it then.
         Segment {
-            first,
-            created: first,
-            ..Segment::of(start..end, 0, last, last)
+            first_timestamp,
+            created: first_timestamp,
+            ..Segment::of(start..end, 0, last_timestamp, last_timestamp)
         }
     }
 
@@ -291,7 +301,7 @@ impl Segments {
         let batch = Segment::of(base..end, batch.bytes.into(), timestamp, now);
 
         let active = match self
-            .terms
+            .states_by_term
             .get(&term)
             .and_then(|states| states.by_end.last())
         {
@@ -307,7 +317,7 @@ impl Segments {
         };
 
         let extended = active.and_then(|active| active.with(batch, &self.limits));
-        (self.terms.entry(term).or_default()).push(extended.unwrap_or(batch));
+        (self.states_by_term.entry(term).or_default()).push(extended.unwrap_or(batch));
     }
 
     /// Returns the start of a log after a check at the true time `now`, when the broker's clock reads
@@ -366,7 +376,7 @@ impl Segments {
             self.deleted_log = leader.term;
             self.deleted_until = offsets.end;
             for run in records.history.runs(leader.term, offsets.end) {
-                if let Some(states) = self.terms.get_mut(&run.term) {
+                if let Some(states) = self.states_by_term.get_mut(&run.term) {
                     states.by_end.retain(|state| state.end > run.end);
                 }
             }

@@ -197,8 +197,9 @@ impl Defect {
             }
             Defect::Kafka20034 => profile.share.is_some_and(|rules| rules.reports_lag()),
             Defect::Kafka1097 => {
-                profile.controller.has_zookeeper()
-                    && profile.follower_truncation < FollowerTruncation::SharedEpochEndFenced
+                let is_before_kip_320 =
+                    profile.follower_truncation < FollowerTruncation::SharedEpochEndFenced;
+                profile.controller.has_zookeeper() && is_before_kip_320
             }
             Defect::ProduceStall => {
                 matches!(

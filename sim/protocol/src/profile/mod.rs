@@ -9,6 +9,7 @@
 
 mod client;
 mod defect;
+mod subject;
 mod versions;
 
 use std::str::FromStr;
@@ -18,12 +19,12 @@ pub use client::{ClientProfile, UnknownClientVersion};
 pub use defect::{Defect, Defects};
 
 use super::client::ProducerSettings;
-use super::controller::ControllerRules;
 use super::controller::kraft::{RestartRule, ShrinkRule};
+use super::controller::{ControllerKind, ControllerRules};
 use super::membership::{IsrProfile, IsrRule, IsrRules, NewLeaderReset};
 use super::quota::ThrottleRules;
 use super::settings::ReplicationSettings;
-use super::share::ShareRules;
+use super::share::{ShareRules, ShareSettings};
 use super::timestamp::TimestampRules;
 
 /// Builds an array of versions. The first element is the initial value of `$entry`. Each row has a
@@ -50,7 +51,7 @@ pub enum HighWatermarkOnFetch {
     WhenChanged,
 }
 
-/// The rule by which a replica truncates its log when it follows a new leader.
+/// The rule by which a replica truncates its log when it follows a new leader. A later rule compares as greater.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum FollowerTruncation {
     /// Kafka up to 0.10.2: its own high watermark.
@@ -251,10 +252,10 @@ impl Profile {
 
     /// Returns the latest Kafka version up to `limit`, such as `[3, 9, 1]`, with this kind of
     /// controller. If none is that old, it returns the oldest. `None` allows any value, and prefers KRaft.
-    pub fn latest(limit: Option<&[u32]>, has_zookeeper: Option<bool>) -> Profile {
+    pub fn latest(limit: Option<&[u32]>, controller: Option<ControllerKind>) -> Profile {
         let mut profiles = [&Profile::ZOOKEEPER_VERSIONS[..], &Profile::VERSIONS].concat();
-        if let Some(has_zookeeper) = has_zookeeper {
-            profiles.retain(|profile| profile.controller.has_zookeeper() == has_zookeeper);
+        if let Some(kind) = controller {
+            profiles.retain(|profile| profile.controller.kind() == kind);
         }
 
         // The sort is stable, so a KRaft profile stays after the ZooKeeper profile of the same version.
@@ -271,8 +272,10 @@ impl Profile {
     /// `kafka-3.9-zk` for `3.9.1-zk`. The patch release need not exist.
     pub fn covering(version: &str) -> Option<Profile> {
         let wanted = broker_version(version)?;
-        let has_zookeeper = version.ends_with("-zk").then_some(true);
-        let profile = Profile::latest(Some(&wanted), has_zookeeper);
+        let controller = version
+            .ends_with("-zk")
+            .then_some(ControllerKind::ZooKeeper);
+        let profile = Profile::latest(Some(&wanted), controller);
 
         // Before 1.0 a series had three numbers, as in 0.10.2.1.
         let series_length = if wanted[0] == 0 { 3 } else { 2 };
@@ -367,11 +370,16 @@ impl Profile {
             .max(FollowerTruncation::SharedEpochEndFenced)
     }
 
+    /// Whether the version can have eligible leader replicas: 4.0 and later, and the preview in 3.9.
+    pub fn supports_elr(&self) -> bool {
+        self.base_name() == "kafka-3.9" || version_number(self.base_name()) >= version_number("4.0")
+    }
+
     /// Returns the profile with eligible leader replicas (KIP-966) switched on or off.
     /// Returns `None` if they are to be on, and the version is neither 4.0 or later nor the preview in 3.9.
     pub fn with_elr(&self, on: bool) -> Option<Profile> {
         let is_preview = self.base_name() == "kafka-3.9";
-        if on && !is_preview && version_number(self.base_name()) < version_number("4.0") {
+        if on && !self.supports_elr() {
             return None;
         }
 
@@ -445,7 +453,9 @@ fn last_release_before(name: &str) -> Option<&'static str> {
 
 /// Says why a version number selects no profile.
 fn version_hint(name: &str) -> Option<String> {
-    let has_no_zookeeper = broker_version(name)?[0] >= 4 && name.ends_with("-zk");
+    let major = broker_version(name)?[0];
+    let has_no_zookeeper = major >= 4 && name.ends_with("-zk");
+    // A series before 1.0 has three numbers, so `0.11` is also tried as `0.11.0`.
     let profile = Profile::covering(name).or_else(|| Profile::covering(&format!("{name}.0")));
     Some(match (profile, last_release_before(name)) {
         (Some(profile), Some(last)) => format!(
@@ -456,6 +466,15 @@ fn version_hint(name: &str) -> Option<String> {
         (None, _) if has_no_zookeeper => ": Kafka 4.0 removed ZooKeeper".to_owned(),
         (None, _) => ", and none covers such a release".to_owned(),
     })
+}
+
+impl ShareSettings {
+    /// Adds the defects of a Kafka version.
+    pub fn with_defects_of(mut self, profile: &Profile) -> Self {
+        self.defects.keeps_expired_locks |= profile.defects.contains(Defect::Kafka19476);
+        self.defects.keeps_deleted_records |= profile.defects.contains(Defect::DeletedInFlight);
+        self
+    }
 }
 
 #[cfg(test)]

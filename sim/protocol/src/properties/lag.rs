@@ -72,6 +72,7 @@ pub trait ReaderProgress {
 
 impl ReaderProgress for SharePartition {
     fn finished(&self) -> impl Iterator<Item = Range<Offset>> {
+        // Writes are numbered from 1, so no pending write counts as successful here.
         self.finished_after_write(0)
     }
 }
@@ -82,7 +83,7 @@ impl SharePartition {
     pub fn finished_after_write(&self, number: u64) -> impl Iterator<Item = Range<Offset>> {
         let start = self.start_offset();
         let settled = self.runs().filter(move |(_, record)| {
-            let is_written = record.pending.is_none_or(|(write, _)| write <= number);
+            let is_written = record.pending.is_none_or(|write| write.number <= number);
             record.state.is_terminal() && is_written
         });
 

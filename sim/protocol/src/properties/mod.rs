@@ -7,7 +7,6 @@
 
 pub mod lag;
 pub mod partition;
-pub(crate) mod reassignment;
 pub mod timestamps;
 
 pub use crate::property::{Checked, Property, PropertySet, Subject};

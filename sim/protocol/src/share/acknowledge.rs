@@ -20,10 +20,22 @@ const RELEASE: i8 = 2;
 const REJECT: i8 = 3;
 
 /// The fate of the states that wait for a write.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Resolution {
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Resolution {
+    /// The write has succeeded, so the states become final.
     Commit,
+    /// The write has failed, so the states are undone.
     RollBack,
+}
+
+impl Resolution {
+    /// Returns the resolution for a write with this result.
+    pub fn of<T, E>(result: &Result<T, E>) -> Self {
+        match result {
+            Ok(_) => Self::Commit,
+            Err(_) => Self::RollBack,
+        }
+    }
 }
 
 /// A member's acknowledgement of offsets.
@@ -115,7 +127,7 @@ impl SharePartition {
     /// Returns the keys of the in-flight batches that overlap `range`.
     /// Fails if the range begins before the stored batches, or ends after them.
     fn batches_of(&self, range: OffsetRange) -> Result<Vec<Offset>, ShareError> {
-        // Kafka stores no batch for a gap, so the lookups skip gaps.
+        // Kafka stores no batch for offsets without a persisted state (`Batch::is_gap`), so the lookups skip those.
         let stored = |keys| {
             self.batches
                 .range(keys)
@@ -160,11 +172,11 @@ impl SharePartition {
         write_number: u64,
         entries: &mut Vec<StateBatch>,
     ) -> Result<(), ShareError> {
-        let start = self.start_offset;
-        let limit = self.settings.delivery_count_limit;
+        let start_offset = self.start_offset;
+        let delivery_limit = self.settings.delivery_count_limit;
         let lock_count = &mut self.lock_count;
         let batch = self.batches.get_mut(&key).expect("its key was just read");
-        if batch.range.last < start {
+        if batch.range.last < start_offset {
             return Ok(());
         }
 
@@ -172,14 +184,14 @@ impl SharePartition {
         let has_target_per_offset = targets.len() > 1;
         if let Some(record) = batch.shared() {
             check_held(record, member)?;
-            if !covers_batch || has_target_per_offset || batch.range.first < start {
+            if !covers_batch || has_target_per_offset || batch.range.first < start_offset {
                 batch.split(lock_count);
             }
         }
 
         let is_split = batch.shared().is_none();
         for (run, record) in batch.runs_mut() {
-            let is_affected = range.contains(run.first) && run.first >= start;
+            let is_affected = range.contains(run.first) && run.first >= start_offset;
             if is_split && !is_affected {
                 continue;
             }
@@ -189,7 +201,7 @@ impl SharePartition {
             } else {
                 targets[0]
             };
-            record.leave_acquired_pending(target, limit, write_number);
+            record.leave_acquired_pending(target, delivery_limit, write_number);
             entries.push(entry(run, record));
         }
         Ok(())
@@ -200,20 +212,20 @@ impl SharePartition {
     /// archived.
     pub fn release_member(&mut self, member: MemberId) -> Option<StateWrite> {
         let write_number = self.next_write_number();
-        let start = self.start_offset;
-        let limit = self.settings.delivery_count_limit;
+        let start_offset = self.start_offset;
+        let delivery_limit = self.settings.delivery_count_limit;
         let lock_count = &mut self.lock_count;
 
         let mut entries = Vec::new();
         for batch in self.batches.values_mut() {
             let held = |record: &Record| check_held(record, member).is_ok();
             // The records on the two sides of the start offset get different states.
-            if batch.straddles(start) && batch.shared().is_some_and(held) {
+            if batch.straddles(start_offset) && batch.shared().is_some_and(held) {
                 batch.split(lock_count);
             }
             for (run, record) in batch.runs_mut().filter(|(_, record)| held(record)) {
-                let target = released_to(run, start);
-                record.leave_acquired_pending(target, limit, write_number);
+                let target = released_to(run, start_offset);
+                record.leave_acquired_pending(target, delivery_limit, write_number);
                 entries.push(entry(run, record));
             }
         }
@@ -250,14 +262,14 @@ impl SharePartition {
     /// write if the record already waits for one.
     pub fn expire_at(&mut self, offset: Offset) -> Option<StateWrite> {
         let write_number = self.next_write_number();
-        let start = self.start_offset;
-        let limit = self.settings.delivery_count_limit;
+        let start_offset = self.start_offset;
+        let delivery_limit = self.settings.delivery_count_limit;
         let lock_count = &mut self.lock_count;
         let (_, batch) = self.batches.range_mut(..=offset).next_back()?;
 
         // The lock of an unsplit batch covers all its records, even if the start offset forces a split now.
         let was_shared = batch.shared().is_some();
-        if was_shared && batch.straddles(start) {
+        if was_shared && batch.straddles(start_offset) {
             batch.split(lock_count);
         }
 
@@ -268,46 +280,41 @@ impl SharePartition {
         {
             record.lock = None;
             if record.state == RecordState::Acquired {
-                record.leave_acquired(released_to(run, start), limit);
-                self.books.notice_if_available(record);
+                record.leave_acquired(released_to(run, start_offset), delivery_limit);
+                self.bookkeeping.notice_if_available(record);
                 entries.push(entry(run, record));
             }
         }
         self.write(write_number, entries)
     }
 
-    /// Completes a write: its states become final if `written`, or else are rolled back. The start
+    /// Completes a write: its states become final, or are rolled back. The start
     /// offset then advances over terminal records.
-    pub fn complete_write(&mut self, write_number: u64, written: bool) {
-        let resolution = if written {
-            Resolution::Commit
-        } else {
-            Resolution::RollBack
-        };
+    pub fn complete_write(&mut self, write_number: u64, resolution: Resolution) {
         let had_pending = self.end_pending(write_number, resolution);
 
         // No record waits for the write of an expired lock, so its states are final even if it fails.
-        if written || !had_pending {
+        if resolution == Resolution::Commit || !had_pending {
             self.advance_start();
         }
     }
 
     /// Commits or rolls back the records that wait for this write. Returns whether there were any.
     fn end_pending(&mut self, write_number: u64, resolution: Resolution) -> bool {
-        let start = self.start_offset;
-        let limit = self.settings.delivery_count_limit;
+        let start_offset = self.start_offset;
+        let delivery_limit = self.settings.delivery_count_limit;
         let defects = self.settings.defects;
 
         // A rollback releases a record whose lock has expired meanwhile, except with KAFKA-19476.
         let state_if_expired = |run: OffsetRange, delivery_count: u16| {
             if defects.keeps_expired_locks {
                 None
-            } else if delivery_count >= limit {
+            } else if delivery_count >= delivery_limit {
                 Some(RecordState::Archived)
             } else if defects.keeps_deleted_records {
                 Some(RecordState::Available)
             } else {
-                Some(released_to(run, start))
+                Some(released_to(run, start_offset))
             }
         };
 
@@ -323,7 +330,7 @@ impl SharePartition {
                     record.roll_back(if_expired);
                 }
             }
-            self.books.notice_if_available(record);
+            self.bookkeeping.notice_if_available(record);
             had_pending = true;
         }
         had_pending

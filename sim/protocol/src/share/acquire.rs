@@ -9,6 +9,7 @@
 //!
 //! The *key* of an in-flight batch is its first offset. A *run* is a range of offsets that share one stored state.
 //! A *gap* is a range of in-flight offsets for which a new leader found no persisted state.
+//! A *deleted* record is gone from the log, but its state may still be stored below the start offset; see `advance.rs`.
 
 use super::partition::{SharePartition, ShareStatus};
 use super::record::{Lock, MemberId, OffsetRange, Record, RecordState};
@@ -41,9 +42,9 @@ struct Fetch<'a> {
     /// The offsets that the fetch may acquire.
     span: OffsetRange,
     /// Returns the last offset of the log's batch that contains an offset.
-    batch_last: &'a dyn Fn(Offset) -> Offset,
+    last_offset_of_batch: &'a dyn Fn(Offset) -> Offset,
     /// How many more records the fetch wants. Whole batches can make this negative.
-    wanted: Offset,
+    records_wanted: Offset,
     acquired: Vec<AcquiredRange>,
 }
 
@@ -51,9 +52,9 @@ impl Fetch<'_> {
     /// Returns the last offset to acquire when starting at `first`: that of the last wanted record,
     /// rounded up to the end of its batch and capped at `last`.
     fn last_wanted(&self, first: Offset, last: Offset) -> Offset {
-        let wanted = first + self.wanted - 1;
-        if wanted < last {
-            (self.batch_last)(wanted).min(last)
+        let last_record = first + self.records_wanted - 1;
+        if last_record < last {
+            (self.last_offset_of_batch)(last_record).min(last)
         } else {
             last
         }
@@ -61,7 +62,7 @@ impl Fetch<'_> {
 
     /// Adds acquired records as a range of their own.
     fn add(&mut self, range: OffsetRange, delivery_count: u16) {
-        self.wanted -= range.len();
+        self.records_wanted -= range.len();
         self.acquired.push(AcquiredRange {
             range,
             delivery_count,
@@ -75,7 +76,7 @@ impl Fetch<'_> {
             && previous.delivery_count == delivery_count
         {
             previous.range.last = range.last;
-            self.wanted -= range.len();
+            self.records_wanted -= range.len();
         } else {
             self.add(range, delivery_count);
         }
@@ -96,15 +97,15 @@ impl SharePartition {
         };
         let span = OffsetRange::new(fetched[0].first, last_batch.last);
 
-        let batch_last = |offset| {
+        let last_offset_of_batch = |offset| {
             let batch = fetched.iter().find(|batch| batch.contains(offset));
             batch.map_or(offset, |batch| batch.last)
         };
-        self.acquire_within(member, max_records, span, &batch_last, now)
+        self.acquire_within(member, max_records, span, &last_offset_of_batch, now)
     }
 
     /// Acquires records for `member` from the whole batches `fetched` (`SharePartition.acquire`).
-    /// `batch_last` returns the last offset of the log's batch that contains an offset.
+    /// `last_offset_of_batch` returns the last offset of the log's batch that contains an offset.
     ///
     /// `max_records` is a soft limit unless the mode is [`AcquireMode::RecordLimit`], because a
     /// batch is not split. Offsets between the in-flight records and the first fetched one hold no
@@ -115,15 +116,15 @@ impl SharePartition {
         member: MemberId,
         max_records: u32,
         fetched: OffsetRange,
-        batch_last: &dyn Fn(Offset) -> Offset,
+        last_offset_of_batch: &dyn Fn(Offset) -> Offset,
         now: TimeMs,
     ) -> Vec<AcquiredRange> {
         let mut fetch = Fetch {
             member,
             now,
             span: fetched,
-            batch_last,
-            wanted: max_records.into(),
+            last_offset_of_batch,
+            records_wanted: max_records.into(),
             acquired: Vec::new(),
         };
 
@@ -136,7 +137,7 @@ impl SharePartition {
         }
 
         let has_offsets = fetch.span.first.max(self.start_offset) <= fetch.span.last;
-        if self.status() == ShareStatus::Active && fetch.wanted > 0 && has_offsets {
+        if self.status() == ShareStatus::Active && fetch.records_wanted > 0 && has_offsets {
             self.fill(&mut fetch);
         }
         fetch.acquired
@@ -151,9 +152,9 @@ impl SharePartition {
             fetch.span.last = fetch.span.last.min(self.end_offset - 1);
         } else if free > 1 && stores_only_deleted {
             // Kafka counts one record in flight in this case.
-            fetch.wanted = fetch.wanted.min(free - 1);
+            fetch.records_wanted = fetch.records_wanted.min(free - 1);
         } else {
-            fetch.wanted = fetch.wanted.min(free);
+            fetch.records_wanted = fetch.records_wanted.min(free);
         }
     }
 
@@ -165,16 +166,16 @@ impl SharePartition {
 
         // With nothing in flight, any available record is a deleted one. The fetch now passes it.
         if self.start_offset == previous_end {
-            self.books.overlooks_available = self.first_available().is_some();
+            self.bookkeeping.overlooks_available = self.first_available().is_some();
         }
         self.acquire_new(fetch);
 
         // The search for gaps continues after the acquired records, until it has passed all that were in flight.
-        if self.books.gap_search.is_some()
+        if self.bookkeeping.gap_search.is_some()
             && let Some(last) = fetch.acquired.last()
         {
             let next = last.range.last + 1;
-            self.books.gap_search = (next < previous_end).then_some(next);
+            self.bookkeeping.gap_search = (next < previous_end).then_some(next);
         }
     }
 
@@ -219,7 +220,7 @@ impl SharePartition {
             .collect();
 
         for key in keys {
-            if fetch.wanted <= 0 {
+            if fetch.records_wanted <= 0 {
                 break;
             }
             self.cut_undelivered(key, fetch);
@@ -234,7 +235,7 @@ impl SharePartition {
                 if fetch.acquired.is_empty() {
                     self.acquire_batch(key, Delivery::Throttled, fetch);
                 }
-                fetch.wanted = 0;
+                fetch.records_wanted = 0;
             } else {
                 self.acquire_batch(key, Delivery::Normal, fetch);
             }
@@ -271,13 +272,13 @@ impl SharePartition {
         }
 
         // If the fetch may take only a part of the batch, each record needs its own state.
-        let size = batch.range.len();
-        let mut limit = match settings.acquire_mode {
-            AcquireMode::BatchOptimized => size,
-            AcquireMode::RecordLimit => fetch.wanted,
+        let batch_records = batch.range.len();
+        let mut take_max = match settings.acquire_mode {
+            AcquireMode::BatchOptimized => batch_records,
+            AcquireMode::RecordLimit => fetch.records_wanted,
         };
         let covers_batch = span.contains(batch.range.first) && span.contains(batch.range.last);
-        if !covers_batch || delivery == Delivery::Throttled || limit < size {
+        if !covers_batch || delivery == Delivery::Throttled || take_max < batch_records {
             batch.split(lock_count);
         }
 
@@ -297,9 +298,9 @@ impl SharePartition {
             let halvings = settings.halvings(record);
             if halvings > 0 && !has_portion {
                 has_portion = true;
-                let portion = size.checked_shr(halvings).unwrap_or(0).max(1);
+                let portion = batch_records.checked_shr(halvings).unwrap_or(0).max(1);
                 if portion > taken {
-                    limit = limit.min(portion);
+                    take_max = take_max.min(portion);
                 }
             }
 
@@ -309,10 +310,11 @@ impl SharePartition {
             } else {
                 fetch.add(run, record.delivery_count);
             }
+            // The next run gets a lock of its own, with the same deadline.
             lock.number = Lock::next_number(lock_count);
 
             taken += run.len();
-            if is_alone || taken >= limit {
+            if is_alone || taken >= take_max {
                 break;
             }
         }
@@ -325,7 +327,7 @@ impl SharePartition {
         let preceding = self.batches.range(..=fetch.span.last).next_back();
         let after_stored = preceding.map_or(self.start_offset, |(_, batch)| batch.range.last + 1);
         let first = fetch.span.first.max(after_stored);
-        if fetch.wanted <= 0 || first > fetch.span.last {
+        if fetch.records_wanted <= 0 || first > fetch.span.last {
             return;
         }
 
@@ -341,7 +343,7 @@ impl SharePartition {
 
         self.acquire_batch(first, Delivery::Normal, fetch);
         // With a record limit, the end of the batch can stay available.
-        self.books
+        self.bookkeeping
             .notice_if_available(self.batches[&first].record(last));
     }
 }

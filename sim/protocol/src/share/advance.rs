@@ -6,11 +6,15 @@
 //! For example, the records 5 to 9 are in flight, and 5, 6 and 8 are settled. The start offset moves to 7.
 //!
 //! A record is *deleted* if the log start offset has passed it. The partition may still store its state, and released
-//! versions mishandle that; see [`ShareDefects`](super::ShareDefects). [`Bookkeeping`] explains the search for *gaps*.
+//! versions mishandle that; see [`ShareDefects`].
+//!
+//! A *gap* is a range of in-flight offsets for which a new leader found no persisted state. Fetches *search* the gaps
+//! in ascending order, and the start offset must not pass that search; see [`Bookkeeping`].
 
 use super::batch::Batch;
 use super::partition::{Bookkeeping, SharePartition};
 use super::record::{NO_MEMBER, OffsetRange, Record, RecordState};
+use super::rules::ShareDefects;
 use crate::Offset;
 
 impl SharePartition {
@@ -25,11 +29,16 @@ impl SharePartition {
             return;
         }
 
+        // If all in-flight records are deleted, no gap is left. Otherwise the search for gaps skips the deleted ones,
+        // unless the defect leaves it behind.
         if log_start >= self.end_offset {
             self.batches.retain(|_, batch| !batch.is_gap());
-            self.books.gap_search = None;
+            self.bookkeeping.gap_search = None;
         } else if !self.settings.defects.keeps_deleted_records {
-            self.books.gap_search = self.books.gap_search.map(|search| search.max(log_start));
+            self.bookkeeping.gap_search = self
+                .bookkeeping
+                .gap_search
+                .map(|search| search.max(log_start));
         }
 
         self.archive_deleted(log_start);
@@ -44,35 +53,26 @@ impl SharePartition {
         let is_deleted = |run: OffsetRange| run.first >= start && run.last < log_start;
 
         for (_, batch) in self.batches.range_mut(..log_start) {
+            // Kafka stores no batch for a gap, so it has nothing to archive there.
             if batch.is_gap() && defects.keeps_deleted_records {
                 continue;
             }
 
-            // If only a part of a batch is deleted, its records can no longer share one state.
-            if !is_deleted(batch.range)
-                && let Some(&record) = batch.shared()
-            {
-                if record.state == RecordState::Available {
-                    // The single records do not wait for a pending write of the batch.
-                    *batch = Batch::new(
-                        batch.range,
-                        Record::unowned(record.state, record.delivery_count),
-                    );
-                    batch.split(&mut self.lock_count);
-                } else if record.pending.is_some() && !defects.keeps_deleted_records {
-                    // A rollback must release only the records that are left.
-                    batch.split(&mut self.lock_count);
-                }
+            if !is_deleted(batch.range) {
+                split_partly_deleted(batch, defects, &mut self.lock_count);
             }
 
             for (run, record) in batch.runs_mut() {
                 if is_deleted(run) && record.state == RecordState::Available {
                     record.state = RecordState::Archived;
-                    self.books.overlooks_available = false;
-                    // If its release is still being written, that can no longer be rolled back.
+                    self.bookkeeping.overlooks_available = false;
+                    // If its release is still being written, a rollback must not return it to its member.
+                    // That is part of the fix for KAFKA-19476.
                     if !defects.keeps_expired_locks {
                         record.lock = None;
-                        record.pending = record.pending.map(|(write, _)| (write, NO_MEMBER));
+                        if let Some(write) = &mut record.pending {
+                            write.member = NO_MEMBER;
+                        }
                     }
                 }
             }
@@ -102,7 +102,7 @@ impl SharePartition {
                 self.start_offset = last_settled + 1;
             }
             self.end_offset = self.start_offset;
-            self.books = Bookkeeping::default();
+            self.bookkeeping = Bookkeeping::default();
             return;
         };
 
@@ -113,13 +113,14 @@ impl SharePartition {
         }
         // A move to the next batch must not pass the search for gaps.
         if first_stored > last_settled
-            && let Some(search) = self.books.gap_search
+            && let Some(search) = self.bookkeeping.gap_search
         {
             new_start = new_start.min(search);
         }
 
-        // This range is empty unless the start offset moves back.
-        self.books.uncounted += self.count_terminal(new_start..old_start);
+        // This range is empty unless the start offset moves back. Its terminal records are then in flight again,
+        // but are missing from the delivery complete count.
+        self.bookkeeping.uncounted_terminal += self.count_terminal(new_start..old_start);
         self.start_offset = new_start;
     }
 
@@ -140,7 +141,7 @@ impl SharePartition {
         self.batches
             .values()
             .take_while(|batch| {
-                self.books
+                self.bookkeeping
                     .gap_search
                     .is_none_or(|search| batch.range.last < search)
             })
@@ -148,5 +149,23 @@ impl SharePartition {
             .take_while(|(_, record)| record.is_settled())
             .map(|(run, _)| run.last)
             .last()
+    }
+}
+
+/// Splits a batch if a deletion can give its records different states. Does nothing if it is already split.
+fn split_partly_deleted(batch: &mut Batch, defects: ShareDefects, lock_count: &mut u64) {
+    let Some(&record) = batch.shared() else {
+        return;
+    };
+    if record.state == RecordState::Available {
+        // The single records do not wait for a pending write of the batch.
+        *batch = Batch::new(
+            batch.range,
+            Record::unowned(record.state, record.delivery_count),
+        );
+        batch.split(lock_count);
+    } else if record.pending.is_some() && !defects.keeps_deleted_records {
+        // A rollback must release only the records that are left.
+        batch.split(lock_count);
     }
 }

@@ -22,7 +22,7 @@ mod record;
 mod rules;
 pub mod wire;
 
-pub use acknowledge::AcknowledgeBatch;
+pub use acknowledge::{AcknowledgeBatch, Resolution};
 pub use acquire::AcquiredRange;
 pub use coordinator::{ShareOffset, UNKNOWN_LAG, share_offset};
 pub use partition::{Bookkeeping, ShareError, SharePartition, ShareStatus};
@@ -30,5 +30,5 @@ pub use persister::{
     PersisterError, ShareState, StateBatch, StateSummary, StateWrite, UNINITIALIZED_OFFSET,
     UNKNOWN_COUNT,
 };
-pub use record::{Lock, MemberId, NO_MEMBER, OffsetRange, Record, RecordState};
+pub use record::{Lock, MemberId, NO_MEMBER, OffsetRange, PendingWrite, Record, RecordState};
 pub use rules::{AcquireMode, ShareDefects, ShareRules, ShareSettings};

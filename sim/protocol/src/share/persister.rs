@@ -276,6 +276,7 @@ fn overlay(batches: &mut Vec<StateBatch>, new: StateBatch) {
 
 /// Merges adjacent batches with the same state and delivery count.
 fn merge_adjacent(batches: &mut Vec<StateBatch>) {
+    // `dedup_by` removes `later` if the closure returns true. `earlier` then covers its offsets.
     batches.dedup_by(|later, earlier| {
         let can_merge = earlier.range.last + 1 == later.range.first
             && earlier.state == later.state

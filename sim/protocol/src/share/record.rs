@@ -68,6 +68,15 @@ impl Lock {
     }
 }
 
+/// A write that a record's new state waits for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct PendingWrite {
+    /// The number that identifies the write when it completes.
+    pub number: u64,
+    /// The member that gets the record back if the write fails. With [`NO_MEMBER`], the state is final.
+    pub member: MemberId,
+}
+
 /// The state of one in-flight record, or of all records in a batch that is not split.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Record {
@@ -80,9 +89,8 @@ pub struct Record {
     /// The lock of its holder. It keeps running while a write is in flight, in case the write fails; `None`
     /// then means that it has expired.
     pub lock: Option<Lock>,
-    /// The number of the pending write, and the member that gets the record back if it fails.
-    /// With [`NO_MEMBER`], the state is final.
-    pub pending: Option<(u64, MemberId)>,
+    /// The write that the state waits for, if any.
+    pub pending: Option<PendingWrite>,
 }
 
 impl Record {
@@ -139,14 +147,18 @@ impl Record {
         deliveries_max: u16,
         write: u64,
     ) {
-        self.pending = Some((write, self.member));
+        self.pending = Some(PendingWrite {
+            number: write,
+            member: self.member,
+        });
         self.leave_acquired(target, deliveries_max);
     }
 
     /// Whether the record's state is pending until the write with this number completes.
     #[inline]
     pub(super) fn waits_for(&self, write_number: u64) -> bool {
-        self.pending.is_some_and(|(write, _)| write == write_number)
+        self.pending
+            .is_some_and(|write| write.number == write_number)
     }
 
     /// Makes the pending state final, after its write has succeeded.
@@ -158,7 +170,7 @@ impl Record {
     /// Makes the record Acquired again, after its pending write has failed. If its lock has expired meanwhile, it gets
     /// the state `if_expired` instead, unless that is `None`.
     pub(super) fn roll_back(&mut self, if_expired: Option<RecordState>) {
-        let Some((_, member)) = self.pending.take() else {
+        let Some(PendingWrite { member, .. }) = self.pending.take() else {
             return;
         };
 

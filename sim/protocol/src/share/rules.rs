@@ -8,7 +8,6 @@ use serde::{Deserialize, Serialize};
 
 use crate::TimeMs;
 use crate::client::ConsumerSettings;
-use crate::profile::Defect;
 use crate::value::{As, Millis};
 
 /// Defects of released Kafka versions; a partition has none unless they are switched on.
@@ -24,8 +23,8 @@ pub struct ShareDefects {
     /// KAFKA-19476, fixed in 4.2: if a state write fails after the acquisition lock has expired,
     /// the record returns to Acquired without a lock. No other member ever gets it.
     pub keeps_expired_locks: bool,
-    /// [`Defect::DeletedInFlight`], in every release: a deletion raises the start offset, but fetches,
-    /// rollbacks and the search for gaps still use the offsets below it.
+    /// [`crate::profile::Defect::DeletedInFlight`], in every release: a deletion raises the start offset,
+    /// but fetches, rollbacks and the search for gaps still use the offsets below it.
     pub keeps_deleted_records: bool,
 }
 
@@ -58,15 +57,6 @@ pub struct ShareSettings {
     /// The defects that are switched on.
     #[schemars(skip)]
     pub defects: ShareDefects,
-}
-
-impl ShareSettings {
-    /// Adds the defects of a Kafka version.
-    pub fn with_defects_of(mut self, profile: &crate::Profile) -> Self {
-        self.defects.keeps_expired_locks |= profile.defects.contains(Defect::Kafka19476);
-        self.defects.keeps_deleted_records |= profile.defects.contains(Defect::DeletedInFlight);
-        self
-    }
 }
 
 impl Default for ShareSettings {
@@ -104,7 +94,7 @@ named_enum! {
 
 impl ShareRules {
     /// Returns this version's default settings (`ShareGroupConfig`) and its defects, except those
-    /// that the profile switches on through a [`Defect`].
+    /// that the profile switches on through a [`Defect`](crate::profile::Defect).
     pub fn settings(self) -> ShareSettings {
         ShareSettings {
             rules: self,

@@ -78,6 +78,7 @@ impl TimestampRules {
                 (before, -before)
             }
             _ if self < TimestampRules::V3_6 => {
+                // These versions have one limit for both directions, and compare it with the absolute difference.
                 let distance = timestamp.wrapping_sub(now).wrapping_abs();
                 (distance, distance)
             }

@@ -23,9 +23,9 @@ pub struct StoredBatch {
     /// The broker rebuilt the batch instead of changing it in place.
     pub rebuilt: bool,
     /// The timestamp that is stored in every record; `None` if each keeps its own.
-    pub(super) times: Option<TimeMs>,
+    pub(super) record_time_override: Option<TimeMs>,
     /// The type bit that the broker wrote into every record; `None` if they keep their own.
-    pub(super) types: Option<TimestampType>,
+    pub(super) record_type_override: Option<TimestampType>,
     /// Whether the producer sent timestamps. Message format 0 has none.
     pub(super) has_timestamps: bool,
 }
@@ -34,7 +34,7 @@ impl StoredBatch {
     /// Returns the time that is written into a record itself, in milliseconds.
     #[inline]
     pub fn inner_timestamp(&self, record: &SentRecord) -> TimeMs {
-        match self.times {
+        match self.record_time_override {
             None if self.has_timestamps => record.timestamp,
             None => NO_TIMESTAMP,
             Some(timestamp) => timestamp,
@@ -43,7 +43,7 @@ impl StoredBatch {
 
     /// Returns the type bit of a record itself (format 1).
     pub fn inner_type(&self, record: &SentRecord) -> TimestampType {
-        self.types.unwrap_or(record.timestamp_type)
+        self.record_type_override.unwrap_or(record.timestamp_type)
     }
 
     /// Returns a record's timestamp as a consumer reads it, in milliseconds. With LogAppendTime in

@@ -23,15 +23,15 @@ struct IndexedTime {
 pub struct TimeIndex {
     entries: Vec<IndexedTime>,
     /// The largest time so far, even if it has no entry yet.
-    running: Option<TimeMs>,
+    running_max: Option<TimeMs>,
 }
 
 impl TimeIndex {
     /// Records an appended batch that ends at `end_offset`. If `keep` is set, the running maximum
     /// gets an entry, which replaces a last entry with the same time.
     pub fn observe(&mut self, max_timestamp: TimeMs, end_offset: Offset, keep: bool) {
-        let max_timestamp = max_timestamp.max(self.running.unwrap_or(TimeMs::MIN));
-        self.running = Some(max_timestamp);
+        let max_timestamp = max_timestamp.max(self.running_max.unwrap_or(TimeMs::MIN));
+        self.running_max = Some(max_timestamp);
         if keep {
             self.entries
                 .pop_if(|last| last.max_timestamp == max_timestamp);
@@ -84,7 +84,7 @@ mod tests {
             end_offset,
         };
         assert_eq!(index.entries, [entry(TimeMs(10), 2), entry(TimeMs(12), 5)]);
-        assert_eq!(index.running, Some(TimeMs(12)));
+        assert_eq!(index.running_max, Some(TimeMs(12)));
         assert_eq!(
             [9, 10, 11, 12, 13].map(|time| index.scan_from(TimeMs(time))),
             [0, 0, 2, 2, 5]

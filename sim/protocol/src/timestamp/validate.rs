@@ -7,6 +7,9 @@
 //! *Format* is Kafka's message format. In format 1, a *wrapper* message holds compressed messages.
 //! The *type bit* marks a timestamp as CreateTime or LogAppendTime. The suffixes `3026` and `0_10`
 //! name variants of [`TimestampRules`]; all later ones have format 2.
+//!
+//! An *override* is a time or a type bit that the broker writes into every record of a batch. If it is `None`, each
+//! record keeps the value that its producer sent.
 
 use super::batch::{BatchHeader, Compression, NO_TIMESTAMP, SentBatch, SentRecord, TimestampType};
 use super::error::{RecordFault, RejectedRecord, TimestampError};
@@ -192,8 +195,8 @@ fn faults_format_2(
     rejected
 }
 
-/// Returns the largest timestamp, and at least −1.
-fn largest(batch: &SentBatch<'_>) -> TimeMs {
+/// Returns the largest [`effective_timestamp`] of a batch, and at least −1.
+fn largest_effective_time(batch: &SentBatch<'_>) -> TimeMs {
     let records = batch.records.iter();
     records
         .map(|record| effective_timestamp(batch, record))
@@ -209,19 +212,25 @@ fn store_3026(
     now: TimeMs,
 ) -> StoredBatch {
     let compression = target_codec(policy, batch);
-    let overwritten = policy.timestamp_type == TimestampType::LogAppendTime;
+    let uses_append_time = policy.timestamp_type == TimestampType::LogAppendTime;
     let header = compression.is_compressed().then_some(BatchHeader {
         base_timestamp: NO_TIMESTAMP,
-        max_timestamp: if overwritten { now } else { NO_TIMESTAMP },
+        max_timestamp: if uses_append_time { now } else { NO_TIMESTAMP },
         timestamp_type: policy.timestamp_type,
     });
 
+    // With a wrapper, only that gets the broker's time and the topic's type. Without one, each record does.
+    let has_wrapper = header.is_some();
     StoredBatch {
         header,
-        max_timestamp: if overwritten { now } else { largest(batch) },
+        max_timestamp: if uses_append_time {
+            now
+        } else {
+            largest_effective_time(batch)
+        },
         rebuilt: compression != batch.compression,
-        times: (overwritten && header.is_none()).then_some(now),
-        types: Some(if header.is_some() {
+        record_time_override: (uses_append_time && !has_wrapper).then_some(now),
+        record_type_override: Some(if has_wrapper {
             TimestampType::CreateTime
         } else {
             policy.timestamp_type
@@ -230,7 +239,7 @@ fn store_3026(
     }
 }
 
-/// Returns the fields that are the same for all rules.
+/// Returns the offsets, the codec and the format of a stored batch. Each `store` function sets the other fields.
 fn common_fields(
     batch: &SentBatch<'_>,
     compression: Compression,
@@ -243,8 +252,8 @@ fn common_fields(
         header: None,
         max_timestamp: NO_TIMESTAMP,
         rebuilt: false,
-        times: None,
-        types: None,
+        record_time_override: None,
+        record_type_override: None,
         has_timestamps: batch.has_timestamps,
     }
 }
@@ -268,11 +277,11 @@ fn store_0_10(
     let is_format_0 = !batch.has_timestamps;
     let rebuilt = is_format_0 || (!stays_uncompressed && (changes_codec || has_wrong_offsets));
 
-    let overwritten = policy.timestamp_type == TimestampType::LogAppendTime;
-    let max_timestamp = if overwritten {
+    let uses_append_time = policy.timestamp_type == TimestampType::LogAppendTime;
+    let max_timestamp = if uses_append_time {
         now
     } else {
-        largest_0_10(batch)
+        largest_record_time(batch)
     };
     let header = compression.is_compressed().then_some(BatchHeader {
         base_timestamp: NO_TIMESTAMP,
@@ -284,8 +293,8 @@ fn store_0_10(
         header,
         max_timestamp,
         rebuilt,
-        times: (stays_uncompressed && overwritten).then_some(now),
-        types: if stays_uncompressed {
+        record_time_override: (stays_uncompressed && uses_append_time).then_some(now),
+        record_type_override: if stays_uncompressed {
             Some(policy.timestamp_type)
         } else if is_format_0 {
             Some(TimestampType::CreateTime)
@@ -296,16 +305,14 @@ fn store_0_10(
     }
 }
 
-/// As [`largest`], but ignores the wrapper. Uncompressed messages of format 1 have none.
-fn largest_0_10(batch: &SentBatch<'_>) -> TimeMs {
-    let unmarked = SentBatch {
-        header: BatchHeader {
-            timestamp_type: TimestampType::CreateTime,
-            ..batch.header
-        },
-        ..*batch
-    };
-    largest(&unmarked)
+/// Returns the largest time in the records themselves, and at least −1. Unlike [`largest_effective_time`], it ignores
+/// the wrapper, because uncompressed messages of format 1 have none.
+fn largest_record_time(batch: &SentBatch<'_>) -> TimeMs {
+    if !batch.has_timestamps {
+        return NO_TIMESTAMP;
+    }
+    let times = batch.records.iter().map(|record| record.timestamp);
+    times.fold(NO_TIMESTAMP, TimeMs::max)
 }
 
 /// Kafka from 0.11 on changes only the header, unless the codec changes.
@@ -317,10 +324,14 @@ fn store_format_2(
 ) -> StoredBatch {
     let compression = target_codec(policy, batch);
     let rebuilt = compression != batch.compression;
-    let overwritten = policy.timestamp_type == TimestampType::LogAppendTime;
+    let uses_append_time = policy.timestamp_type == TimestampType::LogAppendTime;
     let is_marked_log_append_time = batch.header.timestamp_type == TimestampType::LogAppendTime;
 
-    let max_timestamp = if overwritten { now } else { largest(batch) };
+    let max_timestamp = if uses_append_time {
+        now
+    } else {
+        largest_effective_time(batch)
+    };
     let base_timestamp = if rebuilt {
         effective_timestamp(batch, &batch.records[0])
     } else {
@@ -336,8 +347,9 @@ fn store_format_2(
         max_timestamp,
         rebuilt,
         // A rebuild writes each record with the time that the broker read, which here is the header's.
-        times: (rebuilt && is_marked_log_append_time).then_some(batch.header.max_timestamp),
-        types: Some(policy.timestamp_type),
+        record_time_override: (rebuilt && is_marked_log_append_time)
+            .then_some(batch.header.max_timestamp),
+        record_type_override: Some(policy.timestamp_type),
         ..common_fields(batch, compression, base_offset)
     }
 }

@@ -103,9 +103,9 @@ pub(crate) struct MirrorTask {
     /// The progress on each source, in the order of the consumer's partitions.
     partitions: Vec<MirrorPartition>,
     /// The index in `partitions` of each target partition.
-    by_target: BTreeMap<u32, usize>,
+    index_by_target: BTreeMap<u32, usize>,
     /// When it next repeats a request for end offsets. All failed requests share one retry.
-    retry_at: SimTime,
+    sample_retry_at: SimTime,
     /// The task's consumer, as faults name it.
     client: Node,
     timers: TimerQueue<Step>,
@@ -113,7 +113,7 @@ pub(crate) struct MirrorTask {
     /// The number of times that the task has stopped.
     generation: u32,
     /// The number of active faults. The task starts when there is none.
-    faults: u32,
+    active_faults: u32,
     /// Whether the scenario has a fault for this mirror, which can revive a failed task.
     may_restart: bool,
     /// Whether a task without a flushed offset skips the records that the source already has.
@@ -134,6 +134,7 @@ fn normal_cycle(spec: &MirrorSpec, cluster: &ClusterSpec, network: &Network) -> 
     let produce_round_trip = round_trip(spec.producer as usize);
 
     let consumer = cluster.consumers[spec.consumer as usize].client.consumer;
+    // With `fetch.min.bytes` above 1, a fetch can wait although records are available.
     let fetch_wait = if consumer.fetch_min_bytes > 1 {
         consumer.fetch_max_wait
     } else {
@@ -155,23 +156,22 @@ impl MirrorTask {
         let spec = Arc::new(cluster.lag.mirrors[mirror].clone());
         let client = cluster.consumers[spec.consumer as usize].client;
         let cycle = normal_cycle(&spec, cluster, network);
-        let may_restart = cluster
-            .faults
-            .iter()
-            .any(|fault| matches!(fault.effect, Effect::Mirror(index, ..) if index == mirror));
+        let may_restart = cluster.faults.iter().any(
+            |fault| matches!(fault.effect, Effect::Mirror { mirror: index, .. } if index == mirror),
+        );
 
         (0..spec.tasks).map(move |number| {
             // The tasks get the mirror's partitions in turn.
             let indices = (number as usize..).step_by(spec.tasks as usize);
             let copies = cluster.copied_by(spec.producer + number);
             let mut partitions = Vec::new();
-            let mut by_target = BTreeMap::new();
+            let mut index_by_target = BTreeMap::new();
             for (index, (source, target)) in indices.zip(copies) {
                 let id = ReaderPartition {
                     reader: mirror,
                     index,
                 };
-                by_target.insert(target.partition.0, partitions.len());
+                index_by_target.insert(target.partition.0, partitions.len());
                 partitions.push(MirrorPartition::new(id, &spec, source, target));
             }
 
@@ -180,13 +180,13 @@ impl MirrorTask {
                 spec: spec.clone(),
                 number,
                 partitions,
-                by_target,
-                retry_at: SimTime::ZERO,
+                index_by_target,
+                sample_retry_at: SimTime::ZERO,
                 client: Node::Client(consumer.name.clone()),
                 timers: TimerQueue::default(),
                 phase: Phase::Sleeping,
                 generation: 0,
-                faults: 0,
+                active_faults: 0,
                 may_restart,
                 starts_at_end: client.mirror_starts_at_end(),
                 flush_waits: client.mirror_flush_waits(),
@@ -314,9 +314,9 @@ impl MirrorTask {
         if let Some(ends) = ends {
             let arrives = now + self.spec.source_latency;
             self.timers.add(arrives, Step::SampleReturns(ends));
-        } else if now >= self.retry_at {
-            self.retry_at = now + RETRY_BACKOFF;
-            self.timers.add(self.retry_at, Step::SampleArrives);
+        } else if now >= self.sample_retry_at {
+            self.sample_retry_at = now + RETRY_BACKOFF;
+            self.timers.add(self.sample_retry_at, Step::SampleArrives);
         }
     }
 
@@ -336,9 +336,14 @@ impl MirrorTask {
 
     /// Returns the state of a mirror's partition with this index. `tasks` are all tasks of the mirror.
     pub(crate) fn sample(tasks: &[Self], index: usize) -> MirrorSample<'_> {
+        // The tasks got the partitions in turn. With 2 tasks, partition 5 is the third one of task 1.
         let task = &tasks[index % tasks.len()];
         let partition = &task.partitions[index / tasks.len()];
-        (partition.view(), (task.number, task.state()))
+        MirrorSample {
+            view: partition.view(),
+            task: task.number,
+            state: task.state(),
+        }
     }
 
     fn poll(&mut self, clients: &mut MirrorClients<'_>) {
@@ -382,6 +387,7 @@ impl MirrorTask {
         }
 
         match self.phase {
+            // The consumer only moved its position, so the poll continues from there.
             Phase::Polling if was_reset => self.poll(clients),
             // `run_callbacks` ends this phase immediately if the producer has room.
             Phase::Polling => self.phase = Phase::Blocked,
@@ -405,7 +411,7 @@ impl MirrorTask {
                 };
                 return self.end_task(phase, clients);
             }
-            if let Some(&index) = self.by_target.get(&callback.partition) {
+            if let Some(&index) = self.index_by_target.get(&callback.partition) {
                 self.partitions[index].acknowledge(callback.records, clients);
                 if self.flush_deadline.is_some() {
                     self.try_flush(clients);
@@ -471,7 +477,7 @@ impl MirrorTask {
     /// A restart of a running task is graceful: it waits up to `STOP_TIMEOUT` for the records in
     /// flight, and then flushes. Any other stop is immediate and does not flush.
     pub(crate) fn start_fault(&mut self, how: MirrorStop, clients: &mut MirrorClients<'_>) -> bool {
-        self.faults += 1;
+        self.active_faults += 1;
         match (how, self.phase) {
             (_, Phase::Stopped) => return false,
             (MirrorStop::Graceful, Phase::Stopping) => {}
@@ -487,7 +493,7 @@ impl MirrorTask {
     }
 
     pub(crate) fn end_fault(&mut self, clients: &mut MirrorClients<'_>) {
-        self.faults -= 1;
+        self.active_faults -= 1;
         self.start_if_stopped(clients);
     }
 
@@ -519,7 +525,7 @@ impl MirrorTask {
     }
 
     fn start_if_stopped(&mut self, clients: &mut MirrorClients<'_>) {
-        if self.phase == Phase::Stopped && self.faults == 0 {
+        if self.phase == Phase::Stopped && self.active_faults == 0 {
             self.phase = Phase::Sleeping;
             self.seek(clients);
             self.set_first_timers(clients.cx.now);

@@ -46,9 +46,9 @@ struct Session {
     epoch: usize,
     /// When each partition last delivered records. A delivery moves the partition to the end of the
     /// broker's list (`ShareSessionContext`).
-    served: BTreeMap<PartitionIndex, Served>,
+    last_served: BTreeMap<PartitionIndex, Served>,
     /// The acknowledgements for the next request.
-    unsent: Vec<ShareRecords>,
+    unsent_acks: Vec<ShareRecords>,
     /// Whether a request in flight asks for records.
     is_fetching: bool,
     /// Whether a request in flight has acknowledgements.
@@ -58,7 +58,7 @@ struct Session {
 impl Session {
     /// Whether the broker has responded to all acknowledgements.
     fn is_committed(&self) -> bool {
-        self.unsent.is_empty() && !self.is_acknowledging
+        self.unsent_acks.is_empty() && !self.is_acknowledging
     }
 
     fn has_request_in_flight(&self) -> bool {
@@ -140,6 +140,7 @@ impl Member {
             .add_member(Peer::Member(group, id), id, spec);
         let cycle = Self::normal_cycle(id, spec, assigned.len(), link, cx);
 
+        // The consumer only keeps connections and metadata. It reads no log itself, so its id and pace are unused.
         let pace = Pace::PerRecord(SimDuration::ZERO);
         let client = cx.call(NodeId::Member(group, id), |cx| {
             let mut client = Consumer::new(0, link, spec.client, pace, &[], refresh, cx);
@@ -183,6 +184,7 @@ impl Member {
         // Besides the fetches at other brokers, it fetches and acknowledges at this one.
         let round_trips = other_fetches + 2;
         let consumer = spec.client.consumer;
+        // With `fetch.min.bytes` above 1, even the fetch that finds records can wait.
         let waits = if consumer.fetch_min_bytes > 1 {
             other_fetches + 1
         } else {
@@ -206,7 +208,8 @@ impl Member {
         }
     }
 
-    /// Returns its cycle. Two cycles also cover its current batch, whose records are acknowledged together.
+    /// Returns the member's cycle, which is longer while it processes a batch of several records.
+    /// A record may be in flight for two cycles, so each cycle gets half of the batch's extra time.
     pub(super) fn cycle(&self, now: SimTime) -> SimDuration {
         if now < self.extension.until {
             self.cycle + self.extension.extra / 2
@@ -230,6 +233,7 @@ impl Member {
             self.extension = self.extension.max(Extension { until, extra });
         }
 
+        // Records that were already waiting would arrive within one cycle, including its writes.
         self.idle_from = end + self.cycle + self.spec.write_latency * WRITE_LATENCIES_PER_CYCLE;
         end
     }
@@ -272,7 +276,7 @@ impl Member {
                     epoch: session.epoch,
                     place,
                 };
-                session.served.insert(records.partition, served);
+                session.last_served.insert(records.partition, served);
                 self.buffer.push_back(Fetched {
                     broker,
                     generation: message.generation,
@@ -335,18 +339,20 @@ impl Member {
         let mut count: Offset = 0;
         let mut largest_batch: Offset = 1;
         // The partition and the end offset of the batch that reaches the limit.
-        let mut last_batch = None;
+        let mut limit_batch = None;
 
         while let Some(fetched) = self.buffer.front_mut() {
             let next = fetched.records;
-            let full_at = next.first + max_records - count - 1;
-            if count < max_records && full_at <= next.last {
-                let end = log.batch(next.term, full_at, next.high_watermark).end;
-                last_batch = Some((next.partition, end));
+            let offset_at_limit = next.first + max_records - count - 1;
+            if count < max_records && offset_at_limit <= next.last {
+                let end = log
+                    .batch(next.term, offset_at_limit, next.high_watermark)
+                    .end;
+                limit_batch = Some((next.partition, end));
             }
 
             // One batch can span several entries of the buffer, so the poll may continue past the limit.
-            let last = match last_batch {
+            let last = match limit_batch {
                 None => next.last,
                 Some((partition, end)) if partition == next.partition && next.first < end => {
                     next.last.min(end - 1)
@@ -360,6 +366,7 @@ impl Member {
             });
 
             let taken = last + 1 - next.first;
+            // An entry can span several batches. Only its first one is measured.
             if taken > largest_batch {
                 let end = log.batch(next.term, next.first, next.high_watermark).end;
                 largest_batch = largest_batch.max(end.min(last + 1) - next.first);
@@ -388,7 +395,7 @@ impl Member {
                 && let Some(session) = self.sessions.get_mut(&fetched.broker)
                 && session.generation == fetched.generation
             {
-                session.unsent.push(fetched.records);
+                session.unsent_acks.push(fetched.records);
             }
         }
     }
@@ -408,12 +415,12 @@ impl Member {
         &mut self,
         cx: &mut ClientContext<'_>,
     ) -> BTreeMap<BrokerIndex, Vec<PartitionIndex>> {
-        let is_limited = self.spec.settings.acquire_mode == AcquireMode::RecordLimit;
+        let uses_one_broker = self.spec.settings.acquire_mode == AcquireMode::RecordLimit;
         let mut fetches = BTreeMap::<_, Vec<_>>::new();
         if self.phase != Phase::Polling {
             return fetches;
         }
-        if is_limited && self.sessions.values().any(|session| session.is_fetching) {
+        if uses_one_broker && self.sessions.values().any(|session| session.is_fetching) {
             return fetches;
         }
 
@@ -425,8 +432,9 @@ impl Member {
                 continue;
             };
             match self.client(cx, |client, cx| client.connect(broker, cx)) {
-                ConnectionState::Connecting if is_limited && turn.is_none() => break,
-                ConnectionState::Idle if is_limited => {
+                // This partition keeps its turn until the connection is open.
+                ConnectionState::Connecting if uses_one_broker && turn.is_none() => break,
+                ConnectionState::Idle if uses_one_broker => {
                     let (_, chosen) = *turn.get_or_insert((index, broker));
                     if broker == chosen {
                         fetches.entry(broker).or_default().push(partition);
@@ -448,19 +456,22 @@ impl Member {
     fn send_requests(&mut self, cx: &mut ClientContext<'_>) {
         let mut requests = self.next_fetches(cx);
         for (&broker, session) in &self.sessions {
-            if !session.unsent.is_empty() && !session.has_request_in_flight() {
+            if !session.unsent_acks.is_empty() && !session.has_request_in_flight() {
+                // A request without partitions only acknowledges.
                 requests.entry(broker).or_default();
             }
         }
 
         for (broker, mut partitions) in requests {
             let session = self.sessions.entry(broker).or_default();
-            // Kafka's broker does this, so that each partition comes first (`PartitionRotateStrategy`).
+            // Order the partitions by their last delivery, with those that had none first. Then rotate them, so that
+            // each comes first in turn. In Kafka the broker does this (`PartitionRotateStrategy`).
             let first = session.epoch % partitions.len().max(1);
-            partitions.sort_by_cached_key(|&partition| (session.served.get(&partition), partition));
+            partitions
+                .sort_by_cached_key(|&partition| (session.last_served.get(&partition), partition));
             partitions.rotate_left(first);
 
-            let acknowledged = std::mem::take(&mut session.unsent);
+            let acknowledged = std::mem::take(&mut session.unsent_acks);
             session.generation = self.client.generation(broker);
             session.epoch += 1;
             session.is_fetching = !partitions.is_empty();

@@ -134,17 +134,24 @@ impl ShareGroup {
         }
     }
 
-    /// A fault of the group's writes to its share coordinator begins or ends.
-    pub(crate) fn set_write_fault(&mut self, fault: WriteFault, is_active: bool) {
+    /// Starts a fault of the group's writes to its share coordinator.
+    pub(crate) fn start_write_fault(&mut self, fault: WriteFault) {
         for partition in &mut self.partitions {
-            partition.faults.set(fault, is_active);
+            partition.faults.start(fault);
+        }
+    }
+
+    /// Ends a fault of the group's writes to its share coordinator.
+    pub(crate) fn end_write_fault(&mut self, fault: WriteFault) {
+        for partition in &mut self.partitions {
+            partition.faults.end(fault);
         }
     }
 
     /// Lets each partition notice a new leader, also if no member fetches.
     pub(crate) fn refresh(&mut self, cx: &mut ClientContext<'_>) {
         for partition in &mut self.partitions {
-            partition.find_leader(cx);
+            partition.refresh_leader(cx);
         }
     }
 
@@ -172,14 +179,19 @@ fn assign(
     let mut assignment = vec![Vec::new(); members];
 
     let members_per_partition = spec.settings.rules.members_per_partition(members, count);
-    if members_per_partition.is_some() {
+    let assigns_evenly = members_per_partition.is_some();
+    if assigns_evenly {
         shuffle(&mut partitions, random);
     } else {
-        // Each member first gets a random partition. Only the partitions without a member remain.
+        // In Kafka 4.1, each member first gets a random partition. Only the partitions without a member remain.
         for assigned in &mut assignment {
             assigned.push(partitions[random.below(count as u64) as usize]);
         }
-        partitions.retain(|partition| assignment.iter().all(|assigned| assigned[0] != *partition));
+        partitions.retain(|partition| {
+            assignment
+                .iter()
+                .all(|assigned| !assigned.contains(partition))
+        });
     }
 
     // The members take turns, until each remaining partition has enough of them.

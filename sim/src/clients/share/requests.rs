@@ -75,7 +75,7 @@ impl ShareGroup {
             .chunk_by(|one, next| one.partition == next.partition)
         {
             let partition = self.partition(records[0].partition);
-            if partition.find_leader(cx) == Some(broker) {
+            if partition.refresh_leader(cx) == Some(broker) {
                 done_at = done_at.max(partition.acknowledge(member, records, cx));
                 self.retry(broker, records[0].partition, cx);
             } else {
@@ -83,12 +83,12 @@ impl ShareGroup {
             }
         }
 
-        let asked = request.partitions.len();
+        let requested_count = request.partitions.len();
         request.partitions.retain(|&partition| {
             let slot = cx.config.partitions[partition].slot_of(broker);
             slot.is_some_and(|slot| cx.view().replica(partition, slot).state().is_leading())
         });
-        if request.partitions.is_empty() && asked > 0 {
+        if request.partitions.is_empty() && requested_count > 0 {
             done_at += ERROR_DELAY;
         }
 
@@ -96,7 +96,7 @@ impl ShareGroup {
             member,
             connection,
             generation,
-            is_stale: is_stale || request.partitions.len() < asked,
+            is_stale: is_stale || request.partitions.len() < requested_count,
             partitions: request.partitions,
             deadline: cx.now + self.spec.client.consumer.longest_wait(),
             done_at,
@@ -116,7 +116,7 @@ impl ShareGroup {
             if partition.has_started {
                 break;
             }
-            partition.find_leader(cx);
+            partition.refresh_leader(cx);
             partition.has_started = true;
         }
     }
@@ -148,7 +148,7 @@ impl ShareGroup {
             if !has_records || !request.partitions.contains(&partition) {
                 return true;
             }
-            let offsets = self.partition(partition).readable(broker, cx);
+            let offsets = self.partition(partition).prepare_read(broker, cx);
             has_records = offsets.is_some_and(|range| !range.is_empty());
             if !has_records {
                 return true;
@@ -181,6 +181,7 @@ impl ShareGroup {
             return false;
         }
 
+        // A member that has asked the wrong broker gets the version of that broker's metadata.
         response.metadata = request.is_stale.then(|| node.metadata_version());
         let body = Body::ShareFetchResponse(response);
         let envelope = Envelope::response(connection, Message { generation, body });
@@ -198,7 +199,7 @@ impl ShareGroup {
     ) -> ShareResponse {
         let mut readable = Vec::new();
         for &index in &request.partitions {
-            if let Some(offsets) = self.partition(index).readable(broker, cx) {
+            if let Some(offsets) = self.partition(index).prepare_read(broker, cx) {
                 readable.push((index, offsets));
             }
         }
@@ -220,6 +221,7 @@ impl ShareGroup {
         let mut has_enough = false;
         for (index, offsets) in &readable {
             let available = self.partition(*index).bytes(offsets.clone(), cx);
+            // A partition with records counts for at least one byte, and for at most its limit in this fetch.
             bytes += available.clamp(1, max_bytes);
             if bytes >= settings.fetch_min_bytes {
                 has_enough = true;

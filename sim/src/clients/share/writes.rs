@@ -13,11 +13,14 @@ pub(crate) struct WriteFaults {
 }
 
 impl WriteFaults {
-    /// Starts or ends a fault.
-    pub(crate) fn set(&mut self, fault: WriteFault, is_active: bool) {
-        if is_active {
-            self.active.push(fault);
-        } else if let Some(index) = self.active.iter().position(|active| *active == fault) {
+    /// Adds a fault to those in effect.
+    pub(crate) fn start(&mut self, fault: WriteFault) {
+        self.active.push(fault);
+    }
+
+    /// Ends one occurrence of a fault.
+    pub(crate) fn end(&mut self, fault: WriteFault) {
+        if let Some(index) = self.active.iter().position(|active| *active == fault) {
             self.active.remove(index);
         }
     }
@@ -51,19 +54,19 @@ mod tests {
         let lost = WriteFault::ResponseLost;
         let late = WriteFault::Late(SimDuration::from_millis(3));
         for fault in [lost, late, late, fails] {
-            faults.set(fault, true);
+            faults.start(fault);
         }
         assert_eq!(
             (faults.failure(), faults.extra()),
             (Some(fails), SimDuration::from_millis(6))
         );
-        faults.set(fails, false);
-        faults.set(late, false);
+        faults.end(fails);
+        faults.end(late);
         assert_eq!(
             (faults.failure(), faults.extra()),
             (Some(lost), SimDuration::from_millis(3))
         );
-        faults.set(lost, false);
+        faults.end(lost);
         assert_eq!(faults.failure(), None);
     }
 }

@@ -23,7 +23,7 @@ pub(super) struct Direction {
     /// TCP's window; `None` if this direction carries no records.
     pub window: Option<Window>,
     /// When the sender finishes transmitting the latest message.
-    wire_free: SimTime,
+    wire_free_at: SimTime,
     /// When the latest message arrives.
     last_arrival: SimTime,
     /// The latency that faults add.
@@ -86,7 +86,8 @@ impl Window {
     /// Creates the window between the buffers of a sender and a receiver, which can be in either order.
     pub(super) fn new(mut buffers: [SocketBuffer; 2], round_trip: SimDuration) -> Self {
         buffers.sort_unstable();
-        let bytes = buffers[0].bytes;
+        let [smaller, _] = buffers;
+        let bytes = smaller.bytes;
         Window {
             // Linux doubles the setting, and uses a part for bookkeeping (socket(7)). We measured this factor.
             bytes: bytes + bytes / 4,
@@ -138,6 +139,7 @@ impl Window {
         if windows > 1.0 || self.meter.is_some() {
             self.record(from, bytes);
         }
+        // The last byte leaves one round trip before it is acknowledged.
         self.after_round_trips(now, (windows - 1.0).max(0.0))
     }
 
@@ -174,7 +176,8 @@ impl Window {
     #[cold]
     fn record(&mut self, from: SimTime, bytes: u64) {
         let meter = self.meter.get_or_insert_default();
-        meter.add(from, self.empty_at, 1.0);
+        let used_share = 1.0;
+        meter.add(from, self.empty_at, used_share);
         meter.bytes += bytes as f64;
     }
 }
@@ -195,7 +198,7 @@ impl Direction {
             latency,
             bandwidth,
             window: None,
-            wire_free: SimTime::ZERO,
+            wire_free_at: SimTime::ZERO,
             last_arrival: SimTime::ZERO,
             delay: SimDuration::ZERO,
             stalled_until: SimTime::ZERO,
@@ -218,8 +221,8 @@ impl Direction {
         if let Some(bandwidth) = self.bandwidth {
             let nanos =
                 (u128::from(bytes) * 1_000_000_000 / u128::from(bandwidth)).min(u64::MAX.into());
-            self.wire_free = self.wire_free.max(now) + SimDuration::from_nanos(nanos as u64);
-            sent = self.wire_free;
+            self.wire_free_at = self.wire_free_at.max(now) + SimDuration::from_nanos(nanos as u64);
+            sent = self.wire_free_at;
         }
         match &mut self.window {
             Some(window) => sent.max(window.admit(now, bytes)),
@@ -231,6 +234,7 @@ impl Direction {
     #[inline(always)]
     pub(crate) fn propagate(&mut self, mut sent: SimTime) -> SimTime {
         for Loss { one_in, stream, .. } in &mut self.losses {
+            // A retransmission can be lost too.
             while stream.below(u64::from(*one_in)) == 0 {
                 sent += RETRANSMISSION;
             }
@@ -256,7 +260,7 @@ impl Direction {
 
     /// Starts a new connection, which does not wait for the messages of the closed one.
     pub(crate) fn reconnect(&mut self) {
-        self.wire_free = SimTime::ZERO;
+        self.wire_free_at = SimTime::ZERO;
         self.last_arrival = SimTime::ZERO;
         if let Some(window) = &mut self.window {
             window.empty_at = SimTime::ZERO;

@@ -32,7 +32,7 @@ pub(super) type ResourceId = usize;
 
 /// A resource, with its limits and its current use.
 #[derive(Clone, Debug)]
-struct Shared {
+struct SharedResource {
     resource: Resource,
     /// The limits in bytes per second. The smallest applies: the machine's own, or that of an active fault.
     limits: Vec<u64>,
@@ -44,7 +44,7 @@ struct Shared {
     /// The load that the flows without a final rate would add at level 1. Only [`Flows::share_out`] needs it.
     demand: f64,
     /// The bytes in its queue: one window of each flow whose bottleneck it is.
-    queued: f64,
+    queued_bytes: f64,
     meter: Meter,
     /// The bytes since the previous sample.
     unsampled_bytes: f64,
@@ -52,7 +52,7 @@ struct Shared {
     unsampled_busy_ns: f64,
 }
 
-impl Shared {
+impl SharedResource {
     fn is_disk(&self) -> bool {
         matches!(self.resource, Resource::Disk(_))
     }
@@ -86,7 +86,7 @@ struct Flow<K> {
 impl<K> Flow<K> {
     /// Finds the limit that this flow reaches first, if all flows without a final rate rise together.
     #[inline(always)]
-    fn find_bottleneck(&mut self, resources: &[Shared]) {
+    fn find_bottleneck(&mut self, resources: &[SharedResource]) {
         self.level_max = self.rate_max / self.weight;
         self.bottleneck = None;
         for &(id, _) in &self.costs {
@@ -101,7 +101,7 @@ impl<K> Flow<K> {
 
     /// Gives the flow its final rate, and turns its demand on each resource into load.
     #[inline(always)]
-    fn stop_rising(&mut self, level: f64, resources: &mut [Shared]) {
+    fn stop_rising(&mut self, level: f64, resources: &mut [SharedResource]) {
         self.rate = level * self.weight;
         for &(id, cost) in &self.costs {
             resources[id].load += self.rate * cost;
@@ -111,7 +111,7 @@ impl<K> Flow<K> {
         if let Some(id) = self.bottleneck
             && !resources[id].is_disk()
         {
-            resources[id].queued += self.window.min(self.bytes_left);
+            resources[id].queued_bytes += self.window.min(self.bytes_left);
         }
     }
 }
@@ -132,12 +132,12 @@ pub(super) struct Transfer<'a> {
 /// The resources, and the flows that use them. A key of type `K` identifies a flow.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Flows<K> {
-    resources: Vec<Shared>,
+    resources: Vec<SharedResource>,
     /// The resources that have a load.
     busy: Vec<ResourceId>,
     flows: Vec<Flow<K>>,
     /// The rates are out of date.
-    has_changed: bool,
+    rates_are_stale: bool,
     /// The time up to which the flows have progressed.
     now: SimTime,
     sampled_at: SimTime,
@@ -146,14 +146,14 @@ pub(super) struct Flows<K> {
 impl<K: Copy + PartialEq> Flows<K> {
     /// Adds a resource with a limit in bytes per second, or with none so far.
     pub(crate) fn add_resource(&mut self, resource: Resource, limit: Option<u64>) -> ResourceId {
-        self.resources.push(Shared {
+        self.resources.push(SharedResource {
             resource,
             limits: Vec::new(),
             capacity: f64::INFINITY,
             load: 0.0,
             share: 0.0,
             demand: 0.0,
-            queued: 0.0,
+            queued_bytes: 0.0,
             meter: Meter::default(),
             unsampled_bytes: 0.0,
             unsampled_busy_ns: 0.0,
@@ -171,7 +171,7 @@ impl<K: Copy + PartialEq> Flows<K> {
         let shared = &mut self.resources[id];
         shared.limits.push(limit);
         shared.update_capacity();
-        self.has_changed = true;
+        self.rates_are_stale = true;
     }
 
     /// Removes one limit of this many bytes per second from a resource, if it has one.
@@ -181,7 +181,7 @@ impl<K: Copy + PartialEq> Flows<K> {
             shared.limits.remove(index);
         }
         shared.update_capacity();
-        self.has_changed = true;
+        self.rates_are_stale = true;
     }
 
     pub(crate) fn is_limited(&self, id: ResourceId) -> bool {
@@ -191,8 +191,9 @@ impl<K: Copy + PartialEq> Flows<K> {
     /// Returns how long a packet waits in the queues of a route.
     pub(crate) fn queueing_delay(&self, route: &[ResourceId]) -> SimDuration {
         let queues = route.iter().map(|&id| &self.resources[id]);
-        let nanos = queues.map(|shared| (shared.queued / shared.capacity).min(QUEUE_MAX_NS));
-        let nanos: f64 = nanos.sum();
+        let waits_ns =
+            queues.map(|shared| (shared.queued_bytes / shared.capacity).min(QUEUE_MAX_NS));
+        let nanos: f64 = waits_ns.sum();
         SimDuration::from_nanos(nanos as u64)
     }
 
@@ -200,7 +201,7 @@ impl<K: Copy + PartialEq> Flows<K> {
     pub(crate) fn start(&mut self, key: K, transfer: &Transfer<'_>) {
         let bytes = transfer.bytes as f64;
         let mut costs = SmallVec::new();
-        let mut queues = 0.0f64;
+        let mut limited_queues = 0.0f64;
         for &id in transfer.route {
             let shared = &self.resources[id];
             if shared.is_disk() {
@@ -208,7 +209,7 @@ impl<K: Copy + PartialEq> Flows<K> {
             } else {
                 costs.push((id, WIRE_BYTES_PER_BYTE));
                 if shared.capacity.is_finite() {
-                    queues += 1.0;
+                    limited_queues += 1.0;
                 }
             }
         }
@@ -225,18 +226,18 @@ impl<K: Copy + PartialEq> Flows<K> {
             window: transfer.window as f64,
             // The share of a TCP connection is inversely proportional to its round trip. Under load
             // that is mostly the time in queues, and each limited card or link has one.
-            weight: 1.0 / queues.max(1.0),
+            weight: 1.0 / limited_queues.max(1.0),
             rate_max: (bytes / transfer.time_min.as_nanos() as f64).min(RATE_MAX),
             rate: 0.0,
             level_max: 0.0,
             bottleneck: None,
         });
-        self.has_changed = true;
+        self.rates_are_stale = true;
     }
 
     pub(crate) fn cancel(&mut self, key: K) {
         self.flows.retain(|flow| flow.key != key);
-        self.has_changed = true;
+        self.rates_are_stale = true;
     }
 
     /// Lets all flows run until `now` at their current rates.
@@ -263,14 +264,14 @@ impl<K: Copy + PartialEq> Flows<K> {
     pub(crate) fn pop_complete(&mut self) -> Option<K> {
         let is_complete = |flow: &Flow<K>| flow.bytes_left < BYTES_MIN;
         let index = self.flows.iter().position(is_complete)?;
-        self.has_changed = true;
+        self.rates_are_stale = true;
         Some(self.flows.remove(index).key)
     }
 
     /// Updates the rates, and returns when the next flow completes.
     pub(crate) fn next_completion(&mut self) -> Option<SimTime> {
-        if self.has_changed {
-            self.has_changed = false;
+        if self.rates_are_stale {
+            self.rates_are_stale = false;
             self.share_out();
         }
 
@@ -295,6 +296,7 @@ impl<K: Copy + PartialEq> Flows<K> {
                 flow.find_bottleneck(&self.resources);
                 lowest = lowest.min(flow.level_max);
             }
+            // Rounding errors must not lower the level.
             level = lowest.max(level);
 
             for index in rising {
@@ -327,11 +329,12 @@ impl<K: Copy + PartialEq> Flows<K> {
             shared.load = 0.0;
             shared.share = 0.0;
             shared.demand = 0.0;
-            shared.queued = 0.0;
+            shared.queued_bytes = 0.0;
         }
 
         for flow in flows.iter() {
             for &(id, cost) in &flow.costs {
+                // The first flow on a resource adds it to the list.
                 if resources[id].demand == 0.0 {
                     busy.push(id);
                 }

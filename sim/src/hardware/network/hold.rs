@@ -75,6 +75,7 @@ impl Network {
     pub(crate) fn hold(&mut self, id: MessageId, now: SimTime) -> HoldOutcome {
         let envelope = self.peek(id);
         let link = self.link(envelope.connection);
+        // A message of a closed connection will never arrive, so no hold may select it.
         let kind = if self.is_lost(envelope) {
             None
         } else {

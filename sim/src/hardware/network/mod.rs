@@ -73,7 +73,7 @@ pub(crate) struct Link {
     /// When faults last began to drop its packets.
     drops_since: SimTime,
     /// The remaining arrival times of fetches, if the scenario fixes them.
-    script: Option<VecDeque<SimTime>>,
+    fetch_script: Option<VecDeque<SimTime>>,
     /// Client and server, as faults name them.
     pub ends: Box<[Node; 2]>,
     /// On a link to the controller: the voter that is active, or was so last.
@@ -180,9 +180,9 @@ pub(crate) struct Network {
     links: Vec<Link>,
     /// The link of each fetcher that has ever connected.
     fetchers: BTreeMap<FetcherKey, ConnectionId>,
-    /// The messages, indexed by [`MessageId`]. `free` lists the entries that are [`UNUSED`].
+    /// The messages, indexed by [`MessageId`]. `free_ids` lists the entries that are [`UNUSED`].
     in_flight: Vec<Envelope>,
-    free: Vec<MessageId>,
+    free_ids: Vec<MessageId>,
     faults: Vec<ActiveFault>,
     /// The name and the end of each occurrence of a fault that affected only links created or moved after its start.
     late_faults: BTreeSet<(String, SimTime)>,
@@ -205,7 +205,7 @@ impl Network {
             links: Vec::new(),
             fetchers: BTreeMap::new(),
             in_flight: Vec::new(),
-            free: Vec::new(),
+            free_ids: Vec::new(),
             faults: Vec::new(),
             late_faults: BTreeSet::new(),
             holds: Vec::new(),
@@ -342,6 +342,7 @@ impl Network {
         });
         let mut spec = matching.map_or(default, |entry| entry.link);
 
+        // `fetch.jitter.percent` varies only a latency that is not random already.
         if is_fetcher && let Distribution::Constant(latency) = spec.request_latency {
             spec.request_latency =
                 Distribution::around(latency, self.settings.fetch_jitter_percent);
@@ -419,7 +420,7 @@ impl Network {
             is_reset: false,
             connecting: None,
             drops_since: SimTime::ZERO,
-            script: None,
+            fetch_script: None,
             ends: Box::new(ends),
             voter: None,
             actor: actor.into(),
@@ -429,7 +430,8 @@ impl Network {
     /// Returns the link of a client to the first broker. Its links to the other brokers follow.
     /// `client` counts the producers first, and then the consumers.
     pub(crate) fn first_link(&self, client: usize) -> ConnectionId {
-        ConnectionId(((1 + client) * self.brokers.len()) as u32)
+        let controller_links = self.brokers.len();
+        ConnectionId((controller_links + client * self.brokers.len()) as u32)
     }
 
     /// Returns the mean round trip to the farthest broker, for the client with this first link.
@@ -483,7 +485,7 @@ impl Network {
         self.fetchers.insert(key, connection);
 
         let id = self.brokers[key.follower].id;
-        let script = self.brokers[key.follower].fetch_arrivals.clone();
+        let fetch_script = self.brokers[key.follower].fetch_arrivals.clone();
         let client = Client {
             peer: Peer::Fetcher(key.follower, index),
             end: Node::Broker(id),
@@ -494,7 +496,7 @@ impl Network {
                 setting: "replica.socket.receive.buffer.bytes",
             },
         };
-        self.add_client_link(&client, key.leader).script = script.map(VecDeque::from);
+        self.add_client_link(&client, key.leader).fetch_script = fetch_script.map(VecDeque::from);
 
         for fault in &self.faults {
             self.links[connection].join_fault(fault, &self.streams, &mut self.late_faults);
@@ -516,7 +518,7 @@ impl Network {
     /// Returns when the next fetch may be sent: `now`, or the next scripted time. `None` if the
     /// script has ended.
     pub(crate) fn fetch_time(&mut self, connection: ConnectionId, now: SimTime) -> Option<SimTime> {
-        let Some(times) = &mut self.links[connection].script else {
+        let Some(times) = &mut self.links[connection].fetch_script else {
             return Some(now);
         };
         let missed = times.partition_point(|&at| at < now);
@@ -532,11 +534,12 @@ impl Network {
         let link = &mut self.links[envelope.connection];
         let body = &envelope.message.body;
 
-        if let Some(script) = &mut link.script
+        if let Some(fetch_script) = &mut link.fetch_script
             && matches!(body, Body::Fetch(_))
-            && !script.is_empty()
+            && !fetch_script.is_empty()
         {
-            return script.pop_front();
+            // The scenario fixes when this fetch arrives, so the link adds no delay.
+            return fetch_script.pop_front();
         }
 
         let index = envelope.direction();
@@ -549,7 +552,7 @@ impl Network {
 
     /// The number of messages that have not been delivered.
     pub(crate) fn backlog(&self) -> usize {
-        self.in_flight.len() - self.free.len()
+        self.in_flight.len() - self.free_ids.len()
     }
 
     /// When a write of a broker would reach ZooKeeper.
@@ -562,11 +565,12 @@ impl Network {
     pub(crate) fn store(&mut self, envelope: Envelope) -> MessageId {
         // Without destructors to run, the compiler builds the envelope in its place.
         let envelope = ManuallyDrop::new(envelope);
-        let id = self.free.pop().unwrap_or_else(|| {
+        let id = self.free_ids.pop().unwrap_or_else(|| {
             self.in_flight.push(UNUSED);
             MessageId(self.in_flight.len() as u32 - 1)
         });
         let unused = &mut self.in_flight[id.0 as usize];
+        // The old entry is `UNUSED` and owns no memory, so forgetting it leaks nothing.
         std::mem::forget(std::mem::replace(
             unused,
             ManuallyDrop::into_inner(envelope),
@@ -604,8 +608,9 @@ impl Network {
     /// Removes a message, and frees its id. Panics like [`Self::peek`].
     #[inline(always)]
     pub(crate) fn take(&mut self, id: MessageId) -> Message {
+        // This call only checks that the id is in use.
         self.peek(id);
-        self.free.push(id);
+        self.free_ids.push(id);
         let envelope = &mut self.in_flight[id.0 as usize];
         envelope.connection = UNUSED.connection;
         std::mem::replace(&mut envelope.message, UNUSED.message)
@@ -615,6 +620,7 @@ impl Network {
     pub(crate) fn is_lost(&self, envelope: &Envelope) -> bool {
         let link = &self.links[envelope.connection];
         let message = &envelope.message;
+        // A connection that was reset still delivers the message that reports this.
         let is_open = message.generation == link.generation
             && (!link.is_reset || matches!(message.body, Body::Closed));
         !is_open && matches!(link.peer, Peer::Fetcher(..))
@@ -697,7 +703,8 @@ impl Network {
 
     /// Lets the links to the controller end at this voter, with the cuts that apply there.
     pub(crate) fn move_controller(&mut self, voter: &Node) {
-        for link in &mut self.links[..self.brokers.len()] {
+        let controller_links = &mut self.links[..self.brokers.len()];
+        for link in controller_links {
             link.voter = Some(Box::new(voter.clone()));
             for direction in &mut link.directions {
                 direction.drops_until = SimTime::ZERO;
@@ -762,6 +769,7 @@ impl Link {
     fn loss_stream(&self, fault: &ActiveFault, direction: usize, streams: &Streams) -> Stream {
         let client = &self.actor;
         let [_, server] = &*self.ends;
+        // A fault on a list of brokers counts as one actor for each of them. Other names would change the draws.
         let actor = match (&fault.links, server) {
             (LinkSet::Connections(_, Some(Target::List(_))), Node::Broker(id)) => {
                 format!("{} {id}", fault.name)
@@ -790,8 +798,9 @@ impl Link {
     /// one to the active voter.
     fn directions_in(&self, links: &LinkSet) -> impl Iterator<Item = usize> + use<> {
         let included = links.directions(self.ends.each_ref());
+        let [client, _] = &*self.ends;
         let of_voter = match (&self.voter, links) {
-            (Some(voter), LinkSet::Between { .. }) => links.directions([&self.ends[0], voter]),
+            (Some(voter), LinkSet::Between { .. }) => links.directions([client, voter]),
             _ => [false; 2],
         };
         [REQUESTS, RESPONSES]

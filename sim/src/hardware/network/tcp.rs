@@ -77,20 +77,23 @@ struct Backoff {
     round_trip: SimDuration,
     /// When the sender gives up the old connection, and tries to open a new one.
     connects_at: SimTime,
-    /// The limit of the first attempt to connect. It doubles up to the second value.
-    setup_timeouts: [SimDuration; 2],
+    /// The limit of the first attempt to connect. It doubles with each attempt, up to `setup_timeout_max`.
+    setup_timeout: SimDuration,
+    setup_timeout_max: SimDuration,
 }
 
 impl Backoff {
     /// Returns the first attempt after `since` that is not before `time`.
-    fn first_from(self, time: SimTime) -> SimTime {
+    fn first_attempt_from(self, time: SimTime) -> SimTime {
         let first = self.since + TIMEOUT_MIN + self.round_trip;
         let retransmissions = successors(Some(first), |&at| {
+            // Each wait is as long as all earlier ones together.
             Some(at + (at - self.since).min(TIMEOUT_MAX))
         });
 
         // Each attempt to connect repeats its SYN until its timeout. The next attempt then starts.
-        let [timeout, timeout_max] = self.setup_timeouts.map(|limit| limit.max(TIMEOUT_MIN));
+        let timeout = self.setup_timeout.max(TIMEOUT_MIN);
+        let timeout_max = self.setup_timeout_max.max(TIMEOUT_MIN);
         let connects = successors(Some((self.connects_at, timeout)), |&(at, timeout)| {
             Some((at + timeout, (timeout * 2).min(timeout_max)))
         });
@@ -191,6 +194,16 @@ impl Network {
         let polls = channel == Channel::Metadata && !timeouts.has_zookeeper && !is_syn;
         let since = if polls { link.drops_since } else { now };
 
+        let (setup_timeout, setup_timeout_max) = match channel {
+            Channel::Requests | Channel::Responses => (CONNECT_TIMEOUT, CONNECT_TIMEOUT),
+            Channel::Session if timeouts.has_zookeeper => (
+                settings.zookeeper_session_timeout,
+                settings.zookeeper_session_timeout,
+            ),
+            _ => (settings.setup_timeout, settings.setup_timeout_max),
+        };
+
+        // Only a direction with records has a window, which stores the round trip. Links to the controller have none.
         let mut windows = link
             .directions
             .iter()
@@ -202,18 +215,14 @@ impl Network {
                 .map_or(SimDuration::ZERO, |window| window.round_trip),
             connects_at: match channel {
                 _ if is_syn => since,
+                // Clients and fetchers replace their connections themselves.
                 Channel::Requests | Channel::Responses => SimTime::MAX,
                 Channel::Session => since + timeouts.session,
                 Channel::AlterPartition => since + settings.controller_socket_timeout,
                 Channel::Metadata => since + timeouts.metadata,
             },
-            setup_timeouts: match channel {
-                Channel::Requests | Channel::Responses => [CONNECT_TIMEOUT; 2],
-                Channel::Session if timeouts.has_zookeeper => {
-                    [settings.zookeeper_session_timeout; 2]
-                }
-                _ => [settings.setup_timeout, settings.setup_timeout_max],
-            },
+            setup_timeout,
+            setup_timeout_max,
         }
     }
 
@@ -231,26 +240,31 @@ impl Network {
         let link = self.link(connection);
         let channel = Channel::of(envelope, link);
         let is_cut = now < link.drops_until();
-        let earlier = self.unacknowledged.get(&(connection, channel));
+        let running_timer = self.unacknowledged.get(&(connection, channel));
 
-        let is_affected = is_cut || earlier.is_some();
+        let is_affected = is_cut || running_timer.is_some();
         if !is_affected || self.is_lost(envelope) {
             return false;
         }
 
         let is_dropped = now < link.directions[envelope.direction()].drops_until;
         let body = &envelope.message.body;
-        // A ZooKeeper controller opens another connection to a broker with a new session.
+        // A broker with a new session asks for a snapshot, and so names no offset. A ZooKeeper controller opens
+        // another connection to it.
         let is_new_session = matches!(body, Body::FetchMetadata(None));
         let is_syn = is_new_session
             || matches!(body, Body::Connect | Body::Connected | Body::Register(_))
             || link.connecting == Some(generation);
 
         // The first affected message of a connection starts its timer.
-        if is_new_session || earlier.is_none_or(|state| state.is_replaced_by(generation)) {
+        if is_new_session || running_timer.is_none_or(|state| state.is_replaced_by(generation)) {
             let packet = if is_syn { Packet::Syn } else { Packet::Data };
             let backoff = self.backoff(link, channel, packet, now);
-            let retransmits_at = if is_cut { backoff.first_from(now) } else { now };
+            let retransmits_at = if is_cut {
+                backoff.first_attempt_from(now)
+            } else {
+                now
+            };
             schedule(retransmits_at, connection, channel);
 
             let replaced = self.unacknowledged.remove(&(connection, channel));
@@ -285,11 +299,12 @@ impl Network {
         schedule: impl FnOnce(SimTime),
     ) -> Option<Vec<MessageId>> {
         let state = self.unacknowledged.get_mut(&(connection, channel));
+        // Timers are not cancelled. One whose time no longer matches is out of date.
         let state = state.filter(|waiting| waiting.retransmits_at == now)?;
 
         let end = self.links[connection].drops_until();
         if now < end {
-            state.retransmits_at = state.backoff.first_from(end.min(now + LOOKAHEAD));
+            state.retransmits_at = state.backoff.first_attempt_from(end.min(now + LOOKAHEAD));
             schedule(state.retransmits_at);
             return None;
         }
@@ -320,9 +335,11 @@ impl Network {
         let link = &mut self.links[connection];
         let is_fetcher = link.peer != Peer::Controller;
         let end = link.drops_until();
+        // During a cut, `drops` must treat the first request of this connection as its SYN.
         link.connecting = (is_fetcher && now < end).then_some(link.generation);
 
         let link = self.link(connection);
+        // A write to ZooKeeper shares the timer of its session, if that already waits. Otherwise a cut starts a timer.
         let backoff = match self.unacknowledged.get(&(connection, Channel::Session)) {
             Some(session) => Some(session.backoff),
             None if end <= now => None,
@@ -331,7 +348,7 @@ impl Network {
         };
 
         let next_attempt = match backoff {
-            Some(backoff) => backoff.first_from(end.clamp(now, now + LOOKAHEAD)),
+            Some(backoff) => backoff.first_attempt_from(end.clamp(now, now + LOOKAHEAD)),
             None => now,
         };
         let passes_at = next_attempt.max(link.stalled_until());
@@ -339,8 +356,9 @@ impl Network {
     }
 
     fn awaits_retransmission(&self, connection: ConnectionId) -> bool {
-        let channels = (connection, Channel::Requests)..=(connection, Channel::Responses);
-        self.unacknowledged.range(channels).next().is_some()
+        [Channel::Requests, Channel::Responses]
+            .into_iter()
+            .any(|channel| self.unacknowledged.contains_key(&(connection, channel)))
     }
 
     /// Whether the connection of a follower's fetcher with this number waits for a retransmission.

@@ -47,7 +47,8 @@ pub(super) struct Route {
     resources: Vec<ResourceId>,
     /// The sender's disk, which carries only the bytes that are not in its page cache.
     sender_disk: Option<ResourceId>,
-    /// The messages that are not transmitted yet, each with the earliest end of its transmission.
+    /// The messages that are not transmitted yet, each with the earliest end of its transmission. That is first the
+    /// time at which it was sent. [`Route::start_next`] then adds the limits of its connection, and the queueing delay.
     queue: VecDeque<(MessageId, SimTime)>,
     /// Whether the first message of the queue is a flow.
     is_flowing: bool,
@@ -103,7 +104,7 @@ pub(super) struct Transfers {
     /// The resource between two racks, keyed by the sending and the receiving rack.
     rack_links: BTreeMap<[String; 2], ResourceId>,
     /// The paths whose next message may be able to start.
-    ready: Vec<Path>,
+    ready_paths: Vec<Path>,
     /// When [`Network::advance`] is next called at the latest.
     wakes_at: SimTime,
 }
@@ -115,8 +116,8 @@ impl Transfers {
                 .iter()
                 .any(|fault| fault.effect.device() == Some(device))
         };
-        let slow_card = has_fault(Device::Card);
-        let slow_disk = has_fault(Device::Disk);
+        let has_card_fault = has_fault(Device::Card);
+        let has_disk_fault = has_fault(Device::Disk);
 
         // A device becomes a resource only if it has a limit, or if a fault may give it one.
         let mut flows = Flows::default();
@@ -128,9 +129,13 @@ impl Transfers {
             let machine = broker.machine;
             Host {
                 rack: broker.rack.clone(),
-                inbound: add(Resource::Inbound(node.clone()), machine.inbound, slow_card),
-                outbound: add(Resource::Outbound(node), machine.outbound, slow_card),
-                disk: add(Resource::Disk(broker.id), machine.disk, slow_disk),
+                inbound: add(
+                    Resource::Inbound(node.clone()),
+                    machine.inbound,
+                    has_card_fault,
+                ),
+                outbound: add(Resource::Outbound(node), machine.outbound, has_card_fault),
+                disk: add(Resource::Disk(broker.id), machine.disk, has_disk_fault),
             }
         }));
 
@@ -138,7 +143,7 @@ impl Transfers {
             flows,
             brokers,
             rack_links: BTreeMap::new(),
-            ready: Vec::new(),
+            ready_paths: Vec::new(),
             wakes_at: SimTime::ZERO,
         }
     }
@@ -243,7 +248,7 @@ impl Network {
         };
         let route = self.links[path.connection].routes[path.direction].as_mut();
         route.expect("it is shared").queue.push_back((id, at));
-        self.transfers.ready.push(path);
+        self.transfers.ready_paths.push(path);
     }
 
     /// Drops the messages that a closed connection has not transmitted. Call [`Self::advance`] next.
@@ -259,7 +264,7 @@ impl Network {
                 let is_dropped = message.generation == generation && !survives_close(&message.body);
                 if is_dropped {
                     self.in_flight[id.0 as usize] = UNUSED;
-                    self.free.push(id);
+                    self.free_ids.push(id);
                 }
                 !is_dropped
             });
@@ -272,30 +277,31 @@ impl Network {
                     direction,
                 };
                 self.transfers.flows.cancel(path);
-                self.transfers.ready.push(path);
+                self.transfers.ready_paths.push(path);
             }
         }
     }
 
-    /// Starts or ends a fault that limits a disk or a card to `limit` bytes per second. Call [`Self::advance`] next.
-    pub(crate) fn degrade(
-        &mut self,
-        broker: BrokerIndex,
-        device: Device,
-        limit: u64,
-        applies: bool,
-    ) {
-        let Transfers { brokers, flows, .. } = &mut self.transfers;
-        let resources = match device {
-            Device::Disk => [brokers[broker].disk, None],
-            Device::Card => [brokers[broker].inbound, brokers[broker].outbound],
-        };
-        for id in resources.into_iter().flatten() {
-            if applies {
-                flows.add_limit(id, limit);
-            } else {
-                flows.remove_limit(id, limit);
-            }
+    /// Limits a disk or a card to `limit` bytes per second. Call [`Self::advance`] next.
+    pub(crate) fn add_limit(&mut self, broker: BrokerIndex, device: Device, limit: u64) {
+        for id in self.device_resources(broker, device).into_iter().flatten() {
+            self.transfers.flows.add_limit(id, limit);
+        }
+    }
+
+    /// Ends a limit that [`Self::add_limit`] has set. Call [`Self::advance`] next.
+    pub(crate) fn remove_limit(&mut self, broker: BrokerIndex, device: Device, limit: u64) {
+        for id in self.device_resources(broker, device).into_iter().flatten() {
+            self.transfers.flows.remove_limit(id, limit);
+        }
+    }
+
+    /// Returns the resources of a broker's device. A card has one for each direction.
+    fn device_resources(&self, broker: BrokerIndex, device: Device) -> [Option<ResourceId>; 2] {
+        let resources = &self.transfers.brokers[broker];
+        match device {
+            Device::Disk => [resources.disk, None],
+            Device::Card => [resources.inbound, resources.outbound],
         }
     }
 
@@ -317,10 +323,10 @@ impl Network {
             route.is_flowing = false;
             let arrival = link.directions[path.direction].propagate(now.max(earliest_end));
             deliver(id, arrival);
-            transfers.ready.push(path);
+            transfers.ready_paths.push(path);
         }
 
-        for path in transfers.ready.drain(..) {
+        for path in transfers.ready_paths.drain(..) {
             let link = &mut self.links[path.connection];
             let route = link.routes[path.direction].as_mut().expect("it is shared");
             let direction = &mut link.directions[path.direction];

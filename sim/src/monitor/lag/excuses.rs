@@ -4,8 +4,11 @@
 //! and then the log's end offset. An *excuse* names an event after which these inputs can mislead it. For example,
 //! a *rewind* (an offset reset that raises the backlog) between the two steps makes the lag too low.
 //!
-//! `isrlab check share-lag` shows each violation after a failed write, a deletion or an offset
-//! reset. Its log never shrinks, and it resets only to offsets in that log.
+//! `share.rs` calls [`Excuses::of`] for each check. A failure with an excuse is "not promised", and no violation.
+//!
+//! To see how a failed write, a deletion or a rewind breaks a guarantee, run the model: `isrlab check share-lag`.
+//! The two excuses of [`Excuses::low_end_offset`] occur only in simulated runs, because the model's log never shrinks,
+//! and its resets stay within that log.
 
 use crate::event::reader::{SharePartitionEvent, ShareView};
 use crate::properties::Property::{self, *};
@@ -31,13 +34,13 @@ pub(super) struct Excuses {
     /// All epochs so far, of which the last is the current one. The next three fields are indices into it.
     epochs: Vec<StateEpoch>,
     /// The epoch in which the group coordinator last read the summary.
-    read: usize,
+    summary_epoch: usize,
     /// The epoch of the summary behind the latest known lag.
-    reported: usize,
+    lag_epoch: usize,
     /// The epoch of the summary behind the known lag before that one.
-    reported_before: usize,
+    previous_lag_epoch: usize,
     /// The end offset that the latest lag used.
-    end: Offset,
+    lag_end_offset: Offset,
     /// Whether the latest lag used the start offset of a deleted record.
     is_start_deleted: bool,
 }
@@ -48,10 +51,10 @@ impl Excuses {
             end_max: 0,
             log_start_max: 0,
             epochs: vec![StateEpoch::default()],
-            read: 0,
-            reported: 0,
-            reported_before: 0,
-            end: 0,
+            summary_epoch: 0,
+            lag_epoch: 0,
+            previous_lag_epoch: 0,
+            lag_end_offset: 0,
             is_start_deleted: false,
         }
     }
@@ -70,21 +73,26 @@ impl Excuses {
         self.log_start_max = self.log_start_max.max(state.log_start);
 
         match *event {
-            SharePartitionEvent::Altered(offset) => self.epochs.push(StateEpoch {
-                first_offset: offset,
-                is_rewind: offset < leader.start_offset() + leader.delivery_complete_count(),
-                has_failed_write: false,
-            }),
+            SharePartitionEvent::Altered(offset) => {
+                // The leader still has the old state. With start offset 5 and 2 completed records above it, the
+                // backlog is `end - 7`. The reset makes it `end - offset`, which is more for an offset below 7.
+                let completed = leader.start_offset() + leader.delivery_complete_count();
+                self.epochs.push(StateEpoch {
+                    first_offset: offset,
+                    is_rewind: offset < completed,
+                    has_failed_write: false,
+                });
+            }
             SharePartitionEvent::WriteSent { will_fail } => {
                 self.epochs[current].has_failed_write |= will_fail;
             }
-            SharePartitionEvent::SummaryRead => self.read = current,
+            SharePartitionEvent::SummaryRead => self.summary_epoch = current,
             SharePartitionEvent::Described { summary, lag, .. } => {
                 if lag.is_some() {
-                    self.reported_before = self.reported;
-                    self.reported = self.read;
+                    self.previous_lag_epoch = self.lag_epoch;
+                    self.lag_epoch = self.summary_epoch;
                 }
-                self.end = end;
+                self.lag_end_offset = end;
                 self.is_start_deleted = summary.start_offset < self.log_start_max;
             }
             _ => {}
@@ -93,7 +101,7 @@ impl Excuses {
 
     /// Counts the resets that raised the backlog before the summary was last read.
     pub(super) fn rewinds(&self) -> u64 {
-        self.epochs[..=self.read]
+        self.epochs[..=self.summary_epoch]
             .iter()
             .filter(|epoch| epoch.is_rewind)
             .count() as u64
@@ -101,31 +109,47 @@ impl Excuses {
 
     /// Returns why the latest lag need not have a property; `None` if it must.
     pub(super) fn of(&self, property: Property) -> Option<&'static str> {
-        let behind = if self.end < self.end_max.max(self.log_start_max) {
-            // A new leader can have a lower high watermark.
-            Some("not promised while the high watermark is behind")
-        } else if self.end < self.epochs[self.read].first_offset {
-            Some("not promised after a reset beyond the end offset")
-        } else {
-            None
-        };
+        let low_end = self.low_end_offset();
         let deleted = self
             .is_start_deleted
             .then_some("not promised after records were deleted");
-        let since_read = excuse_within(&self.epochs[self.read..]);
+        let epochs_since_summary = &self.epochs[self.summary_epoch..];
+        let wrong_summary = excuse_within(epochs_since_summary);
 
+        // The lag is the end offset minus the progress in the summary.
         match property {
-            LagNeverNegative => behind,
-            LagNeverUnderstated => behind.or(since_read),
-            LagExact | LagReachesZero => behind.or(since_read).or(deleted),
-            LagMonotone => excuse_within(&self.epochs[self.reported_before..=self.read]),
+            // Even an outdated summary shows no progress beyond the log, unless the end offset is too low.
+            LagNeverNegative => low_end,
+            // A wrong summary can show more progress than the leader has.
+            LagNeverUnderstated => low_end.or(wrong_summary),
+            // Deleted records leave the backlog, but the lag still counts them. That only makes it too high.
+            LagExact | LagReachesZero => low_end.or(wrong_summary).or(deleted),
+            // This compares two lags with the same end offset, so only their summaries matter.
+            LagMonotone => {
+                let epochs_between_lags =
+                    &self.epochs[self.previous_lag_epoch..=self.summary_epoch];
+                excuse_within(epochs_between_lags)
+            }
             _ => None,
+        }
+    }
+
+    /// Returns an excuse if the latest lag's end offset is below an offset that the group may have reached.
+    fn low_end_offset(&self) -> Option<&'static str> {
+        if self.lag_end_offset < self.end_max.max(self.log_start_max) {
+            // A new leader can have a lower high watermark.
+            Some("not promised while the high watermark is behind")
+        } else if self.lag_end_offset < self.epochs[self.summary_epoch].first_offset {
+            Some("not promised after a reset beyond the end offset")
+        } else {
+            None
         }
     }
 }
 
 /// Returns the excuse for comparing a value from the first of `epochs` with one from the last.
 fn excuse_within(epochs: &[StateEpoch]) -> Option<&'static str> {
+    // The reset that began the first epoch came before both values, so it does not count.
     if epochs[1..].iter().any(|epoch| epoch.is_rewind) {
         Some("not promised across an offset reset")
     } else if epochs.iter().any(|epoch| epoch.has_failed_write) {

@@ -43,6 +43,7 @@ impl Conditions {
 
     /// Returns why the LRO of a formula may not be the last of the copied records.
     fn wrong_lro(self, formula: MirrorFormula) -> Option<&'static str> {
+        // A flush stores an offset only once all earlier records are acknowledged, so their order does not matter.
         let is_reordered = self.has_reordered && formula != MirrorFormula::Flushed;
         self.replaced()
             .or(is_reordered.then_some("not promised for a mirror after reordered callbacks"))
@@ -50,6 +51,7 @@ impl Conditions {
 }
 
 /// Returns the built-in formula whose meter reads the inputs of `formula`.
+/// A user's formula gets the inputs of `corrected-14112`.
 fn meter_of(formula: &Formula) -> MirrorFormula {
     match formula {
         Formula::Mirror(built_in) => *built_in,
@@ -69,7 +71,7 @@ pub(crate) struct MirrorRecord {
     /// The number of records that the target has acknowledged, with repeated ones.
     acknowledged: u64,
     /// The last offset that the callbacks of the current batch have acknowledged in order.
-    passed: Option<Offset>,
+    last_in_order: Option<Offset>,
     /// One for each formula.
     pub(super) reports: Vec<Reports>,
     /// A stopped task has no metrics. Only `flushed` is computed outside of it.
@@ -95,7 +97,7 @@ impl MirrorRecord {
             backlog,
             setbacks: 0,
             acknowledged: 0,
-            passed: None,
+            last_in_order: None,
             reports: formulas.iter().cloned().map(Reports::new).collect(),
             is_stopped: false,
             conditions: Conditions::default(),
@@ -134,6 +136,7 @@ impl MirrorRecord {
             }
 
             MirrorEvent::Recreated(base) => {
+                // The lags of the old topic cannot be compared with those of the new one.
                 self.base = base;
                 for reports in &mut self.reports {
                     reports.previous = None;
@@ -158,7 +161,7 @@ impl MirrorRecord {
                 if !is_replaced {
                     self.backlog.remove(offset..offset + 1);
                     if is_oldest {
-                        self.passed = Some(offset);
+                        self.last_in_order = Some(offset);
                     }
                 }
             }
@@ -222,9 +225,9 @@ impl MirrorRecord {
 
         // A new log can grow past the task's position unnoticed. The task will never copy those
         // records, so the history checker counts them as skipped.
-        let passed = self.passed.take();
+        let last_in_order = self.last_in_order.take();
         if self.conditions.has_replaced
-            && let Some(offset) = passed
+            && let Some(offset) = last_in_order
         {
             self.backlog.remove(0..offset + 1);
         }
@@ -242,6 +245,7 @@ impl MirrorRecord {
         let formula = meter_of(&reports.formula);
         let lag = reports.lag;
         let backlog = round.backlog;
+        // A restart goes back to the flushed offset, so it cannot raise the lag by `flushed`.
         let has_setback = formula != MirrorFormula::Flushed
             && reports
                 .previous
@@ -258,40 +262,40 @@ impl MirrorRecord {
             reports.count_drained();
         }
 
-        let wrong_lro = self.conditions.wrong_lro(formula);
+        let lro_excuse = self.conditions.wrong_lro(formula);
         // A poll can end before the log does. `last-polled` ignores the rest.
         let sees_end = formula != MirrorFormula::LastPolled;
         if let Some(rise) = rise {
-            let excuse = match wrong_lro {
+            let excuse = match lro_excuse {
                 None if has_setback => {
                     Some("not promised after a restart, because the backlog rises too")
                 }
                 None if !sees_end => Some("not promised by the formula last-polled"),
-                _ => wrong_lro,
+                _ => lro_excuse,
             };
             reports.check_rise(rise, excuse, round);
         }
         if sees_end && let Some(lag) = lag {
             let holds = !self.backlog.is_understated(LagReport { lag, end });
-            reports.check(LagNeverUnderstated, holds, wrong_lro, round);
+            reports.check(LagNeverUnderstated, holds, lro_excuse, round);
         }
 
         if !reports.promises_all() {
             return;
         }
-        let too_high = match wrong_lro {
+        let too_high_excuse = match lro_excuse {
             None if self.backlog.has_gaps() => Some("not promised with offset gaps"),
             None if self.conditions.has_skipped => Some("not promised after records were deleted"),
-            _ => wrong_lro,
+            _ => lro_excuse,
         };
 
         if let Some(lag) = lag {
             reports.check(LagNeverNegative, lag >= 0, None, round);
             let holds = lag <= backlog;
-            reports.check(LagNeverOverstated, holds, too_high, round);
+            reports.check(LagNeverOverstated, holds, too_high_excuse, round);
         }
         if is_drained {
-            reports.check(LagReachesZero, lag == Some(0), too_high, round);
+            reports.check(LagReachesZero, lag == Some(0), too_high_excuse, round);
         }
     }
 
@@ -300,10 +304,11 @@ impl MirrorRecord {
         &self,
         view: &View<'_>,
         actor: &'a str,
-        (mirror, task): MirrorSample<'_>,
+        sample: MirrorSample<'_>,
         (index, formula): (usize, &'a Formula),
         at: SimTime,
     ) -> LagSample<'a> {
+        let mirror = sample.view;
         let reports = &self.reports[index];
         let state = mirror.meters[meter_of(formula) as usize].state();
         LagSample {
@@ -319,7 +324,10 @@ impl MirrorRecord {
             progress_age_ms: state.lro.map(|lro| TimeMs::from(at) - lro.at),
             rises: reports.rises,
             drained: reports.drained,
-            parts: LagParts::Mirror { task },
+            parts: LagParts::Mirror {
+                task: sample.task,
+                state: sample.state,
+            },
         }
     }
 }

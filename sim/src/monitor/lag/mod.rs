@@ -415,6 +415,7 @@ impl Monitor {
         let is_due = at - lags.emitted_at >= lags.partition_interval
             || at == lags.emitted_at
             || at == lags.last_sample;
+        // The sample of a single partition would only repeat the total.
         if samples.len() > 1 && is_due {
             lags.emitted_at = at;
             for sample in samples {

@@ -29,7 +29,7 @@ pub(super) struct Round<'a, 'b> {
     judge: &'a mut Judge<'b>,
     /// The backlog below that end offset.
     pub backlog: i64,
-    failed: Vec<Failure>,
+    recommended_failures: Vec<Failure>,
 }
 
 impl<'a, 'b> Round<'a, 'b> {
@@ -37,7 +37,7 @@ impl<'a, 'b> Round<'a, 'b> {
         Round {
             judge,
             backlog,
-            failed: Vec::new(),
+            recommended_failures: Vec::new(),
             suspect: Cause::Unknown,
         }
     }
@@ -99,14 +99,17 @@ impl Reports {
     pub(super) fn count_rise(&mut self, report: LagReport, setbacks: u64) -> Option<QuietRises> {
         let previous = self.previous.replace(KnownLag { report, setbacks })?;
         let rise = report.rise_since(previous.report)?;
-        let rise = QuietRises {
+        let has_risen = rise > 0;
+        let had_setback = setbacks != previous.setbacks;
+
+        let counts = QuietRises {
             compared: 1,
-            count: (rise > 0).into(),
-            alone: (rise > 0 && setbacks == previous.setbacks).into(),
+            count: has_risen.into(),
+            alone: (has_risen && !had_setback).into(),
             max: rise,
         };
-        self.rises = self.rises.plus(rise);
-        Some(rise)
+        self.rises = self.rises.plus(counts);
+        Some(counts)
     }
 
     /// Records that the current lag was computed from current inputs, and without a backlog.
@@ -135,7 +138,8 @@ impl Reports {
         self.judge(property, holds, distance, excuse, round);
     }
 
-    /// Checks that the lag is monotone, and that a rise is real. A failure is as large as the rise.
+    /// Checks that the lag does not rise, and that any rise is *real*: it comes with a setback, and not `alone`.
+    /// A failure is as large as the rise.
     pub(super) fn check_rise(
         &mut self,
         rise: QuietRises,
@@ -165,11 +169,12 @@ impl Reports {
         if self.formula.is_recommended() {
             round.check(property, holds, excuse);
             if !holds {
-                round.failed.push(Failure { property, size });
+                round.recommended_failures.push(Failure { property, size });
             }
         } else if self.formula.is_own() {
+            // An unknown lag has no size. It counts as the smallest error, because `None` is below every `Some`.
             let is_excused = round
-                .failed
+                .recommended_failures
                 .iter()
                 .any(|failure| failure.property == property && size <= failure.size);
             if !holds && !is_excused {

@@ -98,7 +98,7 @@ impl ReaderProgress for Stored<'_> {
     }
 }
 
-/// Returns the first offset from the start offset on that is not in a state that `matches`.
+/// Returns the first offset from the start offset on that the leader does not track, or whose state fails `matches`.
 fn end_of(leader: &SharePartition, matches: fn(RecordState) -> bool) -> Offset {
     let mut end = leader.start_offset();
     for (run, record) in leader.runs() {
@@ -109,6 +109,15 @@ fn end_of(leader: &SharePartition, matches: fn(RecordState) -> bool) -> Offset {
         }
     }
     end
+}
+
+/// Checks that the leader waits for no deleted record. That is tested only after a deletion.
+fn check_skips_deleted(state: ShareView<'_>, judge: &mut Judge<'_>) {
+    if state.leader.waits_for_deleted_record() {
+        judge.record(SkipsDeleted, Evaluation::Violated(DELETED_IN_FLIGHT));
+    } else if state.log_start > 0 {
+        judge.record(SkipsDeleted, Evaluation::Held);
+    }
 }
 
 impl ShareRecord {
@@ -159,7 +168,6 @@ impl ShareRecord {
         judge: &mut Judge<'_>,
     ) {
         let leader = state.leader;
-        let end = state.high_watermark;
         self.excuses.on_event(&event, state, committed);
         self.unprocessed.on_event(state);
 
@@ -191,20 +199,8 @@ impl ShareRecord {
 
             SharePartitionEvent::SummaryRead => {
                 self.check_records(leader, judge);
-                if leader.waits_for_deleted_record() {
-                    judge.record(SkipsDeleted, Evaluation::Violated(DELETED_IN_FLIGHT));
-                } else if state.log_start > 0 {
-                    judge.record(SkipsDeleted, Evaluation::Held);
-                }
-
-                let completed = end - backlog_below(state, end);
-                if completed < self.summary_read.completed {
-                    self.setbacks += 1;
-                }
-                self.summary_read = SummaryReading {
-                    at: judge.now,
-                    completed,
-                };
+                check_skips_deleted(state, judge);
+                self.on_summary_read(state, judge.now);
             }
             SharePartitionEvent::Described {
                 summary, response, ..
@@ -217,6 +213,16 @@ impl ShareRecord {
                 };
             }
         }
+    }
+
+    /// Notes the group's true progress, and counts a setback if it has fallen since the previous read.
+    fn on_summary_read(&mut self, state: ShareView<'_>, at: SimTime) {
+        let end = state.high_watermark;
+        let completed = end - backlog_below(state, end);
+        if completed < self.summary_read.completed {
+            self.setbacks += 1;
+        }
+        self.summary_read = SummaryReading { at, completed };
     }
 
     /// Restarts the delivery counts from the `saved` state, which the leader has just loaded.
@@ -275,7 +281,7 @@ impl ShareRecord {
     }
 
     /// Returns an excuse if the leader has a known bug that skips records or moves the start offset back.
-    fn offset_defect(&self) -> Option<&'static str> {
+    fn version_excuse(&self) -> Option<&'static str> {
         let defects = self.settings.defects;
         (defects.loses_acquired_at_failover || defects.start_offset_moves_back)
             .then_some(BY_VERSION)
@@ -293,10 +299,12 @@ impl ShareRecord {
             // If all records in flight were deleted, it moves back only until the next fetch.
             let is_harmless = defects.keeps_deleted_records && leader.end_offset() < start;
             let excuse = (defects.start_offset_moves_back || is_harmless).then_some(BY_VERSION);
-            if new_start < start
-                && excuse.is_none()
-                && leader.bookkeeping().gap_search == Some(new_start)
-            {
+
+            // A new leader searches for offsets without a persisted state. A fall back to exactly the position of that
+            // search points to `DeletedInFlight`.
+            let falls_to_gap_search =
+                new_start < start && leader.bookkeeping().gap_search == Some(new_start);
+            if falls_to_gap_search && excuse.is_none() {
                 self.suspect = DELETED_IN_FLIGHT;
                 judge.record(StartOffsetNeverBack, Evaluation::Violated(self.suspect));
             } else {
@@ -306,7 +314,7 @@ impl ShareRecord {
             judge.check(
                 NoRecordSkipped,
                 new_start <= finished_end,
-                self.offset_defect(),
+                self.version_excuse(),
             );
         }
     }
@@ -315,11 +323,8 @@ impl ShareRecord {
     fn check_records(&self, leader: &SharePartition, judge: &mut Judge<'_>) {
         let end = leader.end_offset();
         if leader.start_offset() < end {
-            judge.check(
-                NoRecordSkipped,
-                end_of(leader, |_| true) >= end,
-                self.offset_defect(),
-            );
+            let tracked_end = end_of(leader, |_| true);
+            judge.check(NoRecordSkipped, tracked_end >= end, self.version_excuse());
         }
 
         let mut acquired = leader
@@ -340,7 +345,7 @@ impl ShareRecord {
     /// Computes the lag from `summary` by each formula, and counts and checks it.
     fn check_lags(&mut self, summary: StateSummary, state: ShareView<'_>, judge: &mut Judge<'_>) {
         let end = state.high_watermark;
-        let defect = self.offset_defect();
+        let version_excuse = self.version_excuse();
         let inputs = LagInputs {
             log_start_offset: Some(state.log_start),
             ..LagInputs::of_share(&summary, end)
@@ -365,8 +370,9 @@ impl ShareRecord {
                 if is_drained && inputs.start_offset.is_some() && self.settings.rules.reports_lag()
                 {
                     reports.count_drained();
+                    // This suspect explains only the missing lag, so it applies to this one check.
                     round.suspect = Cause::Defect(Defect::Kafka20034);
-                    let excuse = defect.or(self.excuses.of(LagReachesZero));
+                    let excuse = version_excuse.or(self.excuses.of(LagReachesZero));
                     let holds = false;
                     reports.check(LagReachesZero, holds, excuse, &mut round);
                     round.suspect = self.suspect;
@@ -383,13 +389,17 @@ impl ShareRecord {
             }
 
             if let Some(rise) = rise {
-                reports.check_rise(rise, defect.or(self.excuses.of(LagMonotone)), &mut round);
+                reports.check_rise(
+                    rise,
+                    version_excuse.or(self.excuses.of(LagMonotone)),
+                    &mut round,
+                );
             }
             let mut check = |property, holds| {
                 reports.check(
                     property,
                     holds,
-                    defect.or(self.excuses.of(property)),
+                    version_excuse.or(self.excuses.of(property)),
                     &mut round,
                 );
             };

@@ -255,6 +255,9 @@ pub enum Reading {
     /// The value so far of a gauge that would rise further in a longer run.
     Rising(MetricValue),
     /// A result that can miss some periods. A limit between the two values is not tested.
+    ///
+    /// For example, a partition has no leader for 10 s, but gets a record only 3 s before the end of that time. The
+    /// outage's `value` is 3 s, and `with_missed` is 10 s. A limit of 5 s is then not tested.
     Observed {
         /// The value in tables.
         value: MetricValue,
@@ -503,7 +506,7 @@ mod tests {
         summary.consumers.caught_up_ns = Some(0);
         summary.operations.push(crate::summary::OperationSummary {
             name: "roll".to_owned(),
-            unit: "broker",
+            unit: crate::summary::StepUnit::Broker,
             steps: 1,
             steps_completed: 1,
             skipped: 0,

@@ -150,6 +150,7 @@ pub(super) fn longest_bottleneck(
     summary: &RunSummary,
     is_counted: fn(LimitKind) -> bool,
 ) -> Option<Reading> {
+    // The list has the longest first.
     let bottlenecks = summary.bottlenecks();
     let longest = bottlenecks
         .iter()
@@ -260,10 +261,13 @@ pub(super) fn latency(
 ) -> Option<Reading> {
     let history = &summary.history;
     let measured_ns = (history.latency.count > 0).then(|| quantile(&history.latency));
+    let exceeds_measured = |worst_ns: u64| measured_ns.is_none_or(|measured| worst_ns > measured);
+
     match history.latency_at_worst.as_ref().map(quantile) {
-        Some(worst) if Some(worst) > measured_ns => Some(Reading::Unacknowledged {
+        Some(worst_ns) if exceeds_measured(worst_ns) => Some(Reading::Unacknowledged {
             measured_ns,
-            counted_ns: (worst < u64::MAX).then_some(worst),
+            // `u64::MAX` stands for a record that waits forever.
+            counted_ns: (worst_ns < u64::MAX).then_some(worst_ns),
         }),
         _ => nanos(measured_ns?),
     }

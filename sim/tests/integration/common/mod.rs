@@ -78,7 +78,11 @@ pub(crate) fn separate(
         to,
         both_ways,
     };
-    Effect::Links(links, Impairment::Stall, length)
+    Effect::Links {
+        links,
+        how: Impairment::Stall,
+        length,
+    }
 }
 
 pub(crate) fn pause(broker: i32, at: u64, length: u64) -> FaultSpec {

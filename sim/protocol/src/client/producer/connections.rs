@@ -6,10 +6,10 @@
 use super::queue::{QueueState, ReadyList};
 use super::{NO_METADATA, Producer, ProducerEffects, Timer};
 use crate::ProduceError;
-use crate::client::NONE;
 use crate::client::batch::{BatchId, InFlight, ProducerBatch, RequestKind};
 use crate::client::settings::ProducerSettings;
 use crate::client::timer::Deadline;
+use crate::client::{NONE, ProducerTimeout};
 use crate::time::{SimDuration, SimTime, millis};
 
 /// The default of librdkafka's `api.version.request.timeout.ms`.
@@ -56,9 +56,15 @@ impl Connection {
         self.state == State::Open && self.in_flight.count < max_in_flight
     }
 
+    /// Returns when the pending attempt to connect began. Only valid in [`State::Connecting`].
+    fn connecting_since(&self) -> SimTime {
+        self.retry_at
+    }
+
     /// Returns the timeout of the latest attempt to connect.
     pub(super) fn setup_timeout(&self, settings: &ProducerSettings) -> SimDuration {
-        settings.connect_timeout(self.attempts.saturating_sub(1))
+        let earlier_failures = self.attempts.saturating_sub(1);
+        settings.connect_timeout(earlier_failures)
     }
 }
 
@@ -79,11 +85,12 @@ pub(super) fn jitter(
 }
 
 impl Producer {
-    /// Returns how long the producer waits for a broker's next response, and the name of that setting.
-    fn response_timeout(&self, broker: usize) -> (SimDuration, &'static str) {
+    /// Returns how long the producer waits for a broker's next response, and the setting that decides it.
+    fn response_timeout(&self, broker: usize) -> (SimDuration, ProducerTimeout) {
         let usual = self.settings.response_timeout();
         if self.settings.rules.is_librdkafka && !self.is_connected(broker) {
-            usual.min((API_VERSIONS_TIMEOUT, "api.version.request.timeout.ms"))
+            // The shorter timeout applies. The order of `ProducerTimeout` breaks a tie.
+            usual.min((API_VERSIONS_TIMEOUT, ProducerTimeout::ApiVersions))
         } else {
             usual
         }
@@ -154,7 +161,9 @@ impl Producer {
         let queues = self.queues.partitions.clone().zip(&self.queues.all);
         queues
             .filter(move |(_, queue)| {
-                queue.state != QueueState::Empty && [NONE, broker as u32].contains(&queue.leader)
+                let needs_metadata = queue.leader == NONE;
+                queue.state != QueueState::Empty
+                    && (needs_metadata || queue.leader == broker as u32)
             })
             .map(|(partition, _)| partition)
     }
@@ -164,7 +173,7 @@ impl Producer {
         let connection = &self.connections[broker];
         if connection.state == State::Connecting {
             for partition in self.waiting_for(broker) {
-                effects.awaited_connection(partition, connection.retry_at);
+                effects.awaited_connection(partition, connection.connecting_since());
             }
         }
     }
@@ -174,7 +183,7 @@ impl Producer {
     pub(super) fn time_out(
         &mut self,
         broker: usize,
-        setting: &'static str,
+        setting: ProducerTimeout,
         effects: &mut impl ProducerEffects,
     ) {
         let in_flight = self.batches_sent_to(broker).map(|batch| batch.partition);
@@ -237,12 +246,12 @@ impl Producer {
         }
     }
 
-    /// Returns when the attempt to connect or the oldest request times out, and the name of that setting.
-    pub(super) fn next_timeout(&self, broker: usize) -> Option<(SimTime, &'static str)> {
+    /// Returns when the attempt to connect or the oldest request times out, and the setting that decides it.
+    pub(super) fn next_timeout(&self, broker: usize) -> Option<(SimTime, ProducerTimeout)> {
         let connection = &self.connections[broker];
         if connection.state == State::Connecting {
-            let due = connection.retry_at + connection.setup_timeout(&self.settings);
-            return Some((due, "socket.connection.setup.timeout.ms"));
+            let due = connection.connecting_since() + connection.setup_timeout(&self.settings);
+            return Some((due, ProducerTimeout::ConnectionSetup));
         }
 
         let oldest = connection.in_flight.newest_first(&self.batches).last()?;

@@ -5,7 +5,7 @@
 
 use super::{ANY_BROKER, Producer, ProducerEffects, Timer};
 use crate::ProduceError;
-use crate::client::NONE;
+use crate::client::ProducerTimeout;
 use crate::client::batch::{BatchId, RequestKind};
 use crate::produce::{sequence_after, sequence_precedes};
 use crate::time::{SimDuration, SimTime};
@@ -112,6 +112,7 @@ impl Producer {
             self.blocked.remove(first.records);
         }
 
+        // Every batch expires by the end of time, so this fails all that are in flight.
         self.expire_in_flight(SimTime::MAX, effects);
         for broker in 0..self.connections.len() {
             if self.connections[broker].in_flight.count > 0 {
@@ -144,9 +145,9 @@ impl Producer {
         let batch = &self.batches[id];
         if self.expires_at(id) <= effects.now() {
             let setting = if self.settings.rules.delivery_timeout {
-                "delivery.timeout.ms"
+                ProducerTimeout::Delivery
             } else {
-                "request.timeout.ms"
+                ProducerTimeout::Request
             };
             effects.timed_out(batch.partition, setting);
         }
@@ -155,8 +156,7 @@ impl Producer {
         if self.settings.enable_idempotence && batch.attempts > 0 {
             let queue = &mut self.queues[batch.partition];
             let end_sequence = sequence_after(batch.sequence, batch.records);
-            if queue.unresolved_sequence == NONE
-                || sequence_precedes(queue.unresolved_sequence, end_sequence)
+            if !queue.is_unresolved() || sequence_precedes(queue.unresolved_sequence, end_sequence)
             {
                 queue.unresolved_sequence = end_sequence;
             }

@@ -5,7 +5,7 @@
 //! requests metadata.
 //!
 //! Each broker has a *ready list*: the partitions that it leads and whose first batch may be sent.
-//! Every `metadata: u32` is a version number of [`VersionedLeaders`](super::VersionedLeaders).
+//! A *metadata version* identifies the leaders at one time; see [`VersionedLeaders`](super::VersionedLeaders).
 //!
 //! A handler can defer work by setting a flag, such as `needs_rebuild` or `wants_metadata`.
 //! `run_deferred` then does that work once, however many batches have asked for it.
@@ -30,6 +30,7 @@ use self::queue::PartitionQueues;
 use self::refresh::MetadataRefresh;
 pub use self::sticky::StickyPartitioner;
 use super::batch::{BatchTable, ProducerBatch, RequestKind};
+use super::limits::{ProducerTimeout, SizeLimit};
 use super::metadata::Leader;
 use super::settings::ProducerSettings;
 use super::timer::Deadline;
@@ -84,10 +85,10 @@ pub trait ProducerEffects {
     fn schedule(&mut self, timer: Timer, broker: usize, at: SimTime);
 
     /// Returns the leader of a partition in a metadata version.
-    fn leader(&self, metadata: u32, partition: u32) -> Option<Leader>;
+    fn leader(&self, metadata_version: u32, partition: u32) -> Option<Leader>;
 
     /// Whether a metadata version has the address of a broker.
-    fn lists(&self, metadata: u32, broker: usize) -> bool;
+    fn lists(&self, metadata_version: u32, broker: usize) -> bool;
 
     /// Returns a random number from `0..count`.
     fn draw(&mut self, count: usize) -> usize;
@@ -98,8 +99,8 @@ pub trait ProducerEffects {
     /// An attempt to connect has ended. It began at `since`, and batches of this partition waited for it.
     fn awaited_connection(&mut self, partition: u32, since: SimTime);
 
-    /// The timeout with the name `setting` has ended a wait of this partition's records.
-    fn timed_out(&mut self, partition: u32, setting: &'static str);
+    /// The timeout `setting` has ended a wait of this partition's records.
+    fn timed_out(&mut self, partition: u32, setting: ProducerTimeout);
 
     /// Records were added to a batch. If `was_blocked`, they are the oldest blocked ones.
     fn accepted(&mut self, partition: u32, records: u32, was_blocked: bool);
@@ -111,7 +112,7 @@ pub trait ProducerEffects {
     fn refused(&mut self, partition: u32, records: u32);
 
     /// Records are about to fail because each is larger than this setting.
-    fn too_large(&mut self, setting: &'static str);
+    fn too_large(&mut self, setting: SizeLimit);
 
     /// A batch was created.
     fn created(&mut self);
@@ -143,10 +144,10 @@ pub struct Producer {
     /// When the sender thread was last awake; see `poll`.
     woke_at: SimTime,
     /// The newest metadata version that the producer has received; 0 for none.
-    metadata: u32,
+    metadata_version: u32,
     /// The minimum number of bytes of `buffer.memory` that a batch takes. Kafka allocates the full
     /// `batch.size`.
-    batch_memory: u32,
+    min_batch_memory: u32,
     /// The pending [`Timer::Expiry`].
     expiry: Deadline,
     /// A failure or a leader change has invalidated the ready lists.
@@ -175,12 +176,12 @@ pub struct Producer {
 }
 
 impl Producer {
-    /// Returns a producer without connections that has the metadata version `metadata`.
+    /// Returns a producer without connections that has this metadata version.
     pub fn new(
         mut settings: ProducerSettings,
         partitions: std::ops::Range<u32>,
         brokers: usize,
-        metadata: u32,
+        metadata_version: u32,
     ) -> Self {
         if settings.arrival_is_request {
             settings.linger = SimDuration::ZERO;
@@ -189,7 +190,7 @@ impl Producer {
             settings.batch_size = settings.batch_size.min(settings.max_request_size);
         }
 
-        let batch_memory = if settings.arrival_is_request || settings.rules.is_librdkafka {
+        let min_batch_memory = if settings.arrival_is_request || settings.rules.is_librdkafka {
             0
         } else {
             settings.batch_size
@@ -198,8 +199,8 @@ impl Producer {
         Producer {
             free_bytes: settings.buffer_memory,
             woke_at: SimTime::ZERO,
-            metadata,
-            batch_memory,
+            metadata_version,
+            min_batch_memory,
             expiry: Deadline::NONE,
             needs_rebuild: false,
             wants_metadata: false,
@@ -219,8 +220,8 @@ impl Producer {
     }
 
     /// Replaces the producer's metadata version, even with an older one.
-    pub fn set_metadata(&mut self, metadata: u32) {
-        self.metadata = metadata;
+    pub fn set_metadata(&mut self, metadata_version: u32) {
+        self.metadata_version = metadata_version;
     }
 
     /// Returns the number of stored entries: batches, requests without records, and series of blocked appends.
@@ -235,14 +236,14 @@ impl Producer {
 
     /// Returns the number of records that the producer has put into batches for a partition.
     pub fn records_accepted(&self, partition: u32) -> u64 {
-        self.queues[partition].records
+        self.queues[partition].accepted_records
     }
 
     /// Starts a producer that has been running, and so is connected to the leaders of its partitions.
     /// Its metadata reaches `metadata.max.age.ms` at `first_refresh`.
     pub fn start(&mut self, first_refresh: SimTime, effects: &mut impl ProducerEffects) {
         for partition in self.queues.partitions.clone() {
-            if let Some(leader) = effects.leader(self.metadata, partition) {
+            if let Some(leader) = effects.leader(self.metadata_version, partition) {
                 self.connections[leader.broker as usize].state = State::Open;
             }
         }

@@ -8,8 +8,8 @@
 use super::queue::QueueState;
 use super::{ANY_BROKER, Producer, ProducerEffects, Timer};
 use crate::ProduceError;
-use crate::client::NONE;
 use crate::client::batch::{BatchId, RequestKind};
+use crate::client::{NONE, ProducerTimeout};
 use crate::produce::{sequence_after, sequence_precedes};
 use crate::time::{SimDuration, millis};
 
@@ -20,14 +20,14 @@ const SPLIT_BACKOFF: SimDuration = millis(1);
 impl Producer {
     /// Handles the response to the oldest request in flight to a broker.
     ///
-    /// `metadata` is the metadata version in the response, or 0. `errors` has the result of each batch,
-    /// in the order of the request.
+    /// `metadata_version` is the version in the response, or 0. `errors` has the result of each batch,
+    /// in the order of the request. `correlation` is the id of the request's first batch.
     #[inline(always)]
     pub fn on_response(
         &mut self,
         broker: usize,
         correlation: u32,
-        metadata: u32,
+        metadata_version: u32,
         errors: impl IntoIterator<Item = Option<ProduceError>>,
         effects: &mut impl ProducerEffects,
     ) {
@@ -44,17 +44,17 @@ impl Producer {
                     next = self.batches[id].next_in_request;
                     self.batches[id].error = error;
                     if error == Some(ProduceError::RequestTimedOut) {
-                        effects.timed_out(self.batches[id].partition, "request.timeout.ms");
+                        effects.timed_out(self.batches[id].partition, ProducerTimeout::Request);
                     }
                     match error {
-                        Some(error) => self.on_attempt_failed(id, error, metadata, effects),
+                        Some(error) => self.on_attempt_failed(id, error, metadata_version, effects),
                         None => self.on_acknowledged(id, broker, effects),
                     }
                 }
             }
             RequestKind::Metadata => {
                 self.batches.release(correlation);
-                self.on_metadata(metadata, effects);
+                self.on_metadata(metadata_version, effects);
             }
             RequestKind::Versions => {
                 self.batches.release(correlation);
@@ -92,7 +92,7 @@ impl Producer {
         }
         self.batches.release(id);
 
-        if queue.state == QueueState::Blocked && !self.needs_rebuild {
+        if queue.state == QueueState::AwaitsEarlier && !self.needs_rebuild {
             self.resolve_sequences(partition, effects);
             // The next request to this broker waits until the response has unblocked all its partitions.
             if let Some(leader) = self.make_ready(partition, effects)
@@ -103,13 +103,13 @@ impl Producer {
         }
     }
 
-    /// Retries or fails a batch that was in flight. `metadata` is the version in the response, or 0.
+    /// Retries or fails a batch that was in flight. `metadata_version` is the version in the response, or 0.
     #[cold]
     pub(super) fn on_attempt_failed(
         &mut self,
         id: BatchId,
         error: ProduceError,
-        metadata: u32,
+        metadata_version: u32,
         effects: &mut impl ProducerEffects,
     ) {
         let batch = self.batches[id];
@@ -147,16 +147,17 @@ impl Producer {
             if settings.enable_idempotence {
                 queue.unresolved_sequence = sequence_after(batch.sequence, batch.records);
                 // A fatal error leaves a gap. A batch that ran out of time or retries may be in the log.
-                queue.needs_new_epoch |= may_retry;
+                let is_fatal = may_retry; // Only the error prevents a retry.
+                queue.needs_new_epoch |= is_fatal;
             }
             self.fail(id, error, effects);
             return self.batches.release(id);
         }
 
-        let expected_sequence = if queue.unresolved_sequence == NONE {
-            queue.acked_sequence
-        } else {
+        let expected_sequence = if queue.is_unresolved() {
             queue.unresolved_sequence
+        } else {
+            queue.acked_sequence
         };
         // The broker refused the batch although no earlier one is outstanding, so its log has a gap
         // in the sequence numbers (`TransactionManager.canRetry`).
@@ -170,8 +171,8 @@ impl Producer {
 
         let has_leader_hint =
             settings.rules.leader_discovery && error == ProduceError::NotLeaderOrFollower;
-        if has_leader_hint && metadata > self.queues[batch.partition].metadata {
-            self.update_leader(batch.partition, metadata, effects);
+        if has_leader_hint && metadata_version > self.queues[batch.partition].metadata_version {
+            self.update_leader(batch.partition, metadata_version, effects);
         }
     }
 
@@ -179,6 +180,7 @@ impl Producer {
     /// get all retries (`RecordAccumulator.splitAndReenqueue`).
     fn split(&mut self, id: BatchId, effects: &mut impl ProducerEffects) {
         let whole = self.batches[id];
+        // Otherwise Kafka splits into parts of `batch.size`. The batch fits into one, so it stays whole.
         let is_halved = whole.is_split && self.settings.rules.halves_batches;
         let part_records = if is_halved {
             whole.records / 2
@@ -244,7 +246,7 @@ impl Producer {
     #[inline(always)]
     pub(super) fn resolve_sequences(&mut self, partition: u32, effects: &mut impl ProducerEffects) {
         let queue = &self.queues[partition];
-        if queue.unresolved_sequence != NONE && queue.in_flight == 0 {
+        if queue.is_unresolved() && queue.in_flight == 0 {
             self.resolve_idle_partition(partition, effects);
         }
     }

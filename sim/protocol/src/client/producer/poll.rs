@@ -129,7 +129,7 @@ impl Producer {
         max_in_flight > 1
             && queues.any(|queue| {
                 let connection = self.connections.get(queue.leader as usize);
-                queue.state == QueueState::Blocked
+                queue.state == QueueState::AwaitsEarlier
                     && connection.is_some_and(|connection| connection.has_room(max_in_flight))
             })
     }

@@ -20,7 +20,7 @@ pub(super) enum QueueState {
     /// The first batch waits for the end of a retry backoff.
     Backoff,
     /// The first batch must wait for one that is in flight.
-    Blocked,
+    AwaitsEarlier,
     /// The queue has a batch, but the producer's metadata names no leader.
     Leaderless,
 }
@@ -37,11 +37,11 @@ pub(super) struct PartitionQueue {
     /// The epoch of the last leader that the producer accepted; −1 before the first.
     pub leader_epoch: i32,
     /// The metadata version that `leader` is from; 0 before the first lookup.
-    pub metadata: u32,
+    pub metadata_version: u32,
     /// The next partition in the same [`ReadyList`].
     next_ready: u32,
     /// The number of records accepted so far.
-    pub records: u64,
+    pub accepted_records: u64,
     /// The number of batches in flight.
     pub in_flight: u32,
     /// The sequence number for the next batch that is sent for the first time.
@@ -53,7 +53,7 @@ pub(super) struct PartitionQueue {
     pub state: QueueState,
     /// The first batch need not wait for `linger.ms`. That holds if the batch is full, is a retry
     /// or has another batch behind it, and always with `arrival_is_request`.
-    pub is_full: bool,
+    pub skips_linger: bool,
     /// A new producer epoch begins as soon as nothing is in flight.
     pub needs_new_epoch: bool,
     /// The next batch begins a producer epoch.
@@ -66,18 +66,24 @@ impl PartitionQueue {
         retry_at: SimTime::ZERO,
         leader: NONE,
         leader_epoch: -1,
-        metadata: 0,
+        metadata_version: 0,
         next_ready: NONE,
-        records: 0,
+        accepted_records: 0,
         in_flight: 0,
         next_sequence: 0,
         acked_sequence: 0,
         unresolved_sequence: NONE,
         state: QueueState::Empty,
-        is_full: false,
+        skips_linger: false,
         needs_new_epoch: false,
         begins_epoch: false,
     };
+
+    /// Whether a failed batch may have left a gap in the sequence numbers; see `outcome.rs`.
+    #[inline]
+    pub(crate) fn is_unresolved(&self) -> bool {
+        self.unresolved_sequence != NONE
+    }
 
     /// Marks a batch as in flight. A first attempt gets its sequence number.
     #[inline]
@@ -133,8 +139,8 @@ pub(super) struct ReadyList {
     first: u32,
     last: u32,
     pub len: u32,
-    /// The number of listed partitions with [`PartitionQueue::is_full`] set.
-    pub full: u32,
+    /// The number of listed partitions with [`PartitionQueue::skips_linger`] set.
+    pub skipping_linger: u32,
 }
 
 impl ReadyList {
@@ -156,7 +162,7 @@ impl ReadyList {
 
         self.last = partition;
         self.len += 1;
-        self.full += u32::from(queues[partition].is_full);
+        self.skipping_linger += u32::from(queues[partition].skips_linger);
     }
 
     /// Removes the first partition, whose queue is `queue`.
@@ -164,6 +170,6 @@ impl ReadyList {
     pub(crate) fn pop_front(&mut self, queue: &PartitionQueue) {
         self.first = queue.next_ready;
         self.len -= 1;
-        self.full -= u32::from(queue.is_full);
+        self.skipping_linger -= u32::from(queue.skips_linger);
     }
 }

@@ -84,7 +84,7 @@ impl Producer {
 
         // A produce response can name a leader. librdkafka also tries its bootstrap servers.
         (first..count).chain(0..first).filter(move |&broker| {
-            effects.lists(self.metadata, broker)
+            effects.lists(self.metadata_version, broker)
                 || self.connections[broker].ready.len > 0
                 || self.settings.rules.is_librdkafka
         })
@@ -145,7 +145,8 @@ impl Producer {
         let can_connect = closed.is_some_and(|broker| self.connections[broker].retry_at <= now);
         let has_no_broker_to_try = connecting.is_none() && !can_connect;
         let gives_up = has_no_broker_to_try || now - wanted_since > REBOOTSTRAP_TRIGGER;
-        let may_rebootstrap = self.settings.rules.rebootstrap && self.metadata != NO_METADATA;
+        let may_rebootstrap =
+            self.settings.rules.rebootstrap && self.metadata_version != NO_METADATA;
         if open.is_none() && gives_up && may_rebootstrap {
             self.rebootstrap(effects);
             return self.request_metadata(effects);
@@ -162,9 +163,9 @@ impl Producer {
 
     /// Drops the metadata and starts again with the bootstrap servers, which have no backoff (KIP-1102).
     fn rebootstrap(&mut self, effects: &mut impl ProducerEffects) {
-        self.metadata = NO_METADATA;
+        self.metadata_version = NO_METADATA;
         for queue in &mut self.queues.all {
-            queue.metadata = NO_METADATA;
+            queue.metadata_version = NO_METADATA;
             queue.leader = NONE;
         }
 
@@ -179,13 +180,17 @@ impl Producer {
         self.rebuild_ready_lists(effects);
     }
 
-    /// Handles a Metadata response. `metadata` is its version number; a higher one is newer.
+    /// Handles a Metadata response. `metadata_version` is its version number; a higher one is newer.
     #[cold]
-    pub(super) fn on_metadata(&mut self, metadata: u32, effects: &mut impl ProducerEffects) {
+    pub(super) fn on_metadata(
+        &mut self,
+        metadata_version: u32,
+        effects: &mut impl ProducerEffects,
+    ) {
         self.refresh.is_in_flight = false;
         let mut brokers = 0..self.connections.len();
-        let is_useless =
-            metadata == NO_METADATA || !brokers.any(|broker| effects.lists(metadata, broker));
+        let is_useless = metadata_version == NO_METADATA
+            || !brokers.any(|broker| effects.lists(metadata_version, broker));
         if is_useless {
             self.wants_metadata = true;
             return self.back_off_if_due(effects);
@@ -198,8 +203,8 @@ impl Producer {
         };
 
         let queues = &self.queues.all;
-        if metadata > self.metadata {
-            self.metadata = metadata;
+        if metadata_version > self.metadata_version {
+            self.metadata_version = metadata_version;
             self.needs_rebuild = true;
             self.refresh.unchanged_responses = 0;
         } else {
@@ -230,10 +235,10 @@ impl Producer {
     pub(super) fn update_leader(
         &mut self,
         partition: u32,
-        metadata: u32,
+        metadata_version: u32,
         effects: &mut impl ProducerEffects,
     ) {
-        let mut leader = effects.leader(metadata, partition);
+        let mut leader = effects.leader(metadata_version, partition);
         let queue = &mut self.queues[partition];
 
         // Only a rebootstrap lets older metadata through.
@@ -245,7 +250,7 @@ impl Producer {
             }
         }
 
-        queue.metadata = metadata;
+        queue.metadata_version = metadata_version;
         queue.leader = leader.map_or(NONE, |leader| leader.broker);
         if let Some(leader) = leader
             && leader.epoch != queue.leader_epoch

@@ -28,9 +28,9 @@ impl Producer {
             return None;
         };
 
-        // Both are metadata versions: the queue's leader may be out of date.
-        if queue.metadata < self.metadata {
-            self.update_leader(partition, self.metadata, effects);
+        // The queue's leader may be out of date.
+        if queue.metadata_version < self.metadata_version {
+            self.update_leader(partition, self.metadata_version, effects);
         }
         let queue = &mut self.queues[partition];
         let batch = &self.batches[first];
@@ -53,16 +53,15 @@ impl Producer {
         let is_muted = self.settings.max_in_flight == 1
             && queue.in_flight > 0
             && self.settings.acks != Acks::None;
-        let follows_failure = is_retry || queue.unresolved_sequence != NONE;
+        let follows_failure = is_retry || queue.is_unresolved();
         if is_muted || (follows_failure && self.would_break_order(batch)) {
-            self.queues[partition].state = QueueState::Blocked;
+            self.queues[partition].state = QueueState::AwaitsEarlier;
             return None;
         }
 
         let queue = &mut self.queues[partition];
-        // A queue counts as full if it need not wait for `linger.ms`. With `arrival_is_request`,
-        // each append is sent as its own request.
-        queue.is_full = self.settings.arrival_is_request
+        // Lingering is useless if no more records can join the batch.
+        queue.skips_linger = self.settings.arrival_is_request
             || is_retry
             || batch.bytes >= self.settings.batch_size
             || queue.batches.back() != Some(first);
@@ -85,7 +84,7 @@ impl Producer {
             return true;
         }
         if batch.attempts == 0 {
-            return queue.unresolved_sequence != NONE;
+            return queue.is_unresolved();
         }
 
         let is_earlier = |other: &ProducerBatch| {
@@ -144,7 +143,7 @@ impl Producer {
         let ready = &self.connections[broker].ready;
         let linger = self.settings.linger;
         // No batch lingers while records wait for `buffer.memory` (`has_blocked`).
-        if linger.is_zero() || ready.full > 0 || self.has_blocked {
+        if linger.is_zero() || ready.skipping_linger > 0 || self.has_blocked {
             return None;
         }
 
@@ -199,6 +198,7 @@ impl Producer {
         if self.settings.acks == Acks::None {
             self.complete_without_response(first, effects);
         }
+        // With acks=0 the batches are released, but `BatchTable` keeps them readable until it adds another.
         let batches = self.batches.of_request(first).map(|id| &self.batches[id]);
         effects.send(broker, RequestKind::Produce, first, batches);
     }

@@ -50,8 +50,10 @@ impl StickyPartitioner {
         below: impl FnMut(u64) -> u64,
     ) -> (u32, u32) {
         let has_leader = |partition| {
-            producer.metadata != NO_METADATA
-                && leaders.leader(producer.metadata, partition).is_some()
+            producer.metadata_version != NO_METADATA
+                && leaders
+                    .leader(producer.metadata_version, partition)
+                    .is_some()
         };
         let record_bytes = u64::from(record_bytes);
 
@@ -182,7 +184,7 @@ impl Producer {
     fn longest_queue(&self, has_leader: impl Fn(u32) -> bool) -> Option<u32> {
         let mut longest = 0;
         for (partition, queue) in self.queues.partitions.clone().zip(&self.queues.all) {
-            if queue.records == 0 {
+            if queue.accepted_records == 0 {
                 return None;
             }
             if queue.batches.len() > longest && has_leader(partition) {

@@ -7,7 +7,8 @@ use super::{Producer, ProducerEffects, Shortage, State, Timer};
 use crate::Acks;
 use crate::ProduceError::{self, *};
 use crate::client::{
-    ClientRules, Leader, NONE, ProducerBatch, ProducerSettings, RequestKind, VersionedLeaders,
+    ClientRules, Leader, NONE, ProducerBatch, ProducerSettings, ProducerTimeout, RequestKind,
+    SizeLimit, VersionedLeaders,
 };
 use crate::time::{SimDuration, SimTime};
 
@@ -165,7 +166,7 @@ impl ProducerEffects for World {
 
     fn awaited_connection(&mut self, _: u32, _: SimTime) {}
 
-    fn timed_out(&mut self, _: u32, _: &'static str) {}
+    fn timed_out(&mut self, _: u32, _: ProducerTimeout) {}
 
     fn leader_epoch_fell(&mut self, _: u32) {}
 
@@ -190,7 +191,7 @@ impl ProducerEffects for World {
         });
     }
 
-    fn too_large(&mut self, _: &'static str) {}
+    fn too_large(&mut self, _: SizeLimit) {}
 
     fn refused(&mut self, _: u32, records: u32) {
         self.record(Action::Refused(records));
@@ -852,8 +853,8 @@ fn a_killed_broker_is_noticed_immediately() {
 fn a_producer_that_reaches_no_broker_blocks_until_it_has_metadata_again() {
     let mut test = Test::new(&[0], |settings| settings.max_block = ms(500));
     // Its metadata lists only broker 0. The bootstrap servers are all three.
-    test.world.leaders.set_fenced(1, 1, true);
-    test.world.leaders.set_fenced(1, 2, true);
+    test.world.leaders.fence(1, 1);
+    test.world.leaders.fence(1, 2);
     assert_eq!(test.disconnect(0).actions()[1..], [asked(1)]);
     test.append(0, 1).until(400).append(0, 2);
     assert_eq!(test.until(600).timed_actions(), [(500, Action::Refused(1))]);
@@ -1010,7 +1011,7 @@ fn a_rebootstrap_needs_all_brokers_in_their_reconnect_backoff() {
         let mut test = Test::new(&[0], |settings| settings.reconnect_backoff = ms(millis));
         // The first request for metadata fails, and the next is due after 100 ms.
         test.disconnect(0).disconnect(1).disconnect(2).until(100);
-        assert_eq!(test.producer.metadata == 0, forgets, "{millis} ms");
+        assert_eq!(test.producer.metadata_version == 0, forgets, "{millis} ms");
     }
 }
 
@@ -1018,8 +1019,8 @@ fn a_rebootstrap_needs_all_brokers_in_their_reconnect_backoff() {
 fn five_minutes_without_metadata_cause_a_rebootstrap() {
     let mut test = Test::new(&[0], |_| {});
     test.disconnect(0).disconnect(1).disconnect(2);
-    assert_ne!(test.until(300_000).producer.metadata, 0);
-    assert_eq!(test.until(302_000).producer.metadata, 0);
+    assert_ne!(test.until(300_000).producer.metadata_version, 0);
+    assert_eq!(test.until(302_000).producer.metadata_version, 0);
 }
 
 #[test]

@@ -15,6 +15,7 @@ mod partition;
 mod partition_set;
 mod reassignment;
 mod record;
+mod requested;
 mod rules;
 mod task;
 mod topic;
@@ -33,16 +34,16 @@ pub use partition::{BrokerList, LastKnownLeader, LeaderRecovery, PartitionState}
 use partition::{Election, PartitionChangeBuilder};
 pub(super) use partition::{contains_all, without};
 pub(crate) use record::label;
-pub use record::{MetadataChange, MetadataRecord};
+pub use record::{MetadataChange, MetadataRecord, TopicSetting};
+pub(super) use requested::RequestedReplicas;
 pub use rules::{ControllerRules, ReassignmentRule, RestartRule, SessionRule, ShrinkRule};
 pub use task::ControllerSettings;
 use task::Tasks;
 use topic::Topic;
-pub use topic::{TopicSetting, TopicSettings};
+pub use topic::TopicSettings;
 
 use super::{BrokerIndex, PartitionIndex, TopicIndex};
 use crate::Offset;
-use crate::properties::reassignment::RequestedReplicas;
 use crate::property::{Checked, Property};
 
 /// The active controller and its metadata.

@@ -3,9 +3,8 @@
 //! The ZooKeeper controller has no such log, but describes its decisions with the same records.
 
 use super::partition::PartitionState;
-use super::topic::TopicSetting;
 use crate::Offset;
-use crate::controller::{BrokerIndex, PartitionIndex, TopicIndex};
+use crate::controller::{BrokerIndex, ControllerOperation, PartitionIndex, TopicIndex};
 
 /// A record of the metadata log. Brokers act on it when they have read up to its offset.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -15,11 +14,11 @@ pub struct MetadataRecord {
     /// The controller's decision.
     pub change: MetadataChange,
     /// The controller's own task that wrote the record; `None` for a request.
-    pub(crate) task: Option<&'static str>,
+    pub(crate) task: Option<ControllerOperation>,
 }
 
 /// Sets the task of the records that have none.
-pub(crate) fn label(records: &mut [MetadataRecord], task: &'static str) {
+pub(crate) fn label(records: &mut [MetadataRecord], task: ControllerOperation) {
     for record in records {
         record.task.get_or_insert(task);
     }
@@ -51,4 +50,13 @@ pub enum MetadataChange {
     PartitionCreated(PartitionIndex, PartitionState),
     /// A partition has changed. The record has the whole new state, unlike Kafka's `PartitionChangeRecord`.
     PartitionChanged(PartitionIndex, PartitionState),
+}
+
+/// One setting and its new value.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum TopicSetting {
+    /// `min.insync.replicas`; `None` restores the default.
+    MinInsyncReplicas(Option<u32>),
+    /// `unclean.leader.election.enable`; `None` restores the default.
+    UncleanLeaderElection(Option<bool>),
 }

@@ -6,6 +6,7 @@
 use super::rules::SessionRule;
 use super::{KraftController, label};
 use crate::TimeMs;
+use crate::controller::ControllerOperation;
 use crate::time::SimDuration;
 
 /// Delay before an unfinished task continues.
@@ -62,10 +63,12 @@ impl KraftController {
     /// Runs the periodic tasks that are due: fencing, leader balancing and unclean elections.
     /// Returns when to call again. Call it after each request, too, because a request can schedule a
     /// task.
+    ///
+    /// After each task, `label` names it as the cause of the records that have none yet.
     pub fn run_tasks(&mut self, now_ms: TimeMs) -> Option<TimeMs> {
         let settings = self.settings;
         self.tasks.fence_ms = self.run_fencing(now_ms);
-        label(&mut self.records, "fence");
+        label(&mut self.records, ControllerOperation::Fence);
 
         if let Some(interval_ms) = settings.leader_balance_interval_ms {
             let has_work = |controller: &Self| !controller.index.imbalanced.is_empty();
@@ -77,7 +80,7 @@ impl KraftController {
                 has_work,
             );
         }
-        label(&mut self.records, "preferred-election");
+        label(&mut self.records, ControllerOperation::PreferredElection);
 
         if self.rules.unclean_election_setting {
             let interval_ms = settings.unclean_election_interval_ms;
@@ -90,7 +93,10 @@ impl KraftController {
                 has_work,
             );
         }
-        label(&mut self.records, "periodic-unclean-election");
+        label(
+            &mut self.records,
+            ControllerOperation::PeriodicUncleanElection,
+        );
 
         [
             self.tasks.fence_ms,
@@ -163,7 +169,9 @@ impl KraftController {
         };
 
         // Up to 3.9 a task is only scheduled when there is something to do.
-        let is_scheduled = self.rules.sessions == SessionRule::Heartbeat || has_work(self);
+        // The session rule changed in the same release, so it identifies the later versions.
+        let is_always_scheduled = self.rules.sessions == SessionRule::Heartbeat;
+        let is_scheduled = is_always_scheduled || has_work(self);
         is_scheduled.then_some(now_ms + delay_ms)
     }
 }

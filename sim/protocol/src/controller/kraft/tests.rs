@@ -534,7 +534,7 @@ fn with_partition(
             last_contact_ms: TimeMs::ZERO,
             metadata_offset: Offset::MAX,
             shutdown_offset: None,
-            registered_at: 0,
+            registration_offset: 0,
         }));
         controller.index.add_broker(BrokerIndex(broker));
     }

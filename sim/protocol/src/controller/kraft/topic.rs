@@ -3,7 +3,9 @@
 //! An *assignment* is the ordered list of a partition's replicas. The *ELR* is its set of eligible leader
 //! replicas (KIP-966). The ELR depends on `min.insync.replicas`, so a change of that setting can clear it.
 
-use super::{ControllerError, KraftController, MetadataChange, Partition, PartitionState};
+use super::{
+    ControllerError, KraftController, MetadataChange, Partition, PartitionState, TopicSetting,
+};
 use crate::controller::{BrokerIndex, PartitionIndex, TopicIndex};
 
 /// The topic settings that the controller uses. `None` selects the cluster default.
@@ -13,15 +15,6 @@ pub struct TopicSettings {
     pub min_insync_replicas: Option<u32>,
     /// `unclean.leader.election.enable`, false by default.
     pub unclean_leader_election: Option<bool>,
-}
-
-/// One setting and its new value.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum TopicSetting {
-    /// `min.insync.replicas`; `None` restores the default.
-    MinInsyncReplicas(Option<u32>),
-    /// `unclean.leader.election.enable`; `None` restores the default.
-    UncleanLeaderElection(Option<bool>),
 }
 
 impl TopicSettings {
@@ -120,8 +113,8 @@ impl KraftController {
         Ok(())
     }
 
-    /// Changes a setting of one topic, or the default of the cluster. Elections and the ELR follow
-    /// at the next change of a partition.
+    /// Changes a setting of one topic or, with `None`, the default of the cluster. In some versions a new
+    /// `min.insync.replicas` clears the ELRs. Other effects follow at the next change of a partition.
     ///
     /// # Panics
     /// If the topic was never created.
@@ -241,6 +234,7 @@ impl KraftController {
             self.topics[topic].partitions.push(partition);
             self.partitions.push(Partition {
                 topic,
+                // Kafka uses the topic's first partition (the defect `min-isr-of-partition-0`).
                 capped_by: self.topics[topic].partitions[0],
                 state: state.clone(),
             });
@@ -264,6 +258,7 @@ fn first_in_hash_order(partitions: usize) -> usize {
 
     let slot =
         |number: usize| (number as u64).wrapping_mul(HASH_FACTOR) >> (u64::BITS - slots.ilog2());
+    // The last entry of slot 0 comes first. That slot always has partition 0.
     (0..partitions)
         .rev()
         .find(|number| slot(*number) == 0)

@@ -5,12 +5,12 @@
 
 use smallvec::smallvec;
 
-use super::{Partition, Reason, Task, ZooKeeperController};
+use super::{Partition, Task, ZooKeeperController};
 use crate::TimeMs;
 use crate::controller::kraft::{
     BrokerList, ControllerError, LeaderRecovery, ManualElection, MetadataChange,
 };
-use crate::controller::{BrokerIndex, PartitionIndex};
+use crate::controller::{BrokerIndex, ControllerOperation, PartitionIndex};
 
 /// The default of `leader.imbalance.per.broker.percentage`.
 const IMBALANCE_PERCENT: usize = 10;
@@ -33,7 +33,7 @@ impl ZooKeeperController {
         let has_live_leader = leader.is_some_and(|leader| self.is_live(leader));
         let entry = &mut self.partitions[partition];
         entry.state.recovery = recovery;
-        entry.is_written = true;
+        entry.is_written_since_failover = true;
         entry.cached_isr = None;
         if has_live_leader {
             entry.is_offline = false;
@@ -209,7 +209,11 @@ impl ZooKeeperController {
                 .filter(|state| !state.has_preferred_leader())
                 .count();
             if not_led * 100 > count * IMBALANCE_PERCENT {
-                self.begin(Task::Prefer(broker), Reason::PreferredElection, now_ms);
+                self.queue_task(
+                    Task::Prefer(broker),
+                    ControllerOperation::PreferredElection,
+                    now_ms,
+                );
             }
         }
     }

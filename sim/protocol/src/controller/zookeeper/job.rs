@@ -9,7 +9,7 @@ use std::ops::Range;
 use super::ZooKeeperController;
 use crate::TimeMs;
 use crate::controller::kraft::label;
-use crate::controller::{BrokerIndex, PartitionIndex};
+use crate::controller::{BrokerIndex, ControllerOperation, PartitionIndex};
 use crate::time::SimDuration;
 
 /// A kind of work that the controller does for each partition.
@@ -30,39 +30,11 @@ pub(super) enum Task {
     Prefer(BrokerIndex),
 }
 
-/// The event that caused a job.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(super) enum Reason {
-    /// A broker has died.
-    Fence,
-    /// A broker has become live.
-    Unfence,
-    /// Another controller has taken over.
-    Failover,
-    /// A broker has asked for a controlled shutdown.
-    Shutdown,
-    /// The periodic check has found a leader imbalance.
-    PreferredElection,
-}
-
-impl Reason {
-    /// Returns the label for the job's metadata records.
-    fn label(self) -> &'static str {
-        match self {
-            Reason::Fence => "fence",
-            Reason::Unfence => "unfence",
-            Reason::Failover => "failover",
-            Reason::Shutdown => "shutdown",
-            Reason::PreferredElection => "preferred-election",
-        }
-    }
-}
-
 /// A task for some partitions. Its changes take effect together, when its time has passed.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Job {
     pub task: Task,
-    reason: Reason,
+    reason: ControllerOperation,
     partitions: Range<u32>,
     /// When the job ends; `None` until it has begun.
     due_ms: Option<TimeMs>,
@@ -70,7 +42,7 @@ pub(super) struct Job {
 
 impl ZooKeeperController {
     /// Queues a task for all partitions, and does it now if that takes no time.
-    pub(super) fn begin(&mut self, task: Task, reason: Reason, now_ms: TimeMs) {
+    pub(super) fn queue_task(&mut self, task: Task, reason: ControllerOperation, now_ms: TimeMs) {
         let count = self.partitions.len() as u32;
         let job_size = match task {
             Task::ShutDown(_) | Task::Prefer(_) if !self.rules.batches_writes => 1,
@@ -83,11 +55,11 @@ impl ZooKeeperController {
             partitions: index * job_size..(index + 1) * job_size,
             due_ms: None,
         }));
-        self.work(now_ms);
+        self.run_due_jobs(now_ms);
     }
 
     /// Completes the jobs that are due. Returns when the next one is; `None` if none is left.
-    pub(super) fn work(&mut self, now_ms: TimeMs) -> Option<TimeMs> {
+    pub(super) fn run_due_jobs(&mut self, now_ms: TimeMs) -> Option<TimeMs> {
         while let Some(mut job) = self.jobs.pop_front() {
             let due_ms = job
                 .due_ms
@@ -101,7 +73,7 @@ impl ZooKeeperController {
             for partition in job.partitions.map(PartitionIndex) {
                 self.apply_task(job.task, partition);
             }
-            label(&mut self.records, job.reason.label());
+            label(&mut self.records, job.reason);
         }
         None
     }

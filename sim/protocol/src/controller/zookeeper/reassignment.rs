@@ -125,7 +125,7 @@ impl ZooKeeperController {
     /// so it finishes them before it handles the next request.
     pub(super) fn finish_removals(&mut self) {
         for partition in std::mem::take(&mut self.reassigning) {
-            if self.partitions[partition].removal_ms.is_some() {
+            if self.partitions[partition].isr_removal_due_ms.is_some() {
                 self.finish_removal(partition);
             } else {
                 self.reassigning.push(partition);
@@ -144,13 +144,13 @@ impl ZooKeeperController {
 
         self.reassigning
             .iter()
-            .filter_map(|&partition| self.partitions[partition].removal_ms)
+            .filter_map(|&partition| self.partitions[partition].isr_removal_due_ms)
             .min()
     }
 
     /// Takes the next step of a reassignment if it can. Returns whether the reassignment has ended.
     fn continue_reassignment(&mut self, partition: PartitionIndex, now_ms: TimeMs) -> bool {
-        let Some(due_ms) = self.partitions[partition].removal_ms else {
+        let Some(due_ms) = self.partitions[partition].isr_removal_due_ms else {
             return self.switch_to_target(partition, now_ms);
         };
 
@@ -181,7 +181,7 @@ impl ZooKeeperController {
         let old = entry.state.clone();
         let is_finished = old.removing.is_empty();
         if !is_finished {
-            entry.removal_ms = Some(now_ms + REMOVAL_MS);
+            entry.isr_removal_due_ms = Some(now_ms + REMOVAL_MS);
         }
         entry.state.replicas = replicas;
         entry.added = std::mem::take(&mut entry.state.adding);
@@ -200,7 +200,7 @@ impl ZooKeeperController {
         let isr = without(&entry.state.isr, &entry.state.removing);
         let recovery = entry.state.recovery;
 
-        entry.removal_ms = None;
+        entry.isr_removal_due_ms = None;
         entry.state.removing.clear();
         self.write(partition, leader, isr, recovery);
     }

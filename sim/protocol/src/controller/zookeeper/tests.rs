@@ -520,7 +520,7 @@ fn a_broken_isr_is_reported() {
 fn leaders_are_balanced_after_an_interval_or_five_seconds_after_a_failover() {
     let mut controller = controller((2, 6));
     controller.partitions[0].state.leader = Some(BrokerIndex(1));
-    controller.balance_ms = None;
+    controller.next_balance_ms = None;
     pass(&mut controller, (0, 2_000), &[0, 1, 2]);
     controller.fail_over(TimeMs(2_000));
     for (now_ms, leader) in [(6_999, 1), (7_000, 0)] {

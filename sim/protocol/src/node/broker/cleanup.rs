@@ -16,6 +16,15 @@ use crate::timestamp::NO_TIMESTAMP;
 /// The time from loading the logs to the first check (`log.initial.task.delay.ms`).
 pub(super) const FIRST_CHECK_DELAY: SimDuration = SimDuration::from_secs(30);
 
+/// The deletion that a leader reports.
+#[derive(Clone, Copy)]
+pub(super) enum Deletion {
+    /// A retention check has chosen this log start offset.
+    ByCheck { new_start: Offset },
+    /// A new leader has deleted the records below its log start offset while it followed.
+    AsFollower,
+}
+
 impl Broker {
     /// Schedules the next retention check, unless none of the broker's partitions has a retention limit.
     pub(super) fn schedule_cleanup(&self, at: SimTime, cx: &mut Context<'_>) {
@@ -45,7 +54,7 @@ impl Broker {
                 (segments.actual).start_after_check(replica, old_start, clock, now, records);
 
             if replica.state.is_leading() {
-                replica.report_deletion(Some(start), cx);
+                replica.report_deletion(Deletion::ByCheck { new_start: start }, cx);
             }
             if start > old_start {
                 self.activate_readers(index, cx);
@@ -74,21 +83,22 @@ impl Replica {
         self.log_start = self.log_start.max(start.min(self.state.high_watermark()));
     }
 
-    /// Adds the next batch of a leader to its segments. `times` is from `Effects::check_timestamps`.
+    /// Adds the next batch of a leader to its segments. `largest_timestamp` is from `Effects::check_timestamps`.
     #[inline]
     pub(super) fn extend_segments(
         &self,
         batch: &ProduceBatch,
-        times: Option<LargestTimestamp>,
+        largest_timestamp: Option<LargestTimestamp>,
         cx: &mut Context<'_>,
     ) {
         let Some(segments) = cx.arena.segments.get_mut(&self.partition) else {
             return;
         };
 
-        let (stored, correct) = match times {
+        let (stored, correct) = match largest_timestamp {
             _ if !cx.config.profile.has_time_index => (NO_TIMESTAMP, NO_TIMESTAMP),
-            Some(times) => (times.stored, times.correct),
+            Some(largest_timestamp) => (largest_timestamp.stored, largest_timestamp.correct),
+            // No clocks are simulated, so the timestamp is correct.
             None => (clock_ms(batch.created), clock_ms(batch.created)),
         };
 
@@ -101,10 +111,7 @@ impl Replica {
     }
 
     /// Drops the segments that a leader deletes, and reports their records.
-    ///
-    /// `start_after_check` is the log start offset that a retention check has chosen. With `None`, a
-    /// new leader reports what it deleted as a follower.
-    pub(super) fn report_deletion(&self, start_after_check: Option<Offset>, cx: &mut Context<'_>) {
+    pub(super) fn report_deletion(&self, deletion: Deletion, cx: &mut Context<'_>) {
         let partition = self.partition;
         let now = cx.clock();
         let records = &cx.arena.records;
@@ -112,22 +119,32 @@ impl Replica {
             return;
         };
 
-        let is_check = start_after_check.is_some();
-        let start = start_after_check.unwrap_or(self.log_start);
+        let is_check = matches!(deletion, Deletion::ByCheck { .. });
+        let start = match deletion {
+            Deletion::ByCheck { new_start } => new_start,
+            Deletion::AsFollower => self.log_start,
+        };
         // The records that DeleteRecords has removed do not count as expired.
-        let requested = segments.requested_start.min(self.log_start);
+        let requested_start = segments.requested_start.min(self.log_start);
         // A wrong timestamp can roll a segment sooner. If that then expires on time, it is not early.
-        let first_recent = (segments.actual).first_recent(self, requested..start, now, records);
-        let deleted = segments.actual.delete(self, requested..start, records);
+        let first_recent =
+            (segments.actual).first_recent(self, requested_start..start, now, records);
+        let deleted = segments
+            .actual
+            .delete(self, requested_start..start, records);
 
         if let Some(ideal) = &mut segments.ideal {
-            let mut ideal_start = ideal.start_after_check(self, requested, now, now, records);
+            let correct_clock = now;
+            let mut ideal_start =
+                ideal.start_after_check(self, requested_start, correct_clock, now, records);
             // Only a check can keep records late.
             if !is_check {
                 ideal_start = ideal_start.min(start);
             }
-            let due = ideal.delete(self, requested..ideal_start, records);
+            let due = ideal.delete(self, requested_start..ideal_start, records);
 
+            // The records between the two starts are early if the actual start is ahead, and late if it is
+            // behind. Those that an earlier call has counted are left out.
             let first_early = deleted.start.max(ideal_start).max(first_recent);
             let first_late = due.start.max(start);
             cx.effects.emit(NodeEvent::RetentionSkewed {

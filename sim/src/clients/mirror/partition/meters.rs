@@ -56,6 +56,7 @@ impl MirrorPartition {
     /// Applies `empty_poll_at`. Call it before the state of the formulas is read or changed.
     pub(crate) fn take_empty_poll(&mut self, clients: &mut MirrorClients<'_>) {
         if let Some(at) = self.empty_poll_at.take() {
+            // The leader had no more records, so its end offset was the task's position.
             let end = self.task.position();
             self.take_poll(end, reading(end, at), clients);
         }
@@ -72,7 +73,13 @@ impl MirrorPartition {
         let (leader, log) = view.latest_leader(self.source);
         let responds = view.serves_as_leader(leader)
             && client.is_none_or(|node| view.network.reaches(node.clone(), leader.broker));
-        responds.then(|| reading((log.high_watermark - self.base).max(0), clients.cx.now))
+        if !responds {
+            return None;
+        }
+
+        // The offsets of a recreated source count from `source_base`.
+        let source_end = (log.high_watermark - self.source_base).max(0);
+        Some(reading(source_end, clients.cx.now))
     }
 
     /// Passes an end offset to the formula that requested it.
@@ -105,8 +112,7 @@ impl MirrorPartition {
             self.on_sampled(end, MirrorFormula::Flushed, clients);
         }
         if let Some(timestamps) = clients.timestamps(self.stream) {
-            let in_flight = self.task.in_flight() as u64;
-            timestamps.release(self.first_needed(), self.next_record - in_flight);
+            timestamps.release(self.first_needed(), self.in_flight().start);
         }
     }
 }

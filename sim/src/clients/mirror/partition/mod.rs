@@ -44,16 +44,16 @@ pub(super) struct MirrorPartition {
     /// The source offset that the current flush will store.
     flushing_offset: Option<Offset>,
     /// The current flush waits for the records with lower numbers than this.
-    flushing_end: u64,
+    flush_awaits_below: u64,
     /// The number of the next record that the task sends.
     next_record: u64,
     /// The source has replaced the records in flight that have these numbers.
-    replaced: BTreeSet<u64>,
+    replaced_records: BTreeSet<u64>,
     gaps: Gaps,
     /// The state of each formula that computes the lag.
     meters: ByFormula<LagMeter>,
     /// The simulated offset that is offset 0 of the source.
-    base: Offset,
+    source_base: Offset,
     /// The task will never read again.
     pub has_ended: bool,
 }
@@ -75,13 +75,13 @@ impl MirrorPartition {
             record_bytes: spec.record_bytes,
             flushed_offset: None,
             flushing_offset: None,
-            flushing_end: 0,
+            flush_awaits_below: 0,
             next_record: 0,
-            replaced: BTreeSet::new(),
+            replaced_records: BTreeSet::new(),
             gaps: Gaps(spec.gap_every),
             meters: MirrorFormula::ALL
                 .map(|formula| LagMeter::new(formula, spec.lro_time_to_live.map(TimeMs::from))),
-            base: 0,
+            source_base: 0,
             has_ended: false,
         }
     }
@@ -101,27 +101,27 @@ impl MirrorPartition {
             .report(|monitor, out| monitor.on_mirror_event(self.id, event, self.view(), out));
     }
 
-    /// Returns the lowest simulated offset that this task or a restarted one may read.
+    /// Returns the lowest simulated offset that this task or a restarted one may read; `Offset::MAX` for none.
     pub(super) fn first_needed(&self) -> Offset {
         if self.has_ended {
             Offset::MAX
         } else {
-            self.base + self.flushed_offset.unwrap_or(0).min(self.task.position())
+            self.source_base + self.flushed_offset.unwrap_or(0).min(self.task.position())
         }
     }
 
     /// Deletes and recreates the source. The task keeps its position, which now refers to the new topic.
     pub(super) fn recreate(&mut self, clients: &mut MirrorClients<'_>) {
         self.take_empty_poll(clients);
-        self.base = clients.cx.view().committed(self.source).end;
-        self.emit(MirrorEvent::Recreated(self.base), clients);
+        self.source_base = clients.cx.view().committed(self.source).end;
+        self.emit(MirrorEvent::Recreated(self.source_base), clients);
         self.mark_replaced(0, clients);
         self.seek_to_position(clients);
     }
 
     /// Moves the consumer to the next offset that the task expects.
     fn seek_to_position(&self, clients: &mut MirrorClients<'_>) {
-        let offset = self.base + self.task.position();
+        let offset = self.source_base + self.task.position();
         clients.consumer.seek(self.source, offset);
     }
 
@@ -136,7 +136,7 @@ impl MirrorPartition {
         self.take_empty_poll(clients);
         self.is_idle = false;
 
-        let source_start = offsets.start - self.base;
+        let source_start = offsets.start - self.source_base;
         if source_start != self.task.position() {
             self.on_reset(source_start, clients);
             if offsets.is_empty() {
@@ -144,8 +144,8 @@ impl MirrorPartition {
             }
         }
 
-        let log_end = reading(polled.high_watermark - self.base, read_at);
-        self.take_poll(offsets.end - self.base, log_end, clients);
+        let log_end = reading(polled.high_watermark - self.source_base, read_at);
+        self.take_poll(offsets.end - self.source_base, log_end, clients);
 
         let history = &clients.cx.arena.records.history;
         for span in history.spans(term, offsets.clone()) {
@@ -157,9 +157,9 @@ impl MirrorPartition {
 
     /// Follows the consumer to the source offset `to`, which `auto.offset.reset` or a truncation chose.
     fn on_reset(&mut self, to: Offset, clients: &mut MirrorClients<'_>) {
-        // The records of a deleted topic are still in the simulated log.
+        // A negative offset points into the deleted topic, whose records are still in the simulated log. Skip them.
         if to < 0 {
-            clients.consumer.seek(self.source, self.base);
+            clients.consumer.seek(self.source, self.source_base);
         }
 
         let to = to.max(0);
@@ -174,13 +174,13 @@ impl MirrorPartition {
         self.task.reset(to);
         clients.cx.emit(RecordEvent::MirrorMoved {
             stream: self.stream,
-            offset: self.base + to,
+            offset: self.source_base + to,
         });
     }
 
     /// Gives the next record numbers to the records of a span of the source.
     fn forward(&mut self, span: Span, clients: &mut MirrorClients<'_>) {
-        let is_gap = |offset| self.gaps.contains(offset - self.base);
+        let is_gap = |offset| self.gaps.contains(offset - self.source_base);
         let mut start = span.start;
         while start < span.end {
             // A run consists only of records, or only of gaps. Gaps get no numbers.
@@ -212,7 +212,7 @@ impl MirrorPartition {
             let (end, bytes) = clients.cx.arena.records.equal_sizes(term, offsets.clone());
             let records = self
                 .gaps
-                .records_in(offsets.start - self.base..end - self.base);
+                .records_in(offsets.start - self.source_base..end - self.source_base);
             let PartitionIndex(target) = self.stream.partition;
             let bytes = self.record_bytes.unwrap_or(bytes);
             clients
@@ -238,7 +238,7 @@ impl MirrorPartition {
             self.in_flight().zip(self.task.in_flight_records())
         {
             if source_offset >= offset && !is_acknowledged {
-                self.replaced.insert(record);
+                self.replaced_records.insert(record);
             }
         }
         self.emit(MirrorEvent::Replaced(offset), clients);
@@ -256,7 +256,7 @@ impl MirrorPartition {
             let event = MirrorEvent::Acknowledged {
                 offset,
                 is_oldest: index == 0,
-                is_replaced: self.replaced.remove(&record),
+                is_replaced: self.replaced_records.remove(&record),
             };
             self.emit(event, clients);
             self.task.acknowledged_at(index);
@@ -272,7 +272,7 @@ impl MirrorPartition {
         match self.task.in_flight().checked_sub(1) {
             Some(last) => {
                 self.flushing_offset = Some(self.task.in_flight_offset(last));
-                self.flushing_end = self.next_record;
+                self.flush_awaits_below = self.next_record;
             }
             None => self.begin_flush_of_acknowledged(),
         }
@@ -281,12 +281,13 @@ impl MirrorPartition {
     /// Begins a flush of the last offset that can be stored without waiting.
     pub(super) fn begin_flush_of_acknowledged(&mut self) {
         self.flushing_offset = self.task.committable();
-        self.flushing_end = 0;
+        // No record has a number below 0, so this flush waits for none.
+        self.flush_awaits_below = 0;
     }
 
     /// Whether the target has acknowledged all records that the current flush waits for.
     pub(super) fn can_flush(&self) -> bool {
-        self.in_flight().start >= self.flushing_end
+        self.in_flight().start >= self.flush_awaits_below
     }
 
     /// Stores the offset that was chosen when the flush began.
@@ -305,8 +306,9 @@ impl MirrorPartition {
         self.seek_to_position(clients);
 
         let PartitionIndex(target) = self.stream.partition;
+        // Records that were still blocked never got a number from the producer, so continue with its count.
         self.next_record = clients.producer.client.records_accepted(target);
-        self.replaced.clear();
+        self.replaced_records.clear();
         self.emit(MirrorEvent::Stopped, clients);
         self.task = SourceTask::start(self.flushed_offset, 0);
     }
@@ -322,7 +324,7 @@ impl MirrorPartition {
         let offset = match self.flushed_offset {
             // No log has this offset, so the consumer resets it.
             None if starts_at_end => UNKNOWN_OFFSET,
-            _ => self.base + self.task.position(),
+            _ => self.source_base + self.task.position(),
         };
         clients.consumer.seek(self.source, offset);
     }

@@ -20,15 +20,15 @@ const RELEASE: i8 = 2;
 const REJECT: i8 = 3;
 
 impl Partition {
-    /// Returns the offsets that a fetch can read at a broker; possibly an empty range.
+    /// Updates the leader and its start offset for a fetch at a broker. Returns the readable offsets, possibly none.
     /// `None` at the lock limit, if the leader waits for a deleted record,
     /// or if the broker is not the newest leader.
-    pub(crate) fn readable(
+    pub(crate) fn prepare_read(
         &mut self,
         broker: BrokerIndex,
         cx: &mut ClientContext<'_>,
     ) -> Option<Range<Offset>> {
-        if self.find_leader(cx) != Some(broker) || !self.leader.can_acquire() {
+        if self.refresh_leader(cx) != Some(broker) || !self.leader.can_acquire() {
             return None;
         }
         self.awaits_reset = false;
@@ -138,7 +138,7 @@ impl Partition {
         member: MemberId,
         cx: &mut ClientContext<'_>,
     ) {
-        if self.find_leader(cx) == Some(broker)
+        if self.refresh_leader(cx) == Some(broker)
             && let Some(write) = self.leader.release_member(member)
         {
             self.send(write, cx);
@@ -177,7 +177,7 @@ impl Partition {
 
         self.send(write, cx);
         self.schedule_steps(cx);
-        self.last_arrival + self.spec.write_latency
+        self.last_write_arrival + self.spec.write_latency
     }
 }
 

@@ -5,7 +5,7 @@
 //! - The *group coordinator* computes the lag from two reads: the persisted summary, and then the log's end offset.
 //!
 //! The messages between the three are [`Step`]s in a timer queue, and do not use the simulated network.
-//! Brokers do not notify the group of elections. [`Partition::find_leader`] looks for a new leader before each step.
+//! Brokers do not notify the group of new leaders. [`Partition::refresh_leader`] looks for a new one before each step.
 
 mod delivery;
 
@@ -24,7 +24,7 @@ use crate::protocol::controller::{BrokerIndex, PartitionIndex};
 use crate::protocol::node::{Generation, Replica};
 use crate::protocol::profile::Defect;
 use crate::protocol::share::{
-    MemberId, PersisterError, SharePartition, ShareState, StateSummary, StateWrite,
+    MemberId, PersisterError, Resolution, SharePartition, ShareState, StateSummary, StateWrite,
     UNINITIALIZED_OFFSET, UNKNOWN_COUNT, share_offset,
 };
 use crate::protocol::{Offset, TermId};
@@ -151,7 +151,7 @@ pub(super) struct Partition {
     /// The active faults of writes to the share coordinator.
     pub faults: WriteFaults,
     /// The arrival time of the most recently sent write.
-    last_arrival: SimTime,
+    last_write_arrival: SimTime,
 }
 
 impl Partition {
@@ -170,22 +170,28 @@ impl Partition {
             .or_default()
             .push(id.reader as u16);
 
-        let persisted = if spec.offset_reset.is_some() {
-            ShareState::initialized(0, UNINITIALIZED_OFFSET)
-        } else if spec.written_before_upgrade {
-            ShareState::restored(0, 0, 0, UNKNOWN_COUNT, Vec::new())
+        // A group with a reset policy has no start offset yet. Any other group starts at 0.
+        let start_offset = if spec.offset_reset.is_some() {
+            UNINITIALIZED_OFFSET
         } else {
-            ShareState::initialized(0, 0)
+            0
         };
+        let state_epoch = 0;
+        let mut persisted = ShareState::initialized(state_epoch, start_offset);
+        if spec.written_before_upgrade {
+            persisted.forget_count();
+        }
 
         let mut partition = Partition {
             id,
             spec: spec.clone(),
             index,
             timers: TimerQueue::default(),
+            // `take_over` below replaces this leader with one in epoch 0.
             leader: SharePartition::new(spec.settings, 0),
             leader_epoch: -1,
             led_by: Process {
+                // The first replica leads at time 0.
                 broker: cx.config.partitions[index].hosts[0].broker,
                 incarnation: Generation::default(),
             },
@@ -205,7 +211,7 @@ impl Partition {
             counts: ShareCounts::default(),
             finished: 0,
             faults: WriteFaults::default(),
-            last_arrival: SimTime::ZERO,
+            last_write_arrival: SimTime::ZERO,
         };
         partition.take_over(cx);
 
@@ -270,7 +276,7 @@ impl Partition {
     }
 
     /// Moves to the newest leader and its log. Returns its broker, unless it no longer leads.
-    pub(super) fn find_leader(&mut self, cx: &mut ClientContext<'_>) -> Option<BrokerIndex> {
+    pub(super) fn refresh_leader(&mut self, cx: &mut ClientContext<'_>) -> Option<BrokerIndex> {
         let (host, latest_log) = cx.view().latest_leader(self.index);
         let broker = &cx.brokers[host.broker.index()];
         let replica = broker.replica(host.replica);
@@ -392,6 +398,7 @@ impl Partition {
         let mut others = (0..cx.brokers.len() as u16)
             .map(BrokerIndex)
             .filter(|&broker| broker != leader);
+        // The link between two brokers is the one that a follower would fetch over.
         cx.brokers.len() == 1
             || others.any(|broker| !cx.environment.network.cannot_fetch(broker, leader))
     }
@@ -400,7 +407,7 @@ impl Partition {
     /// retries its waiting fetches now.
     pub(super) fn on_timer(&mut self, cx: &mut ClientContext<'_>) -> Option<BrokerIndex> {
         let leader = self
-            .find_leader(cx)
+            .refresh_leader(cx)
             .filter(|&broker| !cx.environment.machines[broker].is_paused());
         let step = self.timers.next()?;
         let is_possible = match step {
@@ -496,15 +503,17 @@ impl Partition {
         write: &StateWrite,
         failure: Option<WriteFault>,
     ) -> Option<PersisterError> {
-        let unavailable = failure.map(|_| PersisterError::CoordinatorNotAvailable);
-        if matches!(failure, Some(WriteFault::Fails)) {
-            return unavailable;
+        if failure == Some(WriteFault::Fails) {
+            return Some(PersisterError::CoordinatorNotAvailable);
         }
-        let error = self.persisted.write(write, self.spec.settings.rules).err();
-        if error.is_none() {
-            self.stored_write = write.number;
+        if let Err(error) = self.persisted.write(write, self.spec.settings.rules) {
+            return Some(error);
         }
-        error.or(unavailable)
+        self.stored_write = write.number;
+
+        // The write is stored. A lost response still looks like a failure to the leader.
+        let is_response_lost = failure.is_some();
+        is_response_lost.then_some(PersisterError::CoordinatorNotAvailable)
     }
 
     /// Passes the result of a write to the leader. If its state epoch was fenced, it reads the persisted state again.
@@ -522,8 +531,11 @@ impl Partition {
             return;
         }
 
-        let is_written = error.is_none();
-        self.leader.complete_write(write.number, is_written);
+        let resolution = match error {
+            None => Resolution::Commit,
+            Some(_) => Resolution::RollBack,
+        };
+        self.leader.complete_write(write.number, resolution);
         self.emit(SharePartitionEvent::WriteCompleted, cx);
         if error == Some(PersisterError::FencedStateEpoch) {
             self.read_state(cx);
@@ -568,9 +580,9 @@ impl Partition {
 
         // No write overtakes another.
         let arrives = self
-            .last_arrival
+            .last_write_arrival
             .max(cx.now + self.spec.write_latency + extra);
-        self.last_arrival = arrives;
+        self.last_write_arrival = arrives;
         self.timers
             .add(arrives, Step::WriteArrives { write, failure });
     }

@@ -2,11 +2,11 @@
 //! A cancellation makes the original replicas the target (KIP-455).
 //!
 //! The expected replicas come from the operator's requests alone. The controller's lists of added and removed replicas
-//! only say when a reassignment has ended.
+//! only say when a reassignment has ended. The ZooKeeper controller uses this check too.
 
 use std::collections::BTreeMap;
 
-use crate::controller::kraft::{BrokerList, PartitionState};
+use super::partition::{BrokerList, PartitionState};
 use crate::controller::{BrokerIndex, PartitionIndex};
 
 /// The unfinished requests for one partition. The lists are sorted, because a preferred election can reorder replicas.
