@@ -147,7 +147,7 @@ pub struct Fault {
     pub disk_throughput: Option<Bandwidth>,
     /// 100 means that 1 in 100 messages is lost, at random. Default: `100`.
     #[serde(rename = "one.in")]
-    #[schemars(range(min = 1, max = 1_000_000))]
+    #[schemars(range(min = 2, max = 1_000_000))]
     pub one_in: Option<u32>,
     /// Whether the controller dies, or only pauses and then continues. Default: `"crash"`.
     pub how: Option<FailoverCause>,

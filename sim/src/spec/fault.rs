@@ -378,7 +378,7 @@ pub enum Impairment {
     Drop,
     /// Each message takes this much longer.
     Delay(SimDuration),
-    /// One message in N is lost, and sent again by TCP. N is at least 1.
+    /// One message in N is lost, and sent again by TCP. N is at least 2.
     Loss(u32),
 }
 

@@ -55,6 +55,16 @@ impl ClusterSpec {
                 "a value that is not 0 or empty",
             ));
         }
+        if let Effect::Links {
+            how: Impairment::Loss(0 | 1),
+            ..
+        } = fault.effect
+        {
+            return Err(error(
+                "has a `one.in` with which no retransmission would ever arrive".to_owned(),
+                "2 or more",
+            ));
+        }
         if !self.has_targets_of(fault) {
             return Err(error(
                 "has a target that does not exist".to_owned(),
@@ -219,10 +229,6 @@ fn zero_key(effect: &Effect) -> Option<&'static str> {
         {
             Some("extra")
         }
-        Links {
-            how: Impairment::Loss(0),
-            ..
-        } => Some("one.in"),
         Links {
             links: LinkSet::Between { from, .. },
             ..

@@ -291,12 +291,14 @@ fn a_fault_without_its_target_or_with_a_zero_count_is_refused() {
             "{effect:?}"
         );
     }
-    let loss = Effect::Links {
+    let loss = |one_in| Effect::Links {
         links: LinkSet::Connections(None, None),
-        how: Impairment::Loss(0),
+        how: Impairment::Loss(one_in),
         length: ms(5),
     };
-    assert!(error(loss).unwrap().contains("`one.in`"));
+    assert!(error(loss(0)).unwrap().contains("`one.in`"));
+    assert!(error(loss(1)).unwrap().contains("`one.in`"));
+    assert_eq!(error(loss(2)), None);
     assert!(error(pause(1, 1_000, 0).effect).unwrap().contains("`for`"));
     assert_eq!(error(stop(1, Stop::Crash, None)), None);
 }
