@@ -369,9 +369,8 @@ fn draw_figures(results: &Results, details: &Details, view: &View) -> Vec<DrawnF
 /// Keeps the custom rules, and the first and the last built-in profile. Prefers Kafka releases to ISR profiles.
 fn keep_default_profiles(profiles: &mut Vec<Profile>) {
     // A release describes its changes since the previous one. A bare ISR profile has no such text.
-    let is_release = |profile: &Profile| !profile.changes.is_empty();
-    if profiles.iter().any(is_release) {
-        profiles.retain(|profile| is_release(profile) || profile.custom.is_some());
+    if profiles.iter().any(Profile::is_kafka_version) {
+        profiles.retain(|profile| profile.is_kafka_version() || profile.custom.is_some());
     }
 
     let mut built_in = profiles

@@ -1,31 +1,28 @@
 //! The runs to do: a scenario under profiles, values and seeds.
 //!
-//! A [`Plan`] numbers its runs, builds their clusters, and writes the command lines that repeat them.
+//! A [`Plan`] numbers its runs and builds their clusters. `plan/command.rs` writes the command lines that repeat them.
 //!
 //! For example, a sweep varies one key (an *axis*) over 3 values, with 2 profiles and 10 seeds. It has 3 *points*,
 //! 6 *cells* and 60 runs. If the key cannot affect the first profile, the 3 cells of that profile share their runs.
 //! That leaves 4 *combinations* and 40 runs.
 
-use std::collections::{BTreeMap, BTreeSet};
+mod command;
+
+use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::Arc;
 
 use isrlab_scenarios::{Axis, CheckNames, InputFile, Layer, LayerKind, LoadError, Scenario};
-use isrlab_sim::engine::SimDuration;
 use isrlab_sim::protocol::Profile;
 use isrlab_sim::protocol::membership::IsrRule;
 use isrlab_sim::spec::ClusterSpec;
 use itertools::Itertools;
 use serde::{Deserialize, Serialize};
 
+pub use self::command::{options, quoted};
 use crate::command_kind::CommandKind;
 use crate::layout::Layout;
-use crate::{
-    Check, CheckTotal, Control, Gate, RunError, Statistic, Status, Strictness, VERSION, parallel,
-};
-
-/// The trace of a violated invariant begins this long before the violation.
-const TRACE_LEAD_MS: u64 = 50;
+use crate::{Control, Gate, RunError, Statistic, Strictness, VERSION, parallel};
 
 /// The most runs of a plan. A larger plan is refused.
 pub(crate) const RUNS_MAX: usize = 1_000_000_000;
@@ -197,25 +194,42 @@ impl Plan {
     /// The number of a point has one digit for each axis. This finds the digits from the left, by counting the
     /// combinations that each value of a digit covers.
     ///
-    /// In the example of this module, the combinations 0 to 3 are the cells 0, 1, 3 and 5. The cells 2 and 4 belong to
-    /// the first profile, so they share the runs of cell 0.
-    fn cell_of_combination(&self, mut index: usize) -> usize {
+    /// The example of this module has these cells. The cells 2 and 4 share the runs of cell 0.
+    ///
+    /// | value | first profile (not affected) | second profile        |
+    /// |-------|------------------------------|-----------------------|
+    /// | 0     | cell 0, combination 0        | cell 1, combination 1 |
+    /// | 1     | cell 2                       | cell 3, combination 2 |
+    /// | 2     | cell 4                       | cell 5, combination 3 |
+    ///
+    /// To find combination 3, skip the two combinations of value 0 and the one of value 1. That leaves value 2, at
+    /// which only the second profile runs: cell 5.
+    fn cell_of_combination(&self, combination: usize) -> usize {
+        // The profiles that have runs with the values chosen so far.
         let mut profiles = Vec::from_iter(0..self.profiles.len());
+        // The number of combinations with those values that come before the wanted one.
+        let mut to_skip = combination;
         let mut point = 0;
+
         for (position, axis) in self.axes.iter().enumerate() {
-            let later = &self.axes[position + 1..];
-            point *= axis.values().len();
+            let later_axes = &self.axes[position + 1..];
 
             // All profiles run with the first value of a key. Only those that it affects run with the others.
-            let count_with_first_value = self.combinations_of(profiles.iter().copied(), later);
-            if let Some(rest) = index.checked_sub(count_with_first_value) {
+            let count_with_first_value = self.combinations_of(profiles.iter().copied(), later_axes);
+            let value = if to_skip < count_with_first_value {
+                0
+            } else {
                 profiles.retain(|&profile| self.affects(axis, &self.profiles[profile]));
-                let count_per_later_value = self.combinations_of(profiles.iter().copied(), later);
-                point += 1 + rest / count_per_later_value;
-                index = rest % count_per_later_value;
-            }
+                let count_per_value = self.combinations_of(profiles.iter().copied(), later_axes);
+                let beyond_first_value = to_skip - count_with_first_value;
+                to_skip = beyond_first_value % count_per_value;
+                1 + beyond_first_value / count_per_value
+            };
+            point = point * axis.values().len() + value;
         }
-        point * self.profiles.len() + profiles[index]
+
+        // At one point, each remaining profile has one combination.
+        point * self.profiles.len() + profiles[to_skip]
     }
 
     /// Returns the cell whose runs stand for `cell`.
@@ -305,102 +319,6 @@ impl Plan {
             .collect()
     }
 
-    /// The command that repeats one run.
-    pub fn repeat_command(&self, cell: usize, seed: u64) -> String {
-        self.repeat_command_with(cell, seed, self.needed_files(Some(cell)))
-    }
-
-    /// Like [`Self::repeat_command`], for a caller that already has the [needed files](Self::needed_files).
-    fn repeat_command_with(&self, cell: usize, seed: u64, files: &[String]) -> String {
-        self.run_command("replay", cell, seed, files) + &self.gate_options() + self.strict_option()
-    }
-
-    /// Gives each violated check of a run the command that shows its violation.
-    pub(crate) fn set_violation_commands(&self, totals: &mut [CheckTotal]) {
-        // Finding the files can reload the scenario. They depend only on the point, so its commands share them.
-        let mut files_by_point = BTreeMap::new();
-
-        for total in totals {
-            if let Some(cell) = total.cell
-                && let Some(seed) = total.seed
-                && total.check.status == Status::Violated
-            {
-                let point = cell / self.profiles.len();
-                let files = *files_by_point
-                    .entry(point)
-                    .or_insert_with(|| self.needed_files(Some(cell)));
-                total.command = self.violation_command(cell, seed, &total.check, files);
-            }
-        }
-    }
-
-    /// The command that shows a violation in one run: a trace of the moment for an invariant, and
-    /// otherwise a replay.
-    fn violation_command(&self, cell: usize, seed: u64, check: &Check, files: &[String]) -> String {
-        let violation = match &check.violation {
-            Some(violation) if violation.invariant.is_some() => violation,
-            _ => return self.repeat_command_with(cell, seed, files),
-        };
-
-        let to = SimDuration::from_nanos(violation.at_ns);
-        let from = SimDuration::from_millis(to.as_millis().saturating_sub(TRACE_LEAD_MS));
-        let trace = self.run_command("trace", cell, seed, files);
-        let partition = quoted(&violation.partition);
-        format!("{trace} --partition {partition} --from {from} --to {to}")
-    }
-
-    /// Returns `isrlab VERB` with the options that select one run.
-    fn run_command(&self, verb: &str, cell: usize, seed: u64, files: &[String]) -> String {
-        let profiles = std::slice::from_ref(self.profile(cell));
-        self.input_command(verb, profiles, Some(cell), files) + &options("--seed", [seed])
-    }
-
-    /// Returns the `isrlab replay` that repeats all runs.
-    pub fn replay_command(&self) -> String {
-        let Seeds { first, count } = self.seeds;
-        self.command(&[
-            options("--seed", [first]),
-            options("--seeds", (count > 1).then_some(count)),
-            self.gate_options(),
-        ])
-    }
-
-    /// Like [`replay_command`](Self::replay_command), without the profiles and the seed if the scenario names them.
-    pub fn short_replay_command(&self) -> String {
-        let Seeds { first, count } = self.seeds;
-        let compared = self
-            .scenario
-            .file()
-            .compare
-            .iter()
-            .map(|name| name.0.as_str());
-        let is_default = self.scenario.rules().is_empty()
-            && compared.eq(self.profiles.iter().map(Profile::name));
-        let profiles = if is_default { &[][..] } else { &self.profiles };
-
-        self.input_command("replay", profiles, None, self.needed_files(None))
-            + &options("--seed", (first != self.scenario.seed()).then_some(first))
-            + &options("--seeds", (count > 1).then_some(count))
-            + &self.gate_options()
-            + self.strict_option()
-    }
-
-    /// Returns a command line with the scenario, its profiles and overrides, the command's `own` [`options`],
-    /// and `--strict`.
-    pub fn command(&self, own: &[String]) -> String {
-        self.input_command(
-            self.kind.into(),
-            &self.profiles,
-            None,
-            self.needed_files(None),
-        ) + &own.concat()
-            + self.strict_option()
-    }
-
-    pub(crate) fn gate_options(&self) -> String {
-        options("--require", &self.gate.require) + &options("--allow", &self.gate.allow)
-    }
-
     /// Returns the strictness that `--strict` selects.
     pub fn strictness(&self) -> Strictness {
         if self.strict {
@@ -408,83 +326,6 @@ impl Plan {
         } else {
             Strictness::Lenient
         }
-    }
-
-    fn strict_option(&self) -> &str {
-        if self.strict { " --strict" } else { "" }
-    }
-
-    /// Returns the files of `--properties` that a command names, for one cell or for all.
-    ///
-    /// A pipe cannot be read again. So `--set` stands for it, unless `--strict` reports an unused setting.
-    fn needed_files(&self, cell: Option<usize>) -> &[String] {
-        let files = self.scenario.settings_files();
-        let is_pipe = |file: &String| file.starts_with("/dev/") || file.starts_with("/proc/");
-        if !files.iter().any(is_pipe) {
-            return files;
-        }
-        if !self.strict {
-            return &[];
-        }
-
-        let unused = match cell.and_then(|cell| self.scenario.at(&self.point(cell)).ok()) {
-            Some(scenario) => scenario.unused_settings(&[]),
-            None => self.scenario.unused_settings(&self.axes),
-        };
-        // Only a setting from a file has a place.
-        let has_unused_in_file = unused.iter().any(|setting| !setting.place.is_empty());
-        if has_unused_in_file { files } else { &[] }
-    }
-
-    /// Returns `isrlab VERB` with the scenario, the profiles, the overrides, and the varied values of `cell`.
-    ///
-    /// `files` are the [needed files](Self::needed_files) of `cell`.
-    fn input_command(
-        &self,
-        verb: &str,
-        profiles: &[Profile],
-        cell: Option<usize>,
-        files: &[String],
-    ) -> String {
-        let mut command = format!("isrlab {verb}");
-        if !self.reference.is_empty() {
-            command += &format!(" {}", quoted(&self.reference));
-        }
-        if self.scenario.allows_outside_files() {
-            command += " --allow-outside-files";
-        }
-
-        // `--rule` would put the rule on top of profiles that have none.
-        let has_rule = profiles.iter().any(|profile| profile.custom.is_some());
-        // The values of a settings file become `--set` options, unless the command names the file itself.
-        let layers = self
-            .scenario
-            .layers()
-            .iter()
-            .filter(|layer| has_rule || layer.kind() != LayerKind::Rule)
-            .filter(|layer| files.is_empty() || !layer.is_from_settings_file());
-        let mut settings = Vec::new();
-        for (option, argument) in layers.filter_map(Layer::option) {
-            match option {
-                "--set" => settings.push(argument),
-                _ => command += &options(option, [argument]),
-            }
-        }
-        settings.extend(cell.into_iter().flat_map(|cell| self.settings(cell)));
-        command += &options("--properties", files);
-
-        // Without the ISR rule, its parameters must go too. Those of lag formulas have the same prefix, and stay.
-        let is_formula_parameter = |setting: &str| {
-            let mut formulas = self.scenario.formulas().iter();
-            self.scenario.rules().is_empty()
-                || formulas.any(|formula| setting.starts_with(&format!("rule.{}.", formula.name)))
-        };
-        settings.retain(|setting| {
-            has_rule || !setting.starts_with("rule.") || is_formula_parameter(setting)
-        });
-
-        command += &options("--profile", profiles.iter().map(Profile::name));
-        command + &options("--set", settings)
     }
 
     /// Returns the first and the last point under each profile. A varied key can add timestamps or limits.
@@ -709,22 +550,6 @@ impl Plan {
     }
 }
 
-/// Returns ` NAME VALUE` for each value, quoted for a POSIX shell.
-pub fn options(name: &str, values: impl IntoIterator<Item = impl ToString>) -> String {
-    let values = values.into_iter().map(|value| quoted(&value.to_string()));
-    values.map(|value| format!(" {name} {value}")).collect()
-}
-
-/// Quotes a word for a POSIX shell, if it needs that.
-pub fn quoted(word: &str) -> String {
-    let plain = |c: char| c.is_ascii_alphanumeric() || "-_./=:,+@%".contains(c);
-    if !word.is_empty() && word.chars().all(plain) {
-        word.to_owned()
-    } else {
-        format!("'{}'", word.replace('\'', r"'\''"))
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -765,16 +590,5 @@ mod tests {
             "isrlab replay kafka-4485-stall --profile pre-4485 --set replica.lag.time.max.ms=5s --set \
              link.far.latency=8ms --seed 8"
         );
-    }
-
-    #[test]
-    fn words_are_quoted_for_a_shell() {
-        assert_eq!(
-            quoted("replica.lag.time.max.ms=10s"),
-            "replica.lag.time.max.ms=10s"
-        );
-        assert_eq!(quoted("my file.toml"), "'my file.toml'");
-        assert_eq!(quoted("it's"), r"'it'\''s'");
-        assert_eq!(quoted(""), "''");
     }
 }

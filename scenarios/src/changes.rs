@@ -2,6 +2,18 @@
 //!
 //! [`Changes::apply`] adds rules and invariants, selects the profiles that will run, and then applies
 //! `--properties` and `--set`. Those two come last, because their values are checked under the selected profiles.
+//!
+//! An *added* rule comes from `--rule`, and not from the scenario's file. The options *request* these profiles:
+//!
+//! | `--profile` names | added rules | requested profiles |
+//! | --- | --- | --- |
+//! | nothing | none | none |
+//! | nothing | some | the scenario's profiles with an added rule, unless its whole comparison runs |
+//! | profiles | none | the named ones |
+//! | profiles without custom rules | some | each added rule on top of each named profile |
+//! | a profile with a custom rule | some | the named ones |
+//!
+//! Each rule in Rust requests one more profile. If no profile is requested, [`ByDefault`] selects among the scenario's.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -44,6 +56,16 @@ pub enum ByDefault {
     First,
 }
 
+impl ByDefault {
+    /// Returns the selection for options that request no profile.
+    fn fallback(self) -> Selection {
+        match self {
+            ByDefault::Compared | ByDefault::Rules => Selection::ALL,
+            ByDefault::First => Selection::First,
+        }
+    }
+}
+
 impl Changes {
     /// Returns the changed scenario, and a note for each added rule that does not run.
     ///
@@ -54,7 +76,7 @@ impl Changes {
         mut scenario: Scenario,
         default: ByDefault,
     ) -> Result<(Scenario, Vec<String>), LoadError> {
-        let own_rule_count = scenario.rules().len();
+        let first_added = scenario.rules().len();
         for reference in &self.rules {
             scenario = scenario.with_rule(&RuleFile::load(reference)?)?;
         }
@@ -68,23 +90,16 @@ impl Changes {
             scenario = scenario.with_version_of(&properties)?;
         }
 
-        // The rules of `--rule` follow the scenario's own.
-        let added = &scenario.rules()[own_rule_count..];
-        let mut profiles = self.select(&scenario, added, default)?;
-        self.add_rust_rules(&scenario, &mut profiles)?;
-
-        // Without a selection, the scenario's profiles apply, and they include every rule.
-        let is_unused = |own: &&OwnRule| {
-            !profiles.is_empty() && !profiles.iter().any(|profile| own.is_in(profile))
+        // The rules of `--rule` follow those of the scenario's file.
+        let added = &scenario.rules()[first_added..];
+        let requested = self.requested_profiles(&scenario, added, default)?;
+        let (selection, notes) = if requested.is_empty() {
+            (default.fallback(), Vec::new())
+        } else {
+            let notes = unused_rule_notes(added, &requested);
+            (Selection::Given(requested), notes)
         };
-        let notes = Vec::from_iter(added.iter().filter(is_unused).map(|own| {
-            let name = own.rule.name();
-            format!("the rule {name} does not run, because no --profile names it")
-        }));
-        scenario = scenario.select(match default {
-            ByDefault::First if profiles.is_empty() => Selection::First,
-            _ => Selection::Given(profiles),
-        });
+        scenario = scenario.select(selection);
 
         if !self.properties.is_empty() {
             scenario = scenario.with_settings_of(properties)?;
@@ -96,31 +111,52 @@ impl Changes {
         Ok((scenario, notes))
     }
 
-    /// Resolves the names of `--profile`, and combines them with the `rules` of `--rule`.
-    /// An empty result leaves the choice to the scenario.
-    fn select(
+    /// Returns the profiles that the options request, each once. The table at the top of this file has the cases.
+    fn requested_profiles(
         &self,
         scenario: &Scenario,
-        rules: &[OwnRule],
+        added: &[OwnRule],
         default: ByDefault,
     ) -> Result<Vec<Profile>, LoadError> {
-        let has_rule = |profile: &&Profile| rules.iter().any(|own| own.is_in(profile));
-        let named = self.profiles.iter().map(|name| resolve(scenario, name));
-        let mut profiles: Vec<Profile> = named.try_collect()?;
+        let runs_whole_comparison = default == ByDefault::Compared && self.rust_rules.is_empty();
+        let profiles = if !self.profiles.is_empty() {
+            self.named_profiles(scenario, added)?
+        } else if runs_whole_comparison {
+            // The scenario's profiles already include every added rule.
+            Vec::new()
+        } else {
+            let has_added_rule = |profile: &&Profile| added.iter().any(|rule| rule.is_in(profile));
+            Vec::from_iter(scenario.profiles().iter().filter(has_added_rule).cloned())
+        };
 
-        let keeps_compared = default == ByDefault::Compared && self.rust_rules.is_empty();
-        if profiles.is_empty() && !keeps_compared {
-            profiles.extend(scenario.profiles().iter().filter(has_rule).cloned());
-        } else if !rules.is_empty() && profiles.iter().all(|profile| profile.custom.is_none()) {
-            // No named profile has a custom rule, so each rule runs on top of each profile.
-            let on_top = |profile| rules.iter().map(move |own| own.on(profile));
-            profiles = profiles.iter().flat_map(on_top).collect();
-        }
-
-        Ok(profiles
+        let mut requested: Vec<Profile> = profiles
             .into_iter()
             .unique_by(|profile| profile.name().to_owned())
-            .collect())
+            .collect();
+        self.add_rust_rules(scenario, &mut requested)?;
+        Ok(requested)
+    }
+
+    /// Resolves the names of `--profile`. Unless one has a custom rule, each `added` rule runs on top of each.
+    fn named_profiles(
+        &self,
+        scenario: &Scenario,
+        added: &[OwnRule],
+    ) -> Result<Vec<Profile>, LoadError> {
+        let named: Vec<Profile> = self
+            .profiles
+            .iter()
+            .map(|name| resolve(scenario, name))
+            .try_collect()?;
+        if added.is_empty() || named.iter().any(|profile| profile.custom.is_some()) {
+            return Ok(named);
+        }
+
+        let mut combined = Vec::new();
+        for base in &named {
+            combined.extend(added.iter().map(|rule| rule.on(base)));
+        }
+        Ok(combined)
     }
 
     /// Adds a profile `BASE+RULE` for each rule that is written in Rust.
@@ -139,7 +175,7 @@ impl Changes {
 
             let profile = base.with_shared_rule(&name, rule.clone());
             // Scenarios and results identify a rule by its name.
-            if scenario.rules().iter().any(|own| own.is_in(&profile))
+            if scenario.rules().iter().any(|other| other.is_in(&profile))
                 || profiles.iter().any(|other| other.name() == name)
             {
                 return refuse("another rule has this name");
@@ -148,6 +184,15 @@ impl Changes {
         }
         Ok(())
     }
+}
+
+/// Returns a note for each added rule that is in none of the `requested` profiles.
+fn unused_rule_notes(added: &[OwnRule], requested: &[Profile]) -> Vec<String> {
+    let is_unused = |rule: &&OwnRule| !requested.iter().any(|profile| rule.is_in(profile));
+    Vec::from_iter(added.iter().filter(is_unused).map(|unused| {
+        let name = unused.rule.name();
+        format!("the rule {name} does not run, because no --profile names it")
+    }))
 }
 
 /// Refuses a formula that fits no reader of the scenario.

@@ -66,6 +66,9 @@ pub enum Selection {
 }
 
 impl Selection {
+    /// All profiles of the scenario.
+    pub(crate) const ALL: Selection = Selection::Given(Vec::new());
+
     fn among<'a>(&'a self, compared: &'a [Profile]) -> &'a [Profile] {
         match self {
             Selection::First => &compared[..1],
@@ -741,7 +744,7 @@ impl Scenario {
                 && expectation
                     .given
                     .iter()
-                    .all(|condition| condition.is_certain(summary))
+                    .all(|condition| condition.is_proven(summary))
         })
     }
 
@@ -820,7 +823,7 @@ impl Input {
             sources: Sources(vec![first]),
             generated_layer: None,
             inputs,
-            selection: Selection::Given(Vec::new()),
+            selection: Selection::ALL,
             properties: Arc::default(),
         }
     }

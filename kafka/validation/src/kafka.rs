@@ -1,7 +1,7 @@
 //! Makes a build of Kafka ready to run. Only downloads are cached, so nothing can hide a patch or a rebuilt jar.
 //!
 //! [`Kafka::open`] builds Java's class path. In order, it has the classes with our fixes, the user's patches, Kafka's
-//! jars, and the programs of the `java` folder. Those are compiled for each run, against the jars of that build.
+//! jars, and the programs of the `java` folder. Those are compiled once per command, against the jars of that build.
 
 use std::env;
 use std::ffi::OsString;
@@ -107,7 +107,8 @@ impl<'a> Kafka<'a> {
         let mut javac = Command::new("javac");
         javac
             .current_dir(&self.clients)
-            .args(["-J-XX:TieredStopAtLevel=1", "-proc:none", "--release=17"])
+            .args(["-J-XX:TieredStopAtLevel=1", "-proc:none"])
+            .arg(format!("--release={JAVA_VERSION_MIN}"))
             .args(["-sourcepath", ".", &format!("{class}.java"), "-cp"])
             .arg(&self.classpath);
         if self.version.is_at_least(3, 0) {
@@ -170,7 +171,8 @@ fn check_machine(plan: &Plan) -> Result<()> {
         // The output starts like `javac 17.0.2`. A missing program gives `None`, which is below any version.
         if number_after(&String::from_utf8_lossy(&text), " ") < Some(JAVA_VERSION_MIN) {
             return Err(Error::Invalid(format!(
-                "`{program}` is not on the PATH, or too old; install a Java Development Kit 17 or later"
+                "`{program}` is not on the PATH, or too old; \
+                 install a Java Development Kit {JAVA_VERSION_MIN} or later"
             )));
         }
     }

@@ -80,41 +80,74 @@ pub(super) fn violated_in(table: &[ExpectedResult], model: &str) -> Vec<String> 
 
 /// Whether the table has a violation of the property in a model with the same profile, and with no kind of fault
 /// that `model` lacks. Their sizes may differ.
+///
+/// For example, a violation with `1 crash` also counts for a model with `2 crashes, 1 fencing`, but not for a model
+/// without crashes.
 pub(crate) fn is_documented(table: &[ExpectedResult], model: &str, property: &str) -> bool {
-    let own = features(model).collect_vec();
-    let own_profile = own.first();
-
-    // A shared budget allows each kind of fault that the name does not exclude.
-    // `Bounds` in `cluster/bounds.rs` writes these parts, as in `2 faults in all, no disk loss`.
-    let has_shared_budget = own.iter().any(|feature| feature == "fault in all");
-    let allows = |feature: String| {
-        feature.starts_with("no ")
-            || own.contains(&feature)
-            || (has_shared_budget && !own.contains(&format!("no {feature}")))
-    };
-
+    let searched = ModelShape::from_name(model);
     table
         .iter()
         .filter(|row| row.property == property && row.verdict == Verdict::Violated)
-        .map(|row| features(&row.model))
-        .any(|mut documented| {
-            let profile = documented.next();
-            profile.as_ref() == own_profile && documented.all(allows)
-        })
+        .any(|row| searched.covers(&ModelShape::from_name(&row.model)))
 }
 
-/// Splits the name of a model into its profile and its other parts, without numbers and plural endings.
+/// A model without its sizes. The table identifies a model only by its name, so the shape is parsed from that:
 ///
-/// For example, the parts `1 crash` and `2 crashes` both become `crash`.
-fn features(model: &str) -> impl Iterator<Item = String> {
-    model.split(", ").map(|part| {
-        // `--every-order` allows any number of delays.
-        let part = part.replace("every order", "delay");
-        let words = part.split(' ').filter(|word| word.parse::<u32>().is_err());
-        words
-            .map(|word| word.trim_end_matches(['e', 's']))
-            .join(" ")
-    })
+/// ```text
+/// name:     cluster kafka-4.4, 2 brokers, 1 record, min.insync.replicas 2, 1 crash, 1 disk loss, no delay
+/// profile:  cluster kafka-4.4
+/// features: broker, record, min.insync.replica, crash, disk lo, no delay
+/// ```
+struct ModelShape {
+    /// The [`stem`] of the name's first part: the check and the profile.
+    profile: String,
+    /// The stems of the other parts.
+    features: Vec<String>,
+}
+
+impl ModelShape {
+    fn from_name(name: &str) -> Self {
+        let mut parts = name.split(", ").map(stem);
+        Self {
+            profile: parts.next().expect("`split` returns at least one part"),
+            features: parts.collect(),
+        }
+    }
+
+    /// Whether this model has the profile of `other`, and allows all its features.
+    fn covers(&self, other: &Self) -> bool {
+        self.profile == other.profile && other.features.iter().all(|feature| self.allows(feature))
+    }
+
+    /// Whether the runs of this model can have a feature of another model.
+    fn allows(&self, feature: &str) -> bool {
+        // A restriction such as `no delay` needs no fault.
+        let is_restriction = feature.starts_with("no ");
+        if is_restriction || self.has(feature) {
+            return true;
+        }
+
+        // A shared budget allows each kind of fault that the name does not exclude.
+        // `Bounds` in `cluster/bounds.rs` writes these parts, as in `2 faults in all, no disk loss`.
+        let has_shared_budget = self.has("fault in all");
+        has_shared_budget && !self.has(&format!("no {feature}"))
+    }
+
+    fn has(&self, feature: &str) -> bool {
+        self.features.iter().any(|own| own == feature)
+    }
+}
+
+/// Removes the numbers and plural endings from one part of a name: `1 crash` and `2 crashes` both become `crash`.
+///
+/// Stems are only compared, so they need not be words: `loss` and `losses` both become `lo`.
+fn stem(part: &str) -> String {
+    // `--every-order` allows any number of delays.
+    let part = part.replace("every order", "delay");
+    let words = part.split(' ').filter(|word| word.parse::<u32>().is_err());
+    words
+        .map(|word| word.trim_end_matches(['e', 's']))
+        .join(" ")
 }
 
 /// Compares one property of a report with the table.

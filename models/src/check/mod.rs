@@ -19,6 +19,7 @@ use isrlab_checker::{Checker, Describe, Limits, PropertyKind};
 use isrlab_runner::{CheckId, Gate, Status, Strictness};
 use isrlab_scenarios::CheckNames;
 use itertools::Itertools;
+pub(crate) use results::CellSource;
 pub use results::{Cell, Glossary, ProfileNoun, ProfileResult, Results, Sentence};
 pub use search::Progress;
 pub(crate) use search::Search;

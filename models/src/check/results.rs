@@ -7,6 +7,26 @@
 //! [`Results::matrix`] has all cells. A [`Sentence`] is one row of the table that the user sees: a property, with its
 //! worst cell under each profile and condition. [`Results::checks`] turns cells into the checks that decide the exit
 //! code. The *gate* applies `--require` and `--allow` to them.
+//!
+//! # When a violation passes
+//!
+//! | the violation is | meaning                                | it passes                         |
+//! |------------------|----------------------------------------|-----------------------------------|
+//! | *documented*     | `models/expected` lists it             | if no profile or rule is selected |
+//! | *excused*        | the profile is not to blame for it     | even if the profile is selected   |
+//! | *allowed*        | the settings or `--allow` permit it    | under any profile                 |
+//!
+//! For example, `weak-isr` has a documented violation under `truncate-to-hw`. So `isrlab check replication` passes,
+//! but fails if the user selects that profile. [`Results::status_of_violation`] has the rule; then the gate applies.
+//!
+//! # Life cycle
+//!
+//! [`ModelCheck::run`](super::ModelCheck::run) builds the results in three steps:
+//!
+//! 1. The check searches its models, adds their reports and cells, and groups the cells into sentences.
+//! 2. [`Results::finish`] judges them by the user's request. Until then, each `kind` is the model's own, and
+//!    [`Cell::fails`], [`Sentence::allowed`] and [`Results::selected`] have no meaning.
+//! 3. The check writes the summary from the judged results.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -73,14 +93,14 @@ pub struct Results {
     pub secondary: &'static [&'static str],
     /// Each property as a sentence, with its result under each profile.
     pub sentences: Vec<Sentence>,
-    /// For some profiles, where they come from in a word or two, such as "since 2.1".
+    /// A note beside a profile in the table, such as "since 2.1", by profile name. Only `check isr` has them.
     pub origins: BTreeMap<&'static str, &'static str>,
-    /// For some profiles, their longer names in the summary.
+    /// What the summary calls a profile, with the user's changes to it, by profile name. The default is that name.
     #[serde(skip)]
-    pub subjects: BTreeMap<String, String>,
-    /// For some profiles, their names and definitions, in display order.
+    pub names_in_summary: BTreeMap<String, String>,
+    /// Entries for a [`Glossary`]: the name and the definition of each profile that has one, in display order.
     #[serde(skip)]
-    pub profiles: Vec<(String, String)>,
+    pub profile_definitions: Vec<(String, String)>,
     /// The bounds of the search, in sentences.
     pub searched: Vec<String>,
     /// The individual results, in display order.
@@ -125,7 +145,7 @@ pub struct Cell {
     pub kind: PropertyKind,
     /// The result of the search, whether or not it was expected.
     pub verdict: Verdict,
-    /// Whether this result fails the check.
+    /// Whether this result fails the check. It is set once all searches have ended.
     pub fails: bool,
     /// Whether the search found a violation that a real cluster may not have. The verdict is then `Inconclusive`.
     #[serde(rename = "unconfirmed")]
@@ -141,7 +161,7 @@ pub struct Cell {
     /// Whether `models/expected` has this violation, possibly within other bounds.
     #[serde(skip)]
     pub(crate) is_documented: bool,
-    /// Whether a violation is expected even under a selected profile: the profile is older than the guarantee, or the
+    /// Whether a violation passes even under a selected profile: the profile is older than the guarantee, or the
     /// recommended formula shares the violation.
     #[serde(skip)]
     pub(crate) is_excused: bool,
@@ -160,18 +180,27 @@ pub struct Cell {
 /// Implements [`Results::scenario`], given the cell's counterexample.
 type ToScenario = Box<dyn Fn(Option<&Trace>) -> Result<Option<String>, ReplayError>>;
 
+/// The search that a cell comes from. Each field becomes the field of [`Cell`] with the same name.
+pub(crate) struct CellSource {
+    pub(crate) profile: String,
+    pub(crate) condition: Option<String>,
+    pub(crate) model: String,
+    pub(crate) report: usize,
+}
+
 impl Cell {
-    /// Returns a cell whose labels and `report` the caller must set. [`Results::finish`] sets `fails`.
+    /// Returns a cell that is neither documented nor excused, and has no exact bound. [`Results::finish`] judges it.
     pub(crate) fn new(
+        source: CellSource,
         property: &PropertyReport,
         comparison: Comparison,
         checker: Arc<Checker>,
         scenario: ToScenario,
     ) -> Self {
         Self {
-            profile: String::new(),
-            condition: None,
-            model: String::new(),
+            profile: source.profile,
+            condition: source.condition,
+            model: source.model,
             property: property.name.clone(),
             kind: property.kind,
             verdict: property.verdict,
@@ -185,7 +214,7 @@ impl Cell {
             unit: None,
             checker,
             when: String::new(),
-            report: 0,
+            report: source.report,
             scenario,
         }
     }
@@ -200,7 +229,7 @@ pub struct Sentence {
     pub property: String,
     /// The kind after `--require` and `--strict`.
     pub kind: PropertyKind,
-    /// Whether it is an allowed loss, or a guarantee that [`Request::gate`] excuses.
+    /// Whether it is an allowed loss, or a guarantee that `--allow` covers.
     pub allowed: bool,
     /// What a violation means, as a clause such as "the leader can stop commits forever".
     #[serde(skip)]
@@ -310,14 +339,17 @@ impl Results {
                 let is_documented = is_documented(&table, &report.model, &property.name);
                 let replay = Arc::clone(&space.replay);
                 let scenario: ToScenario = Box::new(move |trace| trace.map(&*replay).transpose());
-                self.matrix.push(Cell {
+                let source = CellSource {
                     profile: space.profile.clone(),
                     condition: space.condition.clone(),
                     model: report.model.clone(),
+                    report: self.reports.len(),
+                };
+                self.matrix.push(Cell {
                     when: space.when.clone(),
                     is_documented,
-                    report: self.reports.len(),
                     ..Cell::new(
+                        source,
                         property,
                         compare(&table, &report, property),
                         Arc::clone(&space.checker),
@@ -326,13 +358,13 @@ impl Results {
                 });
             }
 
-            self.subjects
+            self.names_in_summary
                 .insert(space.profile.clone(), space.subject.clone());
             self.reports.push(report);
         }
 
         let definition = |space: &StateSpace| Some((space.profile.clone(), space.about.clone()?));
-        self.profiles = spaces.iter().filter_map(definition).unique().collect();
+        self.profile_definitions = spaces.iter().filter_map(definition).unique().collect();
         self.searched = self
             .reports
             .iter()
@@ -341,8 +373,15 @@ impl Results {
             .collect();
     }
 
-    /// Fills in the fields that depend on all searches.
+    /// Completes the results after the last search. The selection and the gaps depend on the judgement.
     pub(super) fn finish(&mut self, request: &Request) {
+        self.judge(request);
+        self.selected = self.select(&request.properties);
+        self.record_gaps();
+    }
+
+    /// Applies the gate and `--strict`: sets the final kinds, which cells fail, and which sentences are allowed.
+    fn judge(&mut self, request: &Request) {
         for cell in &mut self.matrix {
             cell.kind = request.kind_of(&cell.property, cell.kind);
         }
@@ -356,8 +395,10 @@ impl Results {
             sentence.allowed = sentence.kind == PropertyKind::AllowedLoss
                 || (sentence.kind == PropertyKind::Guarantee && request.allows(&sentence.property));
         }
+    }
 
-        self.selected = self.select(&request.properties);
+    /// Completes [`Results::untested`] and [`Results::unexercised`].
+    fn record_gaps(&mut self) {
         // These go before the untested parts of the user's rules, which the searches have already added.
         self.untested
             .splice(..0, self.untested_properties_and_actions());
@@ -459,17 +500,12 @@ impl Results {
     pub fn untested_requirements(&self) -> Vec<CheckTotal> {
         let mut totals = Vec::new();
         for profile in self.matrix.iter().map(|cell| &cell.profile).unique() {
-            let cells = self.matrix.iter().filter(|cell| cell.profile == *profile);
-            // A property with an unconfirmed violation is undecided, even if it holds in other searches.
-            let is_doubted = |name: &String| {
-                cells
-                    .clone()
-                    .any(|cell| cell.is_unconfirmed && cell.property == *name)
-            };
-            let deciding = cells
-                .clone()
-                .filter(|cell| cell.is_unconfirmed || !is_doubted(&cell.property));
-            let checks = deciding.map(|cell| self.check_of(cell)).collect_vec();
+            let checks = self
+                .matrix
+                .iter()
+                .filter(|cell| cell.profile == *profile && !self.is_overruled_by_unconfirmed(cell))
+                .map(|cell| self.check_of(cell))
+                .collect_vec();
 
             for check in self.gate.untested(checks.iter()) {
                 totals.push(CheckTotal {
@@ -481,11 +517,35 @@ impl Results {
         totals
     }
 
+    /// Whether an unconfirmed violation in another search of the same profile counts instead of this cell.
+    /// The property is then undecided, even if it holds here.
+    fn is_overruled_by_unconfirmed(&self, cell: &Cell) -> bool {
+        !cell.is_unconfirmed
+            && self.matrix.iter().any(|other| {
+                other.is_unconfirmed
+                    && other.profile == cell.profile
+                    && other.property == cell.property
+            })
+    }
+
+    /// Decides whether a violated cell passes (`Allowed`) or fails (`Violated`), before the gate applies.
+    fn status_of_violation(&self, cell: &Cell) -> Status {
+        match cell.kind {
+            PropertyKind::AllowedLoss | PropertyKind::Probe => Status::Allowed,
+            // A result that contradicts `models/expected` fails, even if it is excused or documented.
+            PropertyKind::Guarantee if cell.comparison.is_changed() => Status::Violated,
+            PropertyKind::Guarantee if cell.is_excused => Status::Allowed,
+            PropertyKind::Guarantee if cell.is_documented && self.expects_documented => {
+                Status::Allowed
+            }
+            PropertyKind::Guarantee => Status::Violated,
+        }
+    }
+
     /// Returns the check of a cell. Its status is `Violated` only if it fails.
     fn check_of(&self, cell: &Cell) -> Check {
         let id = CheckId::Model(cell.property.clone());
-        let is_changed = cell.comparison.is_changed();
-        if self.survey && is_changed {
+        if self.survey && cell.comparison.is_changed() {
             let evidence = cell.comparison.to_string();
             return Check::new(id, Status::Violated, evidence);
         }
@@ -495,14 +555,9 @@ impl Results {
             PropertyKind::AllowedLoss => CheckKind::AllowedLoss,
             PropertyKind::Probe => CheckKind::Probe,
         };
-        let is_known = cell.is_excused || (self.expects_documented && cell.is_documented);
-        let is_expected = is_known && !is_changed;
         let statement = self.property(cell).statement.as_str();
         let (status, evidence) = match cell.verdict {
-            Verdict::Violated if is_expected || kind != CheckKind::Guarantee => {
-                (Status::Allowed, statement)
-            }
-            Verdict::Violated => (Status::Violated, statement),
+            Verdict::Violated => (self.status_of_violation(cell), statement),
             Verdict::Holds => (Status::Held, ""),
             Verdict::NotTested => (Status::NotTested, ""),
             Verdict::Inconclusive if cell.is_unconfirmed => (Status::NotTested, UNCONFIRMED),

@@ -97,7 +97,7 @@ pub(crate) fn profiles_with(results: &Results, verdict: Verdict) -> Vec<&str> {
 fn subjects(results: &Results, profiles: &[&str], conjunction: &str) -> String {
     let names = profiles.iter().map(|&profile| {
         results
-            .subjects
+            .names_in_summary
             .get(profile)
             .map_or(profile, String::as_str)
     });

@@ -302,7 +302,7 @@ pub(crate) fn summarize<M: LagModel>(results: &mut Results) {
     .map(str::to_owned);
     results.terms = terms.to_vec();
 
-    let mut formulas = results.profiles.clone();
+    let mut formulas = results.profile_definitions.clone();
     for (name, about) in &mut formulas {
         if name == M::name_of(M::RECOMMENDED) {
             *about += &format!(" {}", M::PROVISO);

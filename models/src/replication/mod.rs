@@ -68,7 +68,7 @@ pub(crate) static CHECK: ModelCheck = ModelCheck {
         results.terms = [summary::ISR, ELECTIONS].map(str::to_owned).to_vec();
         results.define(
             "Profiles (the designs that were checked)",
-            results.profiles.clone(),
+            results.profile_definitions.clone(),
         );
     },
 };

@@ -234,7 +234,7 @@ fn prepare(
         // Another operand of `&&` would be another failure.
         let checks = checks(scenario, profile)?;
         let check = checks.iter().find(|check| check.id == finding.id);
-        let clause = check.and_then(|check| expectation.failed_clause(&check.evidence));
+        let clause = check.and_then(|check| expectation.clause_in_evidence(&check.evidence));
         file.expectations.push(Expect {
             under: Vec::new(),
             given: table.given.filter(|_| expectation.is_conditional()),

@@ -91,7 +91,7 @@ pub(super) fn build(
             subject: table.of.clone(),
             check: match builder.check() {
                 // An override may have removed something that a dropped expectation names.
-                Err(_) if is_dropped => Check::Dropped,
+                Err(_) if is_dropped => Check::Invalid,
                 check => check?,
             },
             span: at.span,

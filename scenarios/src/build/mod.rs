@@ -9,6 +9,21 @@
 //! 1. [`Blueprint::new`] builds the parts that all profiles share.
 //! 2. [`Blueprint::cluster`] completes them to the [`ClusterSpec`] of one profile.
 //!
+//! The first step fills the blueprint in stages. A field is empty until its stage, so a builder may read only the file
+//! and the fields in earlier rows:
+//!
+//! | stage | fills | needs |
+//! | --- | --- | --- |
+//! | `new` | `brokers`, `sweep`, a provisional `sample_every` | only the file |
+//! | `add_topics_and_clients` | `topics` | `brokers` |
+//! | | `producers` | `brokers`, `topics` |
+//! | | `lag`, the mirrors' `producers` | `brokers`, `topics`, `producers`, `sample_every` |
+//! | `faults::build` | `faults` | `brokers`, `topics`, `producers`, `lag` |
+//! | `add_rules_and_invariants` | `rules`, `lag.own_formulas`, `invariants` | `faults` |
+//! | `add_profiles` | `listed`, `compare` | `rules` |
+//! | `expect::build` | `expectations` | nearly all of the above |
+//! | `settle_sample_interval` | the final `sample_every`, `lag.partition_interval` | `topics`, `expectations` |
+//!
 //! An *override* is a value from outside the file, as from `--set`. A *sample* is the recorded state of
 //! one partition at one time.
 
@@ -25,6 +40,7 @@ mod quorum;
 mod reassignment;
 mod recorded;
 pub(crate) mod rules;
+mod sampling;
 mod settings;
 mod share;
 mod storage;
@@ -56,23 +72,10 @@ pub(crate) use share::range_notes;
 
 use crate::diagnostic::Problem;
 use crate::document::Location;
-use crate::expect::{Check, Expectation};
+use crate::expect::Expectation;
 use crate::file::{Duration, NonZeroDuration, ScenarioFile, SignedDuration};
 use crate::suggest::{did_you_mean, excerpt};
 use crate::sweep::SweepSpec;
-
-/// Maximum number of samples of a run, all partitions together.
-const SAMPLES_MAX: u64 = 10_000_000;
-
-/// Target number of samples, over all partitions, if `sample.every` is absent. That many make a
-/// `timeline.csv` of a few megabytes.
-const DEFAULT_SAMPLES: u64 = 30_000;
-
-/// Target number of samples of one partition, if `sample.every` is absent and there are few partitions.
-const DEFAULT_SAMPLES_PER_PARTITION: u64 = 1_000;
-
-/// The lowest target for one partition. With very many partitions, it takes precedence over [`DEFAULT_SAMPLES`].
-const DEFAULT_SAMPLES_PER_PARTITION_MIN: u64 = 4;
 
 /// Maximum number of names that an error message lists, so that it stays readable.
 const LISTED_NAMES_MAX: usize = 20;
@@ -119,7 +122,7 @@ impl Blueprint {
     ) -> Result<Self, Problem> {
         mirror::grow_targets(&mut file);
 
-        // Each step may refer to the results of the steps before it.
+        // The stages below fill the empty fields. The table at the top of this file gives their dependencies.
         let mut blueprint = Blueprint {
             brokers: brokers::build(&file, &root)?,
             sweep: file
@@ -127,9 +130,7 @@ impl Blueprint {
                 .as_ref()
                 .map(|table| sweep::build(table, root.entry("sweep")))
                 .transpose()?,
-            sample_every: file
-                .sample_every
-                .map_or_else(|| default_sample_interval(&file, &root), Into::into),
+            sample_every: sampling::provisional_interval(&file, &root),
             file,
             root,
             imported_keys,
@@ -144,36 +145,54 @@ impl Blueprint {
             lag: LagSpec::default(),
         };
 
-        blueprint.topics = topics::build(&blueprint)?;
-        blueprint.producers = clients::producers(&blueprint, inputs)?;
-        blueprint.lag = lag::build(&blueprint)?;
-        blueprint
-            .producers
-            .extend(blueprint.lag.mirrors.iter().flat_map(mirror::producers));
+        blueprint.add_topics_and_clients(inputs)?;
         blueprint.faults = faults::build(&blueprint, inputs)?;
+        blueprint.add_rules_and_invariants()?;
+        blueprint.add_profiles()?;
+        blueprint.expectations = expect::build(&blueprint, origin)?;
+        blueprint.settle_sample_interval()?;
+        Ok(blueprint)
+    }
 
-        let file = &blueprint.file;
-        let root = &blueprint.root;
-        let faults = &blueprint.faults;
-        (blueprint.rules, blueprint.lag.own_formulas) = rules::build(&file.rules, root, faults)?;
-        blueprint.invariants =
-            rules::invariants(&file.invariants, root, &Default::default(), faults)?;
+    /// Builds the topics, producers, mirrors and share groups. The mirrors' producers follow those of the file.
+    fn add_topics_and_clients(&mut self, inputs: &mut InputFiles) -> Result<(), Problem> {
+        self.topics = topics::build(self)?;
+        self.producers = clients::producers(self, inputs)?;
+        self.lag = lag::build(self)?;
+        self.producers
+            .extend(self.lag.mirrors.iter().flat_map(mirror::producers));
+        Ok(())
+    }
+
+    /// Builds the user's rules, formulas and invariants, and checks the names in `allow`.
+    fn add_rules_and_invariants(&mut self) -> Result<(), Problem> {
+        let file = &self.file;
+        let root = &self.root;
+        let faults = &self.faults;
+        (self.rules, self.lag.own_formulas) = rules::build(&file.rules, root, faults)?;
+        self.invariants = rules::invariants(&file.invariants, root, &Default::default(), faults)?;
         rules::check_invariant_names(file, root)?;
         expect::check_allowed(file, root)?;
+        Ok(())
+    }
 
-        blueprint.listed = blueprint.listed_profiles()?;
-        blueprint.compare = blueprint
+    /// Resolves the profiles in `compare`, and adds one for each rule that it does not name.
+    fn add_profiles(&mut self) -> Result<(), Problem> {
+        self.listed = self.listed_profiles()?;
+        self.compare = self
             .listed
             .iter()
             .cloned()
-            .chain(blueprint.unlisted_rules())
+            .chain(self.unlisted_rules())
             .collect();
+        Ok(())
+    }
 
-        // Expectations are checked against the provisional interval. It stays if one of them names a time.
-        blueprint.expectations = expect::build(&blueprint, origin)?;
-        blueprint.sample_every = blueprint.limited_sample_interval()?;
-        blueprint.lag.partition_interval = blueprint.sample_every;
-        Ok(blueprint)
+    /// Replaces the provisional interval between samples by the final one; see [`sampling`].
+    fn settle_sample_interval(&mut self) -> Result<(), Problem> {
+        self.sample_every = sampling::final_interval(self)?;
+        self.lag.partition_interval = self.sample_every;
+        Ok(())
     }
 
     /// Returns the cluster under a profile.
@@ -184,7 +203,7 @@ impl Blueprint {
         let mut profile = self.adapt_profile(profile)?;
 
         let settings = supported::settings_under(self, &profile);
-        let (replication, cluster) =
+        let (replication, cluster_settings) =
             settings::build(&settings, self.root.entry("settings"), &mut profile)?;
         let mut spec = ClusterSpec {
             replication,
@@ -194,7 +213,7 @@ impl Blueprint {
                 .map_or(OUTAGE_THRESHOLD, |threshold| threshold.0),
             brokers: self.brokers.clone(),
             timer_phases: self.file.timer_phases.unwrap_or(TimerPhases::Random),
-            topics: timestamps::topics_under(self, &settings, &cluster, &profile)?,
+            topics: timestamps::topics_under(self, &settings, &cluster_settings, &profile)?,
             producers: clients::producers_under(self, &profile)?,
             consumers: clients::consumers(self, &profile)?,
             links: links::build(self)?,
@@ -213,7 +232,7 @@ impl Blueprint {
 
         share::apply_settings(self, &settings, &mut spec)?;
         quorum::apply(self, &mut spec)?;
-        storage::apply(self, &cluster, &mut spec)?;
+        storage::apply(self, &cluster_settings, &mut spec)?;
         throttle::apply(self, &settings, &mut spec)?;
 
         spec.check().map_err(|error| {
@@ -267,9 +286,10 @@ impl Blueprint {
 
     /// Returns the rules that `compare` does not name, on top of its last profile if that is a Kafka version.
     fn unlisted_rules(&self) -> impl Iterator<Item = Profile> {
-        // A profile that is only an ISR rule describes no `changes` since an earlier version.
-        let is_kafka_version = |profile: &&Profile| !profile.changes.is_empty();
-        let version = self.listed.last().filter(is_kafka_version);
+        let version = self
+            .listed
+            .last()
+            .filter(|profile| profile.is_kafka_version());
         let is_unlisted = |own: &&OwnRule| !self.listed.iter().any(|profile| own.is_in(profile));
         let unlisted = self.rules.iter().filter(is_unlisted);
         unlisted.map(move |own| version.map_or_else(|| own.alone(), |version| own.on(version)))
@@ -293,44 +313,6 @@ impl Blueprint {
         } else {
             profiles
         })
-    }
-
-    /// Refuses a `sample.every` that makes too many samples, and lengthens the default for many partitions.
-    fn limited_sample_interval(&self) -> Result<SimDuration, Problem> {
-        let duration = self.file.duration.0;
-        let every = self.sample_every;
-        let partitions = self.partition_count() as u64;
-        let samples_max = SAMPLES_MAX / partitions;
-
-        let expects_a_sample = self.expectations.iter().any(|expectation| {
-            !expectation.is_dropped
-                && matches!(
-                    expectation.check,
-                    Check::Sample(_) | Check::ViolatesAt { .. }
-                )
-        });
-
-        match self.file.sample_every {
-            Some(_) if duration.as_nanos() / every.as_nanos() > samples_max => {
-                let message = format!(
-                    "is {every}, which makes more than {samples_max} samples in {duration}"
-                );
-                self.root.refuse(
-                    "sample.every",
-                    message,
-                    format!("{} or longer", round_up(duration / samples_max)),
-                )
-            }
-            // A longer interval could skip the time that an expectation names.
-            None if !expects_a_sample => {
-                let samples = (DEFAULT_SAMPLES / partitions).clamp(
-                    DEFAULT_SAMPLES_PER_PARTITION_MIN,
-                    DEFAULT_SAMPLES_PER_PARTITION,
-                );
-                Ok(round_up(duration / samples))
-            }
-            _ => Ok(every),
-        }
     }
 
     /// Returns the time that faults and expectations must not exceed. There is no limit if an
@@ -631,26 +613,6 @@ fn round_up(duration: SimDuration) -> SimDuration {
     steps
         .find(|step| *step >= duration.as_nanos())
         .map_or(SimDuration::MAX, SimDuration::from_nanos)
-}
-
-/// Returns about a thousandth of the duration. If an override sets that, the interval gets shorter
-/// until the times of expectations have samples.
-fn default_sample_interval(file: &ScenarioFile, root: &Location) -> SimDuration {
-    let interval = |samples| round_up(file.duration.0 / samples);
-    let usual = interval(DEFAULT_SAMPLES_PER_PARTITION);
-    if !root.entry("duration").span.is_override() {
-        return usual;
-    }
-
-    let has_expected_times = |every: &SimDuration| {
-        let mut times = file.expectations.iter().filter_map(|table| table.at);
-        times.all(|Duration(time)| time.as_nanos().is_multiple_of(every.as_nanos()))
-    };
-    (DEFAULT_SAMPLES_PER_PARTITION..=DEFAULT_SAMPLES)
-        .step_by(DEFAULT_SAMPLES_PER_PARTITION as usize)
-        .map(interval)
-        .find(has_expected_times)
-        .unwrap_or(usual)
 }
 
 #[cfg(test)]

@@ -247,7 +247,9 @@ impl TableKeys<'_> {
         let path = || join(self.table_path, &excerpt(name));
         if let Some(value_schema) = self.map_entry {
             if !is_name(name) {
-                let accepted = "a name of 1 to 249 letters, digits, dots, underscores and hyphens";
+                let accepted = format!(
+                    "a name of 1 to {NAME_BYTES_MAX} letters, digits, dots, underscores and hyphens"
+                );
                 return Err(Problem::new(span, path(), "is not a valid name").accepted(accepted));
             }
             return Ok((Cow::Owned(name.to_owned()), value_schema));

@@ -76,15 +76,15 @@ impl Condition<RunQuantity> {
         Some(metric?.name)
     }
 
-    /// Whether the run proves the condition.
-    pub(crate) fn is_certain(&self, summary: &RunSummary) -> bool {
+    /// Whether the run proves the condition. A condition can be neither proven nor [refuted](Self::is_refuted).
+    pub(crate) fn is_proven(&self, summary: &RunSummary) -> bool {
         truth(&self.expression, summary, proven) == Interval::TRUE && !self.is_too_fine(summary)
     }
 
     /// Returns a metric that still rose after the load, if the condition holds only because it was read before.
     pub(crate) fn rising_metric(&self, summary: &RunSummary) -> Option<MetricId> {
-        let is_broken_later = self.is_certain(summary)
-            && truth(&self.expression, summary, eventual) != Interval::TRUE;
+        let is_broken_later =
+            self.is_proven(summary) && truth(&self.expression, summary, eventual) != Interval::TRUE;
         if !is_broken_later {
             return None;
         }
@@ -95,7 +95,7 @@ impl Condition<RunQuantity> {
     }
 
     /// Whether the condition is false for the values that count.
-    pub(super) fn is_false(&self, summary: &RunSummary) -> bool {
+    pub(super) fn is_refuted(&self, summary: &RunSummary) -> bool {
         truth(&self.expression, summary, counted) == Interval::FALSE
     }
 
@@ -156,13 +156,13 @@ impl Condition<RunQuantity> {
         let fails = |part: &_| truth(part, summary, counted) == Interval::FALSE;
 
         if fails(&self.expression) {
-            failure(&values, self.failed_clause(fails))
+            failure(&values, self.first_failing_clause(fails))
         } else if self.is_too_fine(summary) {
             (
                 Status::NotTested,
                 format!("{values}, but {}", Outages::BELOW_THRESHOLD),
             )
-        } else if self.is_certain(summary) {
+        } else if self.is_proven(summary) {
             (Status::Held, values)
         } else if truth(&self.expression, summary, range) == Interval::TRUE {
             // The measured values meet the condition, but prove nothing. The evidence says why.

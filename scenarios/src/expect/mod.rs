@@ -6,6 +6,18 @@
 //!
 //! A *premise* is something that must happen for a check to test anything. Each type of check has its own,
 //! and the key `given` adds one. A check that passes without its premises is reported as not tested.
+//!
+//! A condition has three truth values: a run *proves* it, *refutes* it, or leaves it *open*. A run that ends 3 s into
+//! a recovery refutes `recovery_ms <= 2s`, and leaves `recovery_ms <= 10s` open. `given` changes the status like this:
+//!
+//! | `given` is | the check passes | the check fails |
+//! | --- | --- | --- |
+//! | proven, or absent | held | violated |
+//! | open | not tested | violated |
+//! | refuted, and reads no metric | not tested | violated |
+//! | refuted, and reads a metric | not tested | not tested |
+//!
+//! Overrides that change a built-in scenario *drop* its expectations. These stay in the list, but are not evaluated.
 
 mod events;
 mod margin;
@@ -51,8 +63,8 @@ pub struct Expectation {
 /// The comparison that an expectation makes.
 #[derive(Clone, Debug)]
 pub(crate) enum Check {
-    /// The expectation is dropped, and is not valid in the changed cluster.
-    Dropped,
+    /// The table does not fit the changed cluster. Only a dropped expectation can have this; otherwise it is an error.
+    Invalid,
     /// A condition must hold for the metrics of the whole run.
     Metrics {
         condition: Condition<RunQuantity>,
@@ -90,7 +102,7 @@ pub(crate) struct Condition<Q> {
 
 impl<Q> Condition<Q> {
     /// Returns the text of the first operand of `&&` that fails. The whole condition must fail.
-    fn failed_clause(&self, fails: impl Fn(&Expression<Q>) -> bool) -> &str {
+    fn first_failing_clause(&self, fails: impl Fn(&Expression<Q>) -> bool) -> &str {
         let is_balanced = |text: &str| text.matches('(').count() == text.matches(')').count();
         let mut text = self.text.as_str();
         let mut expression = &self.expression;
@@ -236,7 +248,7 @@ impl Expectation {
     }
 
     /// Returns the operand of `&&` that the `evidence` of its failure names, if it is about metrics.
-    pub fn failed_clause<'a>(&self, evidence: &'a str) -> Option<&'a str> {
+    pub fn clause_in_evidence<'a>(&self, evidence: &'a str) -> Option<&'a str> {
         let (_, clause) = evidence.rsplit_once(EXPECTED)?;
         matches!(self.check, Check::Metrics { .. }).then_some(clause)
     }
@@ -315,14 +327,10 @@ impl Expectation {
 
     /// Returns the verdict on a finished run, which `observer` has watched.
     pub(crate) fn evaluate(&self, summary: &RunSummary, observer: &ExpectationObserver) -> Verdict {
-        let is_excused = self.is_conditional()
-            && self
-                .given
-                .as_ref()
-                .is_some_and(|given| given.is_false(summary));
+        let is_excused = self.given_excuses_failure(summary);
         let (status, evidence) = self.compare(summary, observer);
 
-        // An unmet premise voids a pass. A failure stands unless a false `given` excuses it.
+        // An unmet premise voids a pass. A failure stands unless `given` excuses it.
         let (status, evidence) = match self.unmet_premise(summary) {
             Some(premise) if is_excused || status == Status::Held => never_happened(premise),
             _ => (status, evidence),
@@ -342,6 +350,15 @@ impl Expectation {
         }
     }
 
+    /// Whether `given` reads a metric, and the run refutes it. A `given` that stays open excuses nothing.
+    fn given_excuses_failure(&self, summary: &RunSummary) -> bool {
+        self.is_conditional()
+            && self
+                .given
+                .as_ref()
+                .is_some_and(|given| given.is_refuted(summary))
+    }
+
     /// Returns the distances from the limits in `holds`, the smallest first.
     fn margins(&self, summary: &RunSummary, observer: &ExpectationObserver) -> Vec<Margin> {
         match &self.check {
@@ -359,7 +376,7 @@ impl Expectation {
     /// Returns the text of the first premise that the run did not meet.
     fn unmet_premise(&self, summary: &RunSummary) -> Option<&str> {
         if let Some(given) = &self.given
-            && !given.is_certain(summary)
+            && !given.is_proven(summary)
         {
             return Some(&given.text);
         }
@@ -397,8 +414,8 @@ impl Expectation {
                     None => failure("no sample", &format!("{} at {at}", condition.text)),
                 }
             }
-            // `Scenario::evaluate` skips dropped expectations, so only checks of events get here.
-            Check::Events(_) | Check::Dropped => match observer.events.get(&self.index) {
+            // `Scenario::evaluate` skips dropped expectations, so no invalid check gets here.
+            Check::Events(_) | Check::Invalid => match observer.events.get(&self.index) {
                 Some(check) => check.evaluate(),
                 None => (Status::Violated, "the run was not observed".to_owned()),
             },

@@ -188,7 +188,11 @@ impl SampleCheck {
         let range = |sampled| read(sampled).map_or(Interval::UNKNOWN, Interval::exactly);
         let fails = |part: &_| Interval::of(part, &range) != Interval::TRUE;
         let (status, evidence) = if fails(expression) {
-            let wanted = format!("{} at {}", self.condition.failed_clause(fails), self.at);
+            let wanted = format!(
+                "{} at {}",
+                self.condition.first_failing_clause(fails),
+                self.at
+            );
             failure(&values, &wanted)
         } else {
             (Status::Held, values)

@@ -384,14 +384,10 @@ impl RecoveryCheck {
         longest
     }
 
-    /// Returns since when a partition has had a running leader and enough members; `SimTime::MAX` if it lacks them.
-    pub(crate) fn led_since(&self, partition: PartitionIndex) -> SimTime {
+    /// Returns since when a partition has had a running leader and enough members; `None` if it lacks them.
+    pub(crate) fn writable_since(&self, partition: PartitionIndex) -> Option<SimTime> {
         let health = &self.partitions[partition];
-        if can_commit(health.status) {
-            health.writable_since
-        } else {
-            SimTime::MAX
-        }
+        can_commit(health.status).then_some(health.writable_since)
     }
 
     /// Returns since when nothing has kept a partition from committing records; `SimTime::MAX` if something does.
@@ -400,7 +396,8 @@ impl RecoveryCheck {
             return SimTime::MAX;
         }
         let quiet_since = self.last_fault_end.unwrap_or(SimTime::ZERO);
-        quiet_since.max(self.led_since(partition))
+        self.writable_since(partition)
+            .map_or(SimTime::MAX, |since| since.max(quiet_since))
     }
 
     /// Returns the result, and the partitions that did not recover.

@@ -5,6 +5,12 @@
 //!
 //! The history checker finds outages from the records. An obstacle labels an outage in reports, or shows
 //! that the load missed one. It never makes a check pass or fail.
+//!
+//! # Life cycle of an obstacle
+//!
+//! Events only note which brokers and partitions have changed. [`Monitor::update_availability`] then finds the
+//! obstacle of each partition. If that differs from the stored one, it reports the stored one and replaces it.
+//! For example, a leader pauses at 10 s, which stores `LeaderPaused`. It resumes at 12 s, which reports 10 s to 12 s.
 
 use super::{Monitor, Reporter, View};
 use crate::engine::SimTime;

@@ -2,18 +2,25 @@
 //!
 //! - `stays-in-isr`: an established leader does not remove a follower that keeps up.
 //! - `g1`: no ISR member stays below the high watermark for longer than the lag time.
+//! - `new-leader-keeps-isr`: a leader does not remove a member that has kept up since the election (KAFKA-4441).
+//!   For the other followers, the model has the probe `new-leader`.
 //!
-//! A follower *keeps up* while the leader processes one of its fetches at least twice per lag time
-//! (`replica.lag.time.max.ms`), and each fetch continues the previous one and reads to the log end. So no follower
-//! keeps up with a leader that is slow or paused.
+//! Roughly, a follower *keeps up* while it often reads to the log end, and the leader is *established* once it has
+//! seen enough of this *streak*. [`super::streak`] has the exact rules and a timeline. The *lag time* is
+//! `replica.lag.time.max.ms`. A `leader_view` is the leader's own state of a follower.
 //!
-//! The leader is *established* for such a follower once one of those fetches has started at the log end, or once they
-//! span a whole lag time. Before that, the leader may still remove the follower for its past. The first fetch from
-//! a new leader is never enough.
+//! # Life cycle
 //!
-//! `new-leader-keeps-isr` covers that time for the members at the election, which counts as their first fetch
-//! (KAFKA-4441). For the other followers, the model has the probe `new-leader`.
+//! 1. Each leader epoch gets a new [`Membership`]. An election begins a streak for each ISR member, but a re-elected
+//!    leader's members keep what they had. At time 0, the scenario decides: see [`Start`].
+//! 2. Each fetch continues, restarts or ends its follower's streak. A timeout that a fault forces also ends it.
+//! 3. Before an ISR check, the streaks decide which members [`MustStay`].
+//! 4. After the check, each of them that the leader removes is a violation.
+//!
+//! `g1` needs no streak. If a member is at offset 3, and the high watermark moves from 3 to 7 at time 20, then with
+//! a lag time of 10 the member violates `g1` if it is still there at time 31.
 
+use super::streak::{Fetch, Streak, has_fetched};
 use super::{Monitor, Reporter};
 use crate::engine::SimTime;
 use crate::event::{Cause, Evaluation};
@@ -25,50 +32,26 @@ use crate::protocol::{FollowerState, Offset, PartitionLeader, ReplicaSet, Replic
 
 type Leader = PartitionLeader<REPLICAS_MAX>;
 
-/// A follower keeps up only with at least this many fetches per lag time, as in `isrlab check isr`.
-const FETCHES_PER_LAG_TIME: i64 = 2;
-
-/// Whether a leader knows the log end offset of a follower. A new leader has −1 until the first fetch.
-#[inline]
-fn has_known_offset(follower: &FollowerState) -> bool {
-    follower.log_end_offset >= 0
+/// How a follower starts a run. The scenario expresses this only through the first leader's state.
+enum Start {
+    /// The follower has just fetched at the log end, so the leader is established for it.
+    CaughtUp,
+    /// The leader has just been elected: it has seen no fetch, and counts the lag from now.
+    AfterElection,
+    /// The scenario has given the follower another offset or caught-up time, so it has no streak.
+    WithPast,
 }
 
-/// Consecutive fetches with which a follower has kept up. Times are on the leader's clock.
-#[derive(Clone, Copy, Debug)]
-struct Streak {
-    /// From when the leader is established for this follower, if the streak lasts that long.
-    established_at: TimeMs,
-    last_fetch: TimeMs,
-    /// The leader's log end offset at the last fetch.
-    log_end: Offset,
-    /// The last fetch started at the log end.
-    is_idle: bool,
-    /// The streak began with the election, and the follower has been in the ISR since.
-    is_since_election: bool,
-}
-
-impl Streak {
-    /// Counts an election as a fetch that has read the committed records. It does not establish the leader.
-    fn of_election(leader: &Leader, now: TimeMs) -> Self {
-        Streak {
-            established_at: TimeMs::MAX,
-            last_fetch: now,
-            log_end: leader.high_watermark(),
-            is_idle: false,
-            is_since_election: true,
-        }
-    }
-
-    /// Whether the next fetch is not overdue. `known` is the leader's state of the follower.
-    fn lasts(&self, known: &FollowerState, now: TimeMs, lag_time: TimeMs) -> bool {
-        // Further fetches of an idle partition have no events. They only renew the caught-up time.
-        let last_fetch = if self.is_idle {
-            self.last_fetch.max(known.last_caught_up)
+impl Start {
+    fn of(leader_view: &FollowerState, log_end: Offset, now: TimeMs) -> Self {
+        let lag_counts_from_now = leader_view.last_caught_up == now;
+        if lag_counts_from_now && leader_view.log_end_offset == log_end {
+            Start::CaughtUp
+        } else if lag_counts_from_now && !has_fetched(leader_view) {
+            Start::AfterElection
         } else {
-            self.last_fetch
-        };
-        now - last_fetch <= lag_time / FETCHES_PER_LAG_TIME
+            Start::WithPast
+        }
     }
 }
 
@@ -82,68 +65,69 @@ struct Follower {
     /// When a fetch last started at the log end; 0 if none has.
     last_idle_fetch: TimeMs,
     streak: Option<Streak>,
-    /// The follower was outside the ISR when the epoch began, and has not fetched since. So `offset` says nothing.
-    /// A late proposal from before the leader's restart can still add it.
-    is_unknown: bool,
+    /// False for a follower that was outside the ISR when the epoch began, until it fetches: `offset` says nothing.
+    /// A late proposal from before the leader's restart can still add such a follower.
+    is_offset_valid: bool,
 }
 
 impl Follower {
-    /// Records a fetch that has read `offsets` from a log that ends at `log_end`.
+    /// Records a fetch. `leader_view` is from before the fetch.
     #[inline]
-    fn on_fetch(
-        &mut self,
-        offsets: std::ops::Range<Offset>,
-        log_end: Offset,
-        known: &FollowerState,
-        now: TimeMs,
-        lag_time: TimeMs,
-    ) {
-        let is_idle = offsets.start >= log_end;
-        if is_idle {
-            self.last_idle_fetch = now;
+    fn on_fetch(&mut self, fetch: &Fetch, leader_view: &FollowerState, lag_time: TimeMs) {
+        if fetch.is_idle() {
+            self.last_idle_fetch = fetch.at;
         }
+        self.offset = self.offset.max(fetch.offsets.start);
+        self.is_offset_valid = true;
+        self.streak = Streak::after_fetch(self.streak, fetch, leader_view, lag_time);
+    }
 
-        let continued = self
-            .streak
-            .filter(|streak| offsets.start >= streak.log_end && streak.lasts(known, now, lag_time));
-        let established_at = match continued {
-            // A rule may compare a fetch with the previous one, which a new leader lacks.
-            _ if is_idle && has_known_offset(known) => now,
-            Some(streak) => streak.established_at.min(now + lag_time),
-            None => now + lag_time,
-        };
+    #[inline]
+    fn on_outside_isr(&mut self) {
+        if let Some(streak) = &mut self.streak {
+            streak.on_outside_isr();
+        }
+    }
 
-        self.offset = self.offset.max(offsets.start);
-        self.is_unknown = false;
-        self.streak = (offsets.end >= log_end).then_some(Streak {
-            established_at,
-            last_fetch: now,
-            log_end,
-            is_idle,
-            is_since_election: continued.is_some_and(|streak| streak.is_since_election),
-        });
+    fn end_streak(&mut self) {
+        self.streak = None;
     }
 
     /// The premise of `new-leader-keeps-isr`.
     fn keeps_up_since_election(
         &self,
-        known: &FollowerState,
+        leader_view: &FollowerState,
         now: TimeMs,
         lag_time: TimeMs,
     ) -> bool {
-        self.streak
-            .is_some_and(|streak| streak.is_since_election && streak.lasts(known, now, lag_time))
+        self.streak.is_some_and(|streak| {
+            streak.is_since_election() && streak.lasts(leader_view, now, lag_time)
+        })
     }
 
     /// The premise of `stays-in-isr`.
-    fn must_stay(&self, known: &FollowerState, now: TimeMs, lag_time: TimeMs) -> bool {
+    fn keeps_up_with_established_leader(
+        &self,
+        leader_view: &FollowerState,
+        now: TimeMs,
+        lag_time: TimeMs,
+    ) -> bool {
         self.streak.is_some_and(|streak| {
-            streak.established_at <= now && streak.lasts(known, now, lag_time)
+            streak.is_leader_established(now) && streak.lasts(leader_view, now, lag_time)
         })
     }
 }
 
+/// The members that the ISR check under way must keep, for each property.
+#[derive(Clone, Debug, Default)]
+struct MustStay {
+    stays_in_isr: ReplicaSet,
+    new_leader_keeps_isr: ReplicaSet,
+}
+
 /// The followers of a partition's latest leader. The fetches that a former leader serves do not count.
+///
+/// `repr(C)` is only for the CPU cache: it keeps the two fields that each fetch reads together, at the front.
 #[derive(Clone, Debug, Default)]
 #[repr(C)]
 pub(super) struct Membership {
@@ -152,10 +136,8 @@ pub(super) struct Membership {
     followers: [Follower; REPLICAS_MAX],
     /// When the broker began to lead without a break.
     leading_since: TimeMs,
-    /// The members that the current ISR check must keep for `stays-in-isr`.
-    must_stay: ReplicaSet,
-    /// The members that the current ISR check must keep for `new-leader-keeps-isr`.
-    must_stay_since_election: ReplicaSet,
+    /// Set at `IsrChecking`, and taken at `IsrChecked`. `None` unless the latest leader is between the two.
+    must_stay: Option<MustStay>,
     /// Why a member last got below the high watermark.
     cause: Option<Cause>,
 }
@@ -163,7 +145,7 @@ pub(super) struct Membership {
 impl Membership {
     /// Starts a leader epoch. As in the model, its members have the committed records.
     pub(super) fn new(leader: &Leader, now: SimTime) -> Self {
-        let election = Streak::of_election(leader, clock_ms(now));
+        let election = Streak::of_election(leader.high_watermark(), clock_ms(now));
         let follower = |slot| {
             let committed = if leader.isr().contains(slot) {
                 leader.high_watermark()
@@ -174,7 +156,7 @@ impl Membership {
                 offset: leader.follower(slot).log_end_offset.max(committed),
                 passed_at: clock_ms(now),
                 streak: leader.isr().contains(slot).then_some(election),
-                is_unknown: !leader.isr().contains(slot),
+                is_offset_valid: leader.isr().contains(slot),
                 ..Follower::default()
             }
         };
@@ -206,18 +188,12 @@ impl Membership {
         let now = clock_ms(SimTime::ZERO);
         let log_end = leader.log_end_offset();
 
-        for (follower, known) in membership.followers.iter_mut().zip(leader.followers()) {
-            if known.log_end_offset == log_end && known.last_caught_up == now {
-                follower.streak = Some(Streak {
-                    established_at: now,
-                    last_fetch: now,
-                    log_end,
-                    is_idle: true,
-                    is_since_election: false,
-                });
-            } else if has_known_offset(known) || known.last_caught_up != now {
-                // The scenario has given the follower a past, so the run does not start with an election.
-                follower.streak = None;
+        for (follower, leader_view) in membership.followers.iter_mut().zip(leader.followers()) {
+            match Start::of(leader_view, log_end, now) {
+                Start::CaughtUp => follower.streak = Some(Streak::of_idle_fetch(log_end, now)),
+                // `Membership::new` has already counted the election.
+                Start::AfterElection => {}
+                Start::WithPast => follower.end_streak(),
             }
         }
         membership
@@ -265,20 +241,19 @@ impl Monitor {
             } if self.is_latest(partition, state) => {
                 if was_in_isr {
                     self.check_g1(partition, slot, log.high_watermark, out);
-                } else if let Some(streak) =
-                    &mut self.partitions[partition].membership.followers[slot].streak
-                {
-                    streak.is_since_election = false;
+                } else {
+                    self.follower_mut(partition, slot).on_outside_isr();
                 }
 
                 let offset = state.follower(slot).log_end_offset;
-                self.partitions[partition].membership.followers[slot].on_fetch(
-                    offset..offset + records,
-                    log.log_end_offset,
-                    before,
-                    clock_ms(out.now),
-                    out.config.leader.lag.time_max,
-                );
+                let fetch = Fetch {
+                    at: clock_ms(out.now),
+                    offsets: offset..offset + records,
+                    log_end: log.log_end_offset,
+                };
+                let lag_time = out.config.leader.lag.time_max;
+                self.follower_mut(partition, slot)
+                    .on_fetch(&fetch, before, lag_time);
             }
 
             NodeEvent::HighWatermark { replica, from }
@@ -293,7 +268,7 @@ impl Monitor {
             NodeEvent::LagTimedOut(replica, slot)
                 if self.is_latest(replica.partition(), replica.state()) =>
             {
-                self.partitions[replica.partition()].membership.followers[slot].streak = None;
+                self.follower_mut(replica.partition(), slot).end_streak();
             }
 
             NodeEvent::IsrChecking { replica, .. }
@@ -304,6 +279,11 @@ impl Monitor {
             NodeEvent::IsrChecked(replica) => self.check_removals(replica, out),
             _ => {}
         }
+    }
+
+    #[inline(always)]
+    fn follower_mut(&mut self, partition: PartitionIndex, slot: ReplicaSlot) -> &mut Follower {
+        &mut self.partitions[partition].membership.followers[slot]
     }
 
     #[inline(always)]
@@ -324,11 +304,11 @@ impl Monitor {
         let Follower {
             offset,
             passed_at,
-            is_unknown,
+            is_offset_valid,
             ..
         } = membership.followers[slot];
         // Without an offset or a committed record, there is nothing to test.
-        if is_unknown || high_watermark == 0 {
+        if !is_offset_valid || high_watermark == 0 {
             return;
         }
 
@@ -354,16 +334,19 @@ impl Monitor {
         let now = clock_ms(out.now);
         let lag_time = out.config.leader.lag.time_max;
         let membership = &mut self.partitions[partition].membership;
+        let must_stay = membership.must_stay.get_or_insert_default();
         for slot in staying(leader).iter() {
             let follower = &membership.followers[slot];
-            let known = leader.follower(slot);
-            if Property::StaysInIsr.applies(&subject) && follower.must_stay(known, now, lag_time) {
-                membership.must_stay.insert(slot);
+            let leader_view = leader.follower(slot);
+            if Property::StaysInIsr.applies(&subject)
+                && follower.keeps_up_with_established_leader(leader_view, now, lag_time)
+            {
+                must_stay.stays_in_isr.insert(slot);
             }
             if Property::NewLeaderKeepsIsr.applies(&subject)
-                && follower.keeps_up_since_election(known, now, lag_time)
+                && follower.keeps_up_since_election(leader_view, now, lag_time)
             {
-                membership.must_stay_since_election.insert(slot);
+                must_stay.new_leader_keeps_isr.insert(slot);
             }
         }
     }
@@ -374,17 +357,24 @@ impl Monitor {
         let partition = replica.partition();
         let staying = staying(replica.state());
         let membership = &mut self.partitions[partition].membership;
-        let since_election = std::mem::take(&mut membership.must_stay_since_election);
-        let mut established = std::mem::take(&mut membership.must_stay);
+        let Some(must_stay) = membership.must_stay.take() else {
+            // The checks of a former leader are not judged.
+            return;
+        };
 
-        // No established follower can time out in the leader's first lag time, so keeping one then proves nothing.
-        if clock_ms(out.now) - membership.leading_since <= out.config.leader.lag.time_max {
-            established = established.without(staying);
-        }
+        // None of these members can time out in the leader's first lag time. So keeping one then proves nothing,
+        // and only removals count.
+        let is_first_lag_time =
+            clock_ms(out.now) - membership.leading_since <= out.config.leader.lag.time_max;
+        let judged = if is_first_lag_time {
+            must_stay.stays_in_isr.without(staying)
+        } else {
+            must_stay.stays_in_isr
+        };
 
         for (property, members) in [
-            (Property::StaysInIsr, established),
-            (Property::NewLeaderKeepsIsr, since_election),
+            (Property::StaysInIsr, judged),
+            (Property::NewLeaderKeepsIsr, must_stay.new_leader_keeps_isr),
         ] {
             for slot in members.iter() {
                 let evaluation = if staying.contains(slot) {
@@ -423,12 +413,17 @@ mod tests {
     /// Each fetch has its time, its first and its end offset, and the log end offset. The lag time is 10.
     fn must_stay(fetches: &[[i64; 4]], now: i64) -> bool {
         let mut follower = Follower::default();
-        let mut known = FollowerState::UNKNOWN;
+        let mut leader_view = FollowerState::UNKNOWN;
         for &[at, start, end, log_end] in fetches {
-            follower.on_fetch(start..end, log_end, &known, TimeMs(at), TimeMs(10));
-            known.log_end_offset = start;
+            let fetch = Fetch {
+                at: TimeMs(at),
+                offsets: start..end,
+                log_end,
+            };
+            follower.on_fetch(&fetch, &leader_view, TimeMs(10));
+            leader_view.log_end_offset = start;
         }
-        follower.must_stay(&known, TimeMs(now), TimeMs(10))
+        follower.keeps_up_with_established_leader(&leader_view, TimeMs(now), TimeMs(10))
     }
 
     #[test]

@@ -24,6 +24,7 @@ mod records;
 mod removal;
 mod retries;
 mod state;
+mod streak;
 mod suspects;
 
 use invariants::InvariantChecker;

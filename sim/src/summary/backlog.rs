@@ -6,6 +6,16 @@
 //! The backlog is only sampled, so a record's wait counts from the first sample that has it. A *position* numbers
 //! the records in the order of their arrival. For example, the sample at 1 s ends at position 100. If the reader is
 //! still at position 80 at 5 s, its oldest record has waited for 4 s.
+//!
+//! Life cycle: each sample updates the queue of waiting [`Arrival`]s, whose oldest entry tells whether the reader is
+//! behind. The sum of several partitions has no queue, and asks its parts instead. [`Growth`] collects these answers,
+//! and verdicts such as [`Backlog::progress`] read them there. If a record is overdue after 2 s:
+//!
+//! | Sample | Unprocessed positions | Ends of the waiting arrivals | Progress            |
+//! |--------|-----------------------|------------------------------|---------------------|
+//! | 1 s    | 0..100                | 100 (at 1 s)                 | keeps up            |
+//! | 5 s    | 80..150               | 100 (at 1 s), 150 (at 5 s)   | behind              |
+//! | 6 s    | 120..150              | 150 (at 5 s)                 | keeps up, since 6 s |
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -55,6 +65,7 @@ pub struct Backlog {
     /// The records that are still to be processed.
     pub records: i64,
     /// The highest value of `records` at any time, also between samples.
+    /// Adding a sample does not change it: `monitor/lag/extremes.rs` follows the peak, and copies it here.
     pub records_max: i64,
     /// See [`LagSample::processed`].
     processed: u64,
@@ -66,12 +77,14 @@ pub struct Backlog {
     cycle: SimDuration,
     /// The first and the last time at which the reader had records.
     busy_period: Option<(SimTime, SimTime)>,
-    /// When `finished` last changed, or the backlog last was empty.
+    /// The time of the last sample in which `finished` rose, or that followed an empty backlog.
     moved_at: SimTime,
     /// The position of the oldest unprocessed record.
     oldest_position: Offset,
-    /// The samples whose records still wait, oldest first.
+    /// The samples whose records still wait, oldest first. Their ends strictly ascend.
     arrivals: VecDeque<Arrival>,
+    /// Whether and since when the reader is behind, how `records` has changed in that time, and the longest
+    /// earlier time behind.
     growth: Growth,
 }
 
@@ -141,39 +154,61 @@ impl Backlog {
 
     /// Adds a sample. `positions` reaches from the oldest unprocessed record to the end of the newest.
     fn add(&mut self, at: SimTime, records: i64, finished: u64, positions: Range<Offset>) {
-        // The records that an offset reset puts back begin to wait now.
-        // That does not excuse a reader that was falling behind.
-        if positions.start < self.oldest_position && !self.is_falling_behind() {
-            self.arrivals.clear();
-        }
-        self.oldest_position = positions.start;
-
-        // Without new records the end stays, or falls if some are deleted. The others keep their time.
-        let mut arrived_at = at;
-        while let Some(earlier) = self.arrivals.pop_back_if(|last| last.end >= positions.end) {
-            arrived_at = earlier.at;
-        }
-        self.arrivals.push_back(Arrival {
-            at: arrived_at,
-            end: positions.end,
-        });
-
-        let is_done = |arrival: &Arrival| records == 0 || arrival.end <= positions.start;
-        let done = self.arrivals.partition_point(is_done);
-        self.arrivals.drain(..done);
+        self.move_oldest_position(positions.start);
+        self.move_end(at, positions.end);
+        self.drop_finished_arrivals(records);
 
         let oldest = self.arrivals.front();
         let is_behind = oldest.is_some_and(|arrival| self.is_overdue(at - arrival.at));
         self.update(at, records, finished, is_behind);
     }
 
+    /// Follows the reader to `position`. If an offset reset has moved it back, all records begin to wait anew.
+    /// A reader that was falling behind keeps its waits, so that a reset does not excuse it.
+    fn move_oldest_position(&mut self, position: Offset) {
+        let was_reset = position < self.oldest_position;
+        if was_reset && !self.is_falling_behind() {
+            self.arrivals.clear();
+        }
+        self.oldest_position = position;
+    }
+
+    /// Makes `arrivals` reach exactly to `end`, the position after the newest record in the sample at `at`.
+    fn move_end(&mut self, at: SimTime, end: Offset) {
+        let has_new_records = self.arrivals.back().is_none_or(|newest| newest.end < end);
+        if has_new_records {
+            self.arrivals.push_back(Arrival { at, end });
+        } else {
+            // The end has stayed, or has fallen because records were deleted. The others keep their time.
+            let last_kept = self.arrivals.partition_point(|arrival| arrival.end < end);
+            self.arrivals.truncate(last_kept + 1);
+            self.arrivals[last_kept].end = end;
+        }
+    }
+
+    /// Drops the arrivals that the reader has passed, or all of them if no record waits.
+    fn drop_finished_arrivals(&mut self, waiting_records: i64) {
+        let is_finished =
+            |arrival: &Arrival| waiting_records == 0 || arrival.end <= self.oldest_position;
+        let finished_arrivals = self.arrivals.partition_point(is_finished);
+        self.arrivals.drain(..finished_arrivals);
+    }
+
     /// Makes a sample the latest one, and records whether the reader has moved since the previous one.
     fn update(&mut self, at: SimTime, records: i64, finished: u64, is_behind: bool) {
-        if records > 0 || finished > self.finished {
-            let busy_since = self.busy_period.map_or(self.at, |(from, _)| from);
+        let previous_sample_at = self.at;
+        let was_empty = self.records == 0;
+        let has_records_now = records > 0;
+        let has_finished_more = finished > self.finished;
+
+        if has_records_now || has_finished_more {
+            let busy_since = self
+                .busy_period
+                .map_or(previous_sample_at, |(from, _)| from);
             self.busy_period = Some((busy_since, at));
         }
-        if self.records == 0 || finished > self.finished {
+        // A reader that had nothing to do was not stuck.
+        if was_empty || has_finished_more {
             self.moved_at = at;
         }
 

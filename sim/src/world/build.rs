@@ -111,7 +111,7 @@ impl Cluster {
             consumers: Vec::new(),
             operators: Default::default(),
             stalls: Vec::new(),
-            has_paused: false,
+            may_defer: false,
             last_fault: None,
             is_settling: false,
             faults: spec

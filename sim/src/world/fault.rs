@@ -556,7 +556,7 @@ impl Cluster {
         match *fault {
             Pause(_) if !self.brokers[affected].is_running() => false,
             Pause(_) => {
-                self.has_paused = true;
+                self.may_defer = true;
                 if self.environment.machines[affected].pause(index) {
                     self.emit_process_event(affected, BrokerChangeKind::Paused, observer);
                 }

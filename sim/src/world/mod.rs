@@ -74,8 +74,8 @@ pub(crate) struct Cluster {
     operators: BTreeMap<u32, Operator>,
     /// The replicas that a `fetcher-stall` without an end still stops.
     stalls: Vec<Stall>,
-    /// True while a pause may defer events. `repeat_isr_check` resets it.
-    has_paused: bool,
+    /// Whether a pause may defer events. A pause sets it, and `refresh_may_defer` clears it at a later ISR check.
+    may_defer: bool,
     /// When the latest fault or step of an operation began.
     last_fault: Option<SimTime>,
     /// Whether the load has ended, so that the run only waits for its result.
@@ -137,7 +137,7 @@ impl Cluster {
             monitor.check_due(view!(self), now);
         }
 
-        let is_dropped = self.environment.network.may_drop() && self.drops(event);
+        let is_dropped = self.environment.network.may_drop() && self.try_drop(event);
         if !is_dropped {
             self.arrive(event, observer);
         }
@@ -172,11 +172,14 @@ impl Cluster {
     fn dispatch(&mut self, event: &Scheduled, observer: &mut dyn Observer) {
         // The period of the ISR check continues during a pause, so this comes before `defer`.
         if let Scheduled::IsrCheck(broker) = *event {
-            self.repeat_isr_check(broker);
+            let is_new_period = self.schedule_next_isr_check(broker);
+            if is_new_period {
+                self.refresh_may_defer();
+            }
         }
 
         // `defer` also reports the arrival of a message, so an observer can need it without a pause.
-        let needs_defer = self.has_paused || self.environment.monitor.interest.messages;
+        let needs_defer = self.may_defer || self.environment.monitor.interest.messages;
         if needs_defer && self.defer(*event, observer) {
             return;
         }

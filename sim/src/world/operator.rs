@@ -4,6 +4,15 @@
 //! processes, and runs commands. It knows none of Kafka's rules.
 //!
 //! An operation is either a rolling restart or a series of *moves*. A move is the reassignment of one partition.
+//!
+//! # Life cycle
+//!
+//! [`Cluster::begin_operation`] creates an [`Operator`]. Each call of [`Cluster::operate`] then takes the steps that
+//! are due, and schedules the next call. The fault ends with the last command, but the operation can go on.
+//!
+//! For example, a rolling restart that waits for full ISRs stops broker 1, starts it, and polls until the ISRs are
+//! full. Then it does the same for broker 2. The fault ends when broker 2 starts, and the operation when the ISRs
+//! are full again.
 
 use std::collections::VecDeque;
 
@@ -26,7 +35,7 @@ pub(super) struct Operator {
     pub summary: OperationSummary,
     work: Work,
     /// The next command waits for the cluster. The history does not count that time as a fault.
-    is_polling: bool,
+    is_command_waiting: bool,
     /// A step is under way, so the operator will check the cluster again.
     pub has_next_poll: bool,
 }
@@ -226,7 +235,7 @@ impl Cluster {
             Operator {
                 summary,
                 work,
-                is_polling: false,
+                is_command_waiting: false,
                 has_next_poll: false,
             },
         );
@@ -243,7 +252,7 @@ impl Cluster {
         let Operator {
             summary,
             work,
-            is_polling,
+            is_command_waiting,
             has_next_poll,
         } = &mut operator;
 
@@ -266,13 +275,13 @@ impl Cluster {
         // Waiting for the cluster is no disturbance. A command between two waits is one, for an instant.
         let commands_left = work.commands_left();
         let has_sent_command = commands_left < commands_before;
-        let will_poll = commands_left > 0 && work.waits_for_cluster();
-        if *is_polling && (!will_poll || has_sent_command) {
-            *is_polling = false;
+        let will_wait = commands_left > 0 && work.waits_for_cluster();
+        if *is_command_waiting && (!will_wait || has_sent_command) {
+            *is_command_waiting = false;
             observer.emit(now, Evidence::DisturbanceBegan);
         }
-        if will_poll && !*is_polling {
-            *is_polling = true;
+        if will_wait && !*is_command_waiting {
+            *is_command_waiting = true;
             observer.emit(now, Evidence::DisturbanceEnded);
         }
 

@@ -3,6 +3,17 @@
 //! Each link joins a broker and a [`Peer`]. Requests go to the broker and responses to the peer, except on the
 //! link to the controller, where the broker sends the requests.
 //!
+//! A message that is due takes these steps in order. Steps 2 and 3 begin in the parent module.
+//!
+//! 1. [`Cluster::try_drop`]: a cut link may drop it. [`Cluster::retransmit`] later resumes at step 2.
+//! 2. [`Cluster::arrive`]: a fault may hold it back.
+//! 3. [`Cluster::dispatch`] calls [`Cluster::defer`]: it waits while its broker is paused or its link is asleep.
+//! 4. [`Cluster::receive`] discards it if it is lost for good.
+//! 5. [`Cluster::deliver`] calls the receiver's handler.
+//!
+//! A *paused* broker is frozen, as in a garbage collection. After the pause, each of its links can stay *asleep* until
+//! its own wake-up time. If a pause ends at 50 ms and a link wakes at 52 ms, a fetch due at 51 ms is handled at 52 ms.
+//!
 //! The functions at the end, such as [`Cluster::broker`], lend one node and its context to a closure.
 
 use std::ops::Range;
@@ -32,9 +43,9 @@ macro_rules! context {
 pub(super) use context;
 
 impl Cluster {
-    /// Returns whether an event is a message that must wait for a retransmission.
+    /// Lets a cut link drop a message, and schedules the retransmission. Returns whether the event must wait for that.
     #[inline(never)]
-    pub(super) fn drops(&mut self, event: &Scheduled) -> bool {
+    pub(super) fn try_drop(&mut self, event: &Scheduled) -> bool {
         let now = self.now();
         let scheduler = &mut self.environment.scheduler;
         let schedule =
@@ -146,7 +157,9 @@ impl Cluster {
                     )
                 });
             }
-            _ => {
+            // The main path, to a broker: a fetcher's request or response, a client's request, or the
+            // controller's response.
+            Peer::Fetcher(..) | Peer::Producer(_) | Peer::Consumer(_) | Peer::Controller => {
                 let receiver = match peer {
                     Peer::Fetcher(follower, _) if !is_request => follower,
                     _ => link_broker,
@@ -206,7 +219,8 @@ impl Cluster {
         }
     }
 
-    /// Queues an event while its broker is paused, and returns whether it did. Reports each message.
+    /// Queues an event if its broker is paused or its link is asleep, and returns whether it did.
+    /// Reports the arrival of a message either way, if the observer wants messages.
     #[inline(never)]
     pub(super) fn defer(&mut self, event: Scheduled, observer: &mut dyn Observer) -> bool {
         let now = self.now();
@@ -235,20 +249,25 @@ impl Cluster {
         is_deferred
     }
 
-    /// Schedules a broker's next ISR check. The period continues while the broker is paused.
-    pub(super) fn repeat_isr_check(&mut self, index: BrokerIndex) {
+    /// Schedules a broker's next ISR check if a period has ended, even during a pause. Returns whether it did.
+    pub(super) fn schedule_next_isr_check(&mut self, index: BrokerIndex) -> bool {
         let now = self.now();
         let environment = &mut self.environment;
         if let Some(at) = environment.machines[index].advance_check(now) {
             environment
                 .scheduler
                 .schedule(at, Scheduled::IsrCheck(index));
-
-            // Once every broker is awake again, `dispatch` can skip `defer`.
-            let mut machines = environment.machines.iter();
-            self.has_paused = self.has_paused
-                && machines.any(|machine| machine.is_paused() || !machine.asleep.is_empty());
+            true
+        } else {
+            false
         }
+    }
+
+    /// Clears `may_defer` once no broker is paused and no link is asleep. This only saves calls of `defer`.
+    pub(super) fn refresh_may_defer(&mut self) {
+        let mut machines = self.environment.machines.iter();
+        self.may_defer = self.may_defer
+            && machines.any(|machine| machine.is_paused() || !machine.asleep.is_empty());
     }
 
     /// Runs a broker's periodic ISR check on the replicas with these `indices`, and lets the monitor judge it.

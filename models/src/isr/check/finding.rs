@@ -10,7 +10,7 @@ use isrlab_checker::{Checker, PropertyKind, PropertyReport, Report, Verdict};
 use itertools::Itertools;
 
 use crate::check::expected::rows;
-use crate::check::{Cell, Comparison, Request, Results};
+use crate::check::{Cell, CellSource, Comparison, Request, Results};
 use crate::isr::bounds::Bound;
 use crate::isr::counter::{Counter, Limit};
 use crate::isr::model::{IsrModel, Monitor};
@@ -229,16 +229,20 @@ impl Finding {
         };
 
         let witness = self.witness.clone();
-        Cell {
+        let source = CellSource {
             profile: setting.profile_name().to_owned(),
+            condition: None,
             model: setting.to_string(),
+            report: results.reports.len(),
+        };
+        Cell {
             is_documented: self.is_documented(),
             is_excused: self.known_bug(request).is_some(),
             is_unconfirmed: self.is_unconfirmed,
             value,
             unit,
-            report: results.reports.len(),
             ..Cell::new(
+                source,
                 property,
                 comparison,
                 Arc::new(Checker::described(model)),

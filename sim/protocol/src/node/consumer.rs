@@ -6,6 +6,10 @@
 //! the positions that have changed. After an error or a lost connection, the consumer refreshes its
 //! metadata, and moves partitions to the sessions of their new leaders.
 //!
+//! Life cycle: a connection goes from `Closed` through `Connecting` to `Idle`, and then alternates between `Fetching`
+//! and `Idle` until it fails. A position joins a session only when a fetch is built. For example, [`Consumer::seek`]
+//! takes a position out of its session and marks it as changed. The next fetch from its leader adds it again.
+//!
 //! A *term* is the run of records that one leader appended in one epoch (see [`crate::log`]).
 //! A *link* is the path between two nodes that a `ConnectionId` names. Each new connection on a
 //! link has a new `Generation`.
@@ -81,7 +85,7 @@ struct Connection {
     /// Attempts to connect since the last one that succeeded.
     attempts: u16,
     /// The end of the reconnect backoff.
-    retry_at: SimTime,
+    reconnect_at: SimTime,
     /// When the current fetch or attempt to connect times out.
     timeout_at: SimTime,
     /// The pending `ConsumerTimer::Poll` timer.
@@ -114,7 +118,8 @@ struct Position {
     /// The last fetch failed, and the next one waits until this time.
     retry_at: SimTime,
     /// When it last received records, or an empty response at the log end.
-    up_to_date: SimTime,
+    /// [`Self::up_to_date`] adds the later responses that omitted the partition.
+    confirmed_at: SimTime,
     /// The log had no more records. Every response that omits the partition confirms that.
     is_at_end: bool,
     /// When it first reached the high watermark.
@@ -127,11 +132,18 @@ impl Position {
             .is_some_and(|leader| leader.broker == u32::from(broker.0))
     }
 
+    /// Stops counting responses that omit the partition as confirmations, and stores the time of the last one.
+    #[inline]
+    fn leave_end(&mut self, connections: &[Connection]) {
+        self.confirmed_at = self.up_to_date(connections);
+        self.is_at_end = false;
+    }
+
     /// Returns when the position was last up to date. Responses that omitted the partition count too.
     fn up_to_date(&self, connections: &[Connection]) -> SimTime {
         match self.session {
             Some(broker) if self.is_at_end => connections[broker.index()].responded_at,
-            _ => self.up_to_date,
+            _ => self.confirmed_at,
         }
     }
 }
@@ -219,7 +231,7 @@ impl Consumer {
                 leader: cx.arena.metadata.leader(metadata_version, partition.0),
                 session: None,
                 retry_at: SimTime::ZERO,
-                up_to_date: SimTime::ZERO,
+                confirmed_at: SimTime::ZERO,
                 is_at_end: false,
                 caught_up_at: (offset == high_watermark).then_some(SimTime::ZERO),
             }
@@ -282,7 +294,7 @@ impl Consumer {
         for position in &mut self.positions {
             position.offset = UNKNOWN_OFFSET;
             position.term = TermId::EMPTY;
-            position.up_to_date = start;
+            position.confirmed_at = start;
             position.caught_up_at = None;
         }
         self
@@ -518,8 +530,7 @@ impl Consumer {
     /// Removes a position from its fetch session, if it is in one. The broker learns that from the next fetch.
     fn leave_session(&mut self, index: usize) {
         let position = &mut self.positions[index];
-        position.up_to_date = position.up_to_date(&self.connections);
-        position.is_at_end = false;
+        position.leave_end(&self.connections);
         if let Some(broker) = position.session.take() {
             self.connections[broker].session_size -= 1;
             self.connections[broker].forgotten.push(position.partition);
@@ -529,7 +540,7 @@ impl Consumer {
     /// Sends the next fetch to a broker, or connects first.
     fn fetch_or_connect(&mut self, broker: BrokerIndex, cx: &mut Context<'_>) {
         let connection = &mut self.connections[broker];
-        match (connection.state, connection.retry_at) {
+        match (connection.state, connection.reconnect_at) {
             (ConnectionState::Closed, at) if at > cx.now => {
                 self.set_timer(broker, ConsumerTimer::Poll, at, cx)
             }
@@ -565,7 +576,7 @@ impl Consumer {
 
         // Each changed position joins the session, stays in it or leaves it. One that is backing off
         // remains in `changed` for a later fetch.
-        let mut retry_at = SimTime::MAX;
+        let mut first_retry: Option<SimTime> = None;
         let mut indices = std::mem::take(&mut self.connections[broker].changed);
         indices.sort_unstable();
         indices.dedup();
@@ -592,7 +603,8 @@ impl Consumer {
                     term: position.term,
                 });
             } else if is_led {
-                retry_at = retry_at.min(position.retry_at);
+                let retry_at = position.retry_at;
+                first_retry = Some(first_retry.map_or(retry_at, |first| first.min(retry_at)));
             }
             is_led && !is_wanted
         });
@@ -601,7 +613,10 @@ impl Consumer {
         connection.changed = indices;
         if connection.session_size == 0 {
             cx.arena.fetches.push(request);
-            return self.set_timer(broker, ConsumerTimer::Poll, retry_at, cx);
+            if let Some(at) = first_retry {
+                self.set_timer(broker, ConsumerTimer::Poll, at, cx);
+            }
+            return;
         }
         request.partitions = connection.session_size;
         request.forgotten.append(&mut connection.forgotten);
@@ -666,8 +681,7 @@ impl Consumer {
     /// Processes the result for one position. Returns `false` if the metadata is stale.
     fn read(&mut self, index: usize, result: &FetchResult, cx: &mut Context<'_>) -> bool {
         let position = &mut self.positions[index];
-        position.up_to_date = position.up_to_date(&self.connections);
-        position.is_at_end = false;
+        position.leave_end(&self.connections);
 
         let from = position.offset;
         let to = match result.outcome {
@@ -675,7 +689,7 @@ impl Consumer {
                 if records > 0 && self.pace != Pace::Polled {
                     cx.emit(NodeEvent::ConsumerGap(
                         position.partition,
-                        position.up_to_date,
+                        position.confirmed_at,
                     ));
                 }
                 let history = &cx.arena.records.history;
@@ -689,7 +703,7 @@ impl Consumer {
 
                 position.is_at_end = records == 0 && result.log_end_offset == from;
                 if records > 0 || position.is_at_end {
-                    position.up_to_date = cx.now;
+                    position.confirmed_at = cx.now;
                 }
                 from + records
             }
@@ -738,7 +752,7 @@ impl Consumer {
         connection.forgotten.clear();
         connection.failures = connection.failures.saturating_add(1);
         let failures = connection.failures.into();
-        connection.retry_at = cx.now + self.client.producer.reconnect_backoff(failures);
+        connection.reconnect_at = cx.now + self.client.producer.reconnect_backoff(failures);
 
         self.metadata_request
             .take_if(|(target, _)| *target == broker);
@@ -815,8 +829,8 @@ impl Consumer {
         }
 
         // Without an open connection, it tries one broker at a time, and checks again later.
-        let closed =
-            in_state(ConnectionState::Closed).min_by_key(|&broker| connections[broker].retry_at);
+        let closed = in_state(ConnectionState::Closed)
+            .min_by_key(|&broker| connections[broker].reconnect_at);
         let is_connecting = in_state(ConnectionState::Connecting).next().is_some();
         if !is_connecting && let Some(broker) = closed {
             self.fetch_or_connect(broker, cx);

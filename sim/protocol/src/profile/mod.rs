@@ -30,7 +30,8 @@ use super::timestamp::TimestampRules;
 /// Builds an array of versions. The first element is the initial value of `$entry`. Each row has a
 /// name, release notes, and the fields that differ from the row before. `$copy` copies `$entry`.
 macro_rules! table {
-    ($entry:ident, $copy:expr; $($name:literal, $changes:literal, { $($($field:ident).+ = $value:expr;)* })*) => {
+    (each_row_changes: $entry:ident, then_stores: $copy:expr;
+     $($name:literal, $changes:literal, { $($($field:ident).+ = $value:expr;)* })*) => {
         [$copy, $({
             $entry.name = $name;
             $entry.changes = $changes;
@@ -232,6 +233,12 @@ impl Profile {
             timestamp_rules: Some(TimestampRules::V3_6),
             ..Profile::version("kafka-0.11.0")
         }
+    }
+
+    /// Whether the profile is based on a Kafka version, and not on a bare ISR profile.
+    pub fn is_kafka_version(&self) -> bool {
+        // Every version describes its changes, and `of_isr` leaves them empty.
+        !self.changes.is_empty()
     }
 
     /// Returns the entry of [`Self::VERSIONS`] with this name. Panics if there is none.

@@ -84,8 +84,9 @@ impl Profile {
     pub const VERSIONS: [Profile; 33] = {
         let mut profile = OLDEST;
         table! {
+            each_row_changes: profile,
             // A constant cannot call `clone`. This copy works because only `custom` is not `Copy`.
-            profile, Profile { custom: None, ..profile };
+            then_stores: Profile { custom: None, ..profile };
             "kafka-0.9.0", "The number of messages no longer matters: a follower leaves the ISR when it has not \
                             reached the log end for replica.lag.time.max.ms.", {
                 controller = zookeeper(0, 9);

@@ -5,10 +5,15 @@
 //! sleeps again; see [`Phase`]. Two timers run beside that loop:
 //!
 //! - A *flush* stores the source offsets from which a restarted task resumes.
-//! - A *sample* requests the end offsets of the sources, for the lag formula `end-offsets`.
+//! - A request for the *end offsets* of the sources feeds the lag formula `end-offsets`.
 //!
 //! Timers are never cancelled. Instead, each stop starts a new *generation* of the task, which ignores
 //! the polls, flushes and timeouts of earlier ones.
+//!
+//! Life cycle: the loop is `Sleeping`, `Polling`, `Blocked`, where `Blocked` takes no time if the producer has room.
+//! Suppose that a graceful stop lasts from 10 s to 20 s. The task is `Stopping` until its records in flight are
+//! acknowledged, say at 11 s. It then flushes, and is `Stopped`. At 20 s it seeks, and is `Sleeping` again.
+//! A producer's error makes a running task `Failed`. Only a later fault stops and restarts such a task.
 
 mod clients;
 mod partition;
@@ -40,11 +45,11 @@ enum Step {
     /// A step of the task with this generation. It is ignored if that task has stopped.
     Task(u32, TaskStep),
     /// The rule `end-offsets` requests the end offsets of the task's partitions, and again at this time.
-    SampleSent(SimTime),
+    EndOffsetsRequested(SimTime),
     /// The request for end offsets reaches the source.
-    SampleArrives,
+    EndOffsetsRead,
     /// The response reaches the task, with one end offset for each partition.
-    SampleReturns(Vec<Reading>),
+    EndOffsetsReturned(Vec<Reading>),
     /// The source topics are deleted and recreated.
     Recreate,
 }
@@ -69,9 +74,9 @@ impl Step {
             Step::Task(_, TaskStep::Flush) => "offset-flush",
             Step::Task(_, TaskStep::FlushTimeout) => "offset-flush-timeout",
             Step::Task(_, TaskStep::StopTimeout) => "stop-timeout",
-            Step::SampleSent(_) => "end-offset-asked",
-            Step::SampleArrives => "end-offset-read",
-            Step::SampleReturns(_) => "end-offset-returns",
+            Step::EndOffsetsRequested(_) => "end-offset-asked",
+            Step::EndOffsetsRead => "end-offset-read",
+            Step::EndOffsetsReturned(_) => "end-offset-returns",
             Step::Recreate => "source-recreated",
         }
     }
@@ -105,7 +110,7 @@ pub(crate) struct MirrorTask {
     /// The index in `partitions` of each target partition.
     index_by_target: BTreeMap<u32, usize>,
     /// When it next repeats a request for end offsets. All failed requests share one retry.
-    sample_retry_at: SimTime,
+    end_offsets_retry_at: SimTime,
     /// The task's consumer, as faults name it.
     client: Node,
     timers: TimerQueue<Step>,
@@ -181,7 +186,7 @@ impl MirrorTask {
                 number,
                 partitions,
                 index_by_target,
-                sample_retry_at: SimTime::ZERO,
+                end_offsets_retry_at: SimTime::ZERO,
                 client: Node::Client(consumer.name.clone()),
                 timers: TimerQueue::default(),
                 phase: Phase::Sleeping,
@@ -198,9 +203,9 @@ impl MirrorTask {
             task.set_first_timers(SimTime::ZERO);
             let actor = format!("mirror {} task {number}", spec.name);
             let phases = cluster.timer_phases;
-            let next_sample = phases.first(streams, &actor, "end offsets", spec.sample_interval);
+            let next_request = phases.first(streams, &actor, "end offsets", spec.sample_interval);
             task.timers
-                .add(SimTime::ZERO, Step::SampleSent(next_sample));
+                .add(SimTime::ZERO, Step::EndOffsetsRequested(next_request));
             if let Some(at) = spec.source_recreated {
                 task.timers.add(at, Step::Recreate);
             }
@@ -225,7 +230,8 @@ impl MirrorTask {
         self.set_timer(now + self.spec.flush_interval, TaskStep::Flush);
     }
 
-    fn is_running(&self) -> bool {
+    /// Whether the task still polls and sends. A stopping task does not, although its state is `Running`.
+    fn is_in_poll_loop(&self) -> bool {
         matches!(
             self.phase,
             Phase::Sleeping | Phase::Polling | Phase::Blocked
@@ -274,21 +280,24 @@ impl MirrorTask {
         clients.cx.trace(event);
 
         match step {
-            Step::Task(_, TaskStep::Poll) if !self.is_running() => {}
+            Step::Task(_, TaskStep::Poll) if !self.is_in_poll_loop() => {}
             Step::Task(_, TaskStep::Poll) => self.poll(clients),
             Step::Task(_, TaskStep::Flush) => self.begin_flush(clients),
             Step::Task(_, TaskStep::FlushTimeout) => self.end_flush(now),
             Step::Task(_, TaskStep::StopTimeout) => self.finish_stopping(clients),
-            Step::SampleSent(next) => {
+            Step::EndOffsetsRequested(next) => {
                 let arrives = now + self.spec.source_latency;
-                self.timers.add(arrives, Step::SampleArrives);
-                self.timers
-                    .add(next, Step::SampleSent(next + self.spec.sample_interval));
+                self.timers.add(arrives, Step::EndOffsetsRead);
+                self.timers.add(
+                    next,
+                    Step::EndOffsetsRequested(next + self.spec.sample_interval),
+                );
             }
             // The task computes `end-offsets`, so the request is dropped while the task is down.
-            Step::SampleArrives | Step::SampleReturns(_) if self.state() != TaskState::Running => {}
-            Step::SampleArrives => self.read_end_offsets(clients),
-            Step::SampleReturns(ends) => {
+            Step::EndOffsetsRead | Step::EndOffsetsReturned(_)
+                if self.state() != TaskState::Running => {}
+            Step::EndOffsetsRead => self.read_end_offsets(clients),
+            Step::EndOffsetsReturned(ends) => {
                 for (partition, end) in self.partitions.iter_mut().zip(ends) {
                     partition.on_sampled(end, MirrorFormula::EndOffsets, clients);
                 }
@@ -313,10 +322,11 @@ impl MirrorTask {
 
         if let Some(ends) = ends {
             let arrives = now + self.spec.source_latency;
-            self.timers.add(arrives, Step::SampleReturns(ends));
-        } else if now >= self.sample_retry_at {
-            self.sample_retry_at = now + RETRY_BACKOFF;
-            self.timers.add(self.sample_retry_at, Step::SampleArrives);
+            self.timers.add(arrives, Step::EndOffsetsReturned(ends));
+        } else if now >= self.end_offsets_retry_at {
+            self.end_offsets_retry_at = now + RETRY_BACKOFF;
+            self.timers
+                .add(self.end_offsets_retry_at, Step::EndOffsetsRead);
         }
     }
 
@@ -364,7 +374,7 @@ impl MirrorTask {
         results: Vec<PollResult>,
         clients: &mut MirrorClients<'_>,
     ) {
-        if !self.is_running() {
+        if !self.is_in_poll_loop() {
             return;
         }
         let read_at = clients.cx.now - self.spec.source_latency;
@@ -481,7 +491,7 @@ impl MirrorTask {
         match (how, self.phase) {
             (_, Phase::Stopped) => return false,
             (MirrorStop::Graceful, Phase::Stopping) => {}
-            (MirrorStop::Graceful, _) if self.is_running() => {
+            (MirrorStop::Graceful, _) if self.is_in_poll_loop() => {
                 self.phase = Phase::Stopping;
                 let wait = STOP_TIMEOUT.min(self.spec.flush_timeout);
                 self.set_timer(clients.cx.now + wait, TaskStep::StopTimeout);
