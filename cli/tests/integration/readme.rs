@@ -189,6 +189,35 @@ fn the_guides_to_scenarios_and_their_gate_work() {
     let mut reader = Reader::new(&[]);
     reader.follow("docs/guides/scenario.md");
     reader.follow("docs/guides/replay.md");
+
+    let gate = "isrlab replay gate.toml --strict";
+    for (setting, code) in [
+        ("min.insync.replicas=2", 0),
+        ("min.insync.replicas=3", 1),
+        ("producer.app.acks=1", 1),
+    ] {
+        let command = format!("{gate} --set {setting}");
+        reader.lab.run_line(&command).code(code);
+    }
+}
+
+#[test]
+fn the_guide_to_ci_works() {
+    let mut reader = Reader::new(&[]);
+    reader.follow("docs/guides/ci.md");
+
+    // Each line of the workflow passes with the options that the action adds.
+    let workflow = reader.lab.read("kafka.yml");
+    for input in ["replay", "fuzz", "check"] {
+        let (_, rest) = workflow.split_once(&format!(" {input}: |\n")).unwrap();
+        let indent = " ".repeat(12);
+        assert!(rest.starts_with(&indent), "{input} has no lines");
+        for arguments in rest.lines().map_while(|line| line.strip_prefix(&indent)) {
+            let command = format!("isrlab {input} {arguments} --strict --force --junit job.xml");
+            reader.lab.run_line(&command).code(0);
+        }
+    }
+
     // The limit on the lag alone would pass.
     let allow = "--allow=no record is skipped";
     let lag_only = [
@@ -199,7 +228,7 @@ fn the_guides_to_scenarios_and_their_gate_work() {
         allow,
     ];
     reader.lab.run(&lag_only).code(0);
-    let gate = "isrlab replay gate.toml --properties server.properties --strict --junit gate.xml";
+    let gate = "isrlab replay mine.toml --properties server.properties --strict --junit gate.xml";
     for (min_isr, code) in [(1, 0), (3, 1)] {
         let lab = &reader.lab;
         lab.write(
