@@ -13,7 +13,13 @@ pub(crate) fn root() -> &'static Path {
 }
 
 /// Folders with generated or downloaded files.
-pub(crate) const SKIPPED_FOLDERS: [&str; 3] = ["target", "node_modules", "isrlab-out"];
+pub(crate) const SKIPPED_FOLDERS: [&str; 5] = [
+    "artifacts",
+    "corpus",
+    "target",
+    "node_modules",
+    "isrlab-out",
+];
 
 /// Returns the files in `folder` and below, in no fixed order.
 pub(crate) fn files(folder: &Path) -> Vec<PathBuf> {
