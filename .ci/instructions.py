@@ -40,13 +40,26 @@ def count_instructions(program, command):
     with tempfile.TemporaryDirectory() as folder:
         shutil.copy(ROOT / "cli/benches/workloads/wide.toml", folder)
         counts = Path(folder, "counts")
-        valgrind = ["valgrind", "--tool=cachegrind", "--cache-sim=no", f"--cachegrind-out-file={counts}"]
+        valgrind = [
+            "valgrind",
+            "--tool=cachegrind",
+            "--cache-sim=no",
+            f"--cachegrind-out-file={counts}",
+        ]
         # Progress is drawn by the clock, so its cost would vary.
         arguments = [*command.split(), "--threads", "1", "--quiet"]
 
-        run = subprocess.run([*valgrind, program, *arguments], cwd=folder, capture_output=True, text=True, check=False)
+        run = subprocess.run(
+            [*valgrind, program, *arguments],
+            cwd=folder,
+            capture_output=True,
+            text=True,
+            check=False,
+        )
         if run.returncode != 0:
-            sys.exit(f"{run.stdout}{run.stderr}error: `isrlab {command}` exited with {run.returncode}")
+            sys.exit(
+                f"{run.stdout}{run.stderr}error: `isrlab {command}` exited with {run.returncode}"
+            )
         return int(re.search(r"^summary: (\d+)", counts.read_text(), re.MULTILINE)[1])
 
 
@@ -71,7 +84,11 @@ def main():
             slower.append(f"`{command}`")
 
     if stored["toolchain"] != toolchain():
-        print("Not checked: the stored counts are for {compiler} on {platform}.".format(**stored["toolchain"]))
+        print(
+            "Not checked: the stored counts are for {compiler} on {platform}.".format(
+                **stored["toolchain"]
+            )
+        )
     elif slower:
         sys.exit(
             f"error: over {RISE_MAX:.0%} more instructions in {', '.join(slower)}; "
