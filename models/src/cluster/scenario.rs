@@ -4,7 +4,7 @@
 //! returned if its run violates the same property.
 //!
 //! A delayed message becomes a *hold*: a fault that keeps one message back until the step that delivers it.
-//! Heartbeats and timeouts are set so long that none comes before the last step, unless a step asks for it.
+//! No heartbeat or timeout is due before the last step, unless a step asks for it.
 
 use std::error::Error;
 

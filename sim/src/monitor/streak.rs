@@ -6,7 +6,7 @@
 //!
 //! A fetch is *idle* if it starts at the log end. The leader is *established* for a follower after an idle fetch in
 //! the streak, or one lag time after the streak's first fetch. Before that, it may still remove the follower for its
-//! past. The first fetch from a new leader never establishes it at once.
+//! past. The first fetch from a new leader never establishes it immediately.
 //!
 //! # Life cycle
 //!
