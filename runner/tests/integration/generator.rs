@@ -6,9 +6,10 @@ use isrlab_runner::fuzz::{Corpus, Coverage, Generator, random_cluster};
 use isrlab_scenarios::file::{FaultKind, ScenarioFile};
 use isrlab_scenarios::{Scenario, library};
 use isrlab_sim::engine::{SimDuration, SimTime};
-use isrlab_sim::event::{Change, Event, NoObserver, Observer};
+use isrlab_sim::event::{Cause, Change, Event, NoObserver, Observer};
 use isrlab_sim::history::Recovery;
 use isrlab_sim::properties::Property;
+use isrlab_sim::protocol::profile::Defect;
 use isrlab_sim::protocol::{Acks, Profile};
 use proptest::prelude::*;
 use proptest::sample::{Index, select, subsequence};
@@ -164,6 +165,18 @@ fn by_default_some_runs_meet_each_premise_and_reject_timestamps() {
     );
 }
 
+/// Returns the properties of [`WITH_PREMISE`] that a run violates, with their causes.
+fn violated_despite_premise(case: &Case) -> Vec<(Property, Cause)> {
+    let mut violated = Vec::new();
+    for violation in case.run(&mut NoObserver, None).history.violations {
+        let kind = (violation.property, violation.cause);
+        if WITH_PREMISE.contains(&violation.property) && !violated.contains(&kind) {
+            violated.push(kind);
+        }
+    }
+    violated
+}
+
 /// The brokers that faults affected, by the index of the fault.
 #[derive(Default)]
 struct Victims(Vec<(usize, i32)>);
@@ -186,8 +199,14 @@ proptest! {
 
     #[test]
     fn no_profile_or_fault_violates_a_property_whose_premise_holds(case in any_cluster()) {
-        let violations = case.run(&mut NoObserver, None).history.violations;
-        prop_assert!(violations.iter().all(|violation| !WITH_PREMISE.contains(&violation.property)), "{violations:?}");
+        let mut violated = violated_despite_premise(&case);
+
+        // Real Kafka has this bug. The violation must disappear with its fix.
+        let bug = Defect::StuckReassignment;
+        if violated == [(Property::ReassignedToTarget, Cause::Defect(bug))] {
+            violated = violated_despite_premise(&case.edit(|file| file.fixed.push(bug)));
+        }
+        prop_assert_eq!(violated, []);
     }
 
     #[test]
