@@ -103,12 +103,10 @@ fn claim_producer_names(
     at: &Location,
 ) -> Result<Vec<String>, Problem> {
     // The name of the table stands for all its clones.
-    if table.count.is_some() {
-        taken.insert(table.name.clone());
-    }
+    let group_name = table.count.map(|_| &table.name);
 
     let names = producer_names(table);
-    for name in &names {
+    for name in group_name.into_iter().chain(&names) {
         let is_new = taken.insert(name.clone());
         if !is_new {
             let message = format!("makes a second producer \"{name}\"");

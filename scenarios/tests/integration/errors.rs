@@ -407,6 +407,10 @@ fn duplicated_names_and_ids_are_refused() {
             "makes a second producer",
         ),
         (
+            "[[producer]]\nname = \"p\"\ncount = 2\nrate = \"1/s\"",
+            "makes a second producer \"p\"",
+        ),
+        (
             "[[fault]]\nname = \"gc\"\nkind = \"pause\"\nbroker = 1\nat = \"1s\"\nfor = \"1s\"",
             "like that of another fault",
         ),
@@ -419,6 +423,23 @@ fn duplicated_names_and_ids_are_refused() {
     for (table, message) in cases {
         let error = twice(table);
         assert!(error.message.contains(message), "{table}: {error}");
+    }
+}
+
+#[test]
+fn fetches_that_take_no_time_are_refused_on_every_kind_of_link() {
+    let cluster = "title = 't'\nduration = '1s'\nbrokers = 3\nracks = ['a', 'b', 'c']\n\
+        topic = [{ name = 'orders', replication.factor = 3 }]\n\
+        settings = { replica.fetch.min.bytes = 0 }";
+
+    for link in [
+        "[link.follower]",
+        "[link.rack]",
+        "[link.near]\nracks = ['a', 'b']",
+        "[link.near]\nclient.broker = 2",
+    ] {
+        let error = error_in(&format!("{cluster}\n{link}\nlatency = '0s'"));
+        assert!(error.message.contains("repeat forever"), "{link}: {error}");
     }
 }
 

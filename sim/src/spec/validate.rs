@@ -141,7 +141,7 @@ impl ClusterSpec {
                  forever without time passing"
             ),
             accepted: format!(
-                "{accepted}, or else a latency in [link.follower] or a service.time of the brokers"
+                "{accepted}, or else a latency on every link of the followers, or a service.time of the brokers"
             ),
         })
     }
@@ -169,16 +169,19 @@ impl ClusterSpec {
         }
     }
 
-    /// Whether the default link of followers, or an override of it, has no latency.
+    /// Whether any link that a follower can use has no latency.
     fn has_instant_follower_link(&self) -> bool {
         let has_no_latency = |link: &LinkSpec| {
             link.request_latency.likely_max().is_zero()
                 && link.response_latency.likely_max().is_zero()
         };
-        let mut overrides = self.links.overrides.iter();
-        overrides
-            .any(|entry| matches!(entry.client, Node::Broker(_)) && has_no_latency(&entry.link))
-            || has_no_latency(&self.links.follower)
+
+        let between_racks = self.links.racks.iter().map(|link| &link.follower);
+        let overrides = self.links.overrides.iter();
+        let of_brokers = overrides
+            .filter(|entry| matches!(entry.client, Node::Broker(_)))
+            .map(|entry| &entry.link);
+        has_no_latency(&self.links.follower) || between_racks.chain(of_brokers).any(has_no_latency)
     }
 
     /// Whether any broker handles requests without taking time.
