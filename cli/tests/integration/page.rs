@@ -197,6 +197,15 @@ impl Reader {
         Some(output.clone())
     }
 
+    /// Checks output that a page describes, but does not show. Any run of spaces and line breaks counts as one space.
+    #[track_caller]
+    pub(crate) fn assert_printed(&self, line: &str, quotes: &[&str]) {
+        let output = unwrapped(&self.outputs[line]);
+        for quote in quotes {
+            assert!(output.contains(quote), "missing \"{quote}\" in: {output}");
+        }
+    }
+
     /// Compares a figure that a command drew with its copy in the repository.
     #[track_caller]
     pub(crate) fn assert_drew(&self, figure: &str, copy: &str) {

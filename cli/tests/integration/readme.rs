@@ -1,5 +1,7 @@
 //! The commands in the README and in `docs` work, and the pages show their real output.
 
+use std::collections::BTreeSet;
+
 use isrlab_reports::figure::{self, Series};
 use isrlab_reports::run_log::Details;
 use isrlab_runner::{Plan, Results, cores, parallel, run_unobserved};
@@ -34,6 +36,14 @@ fn the_readme_and_the_findings_on_the_isr_work() {
     let figure = reader.lab.read("isrlab-out/kafka-4485/timeline.svg");
     assert!(figure.contains(">proposed-4485, post-4485<"));
     reader.follow("docs/findings/isr.md");
+    reader.assert_printed(
+        "isrlab check isr",
+        &["A ✓ covers any number of followers", "ticks of 2.5 s"],
+    );
+    reader.assert_printed(
+        "isrlab check isr --profile post-4485 --property earlier-commits",
+        &["is in the ISR, and lacks record 2, which the previous leader committed"],
+    );
     assert_fits_screen(&reader.outputs["isrlab replay kafka-4485"], 30);
     assert_fits_screen(&reader.outputs["isrlab check isr"], 55);
     let xml = reader.lab.read("survey.xml");
@@ -120,6 +130,36 @@ fn the_readme_counts_the_bugs_that_one_command_reproduces() {
     }
 }
 
+/// Returns the causes of the failures that the fuzzer finds in Kafka 4.4.
+fn causes_found(seeds: u32) -> BTreeSet<String> {
+    let search = format!("isrlab fuzz --profile kafka-4.4 --seeds {seeds} --no-shrink --no-files");
+    let output = Lab::new().run_line(&search).code(1).out;
+
+    let failures = output.lines().filter(|line| line.starts_with("  ✗"));
+    let causes = failures.filter_map(|line| line.split_once("(cause: ")?.1.strip_suffix(")."));
+    causes.map(str::to_owned).collect()
+}
+
+#[test]
+#[ignore = "20,480 runs: .ci/full searches"]
+fn the_list_of_bugs_says_which_ones_the_fuzzer_finds() {
+    let page = std::fs::read_to_string(root().join("docs/findings/fuzzing.md")).unwrap();
+    let names_after = |phrase: &str| {
+        let (_, rest) = page.split_once(phrase).expect(phrase);
+        let sentence = rest.lines().next().unwrap();
+        BTreeSet::from_iter(sentence.split('`').skip(1).step_by(2).map(str::to_owned))
+    };
+
+    let early = causes_found(4_096);
+    assert_eq!(
+        names_after(&format!("finds {} of these bugs:", early.len())),
+        early
+    );
+
+    let late = &causes_found(16_384) - &early;
+    assert_eq!(names_after("`--seeds 16384`, it also finds"), late);
+}
+
 #[test]
 fn the_examples_of_the_four_crates_work() {
     for folder in ["sim", "models", "scenarios", "reports"] {
@@ -131,6 +171,10 @@ fn the_examples_of_the_four_crates_work() {
 fn the_tutorial_works() {
     let mut reader = Reader::new(&[]);
     reader.follow("docs/tutorial.md");
+    reader.assert_printed(
+        "isrlab replay kafka-4485 --rule slack.toml",
+        &["slack held 0 0 0"],
+    );
     reader.assert_drew(
         "rates/differences-under_replicated_ms.svg",
         "docs/tutorial.svg",
@@ -256,6 +300,15 @@ fn the_guide_to_your_own_rule_works() {
         .lab
         .write("load.csv", include_str!("../../examples/load.csv"));
     reader.follow("docs/guides/own-rule.md");
+    reader.assert_printed(
+        "isrlab check isr --rule mine.toml --profile equal-leo --profile mine",
+        &[
+            "delays a commit for a ✓ 15 s ✓ 30 s",
+            "A new leader never removes a follower that keeps up. ✗ with 2 ✓",
+            "within the last replica.lag.time.max.ms ✗ ✗",
+            "no follower is removed within ✗ ✗",
+        ],
+    );
 
     // The notebook and the findings use the same scenario.
     assert_eq!(
@@ -286,6 +339,11 @@ fn the_guide_to_your_cluster_works() {
 fn the_findings_on_lags_work() {
     let mut reader = Reader::new(&[]);
     reader.follow("docs/findings/lag.md");
+    reader.assert_printed("isrlab check mirror-lag", &["limits: 3 records."]);
+    reader.assert_printed(
+        "isrlab check share-lag",
+        &["limits: 2 records, 2 writes in flight, delivery limit 2, Kafka 4.4."],
+    );
     for name in ["kafka-14112", "kip-1226"] {
         assert_fits_screen(&reader.outputs[&format!("isrlab replay {name}")], 30);
         reader.assert_drew(
@@ -299,6 +357,10 @@ fn the_findings_on_lags_work() {
 fn the_findings_on_timestamps_work() {
     let mut reader = Reader::new(&[]);
     reader.follow("docs/findings/timestamps.md");
+    reader.assert_printed(
+        "isrlab check timestamps",
+        &["limits: 2 records, clocks 0 to 2, leader epochs 0 to 1."],
+    );
     reader.assert_drew(
         "isrlab-out/kafka-3026/timestamps.svg",
         "docs/findings/timestamps.svg",
