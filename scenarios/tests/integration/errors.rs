@@ -438,8 +438,15 @@ fn fetches_that_take_no_time_are_refused_on_every_kind_of_link() {
         "[link.near]\nracks = ['a', 'b']",
         "[link.near]\nclient.broker = 2",
     ] {
-        let error = error_in(&format!("{cluster}\n{link}\nlatency = '0s'"));
-        assert!(error.message.contains("repeat forever"), "{link}: {error}");
+        let with_latency = |latency| format!("{cluster}\n{link}\nlatency = '{latency}'");
+        let error = error_in(&with_latency("0s"));
+        assert!(
+            error
+                .message
+                .contains("repeat forever without time passing"),
+            "{link}: {error}"
+        );
+        Scenario::parse(&with_latency("1us"), "s.toml").expect(link);
     }
 }
 
@@ -473,16 +480,6 @@ fn kafka_refuses_a_fetch_wait_above_the_lag_time() {
             .contains("under kafka-2.4")
     );
     assert!(scenario.cluster_spec(&scenario.profiles()[0]).is_ok());
-}
-
-#[test]
-fn fetches_that_take_no_time_are_refused() {
-    let free = VALID.replace(
-        "[[topic]]",
-        "\"replica.fetch.min.bytes\" = 0\n[link.follower]\nlatency = \"0s\"\n[[topic]]",
-    );
-    assert!(error_in(&free).message.contains("without time passing"));
-    assert!(Scenario::parse(&free.replace("\"0s\"", "\"1us\""), "s.toml").is_ok());
 }
 
 #[test]
