@@ -3,9 +3,8 @@
 //! A check declares each of its options as a [`Parameter`]. A front end collects the user's [`Argument`]s in
 //! [`Values`], and calls [`Values::resolve`]. The check then reads them by name.
 //!
-//! The arguments also decide what a check expects. Without any, it is a *survey* of its default models, whose
-//! documented violations are expected. An argument such as `--profile` selects a *subject*: the code under test,
-//! which should violate nothing.
+//! The arguments also decide what a check expects. Without any, it is a *survey* of its default models, which must
+//! give their stored results. Any argument but `--all` is a *selection*, whose models must keep their guarantees.
 
 use std::ops::RangeInclusive;
 
@@ -28,22 +27,12 @@ pub struct Parameter {
     pub kind: ParameterKind,
     /// The help text.
     pub about: &'static str,
-    selects: Selects,
+    /// Whether the option only adds models with stored results.
+    keeps_survey: bool,
     /// The placeholder in the help, such as `FILE`, if the option accepts any text beside its names.
     /// [`Values::resolve`] reads such files.
     pub any_text: Option<&'static str>,
     covering: Covering,
-}
-
-/// The part of a check that a parameter changes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Selects {
-    /// The parameter only adds documented results.
-    Nothing,
-    /// A size, a condition or a setting.
-    Bound,
-    /// The code under test, or one of its runs.
-    Subject,
 }
 
 /// The type of a parameter's values.
@@ -66,7 +55,7 @@ impl Parameter {
             name,
             kind,
             about,
-            selects: Selects::Bound,
+            keeps_survey: false,
             any_text: None,
             covering: |_| None,
         }
@@ -123,18 +112,10 @@ impl Parameter {
         }
     }
 
-    /// Makes a run with this parameter expect no violation, as with the first parameter of each check.
-    pub(crate) const fn selects_subject(self) -> Self {
-        Self {
-            selects: Selects::Subject,
-            ..self
-        }
-    }
-
     /// A run with this parameter is still a survey.
     pub(crate) const fn keeps_survey(self) -> Self {
         Self {
-            selects: Selects::Nothing,
+            keeps_survey: true,
             ..self
         }
     }
@@ -308,17 +289,6 @@ impl Values {
         values
     }
 
-    /// Whether no argument selects a profile or a rule, so that documented violations are expected.
-    pub(crate) fn expects_documented(&self) -> bool {
-        // The first parameter of each check selects the subject without being marked.
-        let others = self
-            .parameters
-            .iter()
-            .filter(|parameter| parameter.selects == Selects::Subject);
-        let mut selecting = self.parameters.iter().take(1).chain(others);
-        !selecting.any(|parameter| self.is_given(parameter.name))
-    }
-
     /// Whether `name` has an argument after all those of `other`.
     pub(crate) fn is_given_after(&self, name: &str, other: &str) -> bool {
         let last = |name| self.arguments.iter().rposition(|(given, _)| *given == name);
@@ -367,11 +337,10 @@ impl Values {
         error
     }
 
-    /// Whether no argument selects a profile or a bound.
+    /// Whether no argument selects a profile, a rule, a condition or a bound.
     pub(crate) fn is_survey(&self) -> bool {
-        let selects = |parameter: &Parameter| {
-            parameter.selects != Selects::Nothing && self.is_given(parameter.name)
-        };
+        let selects =
+            |parameter: &Parameter| !parameter.keeps_survey && self.is_given(parameter.name);
         !self.parameters.iter().any(selects)
     }
 

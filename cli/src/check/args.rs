@@ -23,9 +23,9 @@ use crate::scenario::print_selected;
 /// The text below the help of each check.
 const EXIT_CODES: &str = "\
 Exit codes:
-  0  no guarantee is violated. Without --profile or --rule, known violations pass too.
-     A formula for a lag passes where the recommended one has the same violation
-  1  a guarantee is violated, or a default search does not give its known result
+  0  no guarantee has a ✗. A violation that is not promised or is allowed has a ! and passes.
+     Without a profile, rule, condition or limit of the model, each stored result passes too
+  1  a guarantee has a ✗, or a default search does not give its stored result
   2  invalid options
   3  incomplete: interrupted, a limit was reached, a file could not be written, or a required
      property was never tested; with --strict, anything was never tested
@@ -67,7 +67,7 @@ pub(crate) struct SearchOptions {
     pub strict: bool,
     #[command(flatten)]
     gate: GateArgs,
-    /// Show a counterexample to this property, and write or save only those; repeatable
+    /// Show a counterexample to this property, and write or save only those; repeatable. A violated guarantee then fails, even if it is known or not promised
     #[arg(long = "property", value_name = "NAME", help_heading = "Output")]
     pub properties: Vec<String>,
 }

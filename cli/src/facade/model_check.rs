@@ -11,8 +11,8 @@ use super::error::Error;
 
 /// A search of every run of a built-in model, like `isrlab check`.
 ///
-/// Each violated guarantee fails it. Without a profile or rule, the documented violations are expected.
-/// A selected formula for a lag fails only where the recommended one holds.
+/// Without parameters, it fails if a result differs from the stored one. With parameters, each violated guarantee
+/// fails it, unless nobody promises that guarantee, as when a clock steps back.
 #[derive(Clone, Debug)]
 #[must_use]
 pub struct ModelCheck {
@@ -55,7 +55,7 @@ impl ModelCheck {
         self
     }
 
-    /// Demands that this property is tested and holds, even if it is a probe or its violation is documented.
+    /// Demands that this property is tested and holds, even if it is a probe or its violation is known or not promised.
     pub fn require(mut self, property: &str) -> Self {
         self.request.gate.require.push(property.into());
         self

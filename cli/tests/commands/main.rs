@@ -43,7 +43,7 @@ fn each_command_runs() {
         ("trace small.toml --to 100ms", "Fetch"),
         ("fuzz small.toml --seeds 2", "2 runs"),
         ("shrink failing.toml", "records_appended"),
-        ("check isr --followers 1", "pre-4485"),
+        ("check isr --followers 1 --profile post-4485", "post-4485"),
         ("logs server.log --verbose", "views-23"),
         ("play --export site --module module.wasm", "site"),
     ] {

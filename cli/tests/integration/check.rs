@@ -487,7 +487,10 @@ fn a_ticket_selects_its_model() {
 #[test]
 fn a_huge_number_of_records_is_incomplete() {
     for model in ["mirror-lag", "share-lag"] {
-        let (code, out, _) = run(&format!("{model} --records {} --max-states 2000", u32::MAX));
+        let (code, out, _) = run(&format!(
+            "{model} --records {} --max-states 2000 --allow all",
+            u32::MAX
+        ));
         assert_eq!(code, ExitCode::Inconclusive as u8, "{out}");
         assert!(!out.contains('✓') && !out.contains("Use "), "{out}");
     }
@@ -505,7 +508,7 @@ fn an_own_formula_must_keep_the_guarantees_of_the_recommended_one() {
     ] {
         let (code, out, _) = run(&format!("{model} --rule {wrong}{correction}"));
         assert!(
-            code == 0 && out.contains("custom violates guarantees only where"),
+            code == 0 && out.contains("custom violates guarantees only after faults"),
             "{out}"
         );
 
@@ -523,7 +526,7 @@ fn an_own_formula_must_keep_the_guarantees_of_the_recommended_one() {
 #[test]
 fn a_secondary_property_is_shown_on_request() {
     let has_row = |option| {
-        run(&format!("mirror-lag --records 1 {option}"))
+        run(&format!("mirror-lag {option}"))
             .1
             .contains("\nlro-never-back:")
     };

@@ -242,7 +242,7 @@ fn a_cap_is_never_tested_until_the_model_reaches_it() {
             "min(end_offset - lro - 1, 1000)",
         ),
         (
-            "share-lag --rule share.toml --condition deletion",
+            "share-lag --rule share.toml --condition deletion --records 2",
             "min(delivery_complete_count, 200)",
         ),
     ] {
@@ -296,6 +296,48 @@ fn a_part_is_untested_only_if_other_inputs_would_change_it() {
 }
 
 #[test]
+fn a_lag_that_outgrows_the_new_records_is_not_monotone() {
+    for (model, scenario, lag) in [
+        ("mirror-lag", "kafka-14112", MIRROR),
+        ("share-lag", "kip-1226", SHARE),
+    ] {
+        // Twice the backlog rises only if records arrive, but then by too much.
+        for (factor, code) in [(1, 0), (2, 1)] {
+            let options = format!("--rule '({lag}) * {factor}' --allow all --require monotone");
+            for command in [
+                format!("check {model} --condition no-fault"),
+                format!("replay {scenario} --duration 10s --no-files"),
+            ] {
+                let line = format!("isrlab {command} {options}");
+                Lab::new().run_line(&line).code(code);
+            }
+        }
+    }
+}
+
+#[test]
+#[ignore = "a large search: .ci/full searches"]
+fn a_share_formula_is_searched_with_three_records_under_deletion() {
+    let lab = Lab::new();
+    lab.write("floor.toml", include_str!("../formulas/share-floor.toml"));
+    let check = "isrlab check share-lag --rule";
+
+    lab.run_line(&format!("{check} floor.toml --records 2"))
+        .code(0);
+    let out = lab.run_line(&format!("{check} floor.toml")).code(1).out;
+    let sizes = "It has 2 records, but 3 records under deletion.";
+    assert!(unwrapped(&out).contains(sizes), "{out}");
+
+    let (_, command) = out.rsplit_once("isrlab check ").expect("a command");
+    lab.run_line(&format!("isrlab check {command}"))
+        .code(1)
+        .out_has("3 records, 1 log start move");
+
+    // The third record alone fails no formula.
+    lab.run_line(&format!("{check} '{SHARE}' --strict")).code(0);
+}
+
+#[test]
 fn a_share_formula_reads_the_log_start_offset() {
     let lab = Lab::new();
     let rule =
@@ -304,8 +346,10 @@ fn a_share_formula_reads_the_log_start_offset() {
     let check = format!("isrlab check share-lag {rule} --strict");
     lab.run_line(&format!("{check} --condition no-fault"))
         .code(3);
-    lab.run_line(&format!("{check} --condition deletion --property exact"))
-        .code(0)
+    let deletion = format!("{check} --condition deletion --records 2");
+    lab.run_line(&deletion).code(0);
+    lab.run_line(&format!("{deletion} --property exact"))
+        .code(1)
         .out_has("offset 1, and reports");
 
     lab.run_line(&format!(

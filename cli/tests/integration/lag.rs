@@ -60,6 +60,19 @@ fn a_request_for_end_offsets_needs_only_the_link_of_its_mirror() {
 }
 
 #[test]
+fn monotone_is_tested_under_a_steady_load() {
+    run("replay mirror-under-load.toml")
+        .code(0)
+        .out_has("rose, as did the backlog")
+        .out_has("not promised after a restart");
+
+    // This run ends before the crash.
+    run("replay mirror-under-load.toml --duration 40s --require monotone --require rise-is-real")
+        .code(0)
+        .out_has("never rose (monotone)");
+}
+
+#[test]
 fn the_sampling_interval_changes_no_lag() {
     let [usual, others @ ..] = ["50ms", "7ms", "30s"]
         .map(|every| metrics(&format!("readers.toml --set sample.every={every}")));

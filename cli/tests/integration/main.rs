@@ -3,6 +3,7 @@
 mod cases;
 mod check;
 mod check_cluster;
+mod check_exit_codes;
 mod check_isr;
 mod ci;
 mod clients;

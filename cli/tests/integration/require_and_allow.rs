@@ -173,31 +173,6 @@ fn a_search_does_not_pass_a_required_property_that_was_false_in_one_run() {
 }
 
 #[test]
-fn a_bound_alone_expects_only_the_documented_violations() {
-    for (bound, profile) in [
-        ("isr --followers 1", "pre-4485"),
-        ("replication --replicas 2 --records 1", "truncate-to-hw"),
-        ("mirror-lag --records 1", "proposed-14112"),
-        ("share-lag --records 1", "end-minus-start"),
-        ("timestamps --max-clock 1", "kafka-0.10"),
-        (
-            "cluster --min-isr 1 --lag-timeouts 2 --records 2 --delays 4",
-            "kafka-4.4",
-        ),
-        ("cluster --faults 1", "kafka-4.4"),
-        ("cluster --fencings 3 --min-isr-changes 1", "kafka-4.4"),
-    ] {
-        run_in(&Lab::new(), &format!("check {bound}")).code(0);
-        run_in(&Lab::new(), &format!("check {bound} --profile {profile}")).code(1);
-    }
-    for options in ["--gap 3", "--require stays-in-isr"] {
-        run_in(&Lab::new(), &format!("check isr --followers 1 {options}"))
-            .code(1)
-            .out_has("stays-in-isr must hold, but is violated under");
-    }
-}
-
-#[test]
 fn the_library_has_both_options() {
     let scenario = isrlab::Scenario::parse(CLUSTER).unwrap().allow("all");
     assert_eq!(scenario.replay().unwrap().outcome, Outcome::Tolerated);

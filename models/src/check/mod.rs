@@ -7,6 +7,7 @@
 //! the check, and a *probe* only answers a question. The user changes that with the *gate*: `--require` and `--allow`.
 
 pub(crate) mod budget;
+mod excuses;
 pub(crate) mod expected;
 mod results;
 mod search;
@@ -14,6 +15,7 @@ pub(crate) mod summary;
 
 use std::sync::Arc;
 
+pub(crate) use excuses::Situation;
 pub use expected::{Comparison, ExpectedResult, compare, table};
 use isrlab_checker::{Checker, Describe, Limits, PropertyKind};
 use isrlab_runner::{CheckId, Gate, Status, Strictness};
@@ -64,7 +66,8 @@ pub struct Request {
     pub threads: Option<usize>,
     /// The limit on states applies to each search, and the others to all together.
     pub limits: Limits,
-    /// The properties whose counterexamples are wanted: see [`Results::selected`].
+    /// The properties whose counterexamples are wanted: see [`Results::selected`]. A violation of such a guarantee
+    /// fails, even if it is stored or excused.
     pub properties: Vec<String>,
     /// `--require` and `--allow`. A required probe becomes a guarantee.
     pub gate: Gate,
@@ -131,6 +134,25 @@ impl Request {
             .allows(&isrlab_runner::Check::new(id, Status::Violated, ""))
     }
 
+    /// Whether `--property` or `--require` names the property.
+    pub(crate) fn names(&self, property: &str) -> bool {
+        self.gate.requires(property) || self.properties.iter().any(|named| named == property)
+    }
+
+    /// Returns why a violation of `property` is excused in this situation. A property that the user names has no excuse.
+    pub(crate) fn excuse(&self, situation: Situation<'_>, property: &str) -> Option<&'static str> {
+        if self.names(property) {
+            return None;
+        }
+        excuses::reason(situation, property)
+    }
+
+    /// Whether a violation of `property` passes, because a survey has found it as it is stored.
+    pub(crate) fn expects(&self, property: &str, comparison: &Comparison) -> bool {
+        let is_as_stored = matches!(comparison, Comparison::AsExpected | Comparison::Unfinished);
+        self.values.is_survey() && is_as_stored && !self.names(property)
+    }
+
     /// Whether the user asks for a counterexample to this property: by its name, or else because it is a guarantee.
     pub(crate) fn wants_counterexample(&self, name: &str, kind: PropertyKind) -> bool {
         if !self.properties.is_empty() {
@@ -170,7 +192,6 @@ impl ModelCheck {
             about: self.about,
             profile_noun: ProfileNoun::Profile,
             survey: values.is_survey(),
-            expects_documented: values.expects_documented(),
             gate: request.gate.clone(),
             ..Results::default()
         };
@@ -181,7 +202,7 @@ impl ModelCheck {
                 let spaces = models(values).map_err(|error| values.restore_argument(error))?;
                 let table = table();
                 request.validate_for(self.name, &spaces, &table)?;
-                results.add(&spaces, search.run(&spaces, &table));
+                results.add(&spaces, search.run(&spaces, &table), request);
                 results.sentences = summary::sentences(&results);
             }
         }

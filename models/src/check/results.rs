@@ -10,14 +10,17 @@
 //!
 //! # When a violation passes
 //!
-//! | the violation is | meaning                                | it passes                         |
-//! |------------------|----------------------------------------|-----------------------------------|
-//! | *documented*     | `models/expected` lists it             | if no profile or rule is selected |
-//! | *excused*        | the profile is not to blame for it     | even if the profile is selected   |
-//! | *allowed*        | the settings or `--allow` permit it    | under any profile                 |
+//! All models have one rule. A violated guarantee fails, unless a row of this table applies:
 //!
-//! For example, `weak-isr` has a documented violation under `truncate-to-hw`. So `isrlab check replication` passes,
-//! but fails if the user selects that profile. [`Results::status_of_violation`] has the rule; then the gate applies.
+//! | the violation is | meaning                                          | mark |
+//! |------------------|--------------------------------------------------|------|
+//! | *expected*       | a survey finds it as `models/expected` stores it | ✗    |
+//! | *excused*        | nobody promises to avoid it: see `excuses.rs`    | !    |
+//! | *allowed*        | the settings or `--allow` permit it              | !    |
+//!
+//! A *survey* is a check without a selection. For example, `weak-isr` has a stored violation under `truncate-to-hw`.
+//! So `isrlab check replication` passes, but fails if the user selects that profile, or another bound.
+//! A guarantee that `--property` or `--require` names is neither expected nor excused.
 //!
 //! # Life cycle
 //!
@@ -37,8 +40,8 @@ use isrlab_runner::{Check, CheckId, CheckKind, CheckTotal, Fact, Gate, Status, S
 use itertools::Itertools;
 use serde::Serialize;
 
-use super::expected::{Comparison, compare, is_documented, table};
-use super::{Request, StateSpace};
+use super::expected::{Comparison, compare, table};
+use super::{Request, Situation, StateSpace};
 use crate::replay::ReplayError;
 
 /// The evidence of a cell with [`Cell::is_unconfirmed`].
@@ -74,11 +77,9 @@ pub struct Results {
     pub check: &'static str,
     /// The help text of the check.
     pub about: &'static str,
-    /// Whether the user selected no profile or bound. Such a run is called a survey. It
+    /// Whether the user selected no profile, rule, condition or bound. Such a check is called a survey. It
     /// fails if any result differs from `models/expected`.
     pub survey: bool,
-    /// Whether the user selected no profile or rule. Then the documented violations do not fail, whatever the bounds.
-    pub expects_documented: bool,
     /// The result in a few sentences, the most important first.
     pub summary: Vec<String>,
     /// The names that the summary and the table use.
@@ -88,7 +89,7 @@ pub struct Results {
     /// The heading of a column of profiles.
     #[serde(skip)]
     pub profile_noun: ProfileNoun,
-    /// The properties that are beside the check's question. Without a profile, the table omits them unless they fail.
+    /// The properties that are beside the check's question. In a survey, the table omits them unless they fail.
     #[serde(skip)]
     pub secondary: &'static [&'static str],
     /// Each property as a sentence, with its result under each profile.
@@ -158,13 +159,11 @@ pub struct Cell {
     pub counterexample_states: Option<usize>,
     /// How the result compares with the expected one.
     pub comparison: Comparison,
-    /// Whether `models/expected` has this violation, possibly within other bounds.
+    /// Why nobody promises to avoid this violation, if it is excused.
+    pub excuse: Option<&'static str>,
+    /// Whether a survey expects this violation. It is set once all searches have ended.
     #[serde(skip)]
-    pub(crate) is_documented: bool,
-    /// Whether a violation passes even under a selected profile: the profile is older than the guarantee, or the
-    /// recommended formula shares the violation.
-    #[serde(skip)]
-    pub(crate) is_excused: bool,
+    pub(crate) is_expected: bool,
     /// The circumstances of the search as a phrase, such as "after a task restart". May be empty.
     #[serde(skip)]
     pub(crate) when: String,
@@ -189,7 +188,7 @@ pub(crate) struct CellSource {
 }
 
 impl Cell {
-    /// Returns a cell that is neither documented nor excused, and has no exact bound. [`Results::finish`] judges it.
+    /// Returns a cell without an excuse or an exact bound. [`Results::finish`] judges it.
     pub(crate) fn new(
         source: CellSource,
         property: &PropertyReport,
@@ -206,8 +205,8 @@ impl Cell {
             verdict: property.verdict,
             fails: false,
             is_unconfirmed: false,
-            is_documented: false,
-            is_excused: false,
+            excuse: None,
+            is_expected: false,
             value: None,
             counterexample_states: property.counterexample_states(),
             comparison,
@@ -216,6 +215,16 @@ impl Cell {
             when: String::new(),
             report: source.report,
             scenario,
+        }
+    }
+
+    /// Decides whether a violation passes (`Allowed`) or fails (`Violated`), before the gate applies.
+    fn status_of_violation(&self) -> Status {
+        let is_promised = self.kind == PropertyKind::Guarantee && self.excuse.is_none();
+        if is_promised && !self.is_expected {
+            Status::Violated
+        } else {
+            Status::Allowed
         }
     }
 }
@@ -253,8 +262,8 @@ pub struct ProfileResult {
     pub detail: String,
     /// If a property of `check isr` holds: the clusters that the result covers, such as `any number of followers`.
     pub covers: Option<String>,
-    /// The ticket that excuses a violation, if the profile is older than this guarantee.
-    pub known_bug: Option<&'static str>,
+    /// See [`Cell::excuse`].
+    pub excuse: Option<&'static str>,
 }
 
 impl Sentence {
@@ -266,12 +275,12 @@ impl Sentence {
             .all(|result| result.verdict == Verdict::NotTested)
     }
 
-    /// As [`Sentence::profiles_with`], without the profiles that are older than the guarantee.
+    /// As [`Sentence::profiles_with`], without the results that are excused.
     pub(crate) fn promising_profiles_with(&self, verdict: Verdict) -> Vec<&str> {
         let results = self
             .results
             .iter()
-            .filter(|result| result.verdict == verdict && result.known_bug.is_none());
+            .filter(|result| result.verdict == verdict && result.excuse.is_none());
         results
             .map(|result| result.profile.as_str())
             .unique()
@@ -325,10 +334,15 @@ impl Results {
     }
 
     /// Adds a report for each state space, and compares them with the expected results.
-    pub(crate) fn add(&mut self, spaces: &[StateSpace], reports: Vec<Report>) {
+    pub(crate) fn add(&mut self, spaces: &[StateSpace], reports: Vec<Report>, request: &Request) {
         let table = table();
         let mut seen = BTreeSet::new();
         for (space, report) in spaces.iter().zip(reports) {
+            let situation = Situation {
+                check: self.check,
+                profile: &space.profile,
+                condition: space.condition.as_deref(),
+            };
             for property in &report.properties {
                 // A model may be searched a second time with a history in its states, to check one
                 // more property. Keep only the first result of each property.
@@ -336,7 +350,10 @@ impl Results {
                     continue;
                 }
 
-                let is_documented = is_documented(&table, &report.model, &property.name);
+                let excuse = match property.verdict {
+                    Verdict::Violated => request.excuse(situation, &property.name),
+                    _ => None,
+                };
                 let replay = Arc::clone(&space.replay);
                 let scenario: ToScenario = Box::new(move |trace| trace.map(&*replay).transpose());
                 let source = CellSource {
@@ -347,7 +364,7 @@ impl Results {
                 };
                 self.matrix.push(Cell {
                     when: space.when.clone(),
-                    is_documented,
+                    excuse,
                     ..Cell::new(
                         source,
                         property,
@@ -384,6 +401,7 @@ impl Results {
     fn judge(&mut self, request: &Request) {
         for cell in &mut self.matrix {
             cell.kind = request.kind_of(&cell.property, cell.kind);
+            cell.is_expected = request.expects(&cell.property, &cell.comparison);
         }
         for index in 0..self.matrix.len() {
             self.matrix[index].fails =
@@ -453,11 +471,7 @@ impl Results {
         for cell in self.unconfirmed() {
             let id = CheckId::Unconfirmed(cell.property.clone(), cell.profile.clone());
             let steps = self.trace(cell).map_or(UNCONFIRMED.to_owned(), &story);
-            let is_allowed = self
-                .sentences
-                .iter()
-                .any(|row| row.allowed && row.property == cell.property);
-            let status = if is_allowed {
+            let status = if self.allows(&cell.property) {
                 Status::Allowed
             } else {
                 Status::NotTested
@@ -487,7 +501,7 @@ impl Results {
             .filter_map(|result| result.cell);
         worst
             .map(|index| &self.matrix[index])
-            .filter(|cell| cell.is_unconfirmed && !cell.is_excused)
+            .filter(|cell| cell.is_unconfirmed && cell.excuse.is_none())
     }
 
     /// Returns the first limit that stopped a search before it had its answer. The check is then incomplete.
@@ -528,20 +542,6 @@ impl Results {
             })
     }
 
-    /// Decides whether a violated cell passes (`Allowed`) or fails (`Violated`), before the gate applies.
-    fn status_of_violation(&self, cell: &Cell) -> Status {
-        match cell.kind {
-            PropertyKind::AllowedLoss | PropertyKind::Probe => Status::Allowed,
-            // A result that contradicts `models/expected` fails, even if it is excused or documented.
-            PropertyKind::Guarantee if cell.comparison.is_changed() => Status::Violated,
-            PropertyKind::Guarantee if cell.is_excused => Status::Allowed,
-            PropertyKind::Guarantee if cell.is_documented && self.expects_documented => {
-                Status::Allowed
-            }
-            PropertyKind::Guarantee => Status::Violated,
-        }
-    }
-
     /// Returns the check of a cell. Its status is `Violated` only if it fails.
     fn check_of(&self, cell: &Cell) -> Check {
         let id = CheckId::Model(cell.property.clone());
@@ -555,9 +555,13 @@ impl Results {
             PropertyKind::AllowedLoss => CheckKind::AllowedLoss,
             PropertyKind::Probe => CheckKind::Probe,
         };
-        let statement = self.property(cell).statement.as_str();
+        let statement = &self.property(cell).statement;
+        let violated = match cell.excuse {
+            Some(reason) => format!("{statement} (not promised: {reason})"),
+            None => statement.clone(),
+        };
         let (status, evidence) = match cell.verdict {
-            Verdict::Violated => (self.status_of_violation(cell), statement),
+            Verdict::Violated => (cell.status_of_violation(), &*violated),
             Verdict::Holds => (Status::Held, ""),
             Verdict::NotTested => (Status::NotTested, ""),
             Verdict::Inconclusive if cell.is_unconfirmed => (Status::NotTested, UNCONFIRMED),
@@ -570,6 +574,18 @@ impl Results {
         };
         self.gate.apply(&mut check);
         check
+    }
+
+    /// Whether the settings or `--allow` permit a violation of this property.
+    fn allows(&self, property: &str) -> bool {
+        let mut rows = self.sentences.iter();
+        rows.any(|row| row.allowed && row.property == property)
+    }
+
+    /// Whether a cell has a violation that is excused or allowed, and so has the mark `!`.
+    pub fn is_warning(&self, cell: &Cell) -> bool {
+        let is_permitted = cell.excuse.is_some() || self.allows(&cell.property);
+        cell.verdict == Verdict::Violated && is_permitted && !cell.fails
     }
 
     /// Whether any result fails the check.

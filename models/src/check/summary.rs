@@ -73,7 +73,7 @@ fn worst_result(results: &Results, first: &Cell) -> ProfileResult {
         verdict: worst.verdict,
         detail: String::new(),
         covers: None,
-        known_bug: None,
+        excuse: worst.excuse,
     }
 }
 
@@ -111,7 +111,7 @@ pub(crate) fn passing(results: &Results) -> Option<String> {
     let mut profiles = profiles_with(results, Verdict::Holds);
     profiles.retain(|profile| !violating.contains(profile) && !undecided.contains(profile));
 
-    // A profile can pass despite a known bug, so the summary must name that violation too.
+    // A profile can pass despite an excused violation, so the summary must name that too.
     let excused_rows = results.sentences.iter().filter(|sentence| {
         let mut violations = sentence
             .results
@@ -119,7 +119,7 @@ pub(crate) fn passing(results: &Results) -> Option<String> {
             .filter(|result| result.verdict == Verdict::Violated);
         violations.any(|result| {
             sentence.allowed
-                || (result.known_bug.is_some() && profiles.contains(&result.profile.as_str()))
+                || (result.excuse.is_some() && profiles.contains(&result.profile.as_str()))
         })
     });
     let allowed = listed(
@@ -202,18 +202,18 @@ pub(super) fn of_properties(results: &Results, names: &[String]) -> Vec<String> 
     lines
 }
 
-/// Puts the violations that fail the check in front of a summary that also has expected ones.
+/// Puts the violations that fail the check in front of a survey's summary, which also has expected ones.
 pub(super) fn lead_with_unexpected(results: &mut Results) {
-    if !results.expects_documented {
+    if !results.survey {
         return;
     }
 
-    // In a survey, any difference from `models/expected` fails. Such a cell need not be a violation.
+    // Any difference from `models/expected` fails. Such a cell need not be a violation.
     let failures = || {
         results
             .matrix
             .iter()
-            .filter(|cell| cell.fails && !(results.survey && cell.comparison.is_changed()))
+            .filter(|cell| cell.fails && !cell.comparison.is_changed())
     };
 
     let lines = failures()
@@ -236,8 +236,11 @@ pub(crate) fn guarantees(results: &mut Results) {
     let violating = match &profiles_with(results, Verdict::Violated)[..] {
         [] => None,
         [profile] => {
-            let violated = enforced(results)
-                .filter(|sentence| !sentence.profiles_with(Verdict::Violated).is_empty());
+            let violated = enforced(results).filter(|sentence| {
+                !sentence
+                    .promising_profiles_with(Verdict::Violated)
+                    .is_empty()
+            });
             let names = violated.map(|sentence| &*sentence.property).collect_vec();
             let profile = subjects(results, &[profile], "and");
             Some(format!("{profile} violates {}.", listed(&names, "and")))
@@ -254,8 +257,8 @@ pub(crate) fn guarantees(results: &mut Results) {
 
 /// Sets the summary, and states the bounds that all searches have in common.
 pub(crate) fn set_summary(results: &mut Results, summary: Vec<String>) {
-    // The general verdict is needed if the user has selected a profile, or the check has no sentence of its own.
-    if !results.expects_documented || summary.is_empty() {
+    // The general verdict is needed under a selection, or if the check has no sentence of its own.
+    if !results.survey || summary.is_empty() {
         guarantees(results);
     }
 

@@ -79,20 +79,17 @@ pub(crate) static CHECK: ModelCheck = ModelCheck {
             || Profile::all().map(|profile| profile.base_name()).collect(),
             "Check this profile or release, such as kafka-3.9.1; repeatable [default: the latest]",
         )
-        .covering(|profile| Some(profile.base_name()))
-        .selects_subject(),
+        .covering(|profile| Some(profile.base_name())),
         Parameter::names(
             "defect",
             || Defect::NAMES.to_vec(),
             "Add this known bug; repeatable",
-        )
-        .selects_subject(),
+        ),
         Parameter::names(
             "fixed",
             || Defect::NAMES.to_vec(),
             "Remove this known bug; repeatable",
-        )
-        .selects_subject(),
+        ),
         Parameter::number("brokers", 2, "Number of brokers (2 to 4)"),
         Parameter::optional("replicas", "Replicas at the start [default: all brokers]"),
         Parameter::number("min-isr", 2, "min.insync.replicas at the start"),
@@ -140,8 +137,7 @@ pub(crate) static CHECK: ModelCheck = ModelCheck {
             Vec::new,
             "Take only these steps, as printed below a counterexample",
         )
-        .any_text("LIST")
-        .selects_subject(),
+        .any_text("LIST"),
     ],
     models: Models::Listed(models),
     summarize,

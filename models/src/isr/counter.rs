@@ -22,8 +22,6 @@ pub struct Counter {
     pub(super) is_optional: bool,
     /// Whether the property belongs in the results of a setting's rule.
     pub(super) is_promised: fn(&Setting) -> bool,
-    /// Returns the ticket if the setting's rule is older than the fix for this guarantee. A violation then only warns.
-    pub(super) known_bug: fn(&Setting) -> Option<&'static str>,
     /// Only settings with this focus track the records that the property needs.
     pub(super) focus: Focus,
     /// Whether a setting has the leader and the follower that the sentence is about.
@@ -46,7 +44,6 @@ pub(super) const DEFAULTS: Counter = Counter {
     info: PropertyInfo::guarantee("invariant", "the invariant holds", "it applies"),
     is_optional: false,
     is_promised: |_| true,
-    known_bug: |_| None,
     focus: Focus::Membership,
     applies: |_| true,
     initial: |_| 0,

@@ -239,13 +239,6 @@ pub const EARLIER_COMMITS: &Counter = &Counter {
         "after an election, ISR members have the previous leader's commits",
         "broker 2 is in the ISR of a new leader",
     ),
-    known_bug: |setting| {
-        let has_fix = matches!(
-            setting.isr_profile,
-            IsrProfile::EpochStart | IsrProfile::EqualLeo
-        );
-        if has_fix { None } else { Some("KAFKA-7128") }
-    },
     applies: |setting| !setting.is_established() && setting.may_stop(),
     update: |step| violated_if(step.lacks_marked_record() && step.in_isr()).given(step.in_isr()),
     explain: |end| {

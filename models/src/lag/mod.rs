@@ -52,7 +52,7 @@ pub(crate) trait LagModel: Describe {
     const PROFILES: &[Self::Profile];
     /// The profiles that are checked without `--profile`, `--rule` or `--all`.
     const DEFAULT_PROFILES: &[Self::Profile];
-    /// The user's formulas get the inputs of this profile. Each selected formula must keep its guarantees.
+    /// The user's formulas get the inputs of this profile. `models/expected/excuses.csv` lists what it violates.
     const RECOMMENDED: Self::Profile;
     /// A sentence on how the recommended formula, and so the user's, must read its inputs.
     const PROVISO: &str;
@@ -67,8 +67,8 @@ pub(crate) trait LagModel: Describe {
     /// Defines a profile in a sentence or two.
     fn about(profile: Self::Profile) -> String;
 
-    /// Returns the bound of the arguments, without faults. Fails if a number is out of range.
-    fn no_fault(values: &Values) -> Result<Self::Constants, CheckError>;
+    /// Returns the bound for the search of a condition, still without its faults. Fails if a number is out of range.
+    fn size(values: &Values, condition: &str) -> Result<Self::Constants, CheckError>;
 
     /// Returns the model of a profile. `own` replaces the profile's formula.
     fn build(

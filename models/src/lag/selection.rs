@@ -27,9 +27,7 @@ pub(crate) const SET: Parameter = Parameter::names(
 
 /// Declares `--rule` with this help text.
 pub(crate) const fn rule_parameter(about: &'static str) -> Parameter {
-    Parameter::names("rule", Vec::new, about)
-        .any_text("FILE|EXPRESSION")
-        .selects_subject()
+    Parameter::names("rule", Vec::new, about).any_text("FILE|EXPRESSION")
 }
 
 /// Declares `--condition` for the faults of a model.
@@ -71,8 +69,8 @@ fn conditions<M: LagModel>(values: &Values) -> Result<Vec<Condition<M>>, CheckEr
             .filter(|fault| fault.is_default || values.is_given("all"));
         names.push(NO_FAULT);
         names.extend(faults.map(|fault| fault.name));
-    } else if !values.expects_documented() {
-        // A fault that breaks the recommended formula would excuse any error of the selected one.
+    } else {
+        // The excuses of a fault would also cover a formula that is always wrong.
         // This comes last, so that counterexamples with the requested faults come first.
         names.push(NO_FAULT);
     }
@@ -99,7 +97,7 @@ fn own_formulas<M: LagModel>(values: &Values) -> Result<Vec<Arc<OwnFormula>>, Ch
 
 /// The formulas and conditions of one check.
 pub(super) struct Selection<M: LagModel> {
-    pub profiles: Vec<M::Profile>,
+    profiles: Vec<M::Profile>,
     pub formulas: Vec<Arc<OwnFormula>>,
     pub cases: Vec<Case<M>>,
 }
@@ -107,7 +105,6 @@ pub(super) struct Selection<M: LagModel> {
 impl<M: LagModel> Selection<M> {
     /// Reads the arguments. Fails if a bound, a formula or a condition is invalid.
     pub(super) fn new(values: &Values) -> Result<Self, CheckError> {
-        let no_fault = M::no_fault(values)?;
         let formulas = own_formulas::<M>(values)?;
 
         // `--rule` replaces the default profiles, as `--profile` does.
@@ -118,11 +115,13 @@ impl<M: LagModel> Selection<M> {
             Vec::new()
         };
 
-        let cases = conditions::<M>(values)?
-            .iter()
-            .map(|faults| Case::new(faults, no_fault))
-            .unique_by(|case| case.name.clone())
-            .collect();
+        let mut cases: Vec<Case<M>> = Vec::new();
+        for faults in conditions::<M>(values)? {
+            let case = Case::new(&faults, values)?;
+            if cases.iter().all(|earlier| earlier.name != case.name) {
+                cases.push(case);
+            }
+        }
         Ok(Self {
             profiles,
             formulas,
@@ -144,18 +143,15 @@ impl<M: LagModel> Selection<M> {
 /// A condition within the selected bound: one column of the results.
 pub(super) struct Case<M: LagModel> {
     /// The value of `--condition` that selects this case.
-    pub name: String,
+    name: String,
     /// The case's phrase in the summary, such as "after a restart".
     when: String,
-    pub constants: M::Constants,
+    constants: M::Constants,
 }
 
 impl<M: LagModel> Case<M> {
-    fn new(faults: &Condition<M>, mut constants: M::Constants) -> Self {
-        for fault in faults {
-            (fault.allow)(&mut constants);
-        }
-
+    /// Fails if a number is out of range.
+    fn new(faults: &Condition<M>, values: &Values) -> Result<Self, CheckError> {
         let name = match faults[..] {
             [] => NO_FAULT.to_owned(),
             _ => faults.iter().map(|fault| fault.name).join("+"),
@@ -165,15 +161,16 @@ impl<M: LagModel> Case<M> {
             [fault] => fault.when.to_owned(),
             _ => format!("with {name}"),
         };
-        Self {
+
+        let mut constants = M::size(values, &name)?;
+        for fault in faults {
+            (fault.allow)(&mut constants);
+        }
+        Ok(Self {
             name,
             when,
             constants,
-        }
-    }
-
-    pub(super) fn has_faults(&self) -> bool {
-        self.name != NO_FAULT
+        })
     }
 
     /// Returns the model of a user's formula, which gets the inputs of the recommended profile.
@@ -182,7 +179,7 @@ impl<M: LagModel> Case<M> {
     }
 
     /// Returns the search of a built-in profile under this condition.
-    pub(super) fn built_in(&self, profile: M::Profile) -> StateSpace {
+    fn built_in(&self, profile: M::Profile) -> StateSpace {
         let model = M::build(profile, None, self.constants);
         self.state_space(M::name_of(profile), M::about(profile), model)
     }

@@ -1,10 +1,11 @@
 //! The answer of a lag check: which formula to use, when it is monotone, and when it is wrong.
 //!
-//! A lag is *monotone* if it never rises without new records. It is *wrong* if it differs from the backlog, which is
-//! the number of records left to process. A *profile* is a formula, and a *condition* is a set of faults.
+//! A lag *rises* if it grows by more than the new records, and is *monotone* if it never does. It is *wrong* if it
+//! differs from the backlog, which is the number of records left to process. A *profile* is a formula, and a
+//! *condition* is a set of faults.
 //!
-//! If the user selects no formula (`expects_documented`), the summary recommends one. Otherwise it says whether each
-//! selected formula passes, and under which conditions its lag rises or is wrong.
+//! The summary of a survey recommends a formula. Under a selection, it says whether each formula passes, and under
+//! which conditions its lag rises or is wrong.
 
 use isrlab_checker::{PropertyKind, Verdict};
 use isrlab_sim::properties::{Property, lag};
@@ -16,6 +17,9 @@ use super::rises::{MONOTONE, RISE_IS_REAL};
 use crate::check::summary::{NO_FAULTS, set_common_limits, set_summary};
 use crate::check::{Cell, ProfileNoun, Results};
 use crate::text::listed;
+
+/// Describes a lag that is not monotone.
+const RISES: &str = "can rise by more than the new records";
 
 /// The results of one profile under one condition.
 #[derive(Clone, Copy)]
@@ -94,11 +98,10 @@ fn monotonicity(profile: &str, searches: &[Search<'_>]) -> Option<String> {
     let clauses = [
         conditions_where(searches, |search| search.has(MONOTONE.name, Verdict::Holds))
             .map(|when| format!("is monotone {when}")),
-        rises(Verdict::Holds)
-            .map(|when| format!("can rise {when}, but then the backlog rises too")),
+        rises(Verdict::Holds).map(|when| format!("{RISES} {when}, but then the backlog does too")),
         rises(Verdict::Violated)
-            .map(|when| format!("can rise {when}, although the backlog does not")),
-        rises(Verdict::Inconclusive).map(|when| format!("can rise {when}")),
+            .map(|when| format!("{RISES} {when}, although the backlog does not")),
+        rises(Verdict::Inconclusive).map(|when| format!("{RISES} {when}")),
     ];
     sentences(profile, clauses)
 }
@@ -161,8 +164,7 @@ fn violated_guarantees(
 }
 
 /// Says why each selected formula fails or passes. The failures come first.
-fn verdicts<M: LagModel>(results: &Results) -> Vec<String> {
-    let recommended = M::name_of(M::RECOMMENDED);
+fn verdicts(results: &Results) -> Vec<String> {
     let mut failures = Vec::new();
     let mut passes = Vec::new();
 
@@ -175,9 +177,7 @@ fn verdicts<M: LagModel>(results: &Results) -> Vec<String> {
         }
         if let Some(broken) = violated(&|cell| cell.fails && !results.gate.requires(&cell.property))
         {
-            failures.push(format!(
-                "{name} violates {broken} where the recommended formula, {recommended}, does not."
-            ));
+            failures.push(format!("{name} violates {broken}."));
         }
 
         // An incomplete search cannot show that a formula passes.
@@ -185,15 +185,13 @@ fn verdicts<M: LagModel>(results: &Results) -> Vec<String> {
             continue;
         }
 
-        passes.push(if let Some(allowed) = violated(&|cell| !cell.is_excused) {
+        passes.push(if let Some(allowed) = violated(&|cell| cell.excuse.is_none()) {
             format!("Violated by {name}, but allowed: {allowed}.")
         } else if violated(&|_| true).is_none() {
             format!("{name} violates no guarantee, within the limits of the search.")
-        } else if name == recommended {
-            format!("{name} is the recommended formula. It violates guarantees only after faults.")
         } else {
             format!(
-                "{name} violates guarantees only where the recommended formula, {recommended}, does too. \
+                "{name} violates guarantees only after faults under which they are not promised (!). \
                  The search has few records; --records N tries more."
             )
         });
@@ -220,11 +218,13 @@ fn recommendation<M: LagModel>(searches: &[Search<'_>]) -> Vec<String> {
             Formula::recommended(M::READER).text()
         ),
         M::INPUTS.to_owned(),
-        "Without faults, this lag is monotone: it never rises unless new records arrive."
+        "Without faults, this lag is monotone: it rises by no more than the new records."
             .to_owned(),
     ];
     lines.extend(rises.map(|when| {
-        format!("It can rise {when}, but only because more records are then left to process.")
+        format!(
+            "It can rise further {when}, but only because more records are then left to process."
+        )
     }));
     lines.extend(wrong.map(|when| format!("It can be wrong in each of these cases: {when}.")));
     lines
@@ -251,7 +251,7 @@ fn answer<M: LagModel>(results: &Results) -> Vec<String> {
             .all(|cell| cell.verdict == Verdict::Holds)
     };
 
-    let can_recommend = results.expects_documented
+    let can_recommend = results.survey
         && profiles.contains(&recommended)
         && without_faults(recommended).is_some_and(keeps_guarantees);
     if can_recommend {
@@ -272,7 +272,7 @@ fn answer<M: LagModel>(results: &Results) -> Vec<String> {
         .collect_vec();
     for profile in profiles {
         // The table has the results of the profiles that the user has not asked for.
-        if profile == recommended || !results.expects_documented {
+        if profile == recommended || !results.survey {
             let searches = searches(results, profile);
             lines.extend(monotonicity(profile, &searches));
             if without_faults(profile).and_then(flaws).is_none() {
@@ -283,14 +283,38 @@ fn answer<M: LagModel>(results: &Results) -> Vec<String> {
     lines
 }
 
+/// Says which conditions have another number of records than the search without faults. `None` if there are none.
+fn different_sizes(results: &Results) -> Option<String> {
+    // A bound starts with the number of records.
+    let size_of = |cell: &Cell| results.report(cell).bound.split(", ").next();
+    let without_faults = results.matrix.iter().find(|cell| cell.when == NO_FAULTS)?;
+    let usual = size_of(without_faults)?;
+
+    let exceptions = results
+        .matrix
+        .iter()
+        .filter(|cell| size_of(cell) != Some(usual))
+        .filter_map(|cell| {
+            Some(format!(
+                "{} under {}",
+                size_of(cell)?,
+                cell.condition.as_ref()?
+            ))
+        })
+        .unique()
+        .join(", ");
+    (!exceptions.is_empty()).then(|| format!("It has {usual}, but {exceptions}."))
+}
+
 /// Sets the summary, and defines the terms and conditions that the results use.
 pub(crate) fn summarize<M: LagModel>(results: &mut Results) {
     let answer = answer::<M>(results);
-    if results.expects_documented {
+    if results.survey {
         set_summary(results, answer);
     } else {
-        results.summary = [verdicts::<M>(results), answer].concat();
+        results.summary = [verdicts(results), answer].concat();
         set_common_limits(results);
+        results.searched.extend(different_sizes(results));
     }
 
     results.profile_noun = ProfileNoun::Formula;

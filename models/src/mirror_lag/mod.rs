@@ -122,7 +122,7 @@ impl LagModel for MirrorLag {
         profile.about()
     }
 
-    fn no_fault(values: &Values) -> Result<MirrorConstants, CheckError> {
+    fn size(values: &Values, _: &str) -> Result<MirrorConstants, CheckError> {
         values
             .positive("records", u32::MAX)
             .map(MirrorConstants::no_fault)

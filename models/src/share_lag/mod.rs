@@ -26,6 +26,13 @@ mod steps;
 pub use constants::{ShareConstants, ShareProfile};
 pub use model::{ShareAction, ShareLag};
 
+/// The name of the fault that deletes records.
+const DELETION: &str = "deletion";
+
+/// The default of `--records` for a user's formula under [`DELETION`]. A formula that reads the log start offset can
+/// subtract a finished and deleted record twice. With a floor of 1, that shows only if two more records are left.
+const RECORDS_UNDER_DELETION: u32 = 3;
+
 pub(crate) static CHECK: ModelCheck = ModelCheck {
     name: "share-lag",
     has_scenarios: false,
@@ -46,7 +53,11 @@ pub(crate) static CHECK: ModelCheck = ModelCheck {
         lag::SET,
         lag::condition_parameter::<ShareLag>(),
         Parameter::flag("all", "Check every profile").keeps_survey(),
-        Parameter::number("records", 2, "Number of records produced"),
+        Parameter::number(
+            "records",
+            2,
+            "Number of records produced. Without it, --rule has 3 under `deletion`",
+        ),
         Parameter::number(
             "writes",
             ShareConstants::WRITES,
@@ -110,7 +121,7 @@ impl LagModel for ShareLag {
             allow: |constants| constants.lost_responses = 1,
         },
         Fault {
-            name: "deletion",
+            name: DELETION,
             when: "after a deletion",
             about: "The oldest records are deleted, even if they are not finished.",
             is_default: true,
@@ -133,11 +144,18 @@ impl LagModel for ShareLag {
         profile.about()
     }
 
-    fn no_fault(values: &Values) -> Result<ShareConstants, CheckError> {
+    fn size(values: &Values, condition: &str) -> Result<ShareConstants, CheckError> {
+        let has_own_formula = !values.definitions.formulas.is_empty();
+        let records = if has_own_formula && condition == DELETION && !values.is_given("records") {
+            RECORDS_UNDER_DELETION
+        } else {
+            values.positive("records", u32::MAX)?
+        };
+
         Ok(ShareConstants {
             writes: values.positive("writes", u32::MAX)?,
             deliveries: values.positive("deliveries", i16::MAX as u32)? as u16,
-            ..ShareConstants::no_fault(values.positive("records", u32::MAX)?)
+            ..ShareConstants::no_fault(records)
         })
     }
 

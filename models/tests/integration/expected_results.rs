@@ -48,7 +48,11 @@ fn assert_as_expected(checks: &[(&str, usize)]) {
         let results = results(line);
         let mut compared = 0;
         for cell in &results.matrix {
+            // `--condition` adds a search without faults, whose rows `--all` counts.
+            let is_added =
+                line.contains("--condition") && cell.condition.as_deref() == Some("no-fault");
             match &cell.comparison {
+                Comparison::AsExpected if is_added => {}
                 Comparison::AsExpected => compared += 1,
                 Comparison::NotInTable => {}
                 other => panic!("{} {}: {other}", cell.model, cell.property),
@@ -101,6 +105,30 @@ fn the_tables_have_no_row_that_no_test_asks_for() {
     table.retain(|row| !row.model.starts_with("cluster"));
     let asked: usize = SMALL.iter().chain(&LARGE).map(|(_, rows)| rows).sum();
     assert_eq!(table.len(), asked + 3);
+}
+
+#[test]
+fn each_excuse_is_for_a_violation_that_occurs() {
+    for row in include_str!("../../expected/excuses.csv").lines().skip(1) {
+        let fields = Vec::from_iter(row.splitn(5, ','));
+        let [check, profile, condition, properties, reason] = fields[..] else {
+            panic!("{row}");
+        };
+        // A row for every profile must be needed by the best one.
+        let options = match check {
+            "isr" => format!("--profile {profile} --start election --behaviour any"),
+            "mirror-lag" => format!("--profile corrected-14112 --condition {condition}"),
+            _ => format!("--profile kafka-4.4 --condition {condition}"),
+        };
+
+        let cells = results(&format!("{check} {options}")).matrix;
+        let excused = cells.iter().filter(|cell| cell.excuse == Some(reason));
+        assert_eq!(
+            BTreeSet::from_iter(excused.map(|cell| cell.property.as_str())),
+            BTreeSet::from_iter(properties.split(' ')),
+            "{row}"
+        );
+    }
 }
 
 #[test]

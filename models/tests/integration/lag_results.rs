@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use isrlab_checker::{Describe, Verdict};
-use isrlab_models::check::table;
+use isrlab_models::check::{Cell, table};
 use isrlab_models::mirror_lag::{MirrorConstants, MirrorLag, MirrorProfile};
 use isrlab_models::share_lag::{ShareAction, ShareConstants, ShareLag, ShareProfile};
 use stateright::{Checker, Model, StateRecorder};
@@ -57,13 +57,13 @@ fn a_summary_says_only_what_was_checked() {
         ),
         (
             "mirror-lag --condition restart",
-            "the backlog rises too",
+            "the backlog does too",
             "Use ",
         ),
         (
             "mirror-lag --condition any-order",
             "backlog does not",
-            "the backlog rises too",
+            "the backlog does too",
         ),
         ("mirror-lag --max-states 10", "", "is monotone"),
         (
@@ -115,7 +115,12 @@ fn a_combined_condition_takes_both_kinds_of_fault() {
             ["write-lost", "response-lost"],
         ),
     ] {
-        for report in results(&format!("{check} --records 1")).reports {
+        let results = results(&format!("{check} --records 1"));
+        let has_both_faults = |cell: &&Cell| cell.condition.as_deref() != Some("no-fault");
+        let cells = Vec::from_iter(results.matrix.iter().filter(has_both_faults));
+        assert!(!cells.is_empty(), "{check}");
+
+        for report in cells.into_iter().map(|cell| results.report(cell)) {
             let is_taken = |kind| {
                 report
                     .actions

@@ -5,7 +5,7 @@
 //! *exact bound* is a value that the search computed for a property.
 
 use isrlab_checker::{PropertyKind, Report};
-use isrlab_models::check::{Cell as PropertyResult, Glossary, ProfileNoun, Results, Sentence};
+use isrlab_models::check::{Cell as PropertyResult, Glossary, Results, Sentence};
 use isrlab_runner::folder::Folder;
 use isrlab_runner::{Outcome, VERSION};
 use itertools::{Itertools, chain};
@@ -276,7 +276,7 @@ fn is_shown(sentence: &Sentence, check: &Results, view: &CheckView) -> bool {
         return view.properties.contains(name) || check.gate.requires(name);
     }
 
-    let is_secondary = check.expects_documented && check.secondary.contains(&name.as_str());
+    let is_secondary = check.survey && check.secondary.contains(&name.as_str());
     let fails = check
         .matrix
         .iter()
@@ -385,15 +385,11 @@ fn extent(check: &Results, outcome: Outcome) -> Vec<Block> {
         format!("The searches visited {states}.")
     };
 
-    let has_violation = check.matrix.iter().any(|result| {
-        result.kind == PropertyKind::Guarantee && mark(result.verdict) == Mark::Failed
+    // Only a survey can pass with a guarantee's ✗.
+    let has_known_violations = check.matrix.iter().any(|result| {
+        result.kind == PropertyKind::Guarantee && mark(check, result) == Mark::Failed
     });
-    let has_known_violations =
-        has_violation && check.expects_documented && check.gate.allow.is_empty();
     let tally = match Mark::from(outcome) {
-        Mark::Warning if has_known_violations && check.profile_noun == ProfileNoun::Formula => {
-            "Passed with a warning (!): these violations are known."
-        }
         Mark::Warning if has_known_violations => {
             "Passed with a warning (!): these violations are known. With --profile, a guarantee's ✗ fails."
         }
@@ -416,11 +412,14 @@ fn result_table(check: &Results, view: &CheckView) -> Block {
         .text("property", |result| result.property.to_owned())
         .text("result", |result| {
             let mut text = describe(result);
+            if let Some(reason) = result.excuse {
+                text += &format!("; not promised: {reason}");
+            }
             if result.comparison.is_changed() {
                 text += &format!("; {}", result.comparison);
             }
             Cell {
-                mark: Some(mark(result.verdict)),
+                mark: Some(mark(check, result)),
                 ..text.into()
             }
         })

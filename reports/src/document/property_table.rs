@@ -13,7 +13,7 @@
 //! A row then has a line for each group of profiles with the same results. See [`Layout`].
 
 use isrlab_checker::{PropertyKind, Verdict};
-use isrlab_models::check::{ProfileResult, Results, Sentence};
+use isrlab_models::check::{Cell, ProfileResult, Results, Sentence};
 use itertools::Itertools;
 use maud::{Markup, Render, html};
 use textwrap::Options;
@@ -90,12 +90,13 @@ struct Entry {
     counterexample: Option<usize>,
 }
 
-/// Returns the symbol for a verdict, whether or not a violation is allowed.
-pub(crate) fn mark(verdict: Verdict) -> Mark {
-    match verdict {
+/// Returns the symbol for the result of one property in one model.
+pub(crate) fn mark(check: &Results, cell: &Cell) -> Mark {
+    match cell.verdict {
         Verdict::Holds => Mark::Ok,
+        Verdict::Violated if check.is_warning(cell) => Mark::Warning,
         Verdict::Violated => Mark::Failed,
-        _ => Mark::Inconclusive,
+        Verdict::NotTested | Verdict::Inconclusive => Mark::Inconclusive,
     }
 }
 
@@ -109,12 +110,11 @@ impl Entry {
             return Entry::plain(NOT_APPLICABLE.to_owned());
         };
 
-        let (mark, text) = match result.verdict {
-            Verdict::NotTested => (Mark::Inconclusive, "not tested"),
-            Verdict::Violated if sentence.allowed || result.known_bug.is_some() => {
-                (Mark::Warning, &*result.detail)
+        let (mark, text) = match result.cell {
+            Some(cell) if result.verdict != Verdict::NotTested => {
+                (mark(check, &check.matrix[cell]), &*result.detail)
             }
-            verdict => (mark(verdict), &*result.detail),
+            _ => (Mark::Inconclusive, "not tested"),
         };
         Entry {
             mark: Some(mark),

@@ -62,8 +62,11 @@ fn a_healthy_mirror_is_green_and_its_lags_precede_the_results() {
     assert_reads(&document, Mark::Ok, &["mirror copy jobs-0", "keeps up"]);
     let sections = document.sections.iter().map(|section| section.id);
     itertools::assert_equal(sections.take(1), ["lag"]);
-    // Each poll has new records, and some are always in flight.
-    assert_eq!(judged(&document, "corrected-14112")[1..], ["not tested"; 2]);
+    // Some records are always in flight, so the backlog is never gone.
+    assert_eq!(
+        judged(&document, "corrected-14112")[1..],
+        ["never rose (monotone)", "not tested"]
+    );
 }
 
 #[test]

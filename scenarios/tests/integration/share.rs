@@ -150,10 +150,14 @@ fn a_release_does_not_end_the_wait_of_a_fetch() {
 }
 
 #[test]
-fn rises_have_no_value_if_records_arrive_between_all_reports() {
-    let has_value = ["rate = '20/s'", SINGLES].map(|producer| {
-        let metric = &METRICS[MetricId::ShareLagQuietRises as usize];
-        metric.reading(&summary_of(producer, "")).is_some()
+fn rises_have_a_value_after_two_reports_even_under_load() {
+    let has_value = ["1h", "1s"].map(|interval| {
+        let summary = summary_of(
+            "rate = '20/s'",
+            &format!("describe.interval = '{interval}'"),
+        );
+        let metric = &METRICS[MetricId::ShareLagExcessRises as usize];
+        metric.reading(&summary).is_some()
     });
     assert_eq!(has_value, [false, true]);
 }

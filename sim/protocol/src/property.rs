@@ -330,15 +330,15 @@ properties! {
     }
     Guarantee LagMonotone {
         name: "monotone",
-        sentence: "without new records, the lag never rises",
-        premise: "a lag is reported while no record arrives",
+        sentence: "the lag rises by no more than the new records",
+        premise: "there is an earlier lag to compare with",
         concerns_records: false,
         applies: |subject| subject.has_mirror || subject.has_share_group,
     }
     Guarantee LagRiseIsReal {
         name: "rise-is-real",
-        sentence: "without new records, the lag rises only if the backlog rose",
-        premise: "a lag is reported while no record arrives",
+        sentence: "the lag rises by more than the new records only if the backlog does",
+        premise: "there is an earlier lag to compare with",
         concerns_records: false,
         applies: |subject| subject.has_mirror || subject.has_share_group,
     }

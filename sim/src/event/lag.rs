@@ -39,9 +39,9 @@ pub struct LagSample<'a> {
     /// The age of the mirror's last replicated offset (LRO) or of the share group's state summary,
     /// in milliseconds.
     pub progress_age_ms: Option<TimeMs>,
-    /// The rises of the reported lag without new records, counted since time 0.
+    /// The rises of the reported lag beyond the new records, counted since time 0.
     #[serde(skip)]
-    pub rises: QuietRises,
+    pub rises: ExcessRises,
     /// The worst report for an empty backlog since time 0.
     #[serde(skip)]
     pub drained: Drained,
@@ -50,23 +50,23 @@ pub struct LagSample<'a> {
     pub parts: LagParts<'a>,
 }
 
-/// The times that a partition's reported lag rose although its end offset stayed the same.
+/// The times that a partition's reported lag rose by more than the new records.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct QuietRises {
-    /// The reports with the same end offset as the previous one. With 0, nothing was tested.
+pub struct ExcessRises {
+    /// The reports that had an earlier one to compare with. With 0, nothing was tested.
     pub compared: u64,
-    /// The reports among those that were higher, including those between two samples.
+    /// The reports among those with such a rise, including those between two samples.
     pub count: u64,
-    /// The rises during which the backlog did not rise.
+    /// The rises during which only new records raised the backlog.
     pub alone: u64,
-    /// The largest rise, in records.
+    /// The largest rise beyond the new records, in records.
     pub max: i64,
 }
 
-impl QuietRises {
+impl ExcessRises {
     /// Adds the rises of another partition.
     pub(crate) fn plus(self, other: Self) -> Self {
-        QuietRises {
+        ExcessRises {
             compared: self.compared + other.compared,
             count: self.count + other.count,
             alone: self.alone + other.alone,

@@ -25,7 +25,7 @@ pub use change::{
     LeaderChange, LocalRoleChange, QuorumState, Truncation, Unavailability, Unavailable,
 };
 pub use evaluation::{Evaluation, Evaluations};
-pub use lag::{Drained, LagParts, LagSample, QuietRises, TaskState};
+pub use lag::{Drained, ExcessRises, LagParts, LagSample, TaskState};
 pub(crate) use log::Log;
 pub use log::Span;
 pub use record::{Batch, Candidates, Evidence, RecordEvent, Removal, Replica, Status};

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use super::Backlog;
 use crate::engine::{SimDuration, SimTime};
-use crate::event::{Drained, LagParts, LagSample, PartitionIndex, QuietRises};
+use crate::event::{Drained, ExcessRises, LagParts, LagSample, PartitionIndex};
 use crate::properties::Property;
 use crate::protocol::formula::{Formula, LagInputs, ReaderKind};
 use crate::protocol::share::ShareOffset;
@@ -31,8 +31,8 @@ pub struct LagCounts {
     pub below_max: i64,
     /// The largest amount by which a report was too high, or 0.
     pub above_max: i64,
-    /// The rises of the lag without new records, over all partitions.
-    pub rises: QuietRises,
+    /// The rises of the lag beyond the new records, over all partitions.
+    pub rises: ExcessRises,
     /// The lag that was reported after a backlog was gone, in the worst partition.
     pub drained: Drained,
 }
@@ -253,8 +253,8 @@ impl ShareCounts {
 }
 
 impl LagCounts {
-    /// Returns the rises without new records; `None` unless two consecutive reports had the same end offset.
-    pub(crate) fn tested_rises(self) -> Option<QuietRises> {
+    /// Returns the rises beyond the new records; `None` unless a partition had two reports.
+    pub(crate) fn tested_rises(self) -> Option<ExcessRises> {
         (self.rises.compared > 0).then_some(self.rises)
     }
 

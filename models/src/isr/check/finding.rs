@@ -10,7 +10,7 @@ use isrlab_checker::{Checker, PropertyKind, PropertyReport, Report, Verdict};
 use itertools::Itertools;
 
 use crate::check::expected::rows;
-use crate::check::{Cell, CellSource, Comparison, Request, Results};
+use crate::check::{Cell, CellSource, Comparison, Request, Results, Situation};
 use crate::isr::bounds::Bound;
 use crate::isr::counter::{Counter, Limit};
 use crate::isr::model::{IsrModel, Monitor};
@@ -88,14 +88,18 @@ impl Finding {
         self.counter.name_in(&self.setting)
     }
 
-    /// Returns the ticket that excuses this violation. No ticket excuses a required property.
-    pub(super) fn known_bug(&self, request: &Request) -> Option<&'static str> {
-        let has_violation = self.verdict == Verdict::Violated || self.is_unconfirmed;
-        if has_violation && !request.gate.requires(self.name()) {
-            (self.counter.known_bug)(&self.setting)
-        } else {
-            None
+    /// Returns [`Cell::excuse`].
+    pub(super) fn excuse(&self, request: &Request) -> Option<&'static str> {
+        if self.verdict != Verdict::Violated && !self.is_unconfirmed {
+            return None;
         }
+
+        let situation = Situation {
+            check: super::CHECK.name,
+            profile: self.setting.isr_profile.name(),
+            condition: None,
+        };
+        request.excuse(situation, self.name())
     }
 
     /// Whether the finding has the counterexample that the user asks for.
@@ -107,17 +111,10 @@ impl Finding {
     /// Whether the finding makes the command fail, whatever the other searches find.
     pub(super) fn fails(&self, request: &Request) -> bool {
         let name = self.name();
-        let is_expected = request.values.expects_documented() && self.is_documented();
+        let is_expected = request.expects(name, &self.compare());
         self.verdict == Verdict::Violated
             && request.kind_of(name, self.counter.info.kind) == PropertyKind::Guarantee
-            && !(is_expected || request.allows(name) || self.known_bug(request).is_some())
-    }
-
-    /// Whether the documented results have a violation of the property under the profile, in any setting.
-    fn is_documented(&self) -> bool {
-        let start = format!("{}, ", self.setting.profile_name());
-        let mut rows = EXPECTED.iter().filter(|row| row.model.starts_with(&start));
-        rows.any(|row| row.property == self.name() && row.verdict == Verdict::Violated)
+            && !(is_expected || request.allows(name) || self.excuse(request).is_some())
     }
 
     pub(super) fn name_and_statement(&self) -> (&str, &str) {
@@ -236,8 +233,7 @@ impl Finding {
             report: results.reports.len(),
         };
         Cell {
-            is_documented: self.is_documented(),
-            is_excused: self.known_bug(request).is_some(),
+            excuse: self.excuse(request),
             is_unconfirmed: self.is_unconfirmed,
             value,
             unit,

@@ -68,8 +68,7 @@ pub static CHECK: ModelCheck = ModelCheck {
         Parameter::names("profile", || IsrProfile::NAMES.to_vec(), PROFILE)
             .covering(|profile| Some(profile.base_name())),
         Parameter::names("rule", Vec::new, RULE)
-            .any_text("FILE")
-            .selects_subject(),
+            .any_text("FILE"),
         Parameter::names("invariants", Vec::new, INVARIANTS).any_text("FILE"),
         Parameter::names("set", Vec::new, SET).any_text("KEY=VALUE"),
         Parameter::flag(

@@ -80,7 +80,7 @@ pub(super) fn summarize(results: &mut Results) {
     let mut excused = results
         .matrix
         .iter()
-        .filter(|cell| cell.is_excused && cell.verdict == Verdict::Violated);
+        .filter(|cell| cell.excuse.is_some() && cell.verdict == Verdict::Violated);
     if !results.survey && excused.any(|cell| cell.property == EARLIER_COMMITS.info.name) {
         lines.push("Before 2.0.1, a follower can join a new leader's ISR without committed records (KAFKA-7128).".to_owned());
     }

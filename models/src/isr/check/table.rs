@@ -98,7 +98,7 @@ impl Table<'_> {
             verdict: Verdict::NotTested,
             detail: String::new(),
             covers: None,
-            known_bug: None,
+            excuse: None,
         };
         let Some(worst) = result.cell.map(|cell| &self.findings[cell]) else {
             // An invariant in one rule's file does not apply to the others.
@@ -108,15 +108,15 @@ impl Table<'_> {
         };
 
         result.verdict = worst.verdict;
-        result.known_bug = worst.known_bug(self.request);
+        result.excuse = worst.excuse(self.request);
         if worst.verdict == Verdict::Holds {
             result.covers = Some(covered(counter, &selected, &findings));
         }
 
         let detail = if worst.is_unconfirmed {
             "not confirmed".to_owned()
-        } else if let Some(ticket) = result.known_bug {
-            format!("bug {ticket}")
+        } else if let Some(reason) = result.excuse {
+            reason.to_owned()
         } else if let Some(covers) = &result.covers
             && *covers != clusters(&selected)
         {

@@ -21,7 +21,7 @@ const PROPERTIES: [PropertyDef<ShareLag>; 13] = [
     PropertyDef {
         info: MONOTONE,
         premise: |_, state| state.rises.last_lag().is_some(),
-        // `Rises::report` compares each lag with the previous one, unless records have arrived in between.
+        // `Rises::report` compares each lag with the previous one.
         holds: |_, state| !state.rises.lag_rose,
         explain: explain_rise,
     },

@@ -8,7 +8,7 @@ use std::cmp::Reverse;
 
 use isrlab_runner::Results;
 use isrlab_sim::engine::SimTime;
-use isrlab_sim::event::{Drained, QuietRises, TaskState};
+use isrlab_sim::event::{Drained, ExcessRises, TaskState};
 use isrlab_sim::properties::lag::{BACKLOG, ERROR, MONOTONE};
 use isrlab_sim::protocol::formula::{Formula, MirrorFormula, ReaderKind};
 use isrlab_sim::spec::{Effect, PartitionAction};
@@ -388,13 +388,13 @@ fn errors(counts: &LagCounts) -> String {
     }
 }
 
-/// Says whether the reported lag rose while no new records arrived.
+/// Says whether the reported lag rose by more than the new records.
 /// Of the `compared` pairs of reports, it rose in `count`, and in `alone` of those the backlog did not.
-fn monotone(rises: QuietRises) -> &'static str {
+fn monotone(rises: ExcessRises) -> &'static str {
     match rises {
-        QuietRises { compared: 0, .. } => "not tested",
-        QuietRises { count: 0, .. } => "never rose (monotone)",
-        QuietRises { alone: 0, .. } => "rose, as did the backlog",
+        ExcessRises { compared: 0, .. } => "not tested",
+        ExcessRises { count: 0, .. } => "never rose (monotone)",
+        ExcessRises { alone: 0, .. } => "rose, as did the backlog",
         _ => "rose, unlike the backlog",
     }
 }
@@ -433,7 +433,7 @@ pub(crate) fn comparison(results: &Results, details: &Details) -> Vec<Block> {
         "formula",
         "reported lag",
         "error",
-        "without new records",
+        "beyond new records",
         "reaches 0",
     ];
 

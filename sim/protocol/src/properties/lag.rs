@@ -18,8 +18,8 @@ use crate::share::SharePartition;
 /// Defines [`ReaderProgress::backlog_in`] for reports.
 pub const BACKLOG: &str =
     "The backlog is the number of records left to process, or to process again.";
-/// Defines [`LagReport::rise_since`] for reports.
-pub const MONOTONE: &str = "A lag is monotone if it never rises without new records.";
+/// Defines [`LagReport::excess_rise_since`] for reports.
+pub const MONOTONE: &str = "A lag is monotone if it rises by no more than the new records.";
 /// Defines the error of a lag for reports.
 pub const ERROR: &str = "The error is the reported lag minus the backlog at the same moment.";
 
@@ -103,12 +103,19 @@ pub struct LagReport {
 }
 
 impl LagReport {
-    /// Returns by how many records the lag rose since the previous report. It is *monotone* if
-    /// that is 0. `None` if the end offset has changed, because new records may raise the lag.
+    /// Returns by how much the end offset has grown since the previous report; 0 if it fell.
+    pub fn new_records_since(self, previous: LagReport) -> i64 {
+        (self.end - previous.end).max(0)
+    }
+
+    /// Returns the *excess rise* since the previous report: by how many records the lag rose beyond the new records.
+    /// A lag is *monotone* if that is always 0.
     ///
     /// A restart or an offset reset between the two reports makes no difference.
-    pub fn rise_since(self, previous: LagReport) -> Option<i64> {
-        (self.end == previous.end).then(|| self.lag.saturating_sub(previous.lag).max(0))
+    pub fn excess_rise_since(self, previous: LagReport) -> i64 {
+        let rise = self.lag.saturating_sub(previous.lag);
+        let new_records = self.new_records_since(previous);
+        rise.saturating_sub(new_records).max(0)
     }
 }
 
@@ -169,8 +176,13 @@ mod tests {
     }
 
     #[test]
-    fn a_rise_needs_the_same_end_offset() {
-        let rise = |(lag, end)| LagReport { lag, end }.rise_since(LagReport { lag: 2, end: 8 });
-        assert_eq!([(5, 8), (1, 8), (5, 9)].map(rise), [Some(3), Some(0), None]);
+    fn a_lag_may_rise_by_the_new_records() {
+        let previous = LagReport { lag: 2, end: 8 };
+        let excess = |(lag, end)| LagReport { lag, end }.excess_rise_since(previous);
+
+        assert_eq!([(5, 8), (1, 8)].map(excess), [3, 0]);
+        assert_eq!([(5, 9), (5, 11), (5, 20)].map(excess), [2, 0, 0]);
+        // A lag need not fall with the end offset.
+        assert_eq!([(2, 6), (3, 6)].map(excess), [0, 1]);
     }
 }

@@ -124,7 +124,7 @@ impl Excuses {
             LagNeverUnderstated => low_end.or(wrong_summary),
             // Deleted records leave the backlog, but the lag still counts them. That only makes it too high.
             LagExact | LagReachesZero => low_end.or(wrong_summary).or(deleted),
-            // This compares two lags with the same end offset, so only their summaries matter.
+            // The new records explain any difference between the two end offsets, so only the summaries matter.
             LagMonotone => {
                 let epochs_between_lags =
                     &self.epochs[self.previous_lag_epoch..=self.summary_epoch];

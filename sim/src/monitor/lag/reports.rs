@@ -9,7 +9,7 @@
 //! The *backlog* is the true number of unprocessed records. A *setback* raises it without new records.
 
 use super::Judge;
-use crate::event::{Cause, Drained, Evaluation, QuietRises};
+use crate::event::{Cause, Drained, Evaluation, ExcessRises};
 use crate::properties::Property;
 use crate::properties::lag::LagReport;
 use crate::protocol::formula::{Formula, LagInputs};
@@ -71,8 +71,8 @@ pub(super) struct Reports {
     pub inputs: LagInputs,
     /// The last lag that was known.
     pub previous: Option<KnownLag>,
-    /// The rises of the lag while the end offset stayed the same.
-    pub rises: QuietRises,
+    /// The rises of the lag beyond the new records.
+    pub rises: ExcessRises,
     /// The worst lag that was reported without a backlog.
     pub drained: Drained,
     /// For an own formula, the first violation of each guarantee.
@@ -86,23 +86,23 @@ impl Reports {
             lag: None,
             inputs: LagInputs::default(),
             previous: None,
-            rises: QuietRises::default(),
+            rises: ExcessRises::default(),
             drained: Drained::NotTested,
             violations: Vec::new(),
         }
     }
 
     /// Compares a report with the previous one. Returns the counts of that one comparison; `None`
-    /// if the end offset has changed.
+    /// for the first report.
     ///
     /// `setbacks` counts the times that the backlog rose without new records, until the inputs were read.
-    pub(super) fn count_rise(&mut self, report: LagReport, setbacks: u64) -> Option<QuietRises> {
+    pub(super) fn count_rise(&mut self, report: LagReport, setbacks: u64) -> Option<ExcessRises> {
         let previous = self.previous.replace(KnownLag { report, setbacks })?;
-        let rise = report.rise_since(previous.report)?;
+        let rise = report.excess_rise_since(previous.report);
         let has_risen = rise > 0;
         let had_setback = setbacks != previous.setbacks;
 
-        let counts = QuietRises {
+        let counts = ExcessRises {
             compared: 1,
             count: has_risen.into(),
             alone: (has_risen && !had_setback).into(),
@@ -138,11 +138,11 @@ impl Reports {
         self.judge(property, holds, distance, excuse, round);
     }
 
-    /// Checks that the lag does not rise, and that any rise is *real*: it comes with a setback, and not `alone`.
-    /// A failure is as large as the rise.
+    /// Checks that the lag rises by no more than the new records, and that any excess rise is *real*: it comes with a
+    /// setback, and not `alone`. A failure is as large as the excess.
     pub(super) fn check_rise(
         &mut self,
-        rise: QuietRises,
+        rise: ExcessRises,
         excuse: Option<&'static str>,
         round: &mut Round<'_, '_>,
     ) {

@@ -374,10 +374,10 @@ metrics! {
         |run| signed(run.lag.formula(MirrorFormula::Proposed14112.name()).above_max), LAG_ABOVE_MAX;
     MirrorLagProposed14112Unknown, "mirror_lag_proposed_14112_unknown", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
         |run| count(run.lag.formula(MirrorFormula::Proposed14112.name()).unknown), LAG_UNKNOWN;
-    MirrorLagProposed14112QuietRises, "mirror_lag_proposed_14112_quiet_rises", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |run| count(run.lag.formula(MirrorFormula::Proposed14112.name()).tested_rises()?.count), LAG_QUIET_RISES;
-    MirrorLagProposed14112QuietRiseMax, "mirror_lag_proposed_14112_quiet_rise_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |run| signed(run.lag.formula(MirrorFormula::Proposed14112.name()).tested_rises()?.max), LAG_QUIET_RISE_MAX;
+    MirrorLagProposed14112ExcessRises, "mirror_lag_proposed_14112_excess_rises", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
+        |run| count(run.lag.formula(MirrorFormula::Proposed14112.name()).tested_rises()?.count), LAG_EXCESS_RISES;
+    MirrorLagProposed14112ExcessRiseMax, "mirror_lag_proposed_14112_excess_rise_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
+        |run| signed(run.lag.formula(MirrorFormula::Proposed14112.name()).tested_rises()?.max), LAG_EXCESS_RISE_MAX;
 
     MirrorLagCorrected14112Last, "mirror_lag_corrected_14112_last", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
         |run| last_lag(run.lag.formula(MirrorFormula::Corrected14112.name())), LAG_LAST;
@@ -391,10 +391,10 @@ metrics! {
         |run| signed(run.lag.formula(MirrorFormula::Corrected14112.name()).above_max), LAG_ABOVE_MAX;
     MirrorLagCorrected14112Unknown, "mirror_lag_corrected_14112_unknown", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
         |run| count(run.lag.formula(MirrorFormula::Corrected14112.name()).unknown), LAG_UNKNOWN;
-    MirrorLagCorrected14112QuietRises, "mirror_lag_corrected_14112_quiet_rises", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |run| count(run.lag.formula(MirrorFormula::Corrected14112.name()).tested_rises()?.count), LAG_QUIET_RISES;
-    MirrorLagCorrected14112QuietRiseMax, "mirror_lag_corrected_14112_quiet_rise_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |run| signed(run.lag.formula(MirrorFormula::Corrected14112.name()).tested_rises()?.max), LAG_QUIET_RISE_MAX;
+    MirrorLagCorrected14112ExcessRises, "mirror_lag_corrected_14112_excess_rises", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
+        |run| count(run.lag.formula(MirrorFormula::Corrected14112.name()).tested_rises()?.count), LAG_EXCESS_RISES;
+    MirrorLagCorrected14112ExcessRiseMax, "mirror_lag_corrected_14112_excess_rise_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
+        |run| signed(run.lag.formula(MirrorFormula::Corrected14112.name()).tested_rises()?.max), LAG_EXCESS_RISE_MAX;
 
     MirrorLagLastPolledLast, "mirror_lag_last_polled_last", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
         |run| last_lag(run.lag.formula(MirrorFormula::LastPolled.name())), LAG_LAST;
@@ -408,10 +408,10 @@ metrics! {
         |run| signed(run.lag.formula(MirrorFormula::LastPolled.name()).above_max), LAG_ABOVE_MAX;
     MirrorLagLastPolledUnknown, "mirror_lag_last_polled_unknown", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
         |run| count(run.lag.formula(MirrorFormula::LastPolled.name()).unknown), LAG_UNKNOWN;
-    MirrorLagLastPolledQuietRises, "mirror_lag_last_polled_quiet_rises", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |run| count(run.lag.formula(MirrorFormula::LastPolled.name()).tested_rises()?.count), LAG_QUIET_RISES;
-    MirrorLagLastPolledQuietRiseMax, "mirror_lag_last_polled_quiet_rise_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |run| signed(run.lag.formula(MirrorFormula::LastPolled.name()).tested_rises()?.max), LAG_QUIET_RISE_MAX;
+    MirrorLagLastPolledExcessRises, "mirror_lag_last_polled_excess_rises", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
+        |run| count(run.lag.formula(MirrorFormula::LastPolled.name()).tested_rises()?.count), LAG_EXCESS_RISES;
+    MirrorLagLastPolledExcessRiseMax, "mirror_lag_last_polled_excess_rise_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
+        |run| signed(run.lag.formula(MirrorFormula::LastPolled.name()).tested_rises()?.max), LAG_EXCESS_RISE_MAX;
 
     MirrorLagEndOffsetsLast, "mirror_lag_end_offsets_last", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
         |run| last_lag(run.lag.formula(MirrorFormula::EndOffsets.name())), LAG_LAST;
@@ -425,10 +425,10 @@ metrics! {
         |run| signed(run.lag.formula(MirrorFormula::EndOffsets.name()).above_max), LAG_ABOVE_MAX;
     MirrorLagEndOffsetsUnknown, "mirror_lag_end_offsets_unknown", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
         |run| count(run.lag.formula(MirrorFormula::EndOffsets.name()).unknown), LAG_UNKNOWN;
-    MirrorLagEndOffsetsQuietRises, "mirror_lag_end_offsets_quiet_rises", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |run| count(run.lag.formula(MirrorFormula::EndOffsets.name()).tested_rises()?.count), LAG_QUIET_RISES;
-    MirrorLagEndOffsetsQuietRiseMax, "mirror_lag_end_offsets_quiet_rise_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |run| signed(run.lag.formula(MirrorFormula::EndOffsets.name()).tested_rises()?.max), LAG_QUIET_RISE_MAX;
+    MirrorLagEndOffsetsExcessRises, "mirror_lag_end_offsets_excess_rises", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
+        |run| count(run.lag.formula(MirrorFormula::EndOffsets.name()).tested_rises()?.count), LAG_EXCESS_RISES;
+    MirrorLagEndOffsetsExcessRiseMax, "mirror_lag_end_offsets_excess_rise_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
+        |run| signed(run.lag.formula(MirrorFormula::EndOffsets.name()).tested_rises()?.max), LAG_EXCESS_RISE_MAX;
 
     MirrorLagFlushedLast, "mirror_lag_flushed_last", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
         |run| last_lag(run.lag.formula(MirrorFormula::Flushed.name())), LAG_LAST;
@@ -442,10 +442,10 @@ metrics! {
         |run| signed(run.lag.formula(MirrorFormula::Flushed.name()).above_max), LAG_ABOVE_MAX;
     MirrorLagFlushedUnknown, "mirror_lag_flushed_unknown", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
         |run| count(run.lag.formula(MirrorFormula::Flushed.name()).unknown), LAG_UNKNOWN;
-    MirrorLagFlushedQuietRises, "mirror_lag_flushed_quiet_rises", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |run| count(run.lag.formula(MirrorFormula::Flushed.name()).tested_rises()?.count), LAG_QUIET_RISES;
-    MirrorLagFlushedQuietRiseMax, "mirror_lag_flushed_quiet_rise_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |run| signed(run.lag.formula(MirrorFormula::Flushed.name()).tested_rises()?.max), LAG_QUIET_RISE_MAX;
+    MirrorLagFlushedExcessRises, "mirror_lag_flushed_excess_rises", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
+        |run| count(run.lag.formula(MirrorFormula::Flushed.name()).tested_rises()?.count), LAG_EXCESS_RISES;
+    MirrorLagFlushedExcessRiseMax, "mirror_lag_flushed_excess_rise_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
+        |run| signed(run.lag.formula(MirrorFormula::Flushed.name()).tested_rises()?.max), LAG_EXCESS_RISE_MAX;
 
     // The records of mirrors
     MirrorRecordsDuplicated, "mirror_records_duplicated", Some("mirrored twice"), Count, Mean, Settled, Mirrors, Unobserved, MIRROR_LOADED,
@@ -468,10 +468,10 @@ metrics! {
         |run| signed(run.lag.formula(ShareFormula::Kip1226.name()).above_max), LAG_ABOVE_MAX;
     ShareLagUnknown, "share_lag_unknown", None, Count, Mean, EndOfLoad, ShareGroups, Unobserved, SHARED,
         |run| count(run.lag.formula(ShareFormula::Kip1226.name()).unknown), LAG_UNKNOWN;
-    ShareLagQuietRises, "share_lag_quiet_rises", None, Count, Mean, EndOfLoad, ShareGroups, Unobserved, SHARED,
-        |run| count(run.lag.formula(ShareFormula::Kip1226.name()).tested_rises()?.count), LAG_QUIET_RISES;
-    ShareLagQuietRiseMax, "share_lag_quiet_rise_max", None, Count, Max, EndOfLoad, ShareGroups, Unobserved, SHARED,
-        |run| signed(run.lag.formula(ShareFormula::Kip1226.name()).tested_rises()?.max), LAG_QUIET_RISE_MAX;
+    ShareLagExcessRises, "share_lag_excess_rises", None, Count, Mean, EndOfLoad, ShareGroups, Unobserved, SHARED,
+        |run| count(run.lag.formula(ShareFormula::Kip1226.name()).tested_rises()?.count), LAG_EXCESS_RISES;
+    ShareLagExcessRiseMax, "share_lag_excess_rise_max", None, Count, Max, EndOfLoad, ShareGroups, Unobserved, SHARED,
+        |run| signed(run.lag.formula(ShareFormula::Kip1226.name()).tested_rises()?.max), LAG_EXCESS_RISE_MAX;
 
     ShareLagEndMinusStartLast, "share_lag_end_minus_start_last", None, Count, Mean, EndOfLoad, ShareGroups, Unobserved, SHARED,
         |run| last_lag(run.lag.formula(ShareFormula::EndMinusStart.name())), LAG_LAST;
@@ -479,8 +479,8 @@ metrics! {
         |run| signed(run.lag.formula(ShareFormula::EndMinusStart.name()).below_max), LAG_BELOW_MAX;
     ShareLagEndMinusStartAboveMax, "share_lag_end_minus_start_above_max", None, Count, Max, EndOfLoad, ShareGroups, Unobserved, SHARED,
         |run| signed(run.lag.formula(ShareFormula::EndMinusStart.name()).above_max), LAG_ABOVE_MAX;
-    ShareLagEndMinusStartQuietRises, "share_lag_end_minus_start_quiet_rises", None, Count, Mean, EndOfLoad, ShareGroups, Unobserved, SHARED,
-        |run| count(run.lag.formula(ShareFormula::EndMinusStart.name()).tested_rises()?.count), LAG_QUIET_RISES;
+    ShareLagEndMinusStartExcessRises, "share_lag_end_minus_start_excess_rises", None, Count, Mean, EndOfLoad, ShareGroups, Unobserved, SHARED,
+        |run| count(run.lag.formula(ShareFormula::EndMinusStart.name()).tested_rises()?.count), LAG_EXCESS_RISES;
 
     // The lag by the user's own formulas
     OwnLagLast, "own_lag_last", None, Count, Mean, EndOfLoad, OwnFormulas, Unobserved, OWN_LAG,
@@ -489,8 +489,8 @@ metrics! {
         |run| signed(run.lag.own_formulas().below_max), LAG_BELOW_MAX;
     OwnLagAboveMax, "own_lag_above_max", None, Count, Max, EndOfLoad, OwnFormulas, Unobserved, OWN_LAG,
         |run| signed(run.lag.own_formulas().above_max), LAG_ABOVE_MAX;
-    OwnLagQuietRises, "own_lag_quiet_rises", None, Count, Mean, EndOfLoad, OwnFormulas, Unobserved, OWN_LAG,
-        |run| count(run.lag.own_formulas().tested_rises()?.count), LAG_QUIET_RISES;
+    OwnLagExcessRises, "own_lag_excess_rises", None, Count, Mean, EndOfLoad, OwnFormulas, Unobserved, OWN_LAG,
+        |run| count(run.lag.own_formulas().tested_rises()?.count), LAG_EXCESS_RISES;
 
     // The acknowledgements and writes of share groups
     ShareRecordsAcknowledged, "share_records_acknowledged", None, Count, Mean, Settled, ShareGroups, Unobserved, GROUP_LOADED,
@@ -566,9 +566,9 @@ const LAG_MAX: &str = "Highest total lag that was reported.";
 const LAG_BELOW_MAX: &str = "Largest amount by which the reported lag was too low, in records.";
 const LAG_ABOVE_MAX: &str = "Largest amount by which the reported lag was too high, in records.";
 const LAG_UNKNOWN: &str = "Samples of a partition in which no lag was reported.";
-const LAG_QUIET_RISES: &str = "Times that a partition's reported lag rose without new records; no value if records arrived between all reports.";
-const LAG_QUIET_RISE_MAX: &str =
-    "Largest rise of a partition's reported lag without new records, in records.";
+const LAG_EXCESS_RISES: &str = "Times that a partition's reported lag rose by more than the new records; no value without two reports.";
+const LAG_EXCESS_RISE_MAX: &str =
+    "Largest rise of a partition's reported lag beyond the new records, in records.";
 const BACKLOG_LAST: &str = "True total backlog at the end, in records.";
 const BACKLOG_MAX: &str = "Largest backlog of one mirror or share group, in records.";
 const BACKLOG_GROWTH_PER_S: &str = "Change of the total backlog in records per second, over the second half of the time since the reader last kept up. A rise counts only if this is the longest time that the reader has been behind.";

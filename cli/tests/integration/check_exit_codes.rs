@@ -1,0 +1,100 @@
+//! All models of `isrlab check` have one rule for their marks and exit codes.
+
+use crate::cases::run_in;
+use crate::common::Lab;
+
+/// Runs a check with a selection, and asserts its exit code. It must be 1 exactly if a guarantee has a ✗.
+/// Returns the guarantees' part of the table.
+#[track_caller]
+fn guarantees(line: &str, code: i32) -> String {
+    let got = run_in(&Lab::new(), &format!("check {line}")).code(code);
+    let (_, table) = got.out.split_once("Guarantees (should hold)").expect(line);
+
+    // Another kind of property follows, or else the legend.
+    let ends = [
+        "Allowed losses (",
+        "Probes (",
+        "✓ holds in every run.",
+        "✗ is violated in some run.",
+        "! is violated, but allowed.",
+    ];
+    let end = ends.iter().filter_map(|text| table.find(text)).min();
+    let rows = &table[..end.expect(line)];
+    assert_eq!(rows.contains('✗'), code == 1, "{line}: {}", got.out);
+    rows.to_owned()
+}
+
+#[test]
+fn any_selection_fails_on_a_known_violation() {
+    for line in [
+        "isr --followers 1 --lag 2",
+        "replication --replicas 2 --records 1",
+        "mirror-lag --records 1",
+        "mirror-lag --condition restart",
+        "share-lag --records 1",
+        "cluster --faults 1",
+        "cluster --search cleared-elr",
+    ] {
+        guarantees(line, 1);
+        guarantees(&format!("{line} --allow all"), 0);
+    }
+}
+
+#[test]
+fn a_violation_that_is_not_promised_fails_only_if_it_is_named() {
+    for (line, property) in [
+        ("isr --profile post-4485", "earlier-commits"),
+        ("timestamps --profile kafka-4.0", "log-append-time-holds"),
+        (
+            "timestamps --profile kafka-4.0",
+            "create-time-within-limits",
+        ),
+        ("mirror-lag --profile corrected-14112", "monotone"),
+        (
+            "mirror-lag --rule end_offset-lro-1 --condition gaps",
+            "reaches-zero",
+        ),
+        (
+            "share-lag --profile kip-1226 --condition write-lost --strict",
+            "monotone",
+        ),
+    ] {
+        assert!(guarantees(line, 0).contains('!'), "{line}");
+        guarantees(&format!("{line} --property {property}"), 1);
+        guarantees(&format!("{line} --require {property}"), 1);
+        guarantees(
+            &format!("{line} --property {property} --allow {property}"),
+            0,
+        );
+    }
+}
+
+#[test]
+fn two_faults_have_the_excuses_of_both_and_no_others() {
+    let line = "mirror-lag --profile corrected-14112 --condition";
+    guarantees(&format!("{line} restart+gaps"), 0);
+
+    // Neither of these faults violates this guarantee alone.
+    let both = format!("{line} restart+source-recreated");
+    guarantees(&both, 1);
+    guarantees(&format!("{both} --allow rise-is-real"), 0);
+}
+
+#[test]
+fn a_survey_expects_its_stored_violations_unless_they_are_named() {
+    let check = |options| run_in(&Lab::new(), &format!("check mirror-lag {options}"));
+    check("").code(0).out_has("these violations are known");
+    check("--property never-negative").code(1);
+    check("--require never-negative")
+        .code(1)
+        .out_has("never-negative must hold, but is violated under");
+}
+
+#[test]
+fn the_reason_for_an_excuse_is_in_the_detailed_results() {
+    let line = "check timestamps --profile kafka-4.0 --condition clock-back --verbose";
+    let reason = "not promised: a leader stamps records with its clock as it is";
+    let lab = Lab::new();
+    run_in(&lab, line).code(0).out_has("; not promised:");
+    assert!(lab.read("j.xml").contains(reason));
+}
