@@ -54,7 +54,7 @@ def read_table():
         if len(fields) != 4 or not all(fields):
             raise Failure(f"table.csv: expected mutant; origin; guarantees; command, got {fields}")
         mutant, origin, guarantees, command = fields
-        command = tuple(shlex.split(os.path.expandvars(command)))
+        command = tuple(shlex.split(command))
         rows.append(Row("" if mutant == "-" else mutant, origin, guarantees.split(), command))
     planted = set(re.findall(r'mutant::is\("(.+?)"\)', (FOLDER / "mutants.patch").read_text()))
     if unknown := {row.mutant for row in rows if row.mutant} - planted:

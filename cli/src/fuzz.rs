@@ -8,7 +8,7 @@ use clap::Args;
 use isrlab_reports::document;
 use isrlab_reports::run_log::Details;
 use isrlab_reports::table::Identity;
-use isrlab_runner::fuzz::{Fuzzer, Shrinking, heavy_load, random_cluster};
+use isrlab_runner::fuzz::{Fuzzer, Shrinking, heavy_load, random_cluster, with_default_fixes};
 use isrlab_runner::{Control, ExitCode, Progress, RunError, dask};
 use isrlab_scenarios::ByDefault;
 use isrlab_sim::engine::SimDuration;
@@ -50,10 +50,18 @@ fn fuzzer(args: &FuzzArgs) -> Result<Fuzzer, Error> {
     if args.all_profiles {
         input.profile = Vec::from_iter(Profile::all().map(|profile| profile.name().to_owned()));
     }
-    let scenario = match input.scenario {
+    let mut scenario = match input.scenario {
         Some(_) => input.load(ByDefault::Rules)?,
         None => apply(random_cluster(), &input, ByDefault::Rules)?,
     };
+
+    print_notes(&scenario, &[]);
+    if let Some(fixed) = with_default_fixes(&scenario)? {
+        args.run.output.note(
+            "note: the search applies all our proposed fixes of Kafka's bugs, so that it tests your rule; --set fixed=none keeps the bugs",
+        );
+        scenario = fixed;
+    }
 
     if args.remote.on.is_some() && args.seeds.is_none() {
         let reason = "--on needs --seeds, because a budget cannot be split between machines";
@@ -81,7 +89,6 @@ pub(crate) fn fuzz(args: &FuzzArgs) -> Result<ExitCode, Error> {
     let plan = &fuzzer.plan;
     let budget = fuzzer.budget;
 
-    print_notes(&plan.scenario, &[]);
     fuzzer.check(interrupt::control())?;
     if let Some(advice) = heavy_load(plan) {
         options.output.note(&format!("note: {advice}"));

@@ -16,7 +16,7 @@ use isrlab_runner::{CheckKind, Control, Finding, Plan, Sampling, cores, parallel
 use isrlab_scenarios::Scenario;
 use isrlab_sim::event::Cause;
 use isrlab_sim::protocol::Profile;
-use isrlab_sim::protocol::profile::Defect;
+use isrlab_sim::protocol::profile::{Defect, Fix};
 
 const HEADER: &str = "| defect | version | guided: runs | CPU s | uniform: runs | CPU s | first violation | faults, \
     found → shrunk | brokers |\n| --- | --- | ---: | ---: | ---: | ---: | --- | ---: | ---: |";
@@ -101,7 +101,7 @@ impl Target {
         }
 
         let mut file = scenario.file().clone();
-        file.fixed = std::mem::take(&mut file.defects);
+        file.fixed = file.defects.drain(..).map(Fix::Of).collect();
         let without = scenario.with_file(file).expect("a valid scenario");
         checks(&without, &self.profile)
             .is_ok_and(|checks| !Finding::all_in(&checks).contains(finding))

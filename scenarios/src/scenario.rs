@@ -386,12 +386,15 @@ impl Scenario {
             .fuzz
             .as_ref()
             .is_some_and(|fuzz| fuzz.random_cluster == Some(true));
+        // With an ISR rule, even `fixed = "none"` replaces the fuzzer's default.
+        let has_rule = !self.rules().is_empty();
         self.seed() == other.seed()
             && self.sample_every() == other.sample_every()
             && self.profiles() == other.profiles()
             && file.allow == other_file.allow
             && file.fuzz == other_file.fuzz
             && (!is_random || file.settings == other_file.settings)
+            && (!has_rule || file.fixed.is_empty() == other_file.fixed.is_empty())
             && self.has_clusters_of(other)
     }
 

@@ -9,7 +9,7 @@
 use std::fmt;
 
 use isrlab_sim::protocol::Profile;
-use isrlab_sim::protocol::profile::Defect;
+use isrlab_sim::protocol::profile::{Defect, Fix};
 use itertools::Itertools;
 
 use crate::error::CheckError;
@@ -194,8 +194,8 @@ pub(crate) struct Bounds {
     pub profile: Profile,
     /// The known bugs that `--defect` adds.
     pub defects: Vec<Defect>,
-    /// The known bugs that `--fixed` removes.
-    pub fixed: Vec<Defect>,
+    /// The values of `--fixed`.
+    pub fixed: Vec<Fix>,
     /// The members of `defects` and `fixed` that change nothing in the profile.
     redundant: Vec<Defect>,
     pub brokers: u8,
@@ -213,9 +213,12 @@ pub(crate) struct Bounds {
 impl Bounds {
     /// Reads the options. Fails if a number is out of range, or if the profile or the model cannot have a defect.
     pub(crate) fn new(profile: Profile, values: &Values) -> Result<Self, CheckError> {
-        let defects = named_defects(values, "defect");
-        let fixed = named_defects(values, "fixed");
-        validate_switches(&profile, &defects, &fixed)?;
+        let defects = added_defects(values);
+        let names = values.names("fixed");
+        let is_named = |fix: &Fix| *fix != Fix::None && names.contains(&fix.name());
+        let fixed = Vec::from_iter(Fix::values().filter(is_named));
+        let removed = Fix::defects(&fixed, &defects);
+        validate_switches(&profile, &defects, &removed)?;
 
         let brokers: u8 = values.number("brokers");
         let records: u8 = values.number("records");
@@ -226,7 +229,7 @@ impl Bounds {
         in_range("min-isr", min_isr, 1..=brokers.into())?;
         in_range("records", records, 0..=COUNT_MAX)?;
 
-        let switched = profile.with_defects(&defects, &fixed);
+        let switched = profile.with_defects(&defects, &removed);
         let is_redundant = |&defect: &Defect| {
             profile.defects.contains(defect) == switched.defects.contains(defect)
         };
@@ -246,7 +249,7 @@ impl Bounds {
             values.chosen("late", &LaneKind::DELAYABLE, LaneKind::name)
         };
 
-        let switches = defects.iter().chain(&fixed).copied();
+        let switches = defects.iter().chain(&removed).copied();
         Ok(Bounds {
             redundant: switches.filter(is_redundant).collect(),
             profile: switched,
@@ -278,7 +281,18 @@ impl Bounds {
     /// Returns the profile and its switches, such as `kafka-4.4 without cleared-elr`.
     pub(crate) fn version(&self) -> String {
         let mut version = self.profile.name().to_owned();
-        for (word, defects) in [("with", &self.defects), ("without", &self.fixed)] {
+        if self.fixed.contains(&Fix::All) {
+            version += " with all fixes";
+        }
+
+        let single_fixes = self.fixed.iter().filter_map(|fix| match fix {
+            Fix::Of(defect) => Some(*defect),
+            Fix::All | Fix::None => None,
+        });
+        for (word, defects) in [
+            ("with", &self.defects),
+            ("without", &single_fixes.collect()),
+        ] {
             if !defects.is_empty() {
                 let switches = defects.iter().map(|&defect| self.switch(defect)).join(", ");
                 version += &format!(" {word} {switches}");
@@ -307,8 +321,8 @@ impl Bounds {
         for defect in &self.defects {
             words.push(format!("--defect {defect}"));
         }
-        for defect in &self.fixed {
-            words.push(format!("--fixed {defect}"));
+        for fix in &self.fixed {
+            words.push(format!("--fixed {}", fix.name()));
         }
 
         words.push(format!("--brokers {}", self.brokers));
@@ -341,9 +355,9 @@ impl Bounds {
     }
 }
 
-/// Returns the defects that an option names, in the order of [`Defect::ALL`].
-fn named_defects(values: &Values, option: &str) -> Vec<Defect> {
-    let names = values.names(option);
+/// Returns the defects that `--defect` names, in the order of [`Defect::ALL`].
+fn added_defects(values: &Values) -> Vec<Defect> {
+    let names = values.names("defect");
     Defect::ALL
         .into_iter()
         .filter(|defect| names.contains(&defect.name()))

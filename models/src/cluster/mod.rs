@@ -33,7 +33,7 @@ use std::sync::Arc;
 use isrlab_checker::{StopReason, Verdict};
 use isrlab_sim::protocol::Profile;
 use isrlab_sim::protocol::controller::ControllerKind;
-use isrlab_sim::protocol::profile::Defect;
+use isrlab_sim::protocol::profile::{Defect, Fix};
 use itertools::Itertools;
 
 use crate::check::{Glossary, ModelCheck, Models, ProfileNoun, Results, StateSpace, summary};
@@ -87,8 +87,8 @@ pub(crate) static CHECK: ModelCheck = ModelCheck {
         ),
         Parameter::names(
             "fixed",
-            || Defect::NAMES.to_vec(),
-            "Remove this known bug; repeatable",
+            || Fix::values().map(Fix::name).collect(),
+            "Remove this known bug; repeatable. `all` applies all our proposed fixes",
         ),
         Parameter::number("brokers", 2, "Number of brokers (2 to 4)"),
         Parameter::optional("replicas", "Replicas at the start [default: all brokers]"),

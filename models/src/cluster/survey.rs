@@ -41,10 +41,6 @@ macro_rules! pairs {
     };
 }
 
-/// The proposed fixes for the defects of Kafka 4.4 that this model has.
-const ALL_FIXES: &str = "--fixed forgotten-proposal --fixed removed-replica-elected --fixed stale-fetch-offset \
-    --fixed stale-min-isr --fixed cleared-elr --fixed stuck-reassignment --fixed reassigned-below-min-isr";
-
 pub(crate) const SEARCHES: &[Search] = pairs! {
     // Two reassignments also show `stuck-reassignment`.
     "removed-replica-elected": "--fencings 2 --reassignments 2",
@@ -70,9 +66,9 @@ pub(crate) const SEARCHES: &[Search] = pairs! {
     "KAFKA-14139": "--profile kafka-3.9-zk --brokers 3 --disk-losses 1 --fencings 1 --delays 2 \
         --late alter-partition --late fetch", "--defect KAFKA-14139" => "";
     // All proposed fixes, under every kind of fault but a lost disk.
-    "kafka-4.4-fixed": "--brokers 3 --faults 2", ALL_FIXES;
+    "kafka-4.4-fixed": "--brokers 3 --faults 2", "--fixed all";
     // A follower truncates a log that has a committed record.
-    "divergence-fixed": "--brokers 3 --records 2 --elections 1 --delays 2", ALL_FIXES;
+    "divergence-fixed": "--brokers 3 --records 2 --elections 1 --delays 2", "--fixed all";
     // A leader below `min.insync.replicas` proposes a member, while another replica is eligible.
-    "late-proposal-fixed": "--brokers 3 --fencings 2 --delays 2 --late alter-partition --late fetch", ALL_FIXES;
+    "late-proposal-fixed": "--brokers 3 --fencings 2 --delays 2 --late alter-partition --late fetch", "--fixed all";
 };

@@ -14,7 +14,7 @@ mod search;
 
 pub use campaign::{BATCH_SEEDS, CAMPAIGN_SEEDS, Campaign};
 pub use corpus::{Corpus, Coverage, Visit};
-pub use generate::{Generator, random_cluster};
+pub use generate::{Generator, random_cluster, with_default_fixes};
 pub use length::shorten;
 pub use search::{Fuzzer, Shrinking, heavy_load};
 

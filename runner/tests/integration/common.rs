@@ -9,7 +9,7 @@ use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::event::{
     Cause, Change, Event, Evidence, Interest, IsrChange, Observer, RecordEvent, ReplicaSample,
 };
-use isrlab_sim::protocol::profile::Defect;
+use isrlab_sim::protocol::profile::{Defect, Fix};
 use isrlab_sim::protocol::{IsrProfile, Offset, Profile};
 use isrlab_sim::spec::ClusterSpec;
 use isrlab_sim::summary::RunSummary;
@@ -159,7 +159,7 @@ pub(crate) fn busy_cluster_with_mild_faults() -> impl Strategy<Value = Case> {
     );
     // Late metadata is enough for the first of these known defects, and two quick elections for the second.
     let fixed = [Defect::ForgottenProposal, Defect::Kafka6361];
-    let fix = move |case: Case| case.edit(|file| file.fixed = fixed.to_vec());
+    let fix = move |case: Case| case.edit(|file| file.fixed = fixed.map(Fix::Of).to_vec());
     busy(&base, select(Vec::from_iter(profiles))).prop_map(fix)
 }
 

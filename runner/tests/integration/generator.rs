@@ -9,7 +9,7 @@ use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::event::{Cause, Change, Event, NoObserver, Observer};
 use isrlab_sim::history::Recovery;
 use isrlab_sim::properties::Property;
-use isrlab_sim::protocol::profile::Defect;
+use isrlab_sim::protocol::profile::{Defect, Fix};
 use isrlab_sim::protocol::{Acks, Profile};
 use proptest::prelude::*;
 use proptest::sample::{Index, select, subsequence};
@@ -204,7 +204,7 @@ proptest! {
         // Real Kafka has this bug. The violation must disappear with its fix.
         let bug = Defect::StuckReassignment;
         if violated == [(Property::ReassignedToTarget, Cause::Defect(bug))] {
-            violated = violated_despite_premise(&case.edit(|file| file.fixed.push(bug)));
+            violated = violated_despite_premise(&case.edit(|file| file.fixed.push(Fix::Of(bug))));
         }
         prop_assert_eq!(violated, []);
     }

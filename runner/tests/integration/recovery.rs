@@ -4,7 +4,7 @@ use isrlab_scenarios::Scenario;
 use isrlab_scenarios::file::*;
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::history::Recovery;
-use isrlab_sim::protocol::profile::Defect;
+use isrlab_sim::protocol::profile::{Defect, Fix};
 use isrlab_sim::protocol::{Acks, IsrProfile};
 use isrlab_sim::summary::RunSummary;
 use proptest::prelude::*;
@@ -123,7 +123,7 @@ fn failures() -> impl Strategy<Value = Case> {
     cases(with_keys(&unsafe_base(&kinds), &keys), profiles()).prop_map(|case| {
         case.edit(|file| {
             // These defects keep a follower out of the ISR permanently.
-            file.fixed = vec![Defect::Kafka3410, Defect::Kafka2729];
+            file.fixed = vec![Fix::Of(Defect::Kafka3410), Fix::Of(Defect::Kafka2729)];
             // A producer before 4.2 never gets a batch of the default size below a lower limit (KAFKA-8350).
             file.topics[0].max_message_bytes = None;
             for producer in &mut file.producers {

@@ -57,7 +57,7 @@ use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::event::PartitionIndex;
 use isrlab_sim::history::OUTAGE_THRESHOLD;
 use isrlab_sim::protocol::Profile;
-use isrlab_sim::protocol::profile::Defect;
+use isrlab_sim::protocol::profile::{Defect, Fix};
 use isrlab_sim::spec::clock::ClockSpec;
 use isrlab_sim::spec::invariant::Invariant;
 use isrlab_sim::spec::{
@@ -256,7 +256,8 @@ impl Blueprint {
             return self.root.refuse("defects", message, accepted);
         }
 
-        let mut adapted = profile.with_defects(defects, &self.file.fixed);
+        let fixed = Fix::defects(&self.file.fixed, defects);
+        let mut adapted = profile.with_defects(defects, &fixed);
         // The profile may come from this scenario with other values of the rule's parameters.
         if let Some(own) = self.rules.iter().find(|own| own.is_in(&adapted)) {
             adapted = adapted.with_shared_rule(adapted.name(), own.rule.clone());

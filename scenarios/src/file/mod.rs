@@ -50,7 +50,7 @@ pub use fault_kind::FaultKind;
 pub use fuzz::*;
 use indexmap::IndexMap;
 use isrlab_sim::protocol::Profile;
-use isrlab_sim::protocol::profile::Defect;
+use isrlab_sim::protocol::profile::{Defect, Fix};
 pub use isrlab_sim::spec::TimerPhases;
 pub use link::*;
 pub use mirror::*;
@@ -113,10 +113,11 @@ pub struct ScenarioFile {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(extend("x-one-or-many" = true))]
     pub defects: Vec<Defect>,
-    /// Known bugs to remove from every compared profile. Default: none.
+    /// Known bugs to remove from every compared profile. `all` applies all our proposed fixes.
+    /// Default: `none`, but `all` if `isrlab fuzz` tests your ISR rule.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(extend("x-one-or-many" = true))]
-    pub fixed: Vec<Defect>,
+    pub fixed: Vec<Fix>,
     /// How often the state is recorded; by default less often above 30 partitions.
     ///
     /// The default is rounded up to 1, 2 or 5 times a power of ten. Above 30 partitions, and

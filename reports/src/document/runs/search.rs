@@ -11,6 +11,7 @@ use isrlab_runner::{
 use isrlab_scenarios::ALLOW_ALL;
 use isrlab_sim::event::Cause;
 use isrlab_sim::properties::Property;
+use isrlab_sim::protocol::profile::Fix;
 use itertools::{Itertools, chain};
 use maud::html;
 
@@ -67,10 +68,14 @@ pub fn search(results: &Results, folder: Option<&Folder>) -> Document {
 /// Describes the size of the search: its runs, profiles and seeds.
 fn scope(results: &Results) -> String {
     let plan = &results.plan;
-    let profiles = match plan.profiles.len() {
+    let mut profiles = match plan.profiles.len() {
         ..=NAMED_MAX => human::listed(plan.profiles.iter().map(|profile| profile.name())),
         many => counted(many, "profile"),
     };
+    if plan.scenario.file().fixed.contains(&Fix::All) {
+        profiles += " with all proposed fixes";
+    }
+
     let runs = counted(results.runs_finished, "run");
     if results
         .search

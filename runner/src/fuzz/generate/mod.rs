@@ -20,6 +20,7 @@ use isrlab_scenarios::{Expectation, LoadError, Scenario};
 use isrlab_sim::engine::{SimDuration, SimTime, Streams};
 use isrlab_sim::protocol::Profile;
 use isrlab_sim::protocol::controller::ControllerRules;
+use isrlab_sim::protocol::profile::Fix;
 use isrlab_sim::spec::ClusterSpec;
 use random::Random;
 
@@ -45,6 +46,23 @@ pub fn random_cluster() -> Scenario {
     let text = "title = \"Random clusters\"\nduration = \"300s\"\ncompare = \"kafka-4.4\"\nbrokers = 3\n\n\
                 [[topic]]\nname = \"a\"\nreplication.factor = 3\n\n[fuzz]\nrandom.cluster = true\n";
     Scenario::parse(text, "random").expect("the text is a valid scenario")
+}
+
+/// Returns the scenario with `fixed = "all"`, if it runs a user's ISR rule and does not set `fixed`; otherwise `None`.
+///
+/// A search for the faults of a rule would otherwise fail on Kafka's own bugs.
+///
+/// # Errors
+/// If the scenario is invalid with that key.
+pub fn with_default_fixes(scenario: &Scenario) -> Result<Option<Scenario>, LoadError> {
+    let mut profiles = scenario.profiles().iter();
+    let has_rule = profiles.any(|profile| profile.custom_rule().is_some());
+    if !has_rule || !scenario.file().fixed.is_empty() {
+        return Ok(None);
+    }
+    scenario
+        .with_overrides(&[("fixed", Fix::All.name())])
+        .map(Some)
 }
 
 /// Returns the expectations of `base` that its random scenarios have, in their order there.

@@ -8,6 +8,7 @@
 use super::{ControllerRules, FollowerTruncation, Profile};
 use crate::controller::kraft::{ReassignmentRule, SessionRule};
 use crate::membership::{HighWatermarkRule, NewLeaderReset};
+use crate::value::{Value, ValueError, invalid};
 
 described_enum! {
     /// A defect that the simulator reproduces. Its name is that of its ticket, such as `KAFKA-15021`, if it has one.
@@ -166,6 +167,25 @@ described_enum! {
 }
 
 impl Defect {
+    /// The bugs for which `docs/findings` proposes a fix. [`Fix::All`] removes them.
+    pub const WITH_PROPOSED_FIX: [Defect; 15] = [
+        Defect::Kafka14359,
+        Defect::ForgottenProposal,
+        Defect::LateProposal,
+        Defect::UnregisteredLeader,
+        Defect::RemovedReplicaElected,
+        Defect::StaleFetchOffset,
+        Defect::StaleMinIsr,
+        Defect::ClearedElr,
+        Defect::MinIsrOfPartition0,
+        Defect::RebootstrapDuplicates,
+        Defect::RenumberedDuplicates,
+        Defect::StuckReassignment,
+        Defect::ReassignedBelowMinIsr,
+        Defect::UnassignedIsrMember,
+        Defect::DeletedInFlight,
+    ];
+
     /// Whether the simulator can reproduce this defect under a profile, because that has the affected mechanism.
     /// `profile.defects` says whether the defect is switched on.
     pub fn occurs_in(self, profile: &Profile) -> bool {
@@ -244,6 +264,56 @@ impl Defect {
     }
 }
 
+/// A value of the key `fixed`: the defects to remove from a profile.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Fix {
+    /// Those of [`Defect::WITH_PROPOSED_FIX`], unless the user has added one.
+    All,
+    /// No defect. This overrides a default of `All`.
+    None,
+    /// Only this one.
+    Of(Defect),
+}
+
+impl Fix {
+    /// Returns all values, the two keywords first.
+    pub fn values() -> impl Iterator<Item = Fix> {
+        let single = Defect::ALL.map(Fix::Of);
+        [Fix::All, Fix::None].into_iter().chain(single)
+    }
+
+    /// Returns its name in scenarios and options.
+    pub fn name(self) -> &'static str {
+        match self {
+            Fix::All => "all",
+            Fix::None => "none",
+            Fix::Of(defect) => defect.name(),
+        }
+    }
+
+    /// Returns the defects that the `fixes` remove. `added` are those that the user has added by name.
+    pub fn defects(fixes: &[Fix], added: &[Defect]) -> Vec<Defect> {
+        let is_removed = |defect: &Defect| {
+            let is_among_all =
+                Defect::WITH_PROPOSED_FIX.contains(defect) && !added.contains(defect);
+            fixes.contains(&Fix::Of(*defect)) || (is_among_all && fixes.contains(&Fix::All))
+        };
+        Defect::ALL.into_iter().filter(is_removed).collect()
+    }
+}
+
+crate::scalar! {
+    impl [] Fix;
+    read {
+        Value::String(name) => {
+            let fix = Fix::values().find(|fix| fix.name() == name);
+            fix.ok_or_else(|| invalid(&name, "is not one of the accepted values"))
+        },
+    }
+    write |fix| fix.name().into();
+    schema { "type": "string", "enum": Vec::from_iter(Fix::values().map(Fix::name)) }
+}
+
 /// A set of defects, stored as a bit mask with one bit per [`Defect`] variant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Defects(u64);
@@ -283,5 +353,18 @@ impl Defects {
         Defect::ALL
             .into_iter()
             .filter(move |&defect| self.contains(defect))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn all_fixes_keep_a_defect_that_the_user_has_added() {
+        let added = [Defect::ClearedElr];
+        let removed = Fix::defects(&[Fix::All, Fix::Of(Defect::Kafka1211)], &added);
+        assert!(removed.contains(&Defect::Kafka1211) && removed.contains(&Defect::StaleMinIsr));
+        assert!(!removed.contains(&Defect::ClearedElr) && !removed.contains(&Defect::Kafka8733));
     }
 }

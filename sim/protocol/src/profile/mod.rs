@@ -16,7 +16,7 @@ use std::str::FromStr;
 use std::sync::Arc;
 
 pub use client::{ClientProfile, UnknownClientVersion};
-pub use defect::{Defect, Defects};
+pub use defect::{Defect, Defects, Fix};
 
 use super::client::ProducerSettings;
 use super::controller::kraft::{RestartRule, ShrinkRule};
