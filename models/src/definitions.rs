@@ -113,6 +113,11 @@ impl Definitions {
         self.settings.get("min.insync.replicas")
     }
 
+    /// Whether there is an ISR rule of the user.
+    pub fn has_isr_rules(&self) -> bool {
+        !self.rules.is_empty()
+    }
+
     /// Whether there is an ISR rule or a formula of the user.
     pub fn has_rules(&self) -> bool {
         !(self.rules.is_empty() && self.formulas.is_empty())

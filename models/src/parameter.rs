@@ -9,6 +9,7 @@
 use std::ops::RangeInclusive;
 
 use isrlab_scenarios::{InvariantFile, RuleFile, key_value};
+use isrlab_sim::engine::SimDuration;
 use isrlab_sim::protocol::Profile;
 use itertools::Itertools;
 
@@ -43,6 +44,8 @@ pub enum ParameterKind {
         /// `None` if the model derives it from other parameters, or does without.
         default: Option<u32>,
     },
+    /// A whole number of ticks, or a duration in whole milliseconds. The help text gives the default.
+    Time,
     /// Any number of these names. The help text gives the default.
     Names(fn() -> Vec<&'static str>),
     /// A switch that is off by default.
@@ -75,6 +78,11 @@ impl Parameter {
     /// Declares a number without a default value.
     pub(crate) const fn optional(name: &'static str, about: &'static str) -> Self {
         Self::new(name, ParameterKind::Number { default: None }, about)
+    }
+
+    /// Declares a number of ticks that can also be given as a duration.
+    pub(crate) const fn time(name: &'static str, about: &'static str) -> Self {
+        Self::new(name, ParameterKind::Time, about)
     }
 
     /// Declares a repeatable option that takes one of `names`.
@@ -126,6 +134,8 @@ impl Parameter {
 pub enum Argument {
     /// Of several numbers, the last one counts.
     Number(u32),
+    /// The last duration or number counts.
+    Duration(SimDuration),
     /// A name or a free text. Several add up.
     Name(String),
     /// The switch is on.
@@ -183,6 +193,17 @@ impl Values {
             ParameterKind::Number { .. } => {
                 let number = text.parse().map_err(|_| refuse("whole numbers from 0"))?;
                 self.push(parameter, Argument::Number(number));
+            }
+            ParameterKind::Time => {
+                let is_whole_millis = |time: &SimDuration| {
+                    time.as_millis() > 0 && *time == SimDuration::from_millis(time.as_millis())
+                };
+                let ticks = text.parse().ok().map(Argument::Number);
+                let duration = text.parse().ok().filter(is_whole_millis);
+                let argument = ticks.or(duration.map(Argument::Duration)).ok_or_else(|| {
+                    refuse("a number of ticks, or a duration in whole milliseconds such as 500ms")
+                })?;
+                self.push(parameter, argument);
             }
             ParameterKind::Names(names) if takes_any || names().contains(&text) => {
                 self.push(parameter, Argument::Name(text.to_owned()));
@@ -327,6 +348,14 @@ impl Values {
         Some(T::try_from(number).unwrap_or(u8::MAX.into()))
     }
 
+    /// Returns a time in milliseconds, if it was given as a duration. [`Values::optional`] returns a number of ticks.
+    pub(crate) fn duration_ms(&self, name: &str) -> Option<i64> {
+        match self.arguments(name).last()? {
+            Argument::Duration(duration) => Some(duration.as_millis() as i64),
+            _ => None,
+        }
+    }
+
     /// Makes an error show the number that the user gave, and not the saturated one.
     pub(crate) fn restore_argument(&self, mut error: CheckError) -> CheckError {
         if let CheckError::OutOfRange { name, value, .. } = &mut error
@@ -349,7 +378,7 @@ impl Values {
     }
 
     /// Returns the names or texts that were given for a parameter.
-    pub(crate) fn names(&self, parameter: &str) -> Vec<&str> {
+    pub fn names(&self, parameter: &str) -> Vec<&str> {
         let names = self
             .arguments(parameter)
             .filter_map(|argument| match argument {

@@ -43,6 +43,11 @@ pub(crate) fn list_counts(counts: &[(u32, &str)]) -> String {
     counts.map(|&(count, noun)| counted(count, noun)).join(", ")
 }
 
+/// Formats milliseconds in seconds, as in `2.5 s`.
+pub(crate) fn seconds(milliseconds: i64) -> String {
+    format!("{} s", milliseconds as f64 / 1_000.0)
+}
+
 /// Names a broker by its index. Texts count brokers from 1, as the simulator does.
 pub(crate) fn broker(index: impl Into<usize>) -> String {
     format!("broker {}", index.into() + 1)

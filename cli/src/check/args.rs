@@ -161,6 +161,7 @@ fn option(parameter: &Parameter) -> Arg {
                 .value_parser(clap::value_parser!(u32))
                 .help(format!("{about}{default}"))
         }
+        ParameterKind::Time => arg.value_name("N-or-DURATION"),
         // clap would refuse the names of releases, and combined conditions.
         ParameterKind::Names(names) if matches!(*name, "profile" | "condition") => arg
             .value_name("NAME")

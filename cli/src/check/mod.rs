@@ -25,6 +25,8 @@ use isrlab_runner::folder::{
     AtomicFile, CommandKind, Comment, Folder, Manifest, REPORT_FILE, stamped,
 };
 use isrlab_runner::{Check, CheckTotal, ExitCode, Fact, Outcome, RunError, Status, quoted};
+use isrlab_sim::protocol::Profile;
+use itertools::Itertools;
 use serde_json::json;
 
 use crate::progress::Display;
@@ -113,6 +115,7 @@ pub(crate) fn check(args: &CheckArgs) -> Result<ExitCode, RunError> {
     let view = view(
         common,
         counterexample_command(args, &request.values, &results),
+        fuzz_command(&request.values, &results),
     );
 
     // The results are printed even if a file cannot be written. That error becomes one more check.
@@ -225,10 +228,43 @@ fn counterexample_command(args: &CheckArgs, values: &Values, results: &Results) 
     Some(format!("{command} --property {}", cell.property))
 }
 
+/// Returns the command that fuzzes the user's ISR rules with the same options; `None` without such a rule.
+fn fuzz_command(values: &Values, results: &Results) -> Option<String> {
+    if !values.definitions.has_isr_rules() {
+        return None;
+    }
+
+    let mut command = "isrlab fuzz".to_owned();
+    for name in ["rule", "invariants", "set"] {
+        for argument in values.arguments(name) {
+            command += &option_text(name, argument);
+        }
+    }
+
+    // Only Kafka versions are passed on, because a bare ISR rule has no modern controller.
+    let profiles = values.names("profile").into_iter();
+    let bases = profiles.filter_map(|name| name.split('+').next());
+    for base in bases.unique() {
+        if Profile::VERSIONS
+            .iter()
+            .any(|version| version.name() == base)
+        {
+            command += &format!(" --profile {base}");
+        }
+    }
+
+    // A simulation has no `--gap`. In it, a follower keeps up if it fetches twice in the lag time.
+    if results.has_short_gap {
+        command += " --allow stays-in-isr --allow new-leader-keeps-isr";
+    }
+    Some(command)
+}
+
 /// Formats an option for a shell, with a leading space.
 fn option_text(name: &str, argument: &Argument) -> String {
     match argument {
         Argument::Number(value) => format!(" --{name} {value}"),
+        Argument::Duration(value) => format!(" --{name} {value}"),
         // Without the `=`, clap would read the value as another option.
         Argument::Name(value) if value.starts_with('-') => {
             format!(" --{name}={}", quoted(value))
@@ -239,7 +275,11 @@ fn option_text(name: &str, argument: &Argument) -> String {
 }
 
 /// Converts the options that select what the document shows.
-fn view(common: &Common, counterexample_command: Option<String>) -> CheckView {
+fn view(
+    common: &Common,
+    counterexample_command: Option<String>,
+    fuzz_command: Option<String>,
+) -> CheckView {
     let counterexamples = common.show.and_then(|show| match show {
         Show::None | Show::First => None,
         Show::Ends => Some(Detail::Conclusion),
@@ -259,6 +299,7 @@ fn view(common: &Common, counterexample_command: Option<String>) -> CheckView {
         shows_first: common.show == Some(Show::First),
         counterexamples,
         counterexample_command,
+        fuzz_command,
     }
 }
 
@@ -289,7 +330,7 @@ fn counterexample_files(results: &Results) -> Vec<(String, Vec<u8>)> {
             cell.condition.as_deref(),
             Some(&cell.property),
         ];
-        let stem = labels.into_iter().flatten().collect::<Vec<_>>().join("-");
+        let stem = labels.into_iter().flatten().join("-").replace(' ', "-");
         let mut name = stem.clone();
         let mut number = 1;
         while taken_names.contains(&name) {

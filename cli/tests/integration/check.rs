@@ -446,7 +446,7 @@ fn a_release_selects_the_profile_of_each_model() {
         ("cluster", "kafka-3.9.1-zk", "kafka-3.9-zk"),
         ("isr", "kafka-3.9.1", "kafka-3.9"),
         (
-            "isr --rule hybrid",
+            "isr --rule hybrid --set replica.lag.time.max.ms=10s",
             "kafka-0.10.1.1+hybrid",
             "kafka-0.10.1+hybrid",
         ),

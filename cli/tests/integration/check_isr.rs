@@ -31,7 +31,10 @@ fn a_rule_fails_by_the_guarantees_that_it_violates() {
         ("proposed-4485", "rejoins-isr"),
         ("post-4485 --strict", ""),
         ("equal-leo --strict", ""),
-        ("hybrid --rule hybrid --writes 1", "leaves-isr"),
+        (
+            "hybrid --rule hybrid --writes 1 --set replica.lag.time.max.ms=10s",
+            "commits-resume leaves-isr",
+        ),
         (
             "equal-leo --gap 3",
             "new-leader-keeps-isr no-flapping rejoins-isr stays-in-isr",
@@ -149,12 +152,15 @@ fn a_limit_of_memory_makes_it_inconclusive() {
 /// Lifts the default time limit, so that no result depends on the speed of the machine.
 const PATIENT: &str = "isrlab check isr --timeout 1h";
 
+/// Saves the second search of a rule that has durations of its own.
+const AT_10_S: &str = "--set replica.lag.time.max.ms=10s";
+
 const ESTABLISHED: &str = "--start established --behaviour returning";
 
 #[test]
 fn an_own_rule_mixes_with_a_built_in_one() {
     let line = format!(
-        "{PATIENT} {ESTABLISHED} --profile post-4485 --profile rejoin-wait --rule rejoin-wait --set rule.wait=20s"
+        "{PATIENT} {ESTABLISHED} {AT_10_S} --profile post-4485 --profile rejoin-wait --rule rejoin-wait --set rule.wait=20s"
     );
     (Lab::new().run_line(&line).code(0))
         .out_has("✓ 10 s ✓ 22.5 s")
@@ -163,7 +169,8 @@ fn an_own_rule_mixes_with_a_built_in_one() {
 
 #[test]
 fn the_summary_says_what_the_model_leaves_out() {
-    let line = format!("{PATIENT} {ESTABLISHED} --rule rejoin-wait --set rule.wait=2500ms");
+    let line =
+        format!("{PATIENT} {ESTABLISHED} {AT_10_S} --rule rejoin-wait --set rule.wait=2500ms");
     let lab = Lab::new();
     let out = lab.run_line(&line).code(0).out;
     assert!(
@@ -211,7 +218,7 @@ fn a_counterexample_of_an_own_rule_replays() {
     let lab = Lab::new();
     for (options, property) in [
         (
-            "hybrid --start election --behaviour any --writes 1 --set rule.max_time=15s --allow leaves-isr",
+            "hybrid --start election --behaviour any --writes 1 --set rule.max_time=15s --allow leaves-isr --allow commits-resume",
             "leaves-isr",
         ),
         (
@@ -219,7 +226,8 @@ fn a_counterexample_of_an_own_rule_replays() {
             "rejoins-isr",
         ),
     ] {
-        let line = format!("{PATIENT} --rule {options} --property {property} --save saved.toml");
+        let line =
+            format!("{PATIENT} {AT_10_S} --rule {options} --property {property} --save saved.toml");
         lab.run_line(&line).code(0);
         assert!(lab.read("saved.toml").contains("[[rule]]"));
         lab.run_line("isrlab replay saved.toml").code(0);
@@ -354,7 +362,7 @@ fn only_a_built_in_rule_promises_whom_the_high_watermark_waits_for() {
     let lab = Lab::new();
     lab.write(
         "mine.toml",
-        "high.watermark.waits = 'base || since_caught_up <= 15s'",
+        "high.watermark.waits = 'in_isr || base && offset >= 0'",
     );
     let line =
         format!("{PATIENT} --followers 1 --rule mine.toml --profile mine --profile equal-leo");

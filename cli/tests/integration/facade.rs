@@ -82,8 +82,9 @@ fn a_sweep_equals_the_command() {
 #[test]
 fn a_model_check_equals_the_command() {
     let check = ModelCheck::new("isr").parameter("rule", "hybrid");
+    let check = check.parameter("followers", "1").parameter("writes", "1");
     let results = check.require("g2").allow("leaves-isr").run().unwrap();
-    let line = "isrlab check isr --rule hybrid --require g2 --allow leaves-isr --format json";
+    let line = "isrlab check isr --rule hybrid --followers 1 --writes 1 --require g2 --allow leaves-isr --format json";
     let got = Lab::new()
         .run_line(line)
         .code(results.outcome.exit_code() as i32);

@@ -1,13 +1,13 @@
 //! Keeps the ISR model and the simulator in agreement: a rule that passes the model does no harm in simulations.
 //!
-//! Each rule changes one clause of a built-in rule. If a test here fails, the model lacks something.
+//! Each rule changes one or two clauses of a built-in rule. If a test here fails, the model lacks something.
 
 use std::collections::BTreeMap;
 
 use isrlab_runner::{cores, parallel};
 use serde_json::Value;
 
-use crate::common::{Lab, root};
+use crate::common::Lab;
 use crate::harmful_rules::{CHECK, lab};
 
 /// The model and the simulations get the same rule and lag time.
@@ -47,8 +47,14 @@ const CONDITIONS: [&str; 19] = [
 /// The only clause in which the rule of Kafka 2.0.1 differs from today's.
 const LEAVES_IN_2_0_1: &str = "since_caught_up > lag_time_max";
 
-/// Returns the texts of all rules. Every fourth changes the rule of Kafka 2.0.1, and the others change today's.
-fn rules() -> Vec<String> {
+/// Changes that are sound alone, and that can hide the harm of a change to another clause.
+const COMPANIONS: [(&str, &str); 2] = [
+    ("joins", "base && since_caught_up <= lag_time_max"),
+    ("leaves", "base || since_caught_up > 2 * lag_time_max"),
+];
+
+/// Returns each change to one clause, as the clause and its expression.
+fn changes() -> Vec<(&'static str, String)> {
     let mut changes = Vec::new();
     for clause in CLAUSES {
         changes.extend(["true", "false"].map(|constant| (clause, constant.to_owned())));
@@ -61,24 +67,47 @@ fn rules() -> Vec<String> {
     for period in ["lag_time_max / 4", "lag_time_max", "2 * lag_time_max"] {
         changes.push(("check.period", period.to_owned()));
     }
+    changes
+}
 
+/// Returns the rules that change one clause. Every fourth changes the rule of Kafka 2.0.1, and the others change today's.
+fn single_changes() -> Vec<String> {
     // A simulation puts the rule on top of a later version, so the file must spell out the older clause.
     let text = |(index, (clause, expression)): (usize, (&str, String))| match (index % 4, clause) {
         (0, "leaves") => format!("leaves = '{}'", expression.replace("base", LEAVES_IN_2_0_1)),
         (0, _) => format!("{clause} = '{expression}'\nleaves = '{LEAVES_IN_2_0_1}'"),
         _ => format!("{clause} = '{expression}'"),
     };
-    changes.into_iter().enumerate().map(text).collect()
+    changes().into_iter().enumerate().map(text).collect()
 }
 
-/// Returns the proposed fixes for Kafka 4.4, with which CI's own search finds nothing.
-fn all_fixes() -> String {
-    let script = std::fs::read_to_string(root().join(".ci/common")).unwrap();
-    script
-        .lines()
-        .find_map(|line| line.strip_prefix("FIXES="))
-        .unwrap()
-        .to_owned()
+/// Returns rules that change two clauses.
+fn pairs_of_changes() -> Vec<String> {
+    // Every fifth rule that narrows or widens one clause, and has a companion in another.
+    let mut with_companion = Vec::new();
+    for (other_clause, companion) in COMPANIONS {
+        for (clause, expression) in changes() {
+            if clause != other_clause && expression.starts_with("base") {
+                with_companion.push(format!(
+                    "{clause} = '{expression}'\n{other_clause} = '{companion}'"
+                ));
+            }
+        }
+    }
+
+    // In these rules, the second change is meant to make up for the first.
+    let matching = CONDITIONS.into_iter().flat_map(|condition| {
+        [
+            format!("leaves = 'base || {condition}'\nhigh.watermark.waits = 'in_isr || base && !({condition})'"),
+            format!("joins = 'base && {condition}'\nhigh.watermark.waits = 'base || {condition}'"),
+            format!("caught.up.now = 'base || {condition}'\nleaves = 'base || since_fetch > lag_time_max'"),
+        ]
+    });
+    with_companion
+        .into_iter()
+        .step_by(5)
+        .chain(matching)
+        .collect()
 }
 
 /// Simulates the rule in `mine.toml`, and describes each harm.
@@ -98,26 +127,27 @@ fn harms(lab: &Lab, seeds: u32) -> Vec<String> {
 
     simulate("replay stale-high-watermark.toml --profile kafka-3.9");
     simulate(&format!(
-        "fuzz --profile kafka-4.4 --seeds {seeds} --no-shrink --set fixed={}",
-        all_fixes()
+        "fuzz --profile kafka-4.4 --seeds {seeds} --no-shrink"
     ));
 
-    let [short_ms, long_ms] = [200, 800].map(|fault_s| {
-        let options = format!(
-            "--set fault.f1.for={fault_s}s --duration {}s",
-            fault_s + 100
-        );
-        let output = simulate(&format!(
-            "replay slow-follower.toml --profile kafka-3.9 {options}"
-        ));
-        output["cells"][0]["metrics"]["produce_wait_ms_max"]["max"]
-            .as_f64()
-            .unwrap()
+    // In the first scenario the appends go on, and in the second they stop. No wait may last as long as the fault.
+    let longest_waits = ["slow-follower.toml", "blocked-producer.toml"].map(|scenario| {
+        let waits_ms = [200, 800].map(|fault_s| {
+            let duration_s = fault_s + 100;
+            let options = format!("--set fault.f1.for={fault_s}s --duration {duration_s}s");
+            let output = simulate(&format!("replay {scenario} --profile kafka-3.9 {options}"));
+            output["cells"][0]["metrics"]["produce_wait_ms_max"]["max"]
+                .as_f64()
+                .unwrap()
+        });
+        (scenario, waits_ms)
     });
-    if long_ms > short_ms {
-        harms.push(format!(
-            "the longest wait grows from {short_ms} ms to {long_ms} ms"
-        ));
+    for (scenario, [short_ms, long_ms]) in longest_waits {
+        if long_ms > short_ms {
+            harms.push(format!(
+                "{scenario}: the longest wait grows from {short_ms} ms to {long_ms} ms"
+            ));
+        }
     }
     harms
 }
@@ -127,7 +157,9 @@ fn compare(rules: &[String], seeds: u32) -> BTreeMap<i32, usize> {
     let judge = |index: usize| {
         let lab = lab();
         lab.write("mine.toml", &rules[index]);
-        let code = lab.run_line(&format!("{CHECK} {RULE} --strict")).code;
+        // A few searches with two followers would need many gigabytes. Their rules count as undecided.
+        let line = format!("{CHECK} {RULE} --strict --max-states 1000000");
+        let code = lab.run_line(&line).code;
         Ok(Some((
             code,
             if code == 0 {
@@ -156,7 +188,11 @@ fn compare(rules: &[String], seeds: u32) -> BTreeMap<i32, usize> {
 fn the_simulations_notice_harmful_rules() {
     let lab = lab();
     for (rule, harm) in [
-        ("caught.up.now = 'offset >= hw'", "the longest wait grows"),
+        ("caught.up.now = 'offset >= hw'", "slow-follower.toml"),
+        (
+            "high.watermark.waits = 'base || lag <= 500'",
+            "blocked-producer.toml",
+        ),
         ("joins = 'offset >= hw'", "replay stale-high-watermark.toml"),
         (
             "caught.up.now = 'base && since_caught_up <= lag_time_max'",
@@ -181,7 +217,7 @@ fn a_harm_that_needs_a_controller_is_left_to_the_fuzzer() {
     lab.run_line(&format!("{CHECK} --rule mine.toml --strict"))
         .code(0)
         .out_has("The model has no controller")
-        .out_has("isrlab fuzz");
+        .out_has("isrlab fuzz --rule mine.toml");
 
     let found = harms(&lab, 256);
     assert!(
@@ -194,12 +230,20 @@ fn a_harm_that_needs_a_controller_is_left_to_the_fuzzer() {
 
 #[test]
 fn some_rules_that_pass_the_model_do_no_harm() {
-    let rules = Vec::from_iter(rules().into_iter().skip(6).step_by(10));
+    let rules = Vec::from_iter(single_changes().into_iter().skip(6).step_by(10));
     assert_eq!(compare(&rules, 64), [(0, 6), (1, 23), (3, 1)].into());
 }
 
 #[test]
 #[ignore = "a large search: .ci/full searches"]
-fn all_rules_that_pass_the_model_do_no_harm() {
-    assert_eq!(compare(&rules(), 1_024), [(0, 42), (1, 250), (3, 6)].into());
+fn all_single_changes_that_pass_the_model_do_no_harm() {
+    let counts = compare(&single_changes(), 1_024);
+    assert_eq!(counts, [(0, 42), (1, 250), (3, 6)].into());
+}
+
+#[test]
+#[ignore = "a large search: .ci/full searches"]
+fn all_pairs_of_changes_that_pass_the_model_do_no_harm() {
+    let counts = compare(&pairs_of_changes(), 1_024);
+    assert_eq!(counts, [(0, 42), (1, 250), (3, 6)].into());
 }

@@ -20,10 +20,16 @@ pub(crate) fn lab() -> Lab {
     lab
 }
 
-/// Returns the entry of the only profile in a property's row.
-fn entry<'a>(output: &'a Value, property: &str) -> &'a Value {
+/// Returns the entry of each profile in a property's row.
+fn entries<'a>(output: &'a Value, property: &str) -> &'a [Value] {
     let mut rows = output["sentences"].as_array().unwrap().iter();
-    &rows.find(|row| row["property"] == property).unwrap()["results"][0]
+    let row = rows.find(|row| row["property"] == property).unwrap();
+    row["results"].as_array().unwrap()
+}
+
+/// Returns the entry of the first profile in a property's row.
+fn entry<'a>(output: &'a Value, property: &str) -> &'a Value {
+    &entries(output, property)[0]
 }
 
 #[test]
@@ -53,12 +59,29 @@ fn a_harmful_rule_has_a_counterexample_that_replays() {
             "high-watermark-within-isr is violated",
         ),
         ("exact-hw", "rejoins-isr", "rejoins-isr is violated"),
+        ("waits-for-near", "commits-resume", "Records waited"),
+        ("evicts-in-burst", "commits-resume", "Records waited"),
+        (
+            "fixed-15s",
+            "has-committed",
+            "high-watermark-within-isr is violated",
+        ),
     ] {
+        // One follower is enough to delay a commit, and that search is faster.
+        let followers = if property == "commits-resume" {
+            "--followers 1"
+        } else {
+            ""
+        };
         let line = format!(
-            "{CHECK} --rule {rule}.toml --property {property} --save run.toml --format json"
+            "{CHECK} --rule {rule}.toml {followers} --property {property} --save run.toml --format json"
         );
         let output = lab.run_line(&line).code(1).json();
-        assert_eq!(entry(&output, property)["verdict"], "violated", "{rule}");
+        let mut entries = entries(&output, property).iter();
+        assert!(
+            entries.any(|entry| entry["verdict"] == "violated"),
+            "{rule}"
+        );
 
         lab.run_line("isrlab replay run.toml --no-files")
             .out_has("the run repeats the model's")
@@ -71,6 +94,12 @@ fn a_sound_rule_passes_for_the_clusters_that_it_names() {
     let lab = lab();
     for (rule, covers, delay) in [
         ("--profile equal-leo", "any number of followers", "15 s"),
+        (
+            "--rule caught-up-join.toml",
+            "any number of followers",
+            "15 s",
+        ),
+        ("--rule alone-commits.toml", "2 to 5 replicas", "15 s"),
         ("--rule combined-4485", "any number of followers", "30 s"),
         ("--rule probation.toml", "any number of followers", "17.5 s"),
         ("--rule rejoin-wait", "any number of followers", "17.5 s"),
@@ -81,6 +110,7 @@ fn a_sound_rule_passes_for_the_clusters_that_it_names() {
             .code(0)
             .json();
         assert_eq!(entry(&output, "commits-resume")["detail"], delay, "{rule}");
+        assert_eq!(entry(&output, "tolerates")["detail"], "10 s", "{rule}");
         for property in ["commits-resume", "earlier-commits", "rejoins-isr"] {
             assert_eq!(entry(&output, property)["covers"], covers, "{rule}");
         }
@@ -90,7 +120,7 @@ fn a_sound_rule_passes_for_the_clusters_that_it_names() {
 #[test]
 fn a_violation_in_a_larger_cluster_is_not_green() {
     let lab = lab();
-    let line = format!("{CHECK} --rule minority.toml");
+    let line = format!("{CHECK} --rule minority.toml --lag 2");
     lab.run_line(&line)
         .code(0)
         .out_has("! Not confirmed: minority may violate has-committed")
@@ -127,11 +157,14 @@ fn only_a_frozen_high_watermark_confirms_a_rule_that_waits_for_commits() {
     lab.write("mine.toml", "joins = 'base && hw >= epoch_start'");
     let line = format!("{CHECK} --rule mine.toml --lag 2 --strict --format json");
 
+    // Two real followers keep the guarantee in this version. That says nothing about three.
+    lab.run_line(&format!("{line} --profile kafka-3.6 --followers 2"))
+        .code(0);
     let output = lab
         .run_line(&format!("{line} --profile kafka-3.6"))
-        .code(0)
+        .code(3)
         .json();
-    assert_eq!(entry(&output, "rejoins-isr")["covers"], "1 or 2 followers");
+    assert_eq!(entry(&output, "rejoins-isr")["detail"], "not confirmed");
     assert_eq!(
         entry(&output, "has-committed")["covers"],
         "any number of followers"
@@ -146,7 +179,7 @@ fn only_a_frozen_high_watermark_confirms_a_rule_that_waits_for_commits() {
 #[test]
 fn the_delay_under_a_rule_that_counts_records_names_its_load() {
     let lab = lab();
-    lab.write("mine.toml", "high.watermark.waits = 'base || lag <= 1000'");
+    lab.write("mine.toml", "joins = 'base && lag <= 1000'");
     let output = lab
         .run_line(&format!(
             "{CHECK} --rule mine.toml --followers 1 --format json"
@@ -223,8 +256,8 @@ fn a_violation_survives_a_limit_and_the_progress_agrees() {
 
 #[test]
 fn a_large_search_stops_at_its_counterexample() {
-    let options =
-        "--followers 2 --start established --behaviour diligent --set min.insync.replicas=2";
+    let options = "--followers 2 --start established --behaviour diligent --set min.insync.replicas=2 \
+         --set replica.lag.time.max.ms=10s";
     lab()
         .run_line(&format!(
             "{CHECK} --rule leaves-early.toml {options} --property stays-in-isr"
@@ -232,4 +265,214 @@ fn a_large_search_stops_at_its_counterexample() {
         .code(1)
         .out_has("Counterexample to stays-in-isr")
         .out_has("Large searches were skipped");
+}
+
+#[test]
+fn a_proposed_member_counts_in_the_size_of_the_isr() {
+    let output = lab()
+        .run_line("isrlab replay stops-while-proposed.toml --profile kafka-4.4 --rule alone-commits.toml --no-files --format json")
+        .code(0)
+        .json();
+    let metrics = &output["cells"][0]["metrics"];
+    assert_eq!(metrics["records_acked"]["max"], 3.0);
+    assert_eq!(metrics["records_lost"]["max"], 0.0);
+}
+
+#[test]
+fn a_follower_can_come_back_with_a_shorter_log() {
+    let lab = lab();
+    let line = format!("{CHECK} --strict --show first --rule");
+    lab.run_line(&format!("{line} trusts-old-offset.toml"))
+        .code(1)
+        .out_has("Broker 2 restarts, and has lost record 0.")
+        .out_has("joins is true: base = false, previous_offset = 1, leo = 1.");
+
+    // The second rule is only wrong about the previous leader's commits.
+    for (rule, property) in [
+        (
+            "joins = 'base || since_caught_up <= lag_time_max / 2'\ncaught.up.at.previous.fetch = 'false'",
+            "has-committed",
+        ),
+        (
+            "joins = 'offset >= hw && (offset >= epoch_start || previous_offset >= epoch_start)'",
+            "earlier-commits",
+        ),
+    ] {
+        lab.write("mine.toml", rule);
+        lab.run_line(&format!(
+            "{CHECK} --rule mine.toml --behaviour any --lag 2 --property {property}"
+        ))
+        .code(1)
+        .out_has("Broker 2 restarts");
+    }
+}
+
+#[test]
+fn a_rule_with_its_own_durations_is_checked_at_both_default_lag_times() {
+    let lab = lab();
+    let safety = |options: &str| {
+        let line = format!("{CHECK} --rule fixed-15s.toml --strict --format json {options}");
+        let output = lab.run_line(&line).code(1).json();
+        let entries = entries(&output, "has-committed").iter();
+        Vec::from_iter(entries.map(|entry| format!("{}: {}", entry["profile"], entry["verdict"])))
+    };
+    assert_eq!(
+        safety(""),
+        [
+            r#""fixed-15s at 10 s": "holds""#,
+            r#""fixed-15s at 30 s": "violated""#
+        ]
+    );
+    assert_eq!(
+        safety("--set replica.lag.time.max.ms=10s"),
+        [r#""fixed-15s": "holds""#]
+    );
+
+    // Half of 30 s is no divisor of the wait.
+    lab.run_line(&format!("{CHECK} --rule rejoin-wait --lag 2 --strict"))
+        .code(0)
+        .out_has("Not checked: rejoin-wait with a replica.lag.time.max.ms of 30 s");
+
+    // An invariant that only fits 10 s does not hide the rule's violation at 30 s.
+    lab.write(
+        "mine.toml",
+        "joins = 'base || lag_time_max > 20s'\n[[invariant]]\nname = 'fine'\ncondition = 'since_caught_up >= 500ms || leo >= hw'",
+    );
+    let small = "--followers 1 --behaviour any --start established";
+    lab.run_line(&format!("{CHECK} --rule mine.toml {small}"))
+        .code(1)
+        .out_has("Not checked: fine under mine with")
+        .out_has("Under mine at 30 s");
+}
+
+#[test]
+fn a_confirmation_has_the_users_min_insync_replicas() {
+    let lab = lab();
+    let line = format!(
+        "{CHECK} --rule epoch-watchdog.toml --strict --lag 2 --show first --set min.insync.replicas=3"
+    );
+    for options in ["", "--followers 2 --behaviour diligent"] {
+        lab.run_line(&format!("{line} {options}"))
+            .code(1)
+            .out_has("no commits below min.insync.replicas 3");
+    }
+}
+
+#[test]
+#[ignore = "a large search: .ci/full searches"]
+fn a_violation_that_needs_three_followers_is_not_green() {
+    let line = format!("{CHECK} --rule three-take-turns.toml --strict --lag 2");
+    lab()
+        .run_line(&line)
+        .code(3)
+        .out_has("Not confirmed: three-take-turns may violate commits-resume");
+}
+
+/// The rule fails for another reason: commits still wait for a follower that it has removed early.
+#[test]
+fn a_rule_that_evicts_healthy_followers_tolerates_less_than_kafka() {
+    let line = format!(
+        "{CHECK} --rule evicts-in-burst.toml --strict --allow commits-resume --format json"
+    );
+    let output = lab().run_line(&line).code(0).json();
+    assert_eq!(entry(&output, "tolerates")["detail"], "3.75 s");
+}
+
+#[test]
+fn a_rule_that_only_removes_sooner_passes_with_the_suggested_gap() {
+    let lab = lab();
+    let leaves = "leaves = 'lag > 0 && since_caught_up > lag_time_max / 2'";
+    let waits = "high.watermark.waits = 'in_isr || since_caught_up <= lag_time_max / 2'";
+    let line = format!("{CHECK} --rule mine.toml --strict");
+
+    lab.write("mine.toml", format!("{leaves}\n{waits}"));
+    lab.run_line(&line)
+        .code(1)
+        .out_has("mine removes followers sooner than Kafka: after 5 s instead of 10 s")
+        .out_has("--gap 2.5s");
+    lab.run_line(&format!("{line} --gap 2.5s"))
+        .code(0)
+        .out_has("isrlab fuzz --rule mine.toml --allow stays-in-isr");
+
+    // No gap helps a rule that also stalls commits, or that lets nobody back in.
+    for rule in [
+        leaves.to_owned(),
+        format!("{leaves}\n{waits}\njoins = 'false'"),
+    ] {
+        lab.write("mine.toml", rule);
+        let out = lab.run_line(&format!("{line} --followers 1")).code(1).out;
+        assert!(
+            !out.contains("--gap") && !out.contains("isrlab fuzz"),
+            "{out}"
+        );
+    }
+}
+
+#[test]
+#[ignore = "a large search: .ci/full searches"]
+fn safety_is_decided_although_the_rule_fails() {
+    let line = format!("{CHECK} --rule spare.toml --strict --format json");
+    let output = lab()
+        .run_line(&line)
+        .code(1)
+        .out_has("check it again with --gap")
+        .json();
+    for property in ["has-committed", "earlier-commits", "g1"] {
+        assert_eq!(entry(&output, property)["covers"], "2 to 5 replicas");
+    }
+}
+
+#[test]
+fn a_story_agrees_with_the_rule_and_ends_with_the_violation() {
+    let lab = lab();
+    let story = |options: &str| {
+        let out = lab.run_line(&format!("{CHECK} {options}")).code(1).out;
+        let (_, story) = out.split_once("Counterexample to").unwrap();
+        Vec::from_iter(story.split_whitespace()).join(" ")
+    };
+
+    let near = story("--rule near.toml --show first");
+    assert!(
+        near.contains("joins is true: offset = 0, hw = 1.")
+            && near.ends_with("broker 2 joined with fetch offset 0, below the high watermark 1."),
+        "{near}"
+    );
+
+    lab.write("mine.toml", "high.watermark.waits = 'base && offset >= 0'");
+    let elected = story("--rule mine.toml --followers 1 --property has-committed");
+    assert!(
+        elected.contains("at the election. For broker 2, high.watermark.waits is false"),
+        "{elected}"
+    );
+
+    // The first fetch from a new leader passes the test, although it proves nothing.
+    for start in ["established", "election"] {
+        let joins = story(&format!(
+            "--rule story-joins.toml --property has-committed --start {start}"
+        ));
+        assert!(
+            joins.contains("joins is true: caught_up = true")
+                && !joins.contains("It does not count as caught up. It joins"),
+            "{joins}"
+        );
+    }
+}
+
+#[test]
+fn a_search_with_a_rule_has_all_fixes_and_its_examples_keep_them() {
+    let lab = lab();
+    let search = "isrlab fuzz --rule joins-at-hw.toml --seeds 2 --no-files";
+    lab.run_line(search)
+        .out_has("with all proposed fixes")
+        .err_has("--set fixed=none keeps the bugs");
+    let got = lab.run_line(&format!("{search} --set fixed=none"));
+    assert!(!got.out.contains("all proposed fixes") && !got.err.contains("note:"));
+
+    lab.write("never.toml", "joins = 'false'");
+    lab.run_line("isrlab fuzz --rule never.toml --seeds 8 --no-shrink --out found")
+        .code(1);
+    let names = lab.names("found");
+    let example = names.iter().find(|name| name.ends_with(".found.toml"));
+    let text = lab.read(&format!("found/{}", example.unwrap()));
+    assert!(text.contains("fixed = [\"all\"]"), "{text}");
 }

@@ -80,7 +80,7 @@ fn snapshot(setting: &Setting, step: &Step<'_>, wanted: &Snapshot) -> Snapshot {
 
 fn is_event(kind: StepKind, wanted: &TimedEvent) -> bool {
     match (kind, wanted.action) {
-        (StepKind::Appended { .. }, Action::Append(_)) => true,
+        (StepKind::Appended { .. }, action) => action.batches().is_some(),
         (StepKind::Fetched { slot, .. }, action) => action.fetcher() == Some(slot as u8),
         (StepKind::Checked, Action::Check) => true,
         _ => false,
@@ -132,6 +132,7 @@ fn replay_all(followers: u8, lag: u8, tick_ms: i64) -> usize {
     for rule in IsrProfile::ALL {
         for start in Start::ALL {
             for (behaviour, focus) in [
+                (Behaviour::Any, Focus::Safety),
                 (Behaviour::Diligent, Focus::Membership),
                 (Behaviour::Returning, Focus::Membership),
                 (Behaviour::Any, Focus::RecordAge),

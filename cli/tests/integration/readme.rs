@@ -45,7 +45,7 @@ fn the_readme_and_the_findings_on_the_isr_work() {
         &["is in the ISR, and lacks record 2, which the previous leader committed"],
     );
     assert_fits_screen(&reader.outputs["isrlab replay kafka-4485"], 30);
-    assert_fits_screen(&reader.outputs["isrlab check isr"], 55);
+    assert_fits_screen(&reader.outputs["isrlab check isr"], 56);
     let xml = reader.lab.read("survey.xml");
     assert!(xml.contains("stays-in-isr is violated as expected") && !xml.contains("<failure"));
 }
@@ -303,7 +303,7 @@ fn the_guide_to_your_own_rule_works() {
     reader.assert_printed(
         "isrlab check isr --rule mine.toml --profile equal-leo --profile mine",
         &[
-            "delays a commit for a ✓ 15 s ✓ 30 s",
+            "delays a commit for a limited ✓ 15 s ✓ 30 s",
             "A new leader never removes a follower that keeps up. ✗ with 2 ✓",
             "within the last replica.lag.time.max.ms ✗ ✗",
             "no follower is removed within ✗ ✗",

@@ -102,6 +102,9 @@ pub struct Results {
     /// Entries for a [`Glossary`]: the name and the definition of each profile that has one, in display order.
     #[serde(skip)]
     pub profile_definitions: Vec<(String, String)>,
+    /// Whether `check isr` has demanded more frequent fetches of a follower that keeps up than a simulation does.
+    #[serde(skip)]
+    pub has_short_gap: bool,
     /// The bounds of the search, in sentences.
     pub searched: Vec<String>,
     /// The individual results, in display order.

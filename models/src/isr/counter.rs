@@ -33,10 +33,14 @@ pub struct Counter {
     pub(super) limit: Limit,
     /// Describes the end of a worst run, as a clause that follows "At 12 s".
     pub(super) explain: fn(&End<'_>) -> String,
+    /// Returns a sentence that the reader needs before that clause.
+    pub(super) background: fn(&End<'_>) -> Option<String>,
     /// Summarises a violation, as a phrase that follows "the leader can".
     pub(super) harm: Option<&'static str>,
     /// Whether the text of a counterexample needs the commits and the final offsets.
     pub(super) shows_commits: bool,
+    /// Whether the property is about a follower that keeps up, so that its result depends on [`Setting::gap`].
+    pub(super) depends_on_gap: bool,
 }
 
 /// The defaults of a counter: it applies everywhere, and must stay 0. Without its own `update`, it is "not tested".
@@ -49,9 +53,11 @@ pub(super) const DEFAULTS: Counter = Counter {
     initial: |_| 0,
     update: |_| Update::Keep.given(false),
     limit: Limit::Zero,
-    explain: |_| "the condition has just been violated".into(),
+    explain: |_| "the invariant is violated".into(),
+    background: |_| None,
     harm: None,
     shows_commits: true,
+    depends_on_gap: false,
 };
 
 /// The values of a counter that satisfy its property.
@@ -69,9 +75,14 @@ pub(super) enum Limit {
     FiniteRemovals,
     /// A finite time with real followers. With hidden ones, a finite number of blocked commits.
     FiniteDelay,
+    /// Any number of ticks. Unlike with the other limits, the result is the smallest value in any run.
+    Shortest,
     /// The limit of the user's invariant in the setting, for the follower with this index.
     Own(usize),
 }
+
+/// The value of a counter with [`Limit::Shortest`] until it is first set.
+pub(super) const NOT_STARTED: u16 = u16::MAX;
 
 impl PartialEq for Counter {
     fn eq(&self, other: &Self) -> bool {
@@ -111,7 +122,9 @@ impl Counter {
             Limit::Zero => Some(0),
             Limit::One => Some(1),
             Limit::LagTime => Some(setting.lag.into()),
-            Limit::FiniteTime | Limit::FiniteRemovals | Limit::FiniteDelay => None,
+            Limit::FiniteTime | Limit::FiniteRemovals | Limit::FiniteDelay | Limit::Shortest => {
+                None
+            }
             Limit::Own(_) => setting.own_invariant().map(|own| own.limit),
         }
     }
@@ -121,7 +134,10 @@ impl Counter {
         match self.invariant(setting) {
             Some(own) => own.invariant.within.is_some(),
             None if self.limit == Limit::FiniteDelay => setting.hidden == 0,
-            None => matches!(self.limit, Limit::LagTime | Limit::FiniteTime),
+            None => matches!(
+                self.limit,
+                Limit::LagTime | Limit::FiniteTime | Limit::Shortest
+            ),
         }
     }
 }
@@ -250,6 +266,21 @@ pub(super) struct End<'a> {
     pub value: u16,
     /// The offset of the last record below [`State::mark`].
     pub marked_record: Offset,
+    /// Whether the state has [holders](State::holders).
+    pub has_holders: bool,
+    pub high_watermark: Offset,
+    /// The first ISR member that is below the high watermark, if there is one.
+    pub member_behind: Option<MemberBehind>,
+}
+
+/// An ISR member that lacks a committed record, or that lacked one when it last fetched.
+#[derive(Clone, Copy)]
+pub(super) struct MemberBehind {
+    pub slot: usize,
+    /// The offset of its last fetch; `None` if it has not fetched from this leader.
+    pub fetch_offset: Option<Offset>,
+    /// Whether it joined the ISR in the last step.
+    pub has_joined: bool,
 }
 
 impl End<'_> {

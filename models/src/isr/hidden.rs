@@ -40,7 +40,7 @@ fn is_count(quantity: RuleQuantity) -> bool {
 }
 
 /// Returns the expression of each clause that a rule defines.
-fn clauses(rule: &ExpressionRule) -> impl Iterator<Item = &Expression<RuleQuantity>> {
+pub(super) fn clauses(rule: &ExpressionRule) -> impl Iterator<Item = &Expression<RuleQuantity>> {
     Clause::ALL
         .into_iter()
         .filter_map(|clause| rule.clause(clause))

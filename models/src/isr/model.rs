@@ -16,7 +16,7 @@
 use isrlab_checker::{PropertyInfo, PropertyResults, indexed_properties};
 use stateright::{Model, Property};
 
-use super::counter::{Counter, Measurement, Step, Update};
+use super::counter::{Counter, Limit, Measurement, Step, Update};
 use super::properties;
 use super::setting::Setting;
 use super::state::State;
@@ -35,7 +35,7 @@ pub(super) struct IsrModel {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Monitor {
     pub counter: &'static Counter,
-    /// The largest value that is no violation, in the unit of the counter.
+    /// The largest value that is no violation, in the unit of the counter. For a shortest time, it is the smallest.
     pub max: u16,
     /// The largest value in any run, if the search must confirm it with [`IsrModel::EXACT`]. At least `max`.
     ///
@@ -50,10 +50,19 @@ impl Monitor {
     #[inline]
     fn next_value(&self, value: u16, update: Update) -> u16 {
         let highest_limit = self.exact.unwrap_or(self.max);
-        if update == Update::Increment && value > highest_limit {
-            value
+        if update == Update::Increment {
+            value.min(highest_limit) + 1
         } else {
             update.apply(value)
+        }
+    }
+
+    /// Whether a value violates the property, if its premise is true.
+    #[inline]
+    fn is_violated_by(&self, value: u16) -> bool {
+        match self.counter.limit {
+            Limit::Shortest => value < self.max,
+            _ => value > self.max,
         }
     }
 }
@@ -137,7 +146,7 @@ impl IsrModel {
         for (index, (monitor, value)) in self.monitors.iter().zip(state.values).enumerate() {
             let monitor_bit: u32 = 1 << index;
             let premise_holds = state.premises & monitor_bit != 0;
-            if premise_holds && value > monitor.max {
+            if premise_holds && monitor.is_violated_by(value) {
                 violated |= monitor_bit;
             }
 

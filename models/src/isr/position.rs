@@ -1,4 +1,4 @@
-//! The places in the log at which a partial read, or a commit by hidden followers, can end.
+//! The places in the log at which a partial read, a commit by hidden followers, or a shortened log can end.
 //!
 //! A state stores each offset as a *distance* below the leader's log end offset. A *gap* lies between two neighbouring
 //! distances, and is *open* if it also stands for all larger gaps.
@@ -82,5 +82,26 @@ pub(super) fn for_each_between(
             }
         }
         nearer = further;
+    }
+}
+
+/// Calls `visit` with each position that is further from the log end than `nearest`, a distance of the state.
+pub(super) fn for_each_behind(
+    setting: &Setting,
+    state: &State,
+    nearest: u8,
+    mut visit: impl FnMut(Position),
+) {
+    let known = state
+        .distances()
+        .into_iter()
+        .filter(|&distance| distance != UNKNOWN);
+    let furthest = known.fold(nearest, u8::max);
+    for_each_between(setting, state, nearest, furthest, &mut visit);
+
+    // The log is longer than every constant. The last of these positions stands for all further ones.
+    let last = furthest + setting.abstraction().beyond_constants();
+    for distance in furthest.max(nearest + 1)..=last {
+        visit(Position::at(distance));
     }
 }

@@ -31,14 +31,15 @@ use isrlab_checker::PropertyInfo;
 use isrlab_sim::properties::{Property, Subject};
 use isrlab_sim::protocol::IsrProfile;
 
-use super::counter::{Counter, DEFAULTS, Limit, Step, Update, violated_if};
+use super::counter::{Counter, DEFAULTS, End, Limit, NOT_STARTED, Step, Update, violated_if};
 use super::setting::{Focus, Setting};
+use super::state::BROKER_2_INDEX;
 use super::step::Action;
 use crate::property::shared;
-use crate::text::counted;
+use crate::text::{broker, counted};
 
 /// The built-in properties, in the order of the results.
-pub const ALL: [&Counter; 18] = [
+pub const ALL: [&Counter; 19] = [
     STAYS_IN_ISR,
     NEW_LEADER_KEEPS_ISR,
     HAS_COMMITTED,
@@ -50,6 +51,7 @@ pub const ALL: [&Counter; 18] = [
     COMMITS_RESUME,
     REJOINS_ISR,
     NO_FLAPPING,
+    TOLERATES,
     G1_STRICT,
     G2,
     G2_AT_REMOVAL,
@@ -79,12 +81,14 @@ pub const STAYS_IN_ISR: &Counter = &Counter {
     },
     harm: Some("remove a follower from the ISR although it keeps up"),
     shows_commits: false,
+    depends_on_gap: true,
     ..DEFAULTS
 };
 
 /// The ticket's first promise limits how long an ISR member can lack a committed record.
 pub const G1: &Counter = &Counter {
     info: shared(Property::G1).given("broker 2 is in the ISR"),
+    focus: Focus::Safety,
     update: |step| {
         // These are distances, so a larger one is further behind.
         let lacks_committed = step.follower().actual_leo > step.after.high_watermark;
@@ -150,6 +154,52 @@ pub const G2_AT_REMOVAL: &Counter = &Counter {
     applies: |setting| setting.is_established() && setting.may_stop(),
     update: |step| until_read_expires(step).given(step.effect.removed),
     ..*G2
+};
+
+/// Measures the price of a rule that removes slow followers quickly: it removes healthy ones after a short hiccup too.
+///
+/// The time starts at the follower's last fetch at the log end. It never fails.
+pub const TOLERATES: &Counter = &Counter {
+    info: PropertyInfo::probe(
+        "tolerates",
+        "a follower at the log end that stops or slows stays in the ISR for at least this long",
+        "broker 2 is removed",
+    ),
+    focus: Focus::Safety,
+    applies: |setting| setting.may_stop() && !setting.restarts,
+    // The follower of an established leader has just fetched at the log end.
+    initial: |setting| {
+        if setting.is_established() {
+            0
+        } else {
+            NOT_STARTED
+        }
+    },
+    update: |step| {
+        let was_at_log_end = step.before.followers[BROKER_2_INDEX].actual_leo == 0;
+        let update = if step.action.is_fetch_of_broker_2() && was_at_log_end {
+            Update::Set(0)
+        } else if step.effect.was_due_earlier {
+            // A real check can come just after the previous tick. So the result does not grow with the length of a tick.
+            Update::Decrement
+        } else {
+            step.ticks_while(true)
+        };
+        update.given(step.effect.removed)
+    },
+    limit: Limit::Shortest,
+    explain: |end| {
+        let time = end.setting.time(end.value);
+        let qualifier = if end.effect.was_due_earlier {
+            "just over "
+        } else {
+            ""
+        };
+        format!(
+            "broker 2 is outside the ISR, which is possible {qualifier}{time} after its last fetch at the log end"
+        )
+    },
+    ..DEFAULTS
 };
 
 /// A stronger reading of [`G1`]. No rule keeps it, because the ISR check only runs periodically.
@@ -223,13 +273,36 @@ pub const HAS_COMMITTED: &Counter = &Counter {
         "ISR members have all records below the high watermark, which never falls",
         "a step was taken",
     ),
+    focus: Focus::Safety,
     update: |step| violated_if(step.effect.violated.is_some()).in_every_step(),
-    explain: |end| {
-        let invariant = end.effect.violated.expect("it set the counter").sentence();
-        format!("the last step has violated \"{invariant}\"")
-    },
+    explain: explain_member_behind,
+    harm: Some("have a follower in the ISR that lacks committed records"),
     ..DEFAULTS
 };
+
+/// Says which member violates [`HAS_COMMITTED`].
+fn explain_member_behind(end: &End<'_>) -> String {
+    let Some(member) = end.member_behind else {
+        // No rule can cause this, only a bug in the leader.
+        let invariant = end.effect.violated.expect("it set the counter").sentence();
+        return format!("the last step has violated \"{invariant}\"");
+    };
+
+    let state = if member.has_joined {
+        "joined"
+    } else {
+        "is in the ISR"
+    };
+    let position = match member.fetch_offset {
+        Some(offset) => format!("fetch offset {offset},"),
+        None => "a log that ends".to_owned(),
+    };
+    format!(
+        "{} {state} with {position} below the high watermark {}",
+        broker(member.slot),
+        end.high_watermark
+    )
+}
 
 /// A new leader's high watermark can be too low, so a follower that reaches it can still lack committed records. If
 /// that follower joins the ISR and is elected, they are lost. Kafka 2.0.1 fixed this (KAFKA-7128).
@@ -239,15 +312,16 @@ pub const EARLIER_COMMITS: &Counter = &Counter {
         "after an election, ISR members have the previous leader's commits",
         "broker 2 is in the ISR of a new leader",
     ),
+    focus: Focus::Safety,
     applies: |setting| !setting.is_established() && setting.may_stop(),
     update: |step| violated_if(step.lacks_marked_record() && step.in_isr()).given(step.in_isr()),
     explain: |end| {
         format!(
-            "broker 2 is in the ISR, and lacks record {}, which the previous leader committed. \
-             If broker 2 is elected now, that record is lost",
+            "broker 2 is in the ISR, and lacks record {}, which the previous leader committed",
             end.marked_record
         )
     },
+    background: |_| Some("If broker 2 is elected now, a committed record is lost.".to_owned()),
     harm: Some("let a follower join the ISR without records that the previous leader committed"),
     ..DEFAULTS
 };
@@ -277,6 +351,8 @@ const MONOTONE: &Counter = &Counter {
         "a follower's lag grows only as records arrive or time passes",
         "a step was taken",
     ),
+    // A follower that loses records does fall behind.
+    applies: |setting| !setting.restarts,
     // `lag_rose` in `step.rs` compares the lags before and after the step.
     update: |step| violated_if(step.effect.lag_rose).in_every_step(),
     explain: |_| "a follower's lag has risen without an append, or faster than the clock".into(),
@@ -304,12 +380,16 @@ pub const LEAVES_ISR: &Counter = &Counter {
 
 /// Rejects a rule that waits for a follower that falls further and further behind.
 ///
-/// With real followers, this times the marked record until its commit. *Load* is an append in every tick.
+/// With real followers, this times the marked record until its commit. A producer stops appending while its records
+/// wait. So a follower that was a member at the append must not hold the record back, whatever the producer does.
+///
+/// Kafka also waits for some followers outside the ISR, and needs another append to end that wait (the defect
+/// `produce-stall`). So any other delay only counts under *load*, which is an append in every tick.
 pub const COMMITS_RESUME: &Counter = &Counter {
     info: PropertyInfo::guarantee(
         "commits-resume",
-        "under load, a stopped or slow follower delays a commit for a limited time",
-        "a tick with an append ends, and the ISR has enough members",
+        "a stopped or slow follower delays a commit for a limited time",
+        "the ISR has enough members, and a tick with an append or a waiting record ends",
     ),
     focus: Focus::RecordAge,
     update: |step| {
@@ -320,10 +400,10 @@ pub const COMMITS_RESUME: &Counter = &Counter {
             ..
         } = step;
 
-        // A tick that ends without an append interrupts the load, and so restarts the count.
+        // A tick that ends without an append interrupts the load. That restarts the count, unless there are holders.
         let is_tick = step.action == Action::Tick;
-        let has_load = !is_tick || before.appended;
-        let must_commit = has_load && after.isr_size() >= setting.members_to_commit();
+        let is_timed = !is_tick || before.appended || before.holders != 0;
+        let must_commit = is_timed && after.isr_size() >= setting.members_to_commit();
         let is_waiting = must_commit && after.is_below_mark(after.high_watermark);
 
         let adds_delay = if setting.hidden == 0 {
@@ -337,14 +417,25 @@ pub const COMMITS_RESUME: &Counter = &Counter {
     explain: |end| {
         let record = end.marked_record;
         match end.setting.hidden {
+            0 if end.has_holders => {
+                end.lasted(&format!("record {record} has waited for its commit"))
+            }
             0 => end.lasted(&format!(
-                "record {record} is not committed, and has waited under load"
+                "record {record} has waited for its commit under load"
             )),
             _ => format!(
-                "broker 2 has blocked the commit of record {record} {}",
+                "the commit of record {record} has been blocked {} by broker 2",
                 counted(end.value, "time")
             ),
         }
+    },
+    background: |end| {
+        end.has_holders.then(|| {
+            format!(
+                "The follower was in the ISR when record {} was appended, so the commit must not need further appends.",
+                end.marked_record
+            )
+        })
     },
     harm: Some("let a stopped or slow follower delay commits without limit"),
     ..DEFAULTS
@@ -361,7 +452,12 @@ pub const COMMITS_RESUME: &Counter = &Counter {
 ///
 /// This relies on [`HAS_COMMITTED`]: a member that stays cannot stop blocking a record that it lacks.
 fn blocks_commit(step: &Step<'_>) -> bool {
-    step.effect.blocks_mark && (step.action == Action::Check || !step.in_isr())
+    if step.action == Action::Check {
+        // A holder blocks the record until the leader evaluates its high watermark again, which a check need not do.
+        step.effect.blocks_mark || step.after.holders != 0
+    } else {
+        step.effect.blocks_mark && !step.in_isr()
+    }
 }
 
 /// Rejects a rule that never lets a recovered follower back in.
@@ -383,6 +479,7 @@ pub const REJOINS_ISR: &Counter = &Counter {
     limit: Limit::FiniteTime,
     explain: |end| end.lasted("broker 2 has kept up outside the ISR"),
     harm: Some("keep a recovered follower out of the ISR forever"),
+    depends_on_gap: true,
     ..DEFAULTS
 };
 
@@ -401,6 +498,7 @@ pub const NO_FLAPPING: &Counter = &Counter {
         format!("broker 2 has had {removals} while it kept up")
     },
     harm: Some("remove and add the same healthy follower without end"),
+    depends_on_gap: true,
     ..DEFAULTS
 };
 
@@ -429,7 +527,7 @@ const LAG_DRAINS: &Counter = &Counter {
     applies: Setting::may_recover,
     update: |step| {
         let has_lag = step.follower().known_leo > 0;
-        let drains = has_lag && !matches!(step.action, Action::Append(_));
+        let drains = has_lag && step.action.batches().is_none();
         step.ticks_while(drains && step.keeps_up())
             .given(step.keeps_up())
     },

@@ -117,6 +117,9 @@ pub struct State {
     /// The end of the records that a property watches, as a distance; [`UNKNOWN`] if there are none. No rule reads
     /// it. [`Focus`](super::Focus) says which records these are.
     pub mark: u8,
+    /// The followers that were in the ISR when the timed record was appended, and that have held its commit back ever
+    /// since. It has one bit for each slot.
+    pub holders: u8,
     /// The number of hidden followers in the ISR; 0 if the rule does not count replicas.
     pub hidden_members: u8,
     /// The ISR, with one bit for each slot. The leader has slot 0.
@@ -346,6 +349,11 @@ pub fn compress(setting: &Setting, expanded: &Expanded, rest: &State) -> State {
 /// Whether an offset that the rule may compare with the start of the epoch is still below it.
 fn epoch_matters(setting: &Setting, expanded: &Expanded) -> bool {
     let leader = &expanded.leader;
+    if setting.restarts {
+        // A restart can take a follower below it again.
+        return true;
+    }
+
     let is_below = |offset: Offset| offset < leader.epoch_start_offset();
     let slots = || 1..=usize::from(setting.followers);
     let fetches_below = slots().any(|slot| is_below(expanded.actual_leo[slot - 1]));

@@ -7,7 +7,7 @@ use isrlab_models::isr::{
     Action, Behaviour, Effect, Expanded, Focus, Setting, Start, State, compress, expand,
     for_each_step, initial_states, settings,
 };
-use isrlab_sim::protocol::{Acks, IsrProfile, NewLeaderReset, TimeMs};
+use isrlab_sim::protocol::{Acks, IsrProfile, NewLeaderReset, ReplicaSet, TimeMs};
 use proptest::prelude::*;
 
 use crate::isr_own_rules::values;
@@ -35,7 +35,7 @@ impl Unbounded {
     }
 
     /// Takes an action; says whether the first follower was removed, and whether it joined.
-    /// `random` selects the size of a slow read.
+    /// `random` selects the size of a slow read, or of a loss.
     fn take(&mut self, action: Action, random: u16) -> (bool, bool) {
         let settings = self.setting.leader();
         let now = self.real.now;
@@ -57,14 +57,17 @@ impl Unbounded {
                     Action::SlowFetch(..) => offset + self.setting.records(random) % (leo - offset),
                     _ => leo,
                 };
-                if self.real.actual_leo[0] >= self.real.mark {
-                    self.real.mark = -1;
-                }
                 self.fetch_ages[index] = 0;
                 self.rest.followers[index].diligent |= matches!(action, Action::Return(_));
                 (false, index == 0 && effect.joined)
             }
-            Action::Mark | Action::Commit(_) | Action::Resize(_) => {
+            Action::Restart(_) => {
+                let member = self.real.leader.isr().intersection(ReplicaSet::only(1));
+                self.real.leader.remove_from_isr(&settings, member, now);
+                self.real.actual_leo[0] -= self.setting.records(1 + random % 8);
+                (false, false)
+            }
+            Action::TimedAppend(_) | Action::Commit(_) | Action::Resize(_) => {
                 unreachable!("no setting has it")
             }
             Action::Check => {
@@ -91,7 +94,13 @@ impl Unbounded {
         }
     }
 
-    fn compact(&self) -> State {
+    fn compact(&mut self) -> State {
+        // The previous leader's commits matter as long as the first follower lacks them, or can lose them and rejoin.
+        let may_lose = self.setting.restarts && self.real.leader.high_watermark() < self.real.mark;
+        if self.real.actual_leo[0] >= self.real.mark && !may_lose {
+            self.real.mark = -1;
+        }
+
         let mut rest = self.rest;
         for (follower, age) in rest.followers.iter_mut().zip(self.fetch_ages) {
             follower.fetch_age = age.min(self.setting.fetch_cap(follower.diligent).into()) as u8;
@@ -169,7 +178,7 @@ fn any_own_setting() -> impl Strategy<Value = Setting> {
         };
         let values = values(rule, &format!("{load} followers={followers} {start}"));
         let mut settings = settings(&values).unwrap_or_else(|error| panic!("{rule}: {error}"));
-        settings.retain(|setting| setting.focus == Focus::Membership);
+        settings.retain(|setting| setting.focus != Focus::RecordAge);
         index.get(&settings).clone()
     })
 }
@@ -189,6 +198,10 @@ fn compare_run(setting: Setting, start: u16, choices: Vec<u16>) -> Result<(), Te
         if number % 100 >= 60 && !compact.followers[0].diligent {
             steps.retain(|(action, ..)| action.fetcher() != Some(1));
         }
+        // It restarts seldom, so that its log stays long.
+        if number % 10 != 0 {
+            steps.retain(|(action, ..)| !matches!(action, Action::Restart(_)));
+        }
         // It recovers only late, so that it has many slow fetches.
         if number < 200 {
             steps.retain(|(action, ..)| !matches!(action, Action::Return(_)));
@@ -201,11 +214,12 @@ fn compare_run(setting: Setting, start: u16, choices: Vec<u16>) -> Result<(), Te
         let reached = unbounded.compact();
 
         let same = steps.iter().find(|&&(other, _, next)| {
-            let is_slow = matches!(
+            let differs_in_size = matches!(
                 (action, other),
                 (Action::SlowFetch(..), Action::SlowFetch(..))
+                    | (Action::Restart(_), Action::Restart(_))
             );
-            (other == action || is_slow) && next == reached
+            (other == action || differs_in_size) && next == reached
         });
         let Some(&(_, effect, next)) = same else {
             return Err(TestCaseError::fail(format!(

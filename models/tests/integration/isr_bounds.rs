@@ -16,7 +16,8 @@ use crate::command::results;
 pub(crate) const UNBOUNDED: u16 = u16::MAX;
 
 /// The searches of a default check.
-const SEARCHES: [(Behaviour, Focus); 3] = [
+const SEARCHES: [(Behaviour, Focus); 4] = [
+    (Behaviour::Any, Focus::Safety),
     (Behaviour::Diligent, Focus::Membership),
     (Behaviour::Returning, Focus::Membership),
     (Behaviour::Any, Focus::RecordAge),
@@ -81,6 +82,9 @@ fn formula(setting: &Setting, name: &str) -> Option<u16> {
         "no-flapping" => 1,
         "g2" | "g2-at-removal" => lag + 1,
         "no-instant-rejoin" => 1,
+        "tolerates" if rule == MaxMessages => return None,
+        // A tick is one step of the leader's clock here, so no removal lies between two ticks.
+        "tolerates" => lag + 1,
         // One fetch reads all records, and the next confirms them.
         "lag-drains" => 2 * gap,
         "commits-alone" if merged => UNBOUNDED,
@@ -189,7 +193,7 @@ fn compare_hidden_with_real(rules: &[IsrProfile], lag: u8) -> usize {
 
 #[test]
 fn hidden_followers_have_the_bounds_of_real_ones_with_long_ticks() {
-    assert_eq!(compare_hidden_with_real(&[Pre4485, EqualLeo], 2), 33 + 34);
+    assert_eq!(compare_hidden_with_real(&[Pre4485, EqualLeo], 2), 31 + 32);
 }
 
 #[test]
@@ -197,7 +201,7 @@ fn hidden_followers_have_the_bounds_of_real_ones_with_long_ticks() {
 fn hidden_followers_have_the_bounds_of_real_ones() {
     assert_eq!(
         compare_hidden_with_real(&IsrProfile::ALL, 4),
-        4 * 33 + 2 * 34
+        4 * 31 + 2 * 32
     );
 }
 

@@ -1,7 +1,7 @@
 //! Trace conformance: the model allows each step of the simulator, and reaches the same state.
 
 use isrlab_models::isr::{
-    Action, Behaviour, Expanded, Leader, Setting, Start, State, compress, initial_states,
+    Action, Behaviour, Expanded, Focus, Leader, Setting, Start, State, compress, initial_states,
     is_enabled, profile_of, step,
 };
 use isrlab_sim::engine::{Distribution, SimDuration, SimTime};
@@ -144,6 +144,11 @@ struct Conformance {
 impl Conformance {
     /// The model's initial state for a cluster that starts as the simulator does.
     fn new(setting: Setting) -> Self {
+        // Only with this focus does a step check the invariants.
+        let setting = Setting {
+            focus: Focus::Safety,
+            ..setting
+        };
         let starts = initial_states(&setting);
         let all = (2 << setting.followers) - 1;
         // Empty logs, everyone in the ISR, the check in the first tick, and, after an election,

@@ -6,7 +6,7 @@ use std::time::Duration;
 use isrlab_checker::{Limits, Verdict};
 use isrlab_models::Definitions;
 use isrlab_models::check::Request;
-use isrlab_models::isr::properties::{self, LEAVES_ISR, REJOINS_ISR, STAYS_IN_ISR};
+use isrlab_models::isr::properties::{self, LEAVES_ISR, REJOINS_ISR, STAYS_IN_ISR, TOLERATES};
 use isrlab_models::isr::{
     Behaviour, Budget, CHECK, Counter, Focus, Graph, OWN, Setting, Start, exact_bound, settings,
 };
@@ -59,7 +59,8 @@ fn bounds(setting: &Setting, counters: &[&Counter]) -> Vec<Option<u16>> {
 
 fn bound(rule: &str, options: &str, counter: &Counter) -> u16 {
     let settings = settings(&values(rule, options)).expect("the model has the rule");
-    bounds(&settings[0], &[counter])[0].expect("tested")
+    let setting = settings.iter().find(|setting| counter.applies_to(setting));
+    bounds(setting.expect("a search has the property"), &[counter])[0].expect("tested")
 }
 
 #[test]
@@ -68,6 +69,8 @@ fn each_printed_rule_has_the_bounds_of_the_built_in_one() {
         let values = values(library(isr_profile.name()), "writes=1");
         for own in settings(&values).expect("the model has the rule") {
             let built_in = Setting {
+                restarts: own.restarts,
+                tick_ms: own.tick_ms,
                 reset: own.reset,
                 start: own.start,
                 hidden: own.hidden,
@@ -122,6 +125,47 @@ fn a_strict_comparison_of_records_differs_from_a_weak_one() {
         let rule = format!("leaves = '{leaves}'");
         let found = bound(&rule, options, STAYS_IN_ISR);
         assert_eq!(found, removed, "{leaves}");
+    }
+}
+
+#[test]
+fn the_tolerance_of_a_rule_does_not_depend_on_the_tick() {
+    for (leaves, tolerated_ms) in [
+        ("base", 10_000),
+        ("since_caught_up >= lag_time_max", 10_000),
+        ("since_caught_up > 3 * lag_time_max", 30_000),
+        ("base || since_fetch > lag_time_max / 2", 5_000),
+        // One large append is enough.
+        ("base || lag > 4", 0),
+    ] {
+        for lag in [4, 8] {
+            let options = format!("start=established behaviour=any lag={lag}");
+            let ticks = bound(&format!("leaves = '{leaves}'"), &options, TOLERATES);
+            assert_eq!(ticks * (10_000 / lag), tolerated_ms, "{leaves} at {lag}");
+        }
+    }
+}
+
+#[test]
+fn only_a_rule_that_a_shorter_log_can_affect_gets_restarts() {
+    use Focus::{Membership, RecordAge, Safety};
+    for (rule, expected) in [
+        ("joins = 'base && since_caught_up <= lag_time_max'", &[][..]),
+        ("high.watermark.waits = 'lag < 2 || in_isr'", &[]),
+        (
+            "joins = 'base || since_caught_up <= lag_time_max'",
+            &[Safety],
+        ),
+        ("high.watermark.waits = 'base && lag < 2'", &[Safety]),
+        (
+            "joins = 'base && offset >= previous_offset'",
+            &[Safety, Membership, RecordAge],
+        ),
+    ] {
+        let settings = settings(&values(rule, "followers=1 start=established")).unwrap();
+        let restarting = settings.iter().filter(|setting| setting.restarts);
+        let focuses = Vec::from_iter(restarting.map(|setting| setting.focus));
+        assert_eq!(focuses, expected, "{rule}");
     }
 }
 

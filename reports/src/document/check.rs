@@ -39,6 +39,8 @@ pub struct CheckView {
     pub counterexamples: Option<Detail>,
     /// The command that shows the most important counterexample.
     pub counterexample_command: Option<String>,
+    /// The command that fuzzes the user's ISR rules. Only a check that has passed suggests it.
+    pub fuzz_command: Option<String>,
 }
 
 /// Builds the document of `isrlab check`. `outcome` is the worst outcome of [`Results::checks`].
@@ -66,8 +68,14 @@ pub fn document(check: &Results, outcome: Outcome, view: &CheckView) -> Document
         let next = Block::next("see a counterexample", command);
         sections.push(Section::terminal_only([next]));
     }
+    let fuzz_command = view.fuzz_command.as_ref().filter(|_| outcome.is_pass());
+    if let Some(command) = fuzz_command {
+        let next = Block::next("test the rule with a controller and a network", command);
+        sections.push(Section::terminal_only([next]));
+    }
 
     let mut data = json!(check);
+    data["fuzz_command"] = json!(fuzz_command);
     data["counterexample_command"] = json!(view.counterexample_command);
     Document {
         kind: "check",

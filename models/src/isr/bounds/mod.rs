@@ -9,6 +9,7 @@
 
 mod cycle;
 pub(super) mod graph;
+mod shortest;
 pub(super) mod verify;
 
 use std::collections::VecDeque;
@@ -17,14 +18,15 @@ use isrlab_checker::{StopReason, Verdict};
 
 use self::cycle::{Cycle, growing_cycle};
 use self::graph::Graph;
-use super::counter::{Counter, Measurement, Step};
+use self::shortest::{Shortest, shortest_run};
+use super::counter::{Counter, Limit, Measurement, Step};
 use crate::check::budget::Budget;
 
 /// The factor by which the cap on a counter grows if it was too low. Each attempt repeats the whole analysis, so a
 /// larger factor needs fewer of them.
 const CAP_GROWTH: u16 = 4;
 
-/// The largest value of a counter over all runs.
+/// The worst value of a counter over all runs. That is the largest, unless the counter measures a shortest time.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Bound {
     /// The premise is never true.
@@ -33,6 +35,8 @@ pub enum Bound {
     Exactly(u16),
     /// The counter grows forever in this cycle.
     Unbounded(Cycle),
+    /// This run has the shortest time; `None` if that time never ends.
+    AtLeast(Option<Shortest>),
 }
 
 impl Bound {
@@ -41,7 +45,8 @@ impl Bound {
         match *self {
             Bound::Never => None,
             Bound::Exactly(value) => Some(value),
-            Bound::Unbounded(_) => Some(u16::MAX),
+            Bound::AtLeast(Some(Shortest { value, .. })) => Some(value),
+            Bound::Unbounded(_) | Bound::AtLeast(None) => Some(u16::MAX),
         }
     }
 
@@ -50,12 +55,13 @@ impl Bound {
         match *self {
             Bound::Never => Verdict::NotTested,
             Bound::Exactly(value) if limit.is_none_or(|limit| value <= limit) => Verdict::Holds,
+            Bound::AtLeast(_) => Verdict::Holds,
             _ => Verdict::Violated,
         }
     }
 }
 
-/// Returns the largest value of a counter over all runs in the graph.
+/// Returns the worst value of a counter over all runs in the graph.
 ///
 /// # Errors
 /// The limit that stopped the analysis.
@@ -74,6 +80,10 @@ pub fn exact_bound(
             effect: edge.effect,
             after: graph.states[edge.to as usize],
         }));
+    }
+
+    if counter.limit == Limit::Shortest {
+        return shortest_run(graph, counter, &measurements, budget).map(Bound::AtLeast);
     }
 
     // Most bounds are small, so the first cap is just above two lag times. The search for a cycle costs more, and only

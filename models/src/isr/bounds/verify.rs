@@ -4,12 +4,14 @@
 //! which must fail, and "at most 6", which must hold. The counterexample to the first is the witness.
 //!
 //! An unbounded counter comes with a cycle. The cycle is run several times, and each *round* must raise the value.
+//! A shortest time comes with its run, which is repeated. As a monitor, it would multiply the states of the search.
 
 use isrlab_checker::{Paths, Report, Verdict};
 use itertools::Itertools;
 
 use super::Bound;
 use super::cycle::Cycle;
+use super::shortest::Shortest;
 use crate::check::budget::Budget;
 use crate::isr::counter::{Counter, Limit, Step};
 use crate::isr::model::{IsrModel, Monitor};
@@ -25,7 +27,7 @@ pub enum Mismatch {
     #[error("stateright found a run that exceeds a bound")]
     Exceeded,
     /// No run reaches the bound of this counter, or the searches disagree about its premise.
-    #[error("stateright does not confirm the bound of {0}")]
+    #[error("a second search does not confirm the bound of {0}")]
     NotConfirmed(&'static str),
     /// Repeating its cycle does not increase this counter.
     #[error("{0} does not grow in its cycle")]
@@ -45,7 +47,7 @@ pub fn verify(
 ) -> Result<(Report, Vec<Option<Witness>>), Mismatch> {
     let finite = bounds
         .iter()
-        .filter(|(_, bound)| !matches!(bound, Bound::Unbounded(_)));
+        .filter(|(_, bound)| matches!(bound, Bound::Never | Bound::Exactly(_)));
     let monitors = finite.map(|&(counter, ref bound)| {
         // `Bound::Never` has no size. Its premise is never true, so any limit will do.
         let exact = bound.size().unwrap_or(0);
@@ -73,6 +75,8 @@ pub fn verify(
         // The monitor's limit is 1 below a positive bound, so a run that reaches the bound violates it.
         let expected = match bound {
             Bound::Unbounded(cycle) => return endless_run(setting, counter, cycle),
+            Bound::AtLeast(Some(run)) => return repeat_shortest(setting, counter, run),
+            Bound::AtLeast(None) => return Ok(None),
             Bound::Never => Verdict::NotTested,
             Bound::Exactly(0) => Verdict::Holds,
             Bound::Exactly(_) => Verdict::Violated,
@@ -151,6 +155,29 @@ fn endless_run(
     Ok(witness.if_possible())
 }
 
+/// Repeats the run of a shortest time. Returns `None` if no real offsets fit it.
+fn repeat_shortest(
+    setting: &Setting,
+    counter: &'static Counter,
+    run: &Shortest,
+) -> Result<Option<Witness>, Mismatch> {
+    let start = Point::initial(setting, counter, run.start);
+    let end = start.after(setting, counter, &run.actions);
+    if !end.is_some_and(|end| end.premise && end.value == run.value) {
+        return Err(Mismatch::NotConfirmed(counter.info.name));
+    }
+
+    let witness = Witness {
+        setting: setting.clone(),
+        counter,
+        value: run.value,
+        start: run.start,
+        actions: run.actions.clone(),
+        rounds: Vec::new(),
+    };
+    Ok(witness.if_possible())
+}
+
 /// An endless delay of a commit is shown for more than this many lag times. No built-in rule with one follower takes
 /// that long.
 const SHOWN_LAG_TIMES: u16 = 4;
@@ -168,6 +195,15 @@ struct Point {
 }
 
 impl Point {
+    /// Returns the start of a run.
+    fn initial(setting: &Setting, counter: &Counter, state: State) -> Point {
+        Point {
+            state,
+            value: (counter.initial)(setting),
+            premise: false,
+        }
+    }
+
     /// Returns the point that the actions lead to; `None` if one of them is not enabled.
     fn after(mut self, setting: &Setting, counter: &Counter, actions: &[Action]) -> Option<Point> {
         for &action in actions {
@@ -191,11 +227,7 @@ impl Point {
 /// Repeats a cycle at least [`MIN_ROUNDS`] times, and until the counter is above its limit. Returns `None` unless each
 /// round returns to its state with a larger value.
 fn unroll(setting: &Setting, counter: &'static Counter, cycle: &Cycle) -> Option<Witness> {
-    let start = Point {
-        state: cycle.start,
-        value: (counter.initial)(setting),
-        premise: false,
-    };
+    let start = Point::initial(setting, counter, cycle.start);
     let entry = start.after(setting, counter, &cycle.prefix)?;
 
     // The premise must be true at the end of the run. The tail leads there, unless a round already does.

@@ -41,7 +41,7 @@ pub(super) struct Finding {
     pub verdict: Verdict,
     /// The graph has a violation, but no run of real followers shows it. The verdict is then `Inconclusive`.
     pub is_unconfirmed: bool,
-    /// The counter's largest value; `None` if the search ended early.
+    /// The counter's worst value; `None` if the search ended early.
     pub bound: Option<Bound>,
     /// A counterexample, or the worst case of a property that holds.
     pub witness: Option<Witness>,
@@ -105,6 +105,7 @@ impl Finding {
     /// Whether the finding has the counterexample that the user asks for.
     pub(super) fn is_wanted(&self, request: &Request) -> bool {
         self.verdict == Verdict::Violated
+            && self.excuse(request).is_none()
             && request.wants_counterexample(self.name(), self.counter.info.kind)
     }
 
@@ -159,12 +160,10 @@ impl Finding {
             _ if self.counter.is_duration(&self.setting) => ("ms", self.setting.tick_ms),
             _ => return (None, None),
         };
-        match self.bound {
-            None | Some(Bound::Never) => (None, None),
-            Some(Bound::Exactly(value)) => {
-                (Some((i64::from(value) * factor).to_string()), Some(unit))
-            }
-            Some(Bound::Unbounded(_)) => (Some("unbounded".to_owned()), None),
+        match self.bound.as_ref().and_then(Bound::size) {
+            None => (None, None),
+            Some(u16::MAX) => (Some("unbounded".to_owned()), None),
+            Some(value) => (Some((i64::from(value) * factor).to_string()), Some(unit)),
         }
     }
 
@@ -251,7 +250,8 @@ impl Finding {
     /// Returns the bound in a few words; empty if the counter has no unit.
     pub(super) fn detail(&self) -> String {
         match (&self.bound, self.counter.limit) {
-            (Some(Bound::Unbounded(_)), _) => "no limit".to_owned(),
+            (Some(Bound::Unbounded(_) | Bound::AtLeast(None)), _) => "no limit".to_owned(),
+            (Some(Bound::AtLeast(Some(run))), _) => self.setting.time(run.value),
             // No ISR member lacks a committed record for even one tick.
             (Some(Bound::Exactly(0)), _) if self.counter == G1 => "always".to_owned(),
             (Some(Bound::Exactly(0)), Limit::FiniteRemovals) => "never".to_owned(),

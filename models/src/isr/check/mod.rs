@@ -6,10 +6,11 @@
 //! 1. `selection.rs` turns the options into settings, one for each search.
 //! 2. `plan.rs` orders the searches, and `analysis.rs` runs one of them.
 //! 3. `finding.rs` has the result for one property in one setting. It becomes a *cell* of the results.
-//! 4. `table.rs` and `summary.rs` combine the findings into rows and sentences.
+//! 4. `table.rs` and `summary.rs` combine the findings into rows and sentences. `gap.rs` adds a hint.
 
 mod analysis;
 mod finding;
+mod gap;
 mod plan;
 pub(super) mod selection;
 mod summary;
@@ -51,7 +52,7 @@ const INVARIANTS: &str = "\
 Also check the invariants in this file, as guarantees; repeatable. `faults` is the number of followers that may stop or be slow";
 
 const SET: &str = "\
-Change replica.lag.time.max.ms (default 10s, or that of the release). For your own rule or invariants also rule.PARAMETER, rule.NAME.PARAMETER or \
+Change replica.lag.time.max.ms (default 10s, or that of the release; both 10s and 30s for a rule with durations of its own). For your own rule or invariants also rule.PARAMETER, rule.NAME.PARAMETER or \
 min.insync.replicas (default: each value for a rule, and 2 for an invariant); repeatable";
 
 const BEHAVIOUR: &str = "\
@@ -94,9 +95,9 @@ pub static CHECK: ModelCheck = ModelCheck {
             "period",
             "The leader looks for slow followers every N ticks [default: as in the profile]",
         ),
-        Parameter::optional(
+        Parameter::time(
             "gap",
-            "Maximum ticks between two fetches of a follower that keeps up [default: half of --lag]",
+            "The longest time between two fetches of a follower that keeps up: N ticks, or a duration such as 1s [default: half of replica.lag.time.max.ms]",
         ),
         Parameter::optional(
             "writes",
@@ -144,7 +145,10 @@ fn search_all(search: &mut Search<'_>, results: &mut Results) -> Result<(), Chec
     add_untested_comparisons(&coverage, &plan.tasks, results);
 
     if !request.stops_at_counterexample {
-        results.summary = summary::warnings(&plan.tasks, own_timeout);
+        results.summary = gap::hints(&plan.tasks, request, &search.remaining_budget());
+        results
+            .summary
+            .extend(summary::warnings(&plan.tasks, own_timeout));
         summary::describe_settings(&settings, results);
     }
     let built_in = settings
@@ -153,6 +157,8 @@ fn search_all(search: &mut Search<'_>, results: &mut Results) -> Result<(), Chec
     results.origins = built_in
         .map(|setting| (setting.base_name, summary::origin(setting)))
         .collect();
+
+    results.has_short_gap = settings.iter().any(|setting| setting.gap < setting.lag / 2);
 
     let findings = add_cells(plan.tasks, request, results);
     let table = Table {

@@ -9,13 +9,15 @@
 //! A first pass takes these steps with a limit on the size of each search. A second pass finishes the searches that
 //! were larger, unless their rule has failed by then. So a large search cannot use up the time of a small one.
 //!
+//! Safety comes first. Both its passes run before the other properties get more than the first step of the first pass.
+//!
 //! A [`Task`] is one of these searches. A [`Finding`] is its result for one property.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::time::{Duration, Instant};
 
-use isrlab_checker::{Limits, Report, StopReason, Verdict};
+use isrlab_checker::{Limits, PropertyKind, Report, StopReason, Verdict};
 use itertools::{Itertools, chain, iproduct};
 
 use super::analysis::Analysis;
@@ -27,10 +29,10 @@ use crate::error::CheckError;
 use crate::isr::counter::Counter;
 use crate::isr::custom::coverage::RuleCoverage;
 use crate::isr::custom::invariant::OWN_FOR_BROKER_2;
-use crate::isr::setting::Setting;
+use crate::isr::setting::{Focus, Setting};
 
 /// The limit on the states of a graph in the first pass. Such a search takes less than a second.
-const SMALL_STATES: usize = 200_000;
+pub(super) const SMALL_STATES: usize = 200_000;
 
 /// A confirmation first looks for its violation among this many states. Most counterexamples have only a few steps.
 const CONFIRMATION_STATES: usize = 1_000;
@@ -50,13 +52,35 @@ enum Role {
 ///
 /// Stages run in this order. One counterexample makes the other confirmations unnecessary, so the simplest comes first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Stage {
+struct Stage {
+    /// The searches with restarts come last, because the simulator cannot replay their counterexamples.
+    has_restarts: bool,
+    step: Step,
+}
+
+/// The stage of the smallest searches.
+const FIRST_STAGE: Stage = Stage {
+    has_restarts: false,
+    step: Step::Exact,
+};
+
+/// The steps of the plan, with the third one split by the size of its searches.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Step {
     Exact,
     Hidden,
     ConfirmWithDiligentFollower,
     ConfirmWithoutElection,
     ConfirmAfterElection,
     ConfirmWithFrozenHighWatermark,
+}
+
+/// A group of properties, in the order in which they are decided.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Priority {
+    /// The properties of [`Focus::Safety`]. A violation can lose records.
+    Safety,
+    Other,
 }
 
 /// One round through all stages.
@@ -87,14 +111,25 @@ impl Task {
         }
     }
 
+    fn priority(&self) -> Priority {
+        match self.setting.focus {
+            Focus::Safety => Priority::Safety,
+            Focus::Membership | Focus::RecordAge => Priority::Other,
+        }
+    }
+
     fn stage(&self) -> Stage {
-        match self.role {
-            Role::Exact => Stage::Exact,
-            Role::Hidden => Stage::Hidden,
-            Role::Confirms(_) if self.setting.freezes => Stage::ConfirmWithFrozenHighWatermark,
-            Role::Confirms(_) if !self.setting.may_stop() => Stage::ConfirmWithDiligentFollower,
-            Role::Confirms(_) if self.setting.is_established() => Stage::ConfirmWithoutElection,
-            Role::Confirms(_) => Stage::ConfirmAfterElection,
+        let step = match self.role {
+            Role::Exact => Step::Exact,
+            Role::Hidden => Step::Hidden,
+            Role::Confirms(_) if self.setting.freezes => Step::ConfirmWithFrozenHighWatermark,
+            Role::Confirms(_) if !self.setting.may_stop() => Step::ConfirmWithDiligentFollower,
+            Role::Confirms(_) if self.setting.is_established() => Step::ConfirmWithoutElection,
+            Role::Confirms(_) => Step::ConfirmAfterElection,
+        };
+        Stage {
+            has_restarts: self.setting.restarts,
+            step,
         }
     }
 
@@ -179,7 +214,7 @@ impl<'a> Plan<'a> {
         }
     }
 
-    /// Runs both passes.
+    /// Runs both passes for each priority.
     pub(super) fn run(&mut self, search: &mut Search<'_>) -> Result<(), CheckError> {
         let stages = self
             .tasks
@@ -189,8 +224,19 @@ impl<'a> Plan<'a> {
             .dedup()
             .collect_vec();
 
-        for (pass, stage) in iproduct!([Pass::Small, Pass::Large], stages) {
-            let due = self.take_due(pass, stage);
+        // The few small searches of the first stage find most violations. So they do not wait for large ones.
+        let (first, later): (Vec<_>, Vec<_>) =
+            stages.iter().partition(|&&stage| stage == FIRST_STAGE);
+        let order = chain!(
+            iproduct!([Priority::Safety, Priority::Other], [Pass::Small], first),
+            iproduct!([Priority::Safety], [Pass::Small], later.clone()),
+            iproduct!([Priority::Safety], [Pass::Large], &stages),
+            iproduct!([Priority::Other], [Pass::Small], later),
+            iproduct!([Priority::Other], [Pass::Large], &stages),
+        );
+
+        for (priority, pass, &stage) in order {
+            let due = self.take_due(priority, pass, stage);
             let others = self
                 .tasks
                 .iter()
@@ -219,11 +265,11 @@ impl<'a> Plan<'a> {
     }
 
     /// Returns the indices of the tasks to run now. Closes the unfinished ones that are no longer needed.
-    fn take_due(&mut self, pass: Pass, stage: Stage) -> Vec<usize> {
+    fn take_due(&mut self, priority: Priority, pass: Pass, stage: Stage) -> Vec<usize> {
         let mut due = Vec::new();
         for index in 0..self.tasks.len() {
             let task = &self.tasks[index];
-            if task.stage() != stage || !self.is_open(task) {
+            if task.priority() != priority || task.stage() != stage || !self.is_open(task) {
                 continue;
             }
 
@@ -281,14 +327,20 @@ impl<'a> Plan<'a> {
 
     /// Whether the task's rule fails the check, and has a counterexample to each property that the user has named.
     /// `latest` are the task's own findings so far. With `--all`, the user wants every result anyway.
+    ///
+    /// Safety is decided even if the rule fails for another reason, unless the user asks for certain counterexamples.
     fn has_failed(&self, task: &Task, latest: &[Finding]) -> bool {
         let request = self.request;
         let findings = chain!(self.findings_of(&task.setting), latest);
         let violations = findings.filter(|finding| finding.verdict == Verdict::Violated);
         let mut named = chain!(&request.properties, &request.gate.require);
 
+        let needs_safety = task.priority() == Priority::Safety && request.properties.is_empty();
+        let is_decisive = |finding: &Finding| {
+            finding.fails(request) && (!needs_safety || finding.setting.focus == Focus::Safety)
+        };
         !request.values.is_given("all")
-            && violations.clone().any(|finding| finding.fails(request))
+            && violations.clone().any(is_decisive)
             && named.all(|name| violations.clone().any(|finding| finding.name() == name))
     }
 
@@ -307,9 +359,10 @@ impl<'a> Plan<'a> {
             }
         };
 
+        // A later stage only adds something for a property without a counterexample.
         counters.retain(|counter| {
             counter.applies_to(setting)
-                && (task.role == Role::Exact || !self.is_violated(setting, counter))
+                && (task.stage() == FIRST_STAGE || !self.is_violated(setting, counter))
         });
         counters
     }
@@ -375,12 +428,19 @@ impl<'a> Plan<'a> {
     }
 
     /// Drops the unconfirmed violations that real followers have since confirmed or refuted.
+    ///
+    /// A guarantee under the user's rule stays open if two real followers keep it, because three may not.
     pub(super) fn drop_settled(&mut self) {
         for index in 0..self.tasks.len() {
             let mut findings = std::mem::take(&mut self.tasks[index].findings);
             findings.retain(|finding| {
+                let kind = self
+                    .request
+                    .kind_of(finding.name(), finding.counter.info.kind);
+                let needs_any_cluster =
+                    finding.setting.own_rule().is_some() && kind == PropertyKind::Guarantee;
                 let is_settled = self.is_violated(&finding.setting, finding.counter)
-                    || self.is_refuted(index, finding.counter);
+                    || (!needs_any_cluster && self.is_refuted(index, finding.counter));
                 !(finding.is_unconfirmed && is_settled)
             });
             self.tasks[index].findings = findings;

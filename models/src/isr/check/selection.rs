@@ -2,7 +2,7 @@
 //!
 //! [`settings`] combines three choices:
 //!
-//! 1. The rule, alone or with one of the user's invariants ([`defaults`]).
+//! 1. The rule at one lag time, alone or with one of the user's invariants ([`defaults`]).
 //! 2. The *cluster*: the number of followers, and `min.insync.replicas` ([`clusters`]).
 //! 3. How a run starts, how broker 2 fetches, and which properties are checked ([`settings_of`]).
 //!
@@ -11,21 +11,26 @@
 
 use std::sync::Arc;
 
-use isrlab_scenarios::ALLOW_ALL;
+use isrlab_scenarios::{ALLOW_ALL, OwnRule, file};
 use isrlab_sim::protocol::IsrProfile::{self, EqualLeo, Post4485, Pre4485, Proposed4485};
 use isrlab_sim::protocol::{NewLeaderReset, Profile};
-use isrlab_sim::spec::invariant::StateQuantity;
+use isrlab_sim::spec::invariant::{Invariant, StateQuantity};
 use itertools::{Itertools, iproduct};
 
 use super::table::MAX_REPLICAS;
 use crate::error::CheckError;
+use crate::isr::custom::{has_own_durations, shorter_log};
 use crate::isr::hidden::visible_counts;
 use crate::isr::properties;
 use crate::isr::setting::{Behaviour, Custom, Focus, MAX_TICKS, Setting, Start};
 use crate::parameter::{Values, in_range};
+use crate::text::seconds;
 
 /// The length of a tick if `--lag` does not divide the default lag time. The help of `--lag` states it.
 const FALLBACK_TICK_MS: i64 = 1_000;
+
+/// Kafka's defaults of `replica.lag.time.max.ms`, before 2.5 and since (KIP-537).
+const DEFAULT_LAG_TIMES_MS: [i64; 2] = [10_000, 30_000];
 
 /// Returns the settings that `check isr` searches for these values. It adds others to confirm a violation.
 ///
@@ -34,7 +39,7 @@ const FALLBACK_TICK_MS: i64 = 1_000;
 pub fn settings(values: &Values) -> Result<Vec<Setting>, CheckError> {
     let mut settings = Vec::new();
     for default in defaults(values)? {
-        let base = with_options(default, values);
+        let base = with_options(default, values)?;
         base.validate()?;
         for cluster in clusters(&base, values)? {
             settings.extend(settings_of(&cluster, values));
@@ -56,28 +61,43 @@ pub(super) fn confirmations(setting: &Setting, values: &Values) -> Vec<Setting> 
         ..setting.clone()
     }];
 
-    // From Kafka 3.7 on, a small ISR holds the high watermark back too. Unlike a follower, it can do that forever.
+    for frozen in frozen(&settings[0], values) {
+        settings.push(Setting {
+            // With the leader, that is exactly the minimum. So one removal freezes the high watermark.
+            followers: frozen.min_isr as u8 - 1,
+            ..frozen
+        });
+    }
+    settings
+}
+
+/// Returns copies of a setting without hidden followers, one for each `min.insync.replicas` that can stop its commits.
+///
+/// From Kafka 3.7 on, a small ISR holds the high watermark back. Unlike a follower, it can do that forever.
+fn frozen(setting: &Setting, values: &Values) -> Vec<Setting> {
     let may_freeze = setting
         .custom
         .as_deref()
         .is_some_and(|custom| custom.may_freeze);
-    let min_isr = if setting.reads(StateQuantity::MinIsr) {
-        setting.min_isr
-    } else {
-        // The rule cannot tell a larger minimum from 2.
-        values.definitions.min_isr().unwrap_or(2).min(2)
-    };
-    if may_freeze && setting.focus == Focus::Membership && min_isr > 1 {
-        settings.push(Setting {
-            // With the leader, that is exactly the minimum. So one removal freezes the high watermark.
-            followers: min_isr as u8 - 1,
-            hidden: 0,
-            min_isr,
-            freezes: true,
-            ..setting.clone()
-        });
+    if !may_freeze || setting.focus == Focus::RecordAge {
+        return Vec::new();
     }
-    settings
+
+    // These versions cap the minimum by the number of replicas.
+    let replicas = u32::from(setting.replicas());
+    let minimums = match values.definitions.min_isr() {
+        _ if setting.reads(StateQuantity::MinIsr) => vec![setting.min_isr.min(replicas)],
+        Some(given) => vec![given.min(replicas)],
+        None => Vec::from_iter(1..=replicas),
+    };
+
+    let with_minimum = |min_isr| Setting {
+        min_isr,
+        freezes: true,
+        ..setting.clone()
+    };
+    let above_one = minimums.into_iter().filter(|&min_isr| min_isr > 1);
+    above_one.map(with_minimum).collect()
 }
 
 /// Returns the built-in profiles that `--profile` names, or else the default ones.
@@ -145,33 +165,73 @@ fn defaults(values: &Values) -> Result<Vec<Setting>, CheckError> {
     let mut defaults = Vec::new();
     for (base, rule_index) in profiles(values)? {
         let rule = rule_index.map(|index| &definitions.rules[index]);
-        defaults.push(match rule {
-            Some(_) => with_custom(&base, Custom::new(&base, rule, None, values)?),
-            None => built_in(&base, values)?,
-        });
-
-        // Options select a property by its name, so no invariant may take a name that is in use.
-        let mut names: Vec<&str> = properties::ALL.map(|counter| counter.info.name).to_vec();
-        names.push(ALLOW_ALL);
-
         let of_rule = rule.iter().flat_map(|(_, own)| &own.invariants);
         let shared = definitions
             .invariants
             .iter()
             .map(|(_, invariant)| invariant);
-        for invariant in of_rule.chain(shared) {
-            let custom = Custom::new(&base, rule, Some(invariant), values)?;
-            defaults.push(with_custom(&base, custom));
-            names.push(&invariant.name);
-        }
+        let invariants = of_rule.chain(shared).collect_vec();
+        check_names(&invariants)?;
 
-        if let Some(name) = names.into_iter().duplicates().next() {
-            return Err(CheckError::Invalid(format!(
-                "the name of the invariant \"{name}\" is taken by another property; give it another `name`"
-            )));
+        let mut customs = Vec::new();
+        match rule {
+            Some(_) => customs.extend(at_each_lag_time(&base, rule, None, values)?),
+            None => defaults.push(built_in(&base, values)?),
         }
+        for invariant in invariants {
+            customs.extend(at_each_lag_time(&base, rule, Some(invariant), values)?);
+        }
+        defaults.extend(customs.into_iter().map(|custom| with_custom(&base, custom)));
     }
     Ok(defaults)
+}
+
+/// Refuses an invariant with a name that is in use, because options select a property by its name.
+fn check_names(invariants: &[&Invariant]) -> Result<(), CheckError> {
+    let mut names: Vec<&str> = properties::ALL.map(|counter| counter.info.name).to_vec();
+    names.push(ALLOW_ALL);
+    names.extend(invariants.iter().map(|invariant| invariant.name.as_str()));
+
+    match names.into_iter().duplicates().next() {
+        None => Ok(()),
+        Some(name) => Err(CheckError::Invalid(format!(
+            "the name of the invariant \"{name}\" is taken by another property; give it another `name`"
+        ))),
+    }
+}
+
+/// Analyses the user's rule, an invariant, or both together.
+///
+/// A rule with durations of its own can be sound at one lag time and harmful at another. So it is analysed at both of
+/// Kafka's defaults, unless the user has set the lag time. That fails only if the model can represent neither.
+fn at_each_lag_time(
+    base: &Profile,
+    rule: Option<&(file::Rule, OwnRule)>,
+    invariant: Option<&Invariant>,
+    values: &Values,
+) -> Result<Vec<Custom>, CheckError> {
+    let analyse = |lag_time_ms| Custom::new(base, rule, invariant, lag_time_ms, values);
+    let has_durations = rule.is_some_and(|(_, own)| has_own_durations(&own.rule));
+    if !has_durations || values.definitions.lag_time_ms().is_some() {
+        return Ok(vec![analyse(None)?]);
+    }
+
+    let [short_ms, long_ms] = DEFAULT_LAG_TIMES_MS;
+    let (mut custom, skipped_ms, error) = match (analyse(Some(short_ms)), analyse(Some(long_ms))) {
+        (Ok(short), Ok(long)) => return Ok(vec![short, long]),
+        (Ok(short), Err(error)) => (short, long_ms, error),
+        (Err(error), Ok(long)) => (long, short_ms, error),
+        (Err(error), Err(_)) => return Err(error),
+    };
+
+    let invariant_name = invariant.map(|invariant| invariant.name.as_str());
+    let rule_name = rule.map(|(table, _)| table.name());
+    custom.skipped_lag_time = Some(format!(
+        "Not checked: {} with a replica.lag.time.max.ms of {}, because {error}.",
+        invariant_name.into_iter().chain(rule_name).join(" under "),
+        seconds(skipped_ms)
+    ));
+    Ok(vec![custom])
 }
 
 /// Returns the defaults of the user's rule or invariant on top of `base`.
@@ -192,7 +252,21 @@ fn with_custom(base: &Profile, custom: Custom) -> Setting {
 fn built_in(profile: &Profile, values: &Values) -> Result<Setting, CheckError> {
     let isr_profile = profile.isr_profile;
     let setting = Setting::of(isr_profile);
-    let lag = values.optional("lag").unwrap_or(setting.lag);
+    let given = values.definitions.lag_time_ms();
+    let lag_ms = given.unwrap_or(profile.defaults.replica_lag_time_max.as_millis() as i64);
+
+    // A `--gap` such as 1s needs shorter ticks than the default.
+    let lag_for_gap = values.duration_ms("gap").and_then(|gap_ms| {
+        let mut even_lags = (setting.lag..=MAX_TICKS).step_by(2);
+        even_lags.find(|&lag| {
+            let lag = i64::from(lag);
+            lag_ms % lag == 0 && whole_ticks(gap_ms, lag_ms / lag).is_some()
+        })
+    });
+    let lag = values
+        .optional("lag")
+        .or(lag_for_gap)
+        .unwrap_or(setting.lag);
     in_range("lag", lag, 1..=MAX_TICKS.into())?;
 
     let has_whole_period = i64::from(lag) % isr_profile.rules().check_period_divisor == 0;
@@ -202,8 +276,6 @@ fn built_in(profile: &Profile, values: &Values) -> Result<Setting, CheckError> {
         )));
     }
 
-    let given = values.definitions.lag_time_ms();
-    let lag_ms = given.unwrap_or(profile.defaults.replica_lag_time_max.as_millis() as i64);
     let tick_ms = match (lag_ms % i64::from(lag), given) {
         (0, _) => lag_ms / i64::from(lag),
         (_, None) => FALLBACK_TICK_MS,
@@ -222,18 +294,35 @@ fn built_in(profile: &Profile, values: &Values) -> Result<Setting, CheckError> {
 }
 
 /// Overrides the defaults of a rule with the user's options.
-fn with_options(default: Setting, values: &Values) -> Setting {
+fn with_options(default: Setting, values: &Values) -> Result<Setting, CheckError> {
     let number = |name, default: u8| values.optional(name).unwrap_or(default);
+    let gap = match values.duration_ms("gap") {
+        None => number("gap", (default.lag / 2).max(1)),
+        Some(gap_ms) => whole_ticks(gap_ms, default.tick_ms).ok_or_else(|| {
+            CheckError::Unrepresentable(format!(
+                "a --gap of {} in up to {MAX_TICKS} ticks of {}; choose a rounder value, or another --lag",
+                seconds(gap_ms),
+                default.time(1)
+            ))
+        })?,
+    };
+
     let steady = values.is_given("steady");
-    Setting {
+    Ok(Setting {
         followers: number("followers", 1),
-        gap: number("gap", (default.lag / 2).max(1)),
+        gap,
         writes: number("writes", if steady { 1 } else { default.writes }),
         steady,
         messages_max: values.number("messages"),
         period: number("period", default.period),
         ..default
-    }
+    })
+}
+
+/// Converts a time into ticks; `None` unless it is a whole number of them, up to [`MAX_TICKS`].
+fn whole_ticks(time_ms: i64, tick_ms: i64) -> Option<u8> {
+    let ticks = u8::try_from(time_ms / tick_ms).ok()?;
+    (time_ms % tick_ms == 0 && ticks <= MAX_TICKS).then_some(ticks)
 }
 
 /// Returns `base` with each number of followers and each `min.insync.replicas`, the smallest cluster first.
@@ -323,36 +412,83 @@ fn settings_of(cluster: &Setting, values: &Values) -> Vec<Setting> {
     let starts = values.chosen("start", &Start::ALL, Start::name);
 
     let mut settings = Vec::new();
-    for (start, behaviour) in iproduct!(starts, behaviours) {
+    for start in starts {
         for reset in resets(cluster, start) {
-            let setting = Setting {
+            let base = Setting {
                 start,
-                behaviour,
                 reset,
                 ..cluster.clone()
             };
-            settings.push(setting.clone());
-
-            if setting.own_invariant().is_none() && setting.may_stop() {
-                // The properties that time a record need a search of their own.
-                settings.push(Setting {
-                    focus: Focus::RecordAge,
-                    behaviour: Behaviour::Any,
-                    ..setting
-                });
-            } else if setting.reads(StateQuantity::Faults)
-                && setting.followers == 2
-                && behaviour != Behaviour::Any
-            {
-                // There is no fault only if the second follower is diligent too.
-                settings.push(Setting {
-                    alike: true,
-                    ..setting
-                });
+            if base.own_invariant().is_some() {
+                settings.extend(for_invariant(&base, &behaviours));
+            } else {
+                settings.extend(for_rule(&base, &behaviours));
             }
         }
     }
-    settings.into_iter().unique().collect()
+
+    // With `--followers` there are no hidden followers, which would stand for a frozen high watermark too.
+    if values.is_given("followers") && cluster.own_invariant().is_none() {
+        let copies = settings.iter().flat_map(|setting| frozen(setting, values));
+        settings.extend(copies.collect_vec());
+    }
+    settings
+}
+
+/// Returns the settings for the user's invariant, with each of the `behaviours` of broker 2.
+fn for_invariant(base: &Setting, behaviours: &[Behaviour]) -> Vec<Setting> {
+    let mut settings = Vec::new();
+    for &behaviour in behaviours {
+        let setting = Setting {
+            behaviour,
+            ..base.clone()
+        };
+        settings.push(setting.clone());
+
+        // There is no fault only if the second follower is diligent too.
+        if base.reads(StateQuantity::Faults) && base.followers == 2 && behaviour != Behaviour::Any {
+            settings.push(Setting {
+                alike: true,
+                ..setting
+            });
+        }
+    }
+    settings
+}
+
+/// Returns the settings for the built-in properties, with these `behaviours` of broker 2.
+fn for_rule(base: &Setting, behaviours: &[Behaviour]) -> Vec<Setting> {
+    // Only the properties about membership ask whether a follower keeps up. For the others, `Any` has all runs.
+    let may_stop = behaviours != [Behaviour::Diligent];
+    let widest = if may_stop {
+        Behaviour::Any
+    } else {
+        Behaviour::Diligent
+    };
+    let mut searches = vec![(Focus::Safety, widest)];
+    searches.extend(iproduct!([Focus::Membership], behaviours.iter().copied()));
+    if may_stop {
+        searches.push((Focus::RecordAge, Behaviour::Any));
+    }
+
+    let mut settings = Vec::new();
+    for (focus, behaviour) in searches {
+        let setting = Setting {
+            focus,
+            behaviour,
+            ..base.clone()
+        };
+        settings.push(setting.clone());
+
+        // This is a search of its own, because the simulator can only replay a counterexample without a restart.
+        if setting.may_stop() && shorter_log::is_affected(&setting) {
+            settings.push(Setting {
+                restarts: true,
+                ..setting
+            });
+        }
+    }
+    settings
 }
 
 /// Returns the ways in which a new leader resets its followers. KAFKA-4485 was merged with one that KAFKA-4441

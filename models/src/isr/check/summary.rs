@@ -11,7 +11,7 @@ use std::time::Duration;
 use isrlab_checker::{StopReason, Verdict};
 use isrlab_sim::protocol::IsrProfile::*;
 use isrlab_sim::spec::invariant::StateQuantity;
-use itertools::Itertools;
+use itertools::{Itertools, chain};
 
 use super::plan::Task;
 use super::table::clusters;
@@ -128,7 +128,7 @@ fn unconfirmed(results: &Results) -> impl Iterator<Item = String> {
             None => "In the steps that the search found, a slow follower reads more records than were appended",
         };
         format!(
-            "Not confirmed: {} may violate {}. {reason}. Test the rule with `isrlab fuzz`.",
+            "Not confirmed: {} may violate {}. {reason}. Test a larger cluster with `isrlab fuzz`, or check only a small one with --followers.",
             cell.profile, cell.property
         )
     })
@@ -171,9 +171,11 @@ pub(super) fn warnings(tasks: &[Task], default_timeout: Option<Duration>) -> Vec
     lines
 }
 
-/// Warns if `--lag` or `--followers` makes a model too small for the user's expressions.
+/// Warns if the model leaves out a lag time, or if `--lag` or `--followers` makes it too small for the user's expressions.
 fn coverage_warnings(tasks: &[Task]) -> Vec<String> {
     let settings = || tasks.iter().map(|task| &task.setting);
+    let lag_times =
+        settings().filter_map(|setting| setting.custom.as_deref()?.skipped_lag_time.clone());
     let skipped = settings().filter_map(|setting| {
         let interval = setting.custom.as_deref()?.skipped_interval.as_ref()?;
         Some(format!(
@@ -198,7 +200,7 @@ fn coverage_warnings(tasks: &[Task]) -> Vec<String> {
                 setting.subject()
             )
         });
-    skipped.chain(too_few).unique().collect()
+    chain!(lag_times, skipped, too_few).unique().collect()
 }
 
 /// Names the user's rules and invariants whose searches have reached a limit, and says how to finish them.
@@ -278,7 +280,8 @@ fn for_each_subject(settings: &[Setting], describe: fn(&[&Setting]) -> Vec<Strin
     }
 
     let all_sentences = descriptions.iter().flat_map(|(_, sentences)| sentences);
-    let mut lines = Vec::new();
+    let mut common = Vec::new();
+    let mut specific = Vec::new();
     for sentence in all_sentences.unique() {
         let subjects = descriptions
             .iter()
@@ -286,12 +289,12 @@ fn for_each_subject(settings: &[Setting], describe: fn(&[&Setting]) -> Vec<Strin
             .map(|(subject, _)| subject.as_str())
             .collect_vec();
         if subjects.len() == descriptions.len() {
-            lines.push(sentence.clone());
+            common.push(sentence.clone());
         } else {
-            lines.push(format!("For {}: {sentence}", listed(&subjects, "and")));
+            specific.push(format!("For {}: {sentence}", listed(&subjects, "and")));
         }
     }
-    lines
+    [common, specific].concat()
 }
 
 /// Defines the times that the properties of one rule or invariant refer to.
@@ -374,12 +377,12 @@ fn scope_of(settings: &[&Setting]) -> Vec<String> {
         lines.push("`faults` counts the followers that may stop or be slow.".to_owned());
     }
 
+    if settings.iter().any(|setting| setting.restarts) {
+        lines.push("A follower can also restart with a shorter log.".to_owned());
+    }
     if setting.own_rule().is_some() {
-        lines.push(
-            "\"Under load\" means an append in every tick, even while earlier records wait."
-                .to_owned(),
-        );
-        lines.push("The model has no controller, and no events between two ticks. `isrlab fuzz --rule` tests both.".to_owned());
+        lines.push("The delay of a commit counts from the append. It assumes further appends, unless the follower was in the ISR then.".to_owned());
+        lines.push("The model has no controller, and no events between two ticks.".to_owned());
     }
     lines
 }

@@ -10,6 +10,7 @@ use itertools::Itertools;
 
 use super::finding::Finding;
 use crate::check::{ProfileResult, Request, Sentence};
+use crate::isr::bounds::Bound;
 use crate::isr::counter::{Counter, Limit};
 use crate::isr::custom::invariant::OWN;
 use crate::isr::setting::Setting;
@@ -123,6 +124,9 @@ impl Table<'_> {
             format!("{} with {covers}", worst.detail())
         } else if worst.verdict == Verdict::Violated && holds_with_one_follower(&findings) {
             worst.detail() + " with 2 followers"
+        } else if worst.verdict == Verdict::Holds && worst.setting.restarts {
+            // Kafka's rules are searched without restarts, so this value is not comparable with theirs.
+            worst.detail() + " with a restart"
         } else {
             worst.detail()
         };
@@ -147,6 +151,8 @@ fn severity(finding: &Finding) -> impl Ord {
     // With hidden followers, the bound of a delay is not a time.
     let is_comparable = finding.counter.limit != Limit::FiniteDelay || finding.setting.hidden == 0;
     let size = match &finding.bound {
+        // Of two shortest times, the smaller one is worse.
+        Some(bound @ Bound::AtLeast(_)) => bound.size().map(|ticks| u16::MAX - ticks),
         Some(bound) if is_comparable => bound.size(),
         _ => None,
     };

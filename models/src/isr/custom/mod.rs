@@ -9,19 +9,22 @@
 mod analysis;
 pub(super) mod coverage;
 pub(super) mod invariant;
+pub(super) mod shorter_log;
 
 use isrlab_scenarios::{OwnRule, file};
 use isrlab_sim::engine::SimDuration;
-use isrlab_sim::protocol::membership::{Clause, LagLimits, RuleQuantity};
+use isrlab_sim::protocol::expression::{Expression, Unit};
+use isrlab_sim::protocol::membership::{Clause, ExpressionRule, LagLimits, RuleQuantity};
 use isrlab_sim::protocol::{IsrProfile, Profile, TimeMs};
 use isrlab_sim::spec::invariant::Invariant;
 use itertools::Itertools;
 
 use self::analysis::{Analysis, Compared, Interval, Threshold};
-use super::hidden::counts_replicas;
+use super::hidden::{clauses, counts_replicas};
 use super::setting::{Abstraction, Custom, MAX_TICKS, OwnInvariant};
 use crate::error::CheckError;
 use crate::parameter::Values;
+use crate::text::seconds;
 
 /// The largest constant in batches. Nine offsets with such gaps, and a new one between them, still fit into a byte.
 const MAX_BATCHES: i64 = 24;
@@ -54,10 +57,13 @@ impl OwnInvariant {
 
 impl Custom {
     /// Analyses `base` with `rule` on top of it, and with at most one invariant.
+    ///
+    /// `lag_time_ms` is one of several lag times at which the rule is checked. It replaces that of the profile.
     pub(super) fn new(
         base: &Profile,
         rule: Option<&(file::Rule, OwnRule)>,
         invariant: Option<&Invariant>,
+        lag_time_ms: Option<i64>,
         values: &Values,
     ) -> Result<Custom, CheckError> {
         let definitions = &values.definitions;
@@ -67,7 +73,12 @@ impl Custom {
             Some(own) => own.on(base),
             None => base.clone(),
         };
-        let limits = lag_limits(&profile, values);
+        let mut profile_name = profile.name().to_owned();
+        let mut limits = lag_limits(&profile, values);
+        if let Some(lag_time_ms) = lag_time_ms {
+            profile_name += &format!(" at {}", seconds(lag_time_ms));
+            limits.time_max = TimeMs(lag_time_ms);
+        }
         let lag_ms = limits.time_max.as_millis();
 
         let mut analysis = Analysis::new(limits);
@@ -87,6 +98,7 @@ impl Custom {
         if !values.is_given("period") {
             times.push(("check.period", period_ms));
         }
+        times.extend(values.duration_ms("gap").map(|gap_ms| ("--gap", gap_ms)));
         let shortest = analysis.shortest_interval();
         let lag = values.optional("lag");
         let tick_ms = choose_tick(lag_ms, &times, shortest.as_ref(), lag)?;
@@ -98,7 +110,8 @@ impl Custom {
             .iter()
             .map(|(table, _)| table.clone());
         Ok(Custom {
-            profile_name: profile.name().to_owned(),
+            profile_name,
+            skipped_lag_time: None,
             rule: rule.cloned(),
             invariant: invariant.map(|invariant| OwnInvariant::new(invariant, lag_ms, tick_ms)),
             invariant_tables: invariant_tables.collect(),
@@ -119,6 +132,13 @@ impl Custom {
             period: u8::try_from(period_ms / tick_ms).unwrap_or(u8::MAX),
         })
     }
+}
+
+/// Whether a clause has a duration that does not follow the lag time, as in `timer > 5s`.
+pub(super) fn has_own_durations(rule: &ExpressionRule) -> bool {
+    clauses(rule)
+        .flat_map(Expression::parts)
+        .any(|part| matches!(part, Expression::Constant(value, Unit::Time) if *value != 0))
 }
 
 /// Returns the limits on a follower's lag: those that the user has given, or else the profile's defaults.

@@ -38,7 +38,7 @@ impl IsrModel {
         }
         if setting.focus == Focus::RecordAge {
             variables.push(offset("end of the timed record", state.mark));
-        } else if !setting.is_established() {
+        } else if setting.focus == Focus::Safety && !setting.is_established() {
             variables.push(offset("end of the previous leader's commits", state.mark));
         }
         if self.has_kind("resize") {
@@ -114,7 +114,9 @@ impl IsrModel {
             };
 
             let value = monitored.values[index];
-            if counter.is_duration(setting) {
+            if counter.limit == Limit::Shortest {
+                status += &format!(" (at least {})", setting.time(max));
+            } else if counter.is_duration(setting) {
                 status += &format!(
                     " ({} so far, of at most {})",
                     setting.time(value),
@@ -150,7 +152,8 @@ impl Describe for IsrModel {
             "return" => setting.may_recover(),
             "slow-fetch" => (0..setting.followers.into())
                 .any(|index| setting.behaviour_of(index) != Behaviour::Diligent),
-            "mark" => setting.focus == Focus::RecordAge,
+            "restart" => setting.restarts,
+            "timed-append" => setting.focus == Focus::RecordAge,
             "commit" => setting.has_hidden_followers(),
             "resize" => setting.has_hidden_followers() && setting.counts_replicas(),
             _ => true,

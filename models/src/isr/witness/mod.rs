@@ -7,6 +7,7 @@
 //! The witness of an unbounded counter repeats a cycle, and each repetition is a *round*. A *slot* numbers a replica:
 //! 0 is the leader, broker 1. A follower's `index` is its slot minus 1.
 
+mod decisions;
 mod describe;
 mod offsets;
 pub(super) mod scenario;
@@ -15,16 +16,18 @@ pub(super) mod schedule;
 use std::ops::Range;
 
 use isrlab_checker::trace::{Change, Message, Step, Trace, Value, Variable, ViolatedProperty};
+use isrlab_sim::protocol::membership::CaughtUp;
 use isrlab_sim::protocol::{IsrProfile, ReplicaSet};
 use itertools::Itertools;
 use strum::VariantNames;
 
+use self::decisions::Decisions;
 use self::offsets::concrete_run;
 use self::schedule::{Schedule, Snapshot};
-use super::counter::{Counter, End, Limit};
+use super::counter::{Counter, End, Limit, MemberBehind};
 use super::properties::EARLIER_COMMITS;
 use super::setting::{Setting, Start};
-use super::state::State;
+use super::state::{BROKER_2_INDEX, State};
 use super::step::{Action, Effect, step};
 use crate::text::{broker, capitalize, counted, or_unknown};
 
@@ -81,13 +84,15 @@ impl Witness {
 
     /// Returns the story of the run. A pause is one step, and so are all repetitions of a cycle.
     pub(crate) fn trace(&self) -> Trace {
+        let schedule = Schedule::of(&self.setting, &self.start, &self.actions);
         let mut story = Story {
             witness: self,
-            states: Schedule::of(&self.setting, &self.start, &self.actions).states,
+            states: schedule.states,
+            decisions: schedule.decisions,
             steps: Vec::new(),
         };
 
-        story.push(story.start(), None, 0);
+        story.push(story.start(&schedule.initial_decisions), None, 0);
         match &self.rounds[..] {
             // A cycle in which nothing happens is told as one long pause instead.
             [first, .., last] if !first.clone().all(|index| story.is_idle(index)) => {
@@ -107,32 +112,48 @@ impl Witness {
             },
             holds: !self.violates(),
             participants: [PRODUCER.to_owned()].into_iter().chain(brokers).collect(),
-            conclusion: self.conclusion(&story.states[self.actions.len()]),
+            conclusion: self.conclusion(&story.states),
             steps: story.steps,
         }
     }
 
-    /// Returns the sentences that explain the final state, `end`.
-    fn conclusion(&self, end: &Snapshot) -> Vec<String> {
+    /// Returns the sentences that explain the last of the run's `states`. The last sentence states the violation.
+    fn conclusion(&self, states: &[Snapshot]) -> Vec<String> {
         let setting = &self.setting;
-        let (effect, _) = self.last_step();
-        let mut finding = (self.counter.explain)(&End {
+        let last = &states[self.actions.len()];
+        let previous = &states[self.actions.len().saturating_sub(1)];
+        let (effect, state) = self.last_step();
+        let end = End {
             setting,
-            tick: end.tick,
+            tick: last.tick,
             effect,
             value: self.value,
-            marked_record: end.mark - 1,
-        });
+            marked_record: last.mark - 1,
+            has_holders: state.holders != 0,
+            high_watermark: last.high_watermark,
+            member_behind: member_behind(previous, last),
+        };
 
-        if let Limit::Own(index) = self.counter.limit {
-            let known_leo = end.known_leo[index];
-            let offset = or_unknown((known_leo >= 0).then_some(known_leo));
-            finding += &format!(
-                ". The last fetch offset of {} is {offset}, and it {}",
-                broker(index + 1),
-                caught_up(setting, end, index)
+        let mut sentences = Vec::new();
+        if setting.has_hidden_followers() {
+            sentences.push(
+                "This run is not confirmed: real followers may be unable to have these effects."
+                    .to_owned(),
             );
         }
+        if self.counter.shows_commits {
+            sentences.push(describe_state(setting, last));
+        }
+        if let Limit::Own(index) = self.counter.limit {
+            let known_leo = last.known_leo[index];
+            let offset = or_unknown((known_leo >= 0).then_some(known_leo));
+            sentences.push(format!(
+                "The last fetch offset of {} is {offset}, and it {}.",
+                broker(index + 1),
+                caught_up(setting, last, index)
+            ));
+        }
+        sentences.extend((self.counter.background)(&end));
 
         // A cycle can split the same records into more and more parts.
         let splits =
@@ -140,23 +161,28 @@ impl Witness {
         let forever = match self.rounds.first() {
             None => "",
             Some(round) if self.actions[round.clone()].iter().any(splits) => {
-                " With larger appends, this can go on for any length of time."
+                "; with larger appends, this can go on for any length of time"
             }
-            Some(_) => " This can go on forever.",
+            Some(_) => "; this can go on forever",
         };
-
-        let mut sentences = vec![format!("At {} {finding}.{forever}", setting.time(end.tick))];
-        if self.counter.shows_commits {
-            sentences.push(describe_state(setting, end));
-        }
-        if setting.has_hidden_followers() {
-            sentences.push(
-                "This run is not confirmed: real followers may be unable to have these effects."
-                    .to_owned(),
-            );
-        }
+        let finding = (self.counter.explain)(&end);
+        sentences.push(format!("At {} {finding}{forever}.", setting.time(end.tick)));
         sentences
     }
+}
+
+/// Returns the first member whose log or last fetch is below the high watermark, after the step from `before`.
+fn member_behind(before: &Snapshot, after: &Snapshot) -> Option<MemberBehind> {
+    let followers = after.known_leo.iter().zip(&after.actual_leo);
+    (1..).zip(followers).find_map(|(slot, (&known, &actual))| {
+        let fetch_offset = (known >= 0).then_some(known);
+        let is_behind = fetch_offset.unwrap_or(actual) < after.high_watermark;
+        (is_behind && after.isr.contains(slot)).then_some(MemberBehind {
+            slot,
+            fetch_offset,
+            has_joined: !before.isr.contains(slot),
+        })
+    })
 }
 
 /// The name of the producer in a sequence diagram.
@@ -170,12 +196,14 @@ struct Story<'a> {
     witness: &'a Witness,
     /// The state before each action, and the one after the last.
     states: Vec<Snapshot>,
+    /// The decisions of the rule in each action.
+    decisions: Vec<Decisions>,
     steps: Vec<Step>,
 }
 
 impl Story<'_> {
     /// Describes the initial state and the rule.
-    fn start(&self) -> String {
+    fn start(&self, decisions: &Decisions) -> String {
         let setting = &self.witness.setting;
         let state = &self.states[0];
         let mut text = match setting.start {
@@ -198,6 +226,12 @@ impl Story<'_> {
             }
         };
 
+        if member_behind(state, state).is_some() {
+            text += " The leader has raised its high watermark at the election.";
+            for explanation in &decisions.explanations {
+                text += &format!(" {explanation}.");
+            }
+        }
         if self.witness.counter == EARLIER_COMMITS {
             text += &format!(
                 " The previous leader has committed {}.",
@@ -222,14 +256,12 @@ impl Story<'_> {
         format!("{text} {}", describe_rule(setting))
     }
 
-    /// Whether the action at `index` is a tick, a mark, or an ISR check without an effect.
+    /// Whether the action at `index` is a tick, or an ISR check that has no effect and needs no explanation.
     fn is_idle(&self, index: usize) -> bool {
         let before = &self.states[index];
         let after = &self.states[index + 1];
-        let may_be_idle = matches!(
-            self.witness.actions[index],
-            Action::Tick | Action::Mark | Action::Check
-        );
+        let may_be_idle = matches!(self.witness.actions[index], Action::Tick | Action::Check)
+            && self.decisions[index].explanations.is_empty();
         may_be_idle && before.isr == after.isr && before.high_watermark == after.high_watermark
     }
 
@@ -270,7 +302,9 @@ impl Story<'_> {
 
             // A pause that fits between two regular fetches is left out. But the end of the run is always shown.
             if !is_pause || (is_last && ticks == 0) {
-                let mut text = capitalize(&describe_action(setting, actions[index], before, after));
+                let decisions = &self.decisions[index];
+                let action = describe_action(setting, actions[index], before, after, decisions);
+                let mut text = capitalize(&action);
                 let committed = before.high_watermark..after.high_watermark;
                 let shows_commits =
                     self.witness.counter.shows_commits || setting.has_hidden_followers();
@@ -309,12 +343,12 @@ impl Story<'_> {
         );
 
         let sender = action.and_then(|action| match action {
-            Action::Append(_) => Some(PRODUCER.to_owned()),
+            Action::Append(_) | Action::TimedAppend(_) => Some(PRODUCER.to_owned()),
             Action::Fetch(slot) | Action::SlowFetch(slot, _) | Action::Return(slot) => {
                 Some(broker(slot))
             }
             Action::Check | Action::Commit(_) | Action::Resize(_) => Some(broker(LEADER_SLOT)),
-            Action::Tick | Action::Mark => None,
+            Action::Tick | Action::Restart(_) => None,
         });
 
         self.steps.push(Step {
@@ -422,13 +456,25 @@ pub(super) fn describe_action(
     action: Action,
     before: &Snapshot,
     after: &Snapshot,
+    decisions: &Decisions,
 ) -> String {
     let removed = before.isr.without(after.isr);
     let leo = after.log_end_offset;
     let mut text = match action {
-        Action::Append(_) => format!("the leader appends {}", records(before.log_end_offset..leo)),
+        Action::Append(_) | Action::TimedAppend(_) => {
+            format!("the leader appends {}", records(before.log_end_offset..leo))
+        }
         Action::Fetch(slot) | Action::SlowFetch(slot, _) | Action::Return(slot) => {
-            describe_fetch(setting, slot, before, after)
+            describe_fetch(setting, slot, before, after, decisions.caught_up)
+        }
+        Action::Restart(_) => {
+            let lost = after.actual_leo[BROKER_2_INDEX]..before.actual_leo[BROKER_2_INDEX];
+            let removal = if removed.is_empty() {
+                ""
+            } else {
+                ". It leaves the ISR"
+            };
+            format!("broker 2 restarts, and has lost {}{removal}", records(lost))
         }
         Action::Check if !removed.is_empty() => {
             let mut followers = removed
@@ -437,7 +483,7 @@ pub(super) fn describe_action(
             format!("the leader removes {}", followers.join(", and "))
         }
         Action::Commit(_) => "the other followers let the high watermark rise".to_owned(),
-        Action::Check | Action::Tick | Action::Mark | Action::Resize(_) => action.label(setting),
+        Action::Check | Action::Tick | Action::Resize(_) => action.label(setting),
     };
 
     if matches!(action, Action::Return(_)) {
@@ -446,11 +492,26 @@ pub(super) fn describe_action(
     if !after.isr.is_subset_of(before.isr) {
         text += ". It joins the ISR";
     }
+
+    for explanation in &decisions.explanations {
+        text += &format!(". {explanation}");
+    }
+    for &slot in &decisions.awaited_outside {
+        if removed.contains(slot) {
+            text += &format!(". Commits still wait for {}", broker(slot));
+        }
+    }
     text
 }
 
 /// Says which records the follower in `slot` reads, and whether it then counts as caught up.
-fn describe_fetch(setting: &Setting, slot: u8, before: &Snapshot, after: &Snapshot) -> String {
+fn describe_fetch(
+    setting: &Setting,
+    slot: u8,
+    before: &Snapshot,
+    after: &Snapshot,
+    caught_up: CaughtUp,
+) -> String {
     let index = usize::from(slot) - 1;
     let from = before.actual_leo[index];
     let to = after.actual_leo[index];
@@ -470,13 +531,17 @@ fn describe_fetch(setting: &Setting, slot: u8, before: &Snapshot, after: &Snapsh
         )
     };
 
-    let has_new_age = after.caught_up_age[index] != before.caught_up_age[index];
-    let status = match after.caught_up_age[index] {
-        Some(0) => "counts as caught up".to_owned(),
-        Some(ticks) if has_new_age => {
+    let has_fetched = before.known_leo[index] >= 0;
+    let status = match (caught_up, after.caught_up_age[index]) {
+        (CaughtUp::No, _) => "does not count as caught up".to_owned(),
+        (CaughtUp::Now, _) => "counts as caught up".to_owned(),
+        (CaughtUp::AtPreviousFetch, Some(ticks)) if has_fetched => {
             format!("counts as caught up as of {} ago", setting.time(ticks))
         }
-        _ => "does not count as caught up".to_owned(),
+        (CaughtUp::AtPreviousFetch, _) => {
+            "counts as caught up as of its previous fetch, which for a new leader is long ago"
+                .to_owned()
+        }
     };
     format!("{} fetches {read}. It {status}", broker(slot))
 }

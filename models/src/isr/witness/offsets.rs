@@ -137,7 +137,7 @@ impl System {
         for (&lower, &upper) in by_offset.values().tuple_windows() {
             self.at_least(lower, upper, 1);
         }
-        if let Action::Append(batches) = action {
+        if let Some(batches) = action.batches() {
             let log_end = variables[&0];
             if setting.limits_writes() {
                 self.exactly(log_end, end_variable, batches.into());

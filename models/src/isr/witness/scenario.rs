@@ -28,7 +28,7 @@ use crate::replay::{ReplayError, timed_step};
 /// Returns the scenario of a witness, as TOML.
 ///
 /// # Errors
-/// If the run has hidden followers or a frozen high watermark, or no profile of the simulator has both the ISR profile
+/// If the run has hidden followers, a frozen high watermark or a restart, or no profile of the simulator has both the ISR profile
 /// and the reset of the setting.
 pub fn scenario(witness: &Witness) -> Result<String, ReplayError> {
     let setting = &witness.setting;
@@ -40,6 +40,12 @@ pub fn scenario(witness: &Witness) -> Result<String, ReplayError> {
     if setting.freezes {
         return Err(ReplayError::Unsupported(
             "this run needs Kafka 3.7 or later, whose ISR changes wait for the controller; try `isrlab fuzz --profile kafka-4.4` with your rule",
+        ));
+    }
+    let is_restart = |action: &Action| matches!(action, Action::Restart(_));
+    if witness.actions.iter().any(is_restart) {
+        return Err(ReplayError::Unsupported(
+            "this run has a restart, which needs a controller; try `isrlab fuzz` with your rule",
         ));
     }
 
@@ -398,7 +404,7 @@ fn producer(schedule: &Schedule) -> Option<Producer> {
         .events
         .iter()
         .filter_map(|timed| match timed.action {
-            Action::Append(_) => Some((
+            Action::Append(_) | Action::TimedAppend(_) => Some((
                 micros::<Duration>(timed.micros),
                 records_between(timed.before.log_end_offset, timed.after.log_end_offset),
             )),
@@ -504,5 +510,11 @@ fn expect_state(setting: &Setting, step: usize, timed: &TimedEvent, when: u64) -
 }
 
 fn describe(setting: &Setting, timed: &TimedEvent) -> String {
-    describe_action(setting, timed.action, &timed.before, &timed.after)
+    describe_action(
+        setting,
+        timed.action,
+        &timed.before,
+        &timed.after,
+        &timed.decisions,
+    )
 }

@@ -8,6 +8,7 @@
 
 use isrlab_sim::protocol::{Offset, ReplicaSet};
 
+use super::decisions::Decisions;
 use super::offsets::concrete_run;
 use crate::isr::setting::{Setting, Start};
 use crate::isr::state::{Expanded, NOW, State};
@@ -19,12 +20,13 @@ pub struct TimedEvent {
     /// The time in microseconds. It lies in the first millisecond of the tick. Every ISR check is at `CHECK_AT_MICROS`
     /// there, so that checks are whole periods apart.
     pub micros: u64,
-    /// The action, never [`Action::Tick`] or [`Action::Mark`]. The states have the real size of an append or a read.
+    /// The action, never [`Action::Tick`]. The states have the real size of an append or a read.
     pub action: Action,
     /// The state in which the action is taken.
     pub before: Snapshot,
     /// The state that the action leads to.
     pub after: Snapshot,
+    pub(crate) decisions: Decisions,
 }
 
 /// The time of an ISR check within its tick, in microseconds.
@@ -101,6 +103,10 @@ pub struct Schedule {
     pub(crate) start: State,
     /// The state before each action, and the one after the last.
     pub(crate) states: Vec<Snapshot>,
+    /// The decisions of the rule in each action.
+    pub(crate) decisions: Vec<Decisions>,
+    /// The decisions for the high watermark in the initial state, which a new leader has already evaluated.
+    pub(crate) initial_decisions: Decisions,
     /// The events, in the order of their times.
     pub events: Vec<TimedEvent>,
 }
@@ -114,10 +120,10 @@ impl Schedule {
         let followers = usize::from(setting.followers);
         let run = concrete_run(setting, start, actions).expect("the path is possible");
 
-        // Count offsets from the lowest one at the start, so that they are small.
+        // Count offsets from the lowest one of the run, so that they are small.
         let initial = &run[0];
-        let mut base_offset = initial.actual_leo[..followers]
-            .iter()
+        let log_ends = run.iter().flat_map(|state| &state.actual_leo[..followers]);
+        let mut base_offset = log_ends
             .copied()
             .fold(initial.leader.high_watermark(), Offset::min);
         if setting.custom.is_some() && setting.start == Start::Election {
@@ -126,18 +132,19 @@ impl Schedule {
         }
 
         let mut states = vec![Snapshot::of(setting, initial, base_offset)];
+        let mut decisions = Vec::new();
         let mut events = Vec::new();
         let mut within_tick = 0;
         for (index, &action) in actions.iter().enumerate() {
             let after = Snapshot::of(setting, &run[index + 1], base_offset);
+            let decided = Decisions::of(setting, action, &run[index], &run[index + 1], base_offset);
             within_tick = match action {
                 Action::Tick => 0,
-                Action::Mark => within_tick,
                 Action::Check => CHECK_AT_MICROS,
                 _ => within_tick + EVENT_SPACING_MICROS,
             };
 
-            if !matches!(action, Action::Tick | Action::Mark) {
+            if action != Action::Tick {
                 let micros =
                     1_000 * setting.tick_ms.unsigned_abs() * u64::from(after.tick) + within_tick;
                 events.push(TimedEvent {
@@ -145,15 +152,25 @@ impl Schedule {
                     action,
                     before: states[index].clone(),
                     after: after.clone(),
+                    decisions: decided.clone(),
                 });
             }
             states.push(after);
+            decisions.push(decided);
         }
 
         Schedule {
             setting: setting.clone(),
             start: *start,
             states,
+            decisions,
+            initial_decisions: Decisions::of(
+                setting,
+                Action::Append(0),
+                initial,
+                initial,
+                base_offset,
+            ),
             events,
         }
     }

@@ -56,7 +56,7 @@ impl<const R: usize> PartitionLeader<R> {
             timer: now - self.timers[slot].restarted,
             caught_up: false,
             in_isr: self.maximal_isr().contains(slot),
-            isr_size: self.isr.len(),
+            isr_size: self.maximal_isr().len(),
             min_isr,
             replicas,
             limits: settings.lag,

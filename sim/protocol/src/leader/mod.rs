@@ -234,7 +234,7 @@ impl<const R: usize> PartitionLeader<R> {
 
         let mut remaining = self.isr;
         for slot in self.followers_in(self.isr).iter() {
-            if leaves(slot, remaining.len()) {
+            if leaves(slot, remaining.union(self.joining).len()) {
                 remaining = remaining.without(ReplicaSet::only(slot));
             }
         }
@@ -242,12 +242,7 @@ impl<const R: usize> PartitionLeader<R> {
     }
 
     /// Removes members from the ISR, and then evaluates the high watermark.
-    pub(crate) fn remove_from_isr(
-        &mut self,
-        settings: &LeaderSettings,
-        members: ReplicaSet,
-        now: TimeMs,
-    ) {
+    pub fn remove_from_isr(&mut self, settings: &LeaderSettings, members: ReplicaSet, now: TimeMs) {
         if !members.is_empty() {
             self.set_isr(self.isr.without(members), now);
             self.evaluate_high_watermark(settings, now);

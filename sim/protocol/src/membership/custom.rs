@@ -46,7 +46,7 @@ pub struct FollowerView {
     pub caught_up: bool,
     /// Whether the follower is in the ISR, or the leader has proposed to add it.
     pub in_isr: bool,
-    /// The size of the committed ISR, including the leader. In [`IsrRule::leaves`] it falls with each removal.
+    /// The size of the ISR, including the leader and a proposed member. In [`IsrRule::leaves`] it falls with each removal.
     pub isr_size: usize,
     /// `min.insync.replicas`. From Kafka 3.7 on it is at most `replicas`.
     pub min_isr: usize,

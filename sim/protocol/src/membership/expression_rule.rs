@@ -30,7 +30,7 @@ crate::quantities! {
         Timer, "timer", Time, "The time since `timer.restarts` held, at most since this broker became the leader.";
         CaughtUp, "caught_up", Condition, "This fetch met one of the two `caught.up` conditions.";
         InIsr, "in_isr", Condition, "The follower is in the ISR, or the leader has proposed to add it.";
-        IsrSize, "isr_size", Count, "The number of replicas in the ISR, including the leader. In `leaves`, it falls with each follower that is removed.";
+        IsrSize, "isr_size", Count, "The number of replicas in the ISR, including the leader and a follower that it has proposed to add. In `leaves`, it falls with each follower that is removed.";
         MinIsr, "min_isr", Count, "`min.insync.replicas`. From Kafka 3.7 on it is at most `replicas`.";
         Replicas, "replicas", Count, "The number of replicas.";
         LagTimeMax, "lag_time_max", Time, "`replica.lag.time.max.ms`.";

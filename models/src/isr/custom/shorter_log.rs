@@ -1,0 +1,55 @@
+//! Decides whether a rule can be affected by a follower that restarts with a shorter log.
+//!
+//! Such restarts multiply the states of a search. To most rules, a follower that has lost records looks like a slow one
+//! that never had them. The loss itself matters in two ways:
+//!
+//! - The rule *sees* it, because it reads `previous_offset`. That can affect every property.
+//! - The rule *trusts the past*: it can add a follower that Kafka would refuse, or commit without a member. Whether that
+//!   is safe can depend on what the follower once had.
+
+use isrlab_sim::protocol::IsrProfile;
+use isrlab_sim::protocol::expression::{Expression, Operator};
+use isrlab_sim::protocol::membership::{Clause, ExpressionRule, JoinRule, RuleQuantity};
+
+use crate::isr::setting::{Focus, Setting};
+
+/// Whether a restart with a shorter log can change the results of the user's rule in this setting.
+pub(crate) fn is_affected(setting: &Setting) -> bool {
+    let Some(rule) = setting.own_rule() else {
+        return false;
+    };
+    let sees_loss = setting
+        .custom
+        .as_deref()
+        .is_some_and(|custom| custom.reads(RuleQuantity::PreviousOffset.name()));
+    sees_loss || (setting.focus == Focus::Safety && trusts_the_past(rule, setting.isr_profile))
+}
+
+/// Whether the form of the rule leaves open that each join is at the high watermark, and each member is awaited.
+fn trusts_the_past(rule: &ExpressionRule, base: IsrProfile) -> bool {
+    let base_tests_offset = base.rules().join != JoinRule::CaughtUp;
+    let joins_need_base = rule
+        .clause(Clause::Joins)
+        .is_none_or(|joins| has_operand(joins, Operator::And, RuleQuantity::Base));
+
+    let awaits_members = rule.clause(Clause::HighWatermarkWaits).is_none_or(|waits| {
+        has_operand(waits, Operator::Or, RuleQuantity::Base)
+            || has_operand(waits, Operator::Or, RuleQuantity::InIsr)
+    });
+    !(base_tests_offset && joins_need_base && awaits_members)
+}
+
+/// Whether the expression is `wanted`, or a chain of `operator` that has it as an operand.
+fn has_operand(
+    expression: &Expression<RuleQuantity>,
+    operator: Operator,
+    wanted: RuleQuantity,
+) -> bool {
+    match expression {
+        Expression::Quantity(quantity) => *quantity == wanted,
+        Expression::Binary(used, operands) if *used == operator => operands
+            .iter()
+            .any(|operand| has_operand(operand, operator, wanted)),
+        _ => false,
+    }
+}
