@@ -368,7 +368,20 @@ fn a_violation_that_needs_three_followers_is_not_green() {
         .out_has("Not confirmed: three-take-turns may violate commits-resume");
 }
 
-/// The rule fails for another reason: commits still wait for a follower that it has removed early.
+#[test]
+fn commits_stall_in_kafka_4_4_if_a_follower_stops_after_an_early_removal() {
+    let line = "isrlab replay stops-after-burst.toml --rule evicts-in-burst.toml --no-files --format json \
+                --profile kafka-4.4 --profile kafka-4.4+evicts-in-burst";
+    let output = lab().run_line(line).code(0).json();
+    let [kafka_ms, rule_ms] = [0, 1].map(|cell| {
+        let wait = &output["cells"][cell]["metrics"]["produce_wait_ms_max"];
+        wait["max"].as_f64().unwrap()
+    });
+    // The follower stops for 100 s.
+    assert!(kafka_ms <= 15_000.0 && rule_ms > 100_000.0, "{output}");
+}
+
+/// The rule violates `commits-resume`, for the reason that the test above shows.
 #[test]
 fn a_rule_that_evicts_healthy_followers_tolerates_less_than_kafka() {
     let line = format!(
