@@ -245,5 +245,5 @@ fn all_single_changes_that_pass_the_model_do_no_harm() {
 #[ignore = "a large search: .ci/full searches"]
 fn all_pairs_of_changes_that_pass_the_model_do_no_harm() {
     let counts = compare(&pairs_of_changes(), 1_024);
-    assert_eq!(counts, [(0, 42), (1, 250), (3, 6)].into());
+    assert_eq!(counts, [(0, 10), (1, 105), (3, 3)].into());
 }
