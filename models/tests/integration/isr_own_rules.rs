@@ -163,7 +163,9 @@ fn only_a_rule_that_a_shorter_log_can_affect_gets_restarts() {
         ),
     ] {
         let settings = settings(&values(rule, "followers=1 start=established")).unwrap();
-        let restarting = settings.iter().filter(|setting| setting.restarts);
+        let restarting = settings
+            .iter()
+            .filter(|setting| setting.restarts && !setting.freezes);
         let focuses = Vec::from_iter(restarting.map(|setting| setting.focus));
         assert_eq!(focuses, expected, "{rule}");
     }
