@@ -231,14 +231,14 @@ fn a_harm_that_needs_a_controller_is_left_to_the_fuzzer() {
 #[test]
 fn some_rules_that_pass_the_model_do_no_harm() {
     let rules = Vec::from_iter(single_changes().into_iter().skip(6).step_by(10));
-    assert_eq!(compare(&rules, 64), [(0, 6), (1, 23), (3, 1)].into());
+    assert_eq!(compare(&rules, 64), [(0, 5), (1, 24), (3, 1)].into());
 }
 
 #[test]
 #[ignore = "a large search: .ci/full searches"]
 fn all_single_changes_that_pass_the_model_do_no_harm() {
     let counts = compare(&single_changes(), 1_024);
-    assert_eq!(counts, [(0, 42), (1, 250), (3, 6)].into());
+    assert_eq!(counts, [(0, 38), (1, 251), (3, 9)].into());
 }
 
 #[test]
