@@ -13,15 +13,15 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [searches, instructions, seeds, mutants, readers, recorder, brokers, python, browser, wasm, package]
+        part: [searches, instructions, seeds, mutants, readers, yaml, recorder, brokers, python, browser, wasm, package]
     runs-on: ubuntu-latest
     timeout-minutes: 120
     steps:
       - uses: actions/checkout@v4
       - name: Toolchain of rust-toolchain.toml
         run: rustup toolchain install
-      - name: micromamba, which installs mdBook
-        if: matrix.part == 'wasm'
+      - name: micromamba, which installs mdBook and yq
+        if: matrix.part == 'wasm' || matrix.part == 'yaml'
         uses: mamba-org/setup-micromamba@v2
       - name: Allow user namespaces, which Ubuntu restricts since 24.04
         if: matrix.part == 'brokers'

@@ -179,6 +179,8 @@ impl RunOptions {
                 // The command can have changed: a finished search names its `--seeds` in place of its `--budget`.
                 folder.manifest.command.clone_from(&results.command);
                 folder.finish(results.outcome().exit_code())?;
+            } else {
+                folder.seal()?;
             }
         }
 

@@ -251,5 +251,12 @@ fn validate_file(name: &str, outside: OutsideFiles) -> Result<String, Error> {
     for note in scenario.notes(axes) {
         output::note(&format!("{name}: note: {note}"));
     }
+    for unused in scenario.unused_settings(axes) {
+        let label = unused.label();
+        let reason = unused.reason;
+        output::note(&format!(
+            "{name}: note: the setting {label} is not used: {reason}"
+        ));
+    }
     Ok(format!("scenario: {}", scenario.title()))
 }

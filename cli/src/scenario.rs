@@ -37,8 +37,8 @@ pub(crate) struct ScenarioArgs {
     /// link.follower.latency=1ms; repeatable
     #[arg(long = "set", value_name = "KEY=VALUE", value_parser = key_value)]
     pub set: Vec<(String, String)>,
-    /// Use the settings of real brokers or clients: Java properties, KAFKA_* variables, or YAML of
-    /// Compose, Helm or Strimzi; repeatable. --set is applied after it
+    /// Use the settings of real brokers or clients: Java properties or KAFKA_* variables; repeatable.
+    /// --set is applied after it
     #[arg(long, value_name = "FILE")]
     pub properties: Vec<PathBuf>,
     /// Virtual time per run, such as 70s or 10m [default: the scenario's]

@@ -410,8 +410,12 @@ impl Check {
     pub fn explanation(&self) -> String {
         if (self.kind, self.status) == (CheckKind::Settling, Status::NotTested) {
             return "The cluster had not come to rest when the load ended, so the results may be incomplete. \
-                    Use a longer --duration. If the scenario is meant to end this way, add open.ended = true."
-.to_owned();
+                    If the scenario is meant to end this way, add open.ended = true."
+                .to_owned();
+        }
+
+        if let (CheckId::Setting(name), Status::NotTested) = (&self.id, self.status) {
+            return format!("To accept that, add --allow {name}.");
         }
 
         match self.suspect() {

@@ -4,11 +4,10 @@
 //! This module reports such a check as not tested.
 
 use isrlab_sim::summary::RunSummary;
-use isrlab_sim::summary::metric::Component;
 
 use crate::{Cell, Check, CheckId, Status};
 
-/// Marks the limits on waits that held as not tested, if no record of their subject met a fault.
+/// Marks the limits on waits and failures that held as not tested, if no record of their subject met a fault.
 pub(crate) fn skip_limits(cell: &Cell, summary: &RunSummary, checks: &mut [Check]) {
     for check in checks {
         if check.status == Status::Held && limits_untouched_waits(cell, summary, &check.id) {
@@ -16,7 +15,8 @@ pub(crate) fn skip_limits(cell: &Cell, summary: &RunSummary, checks: &mut [Check
             check.lacks_records = true;
             check.margins.clear();
             check.evidence = "no record met a fault: none was offered or waited in an affected \
-                partition while a fault was active"
+                partition while a fault was active. To meet one, let the load run during the fault, \
+                with partition = \"round-robin\" or a higher rate"
                 .into();
             if let CheckId::Expectation(index) = check.id
                 && let Some(subject) = cell.scenario.expectations()[index].subject()
@@ -27,17 +27,10 @@ pub(crate) fn skip_limits(cell: &Cell, summary: &RunSummary, checks: &mut [Check
     }
 }
 
-/// Whether a check limits the waits of records that met no fault.
+/// Whether a check limits the waits or failures of records that met no fault.
 fn limits_untouched_waits(cell: &Cell, summary: &RunSummary, id: &CheckId) -> bool {
     match id {
-        CheckId::Expectation(index) => {
-            let expectation = &cell.scenario.expectations()[*index];
-            let metrics = expectation.metrics();
-            metrics
-                .iter()
-                .any(|metric| metric.needs == Component::Waits)
-                && expectation.misses_faults(summary)
-        }
+        CheckId::Expectation(index) => cell.scenario.expectations()[*index].misses_faults(summary),
         CheckId::Invariant(name) if summary.history.misses_faults => {
             let mut invariants = cell.spec.invariants.iter();
             invariants.any(|invariant| invariant.name == *name && invariant.reads_outages())

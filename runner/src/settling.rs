@@ -2,13 +2,13 @@
 //!
 //! A run is *cut short* if the cluster had not come to rest when the load ended. The simulator lists the *reasons*,
 //! such as an outage that did not end. A reason is *excused* if it follows from a violation that the user expects or
-//! allows. The first other reason is reported, with a longer duration to try.
+//! allows. The first other reason is reported, with a longer duration to try if that can help.
 
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::PartitionIndex;
 use isrlab_sim::history::Recovery;
 use isrlab_sim::properties::Property;
-use isrlab_sim::summary::{CutShort, RunSummary};
+use isrlab_sim::summary::{CutShort, ReadAt, RunSummary};
 
 use crate::{Cell, Check, CheckId, Fact, Status};
 
@@ -21,20 +21,80 @@ pub(crate) fn check(cell: &Cell, summary: &RunSummary, checks: &[Check]) -> Chec
     let mut reasons = summary.cut_short.iter().chain(&rising);
     let reason = reasons.find(|reason| !is_excused(reason, cell, summary, checks));
 
-    let (status, evidence) = match reason.map(|reason| describe(reason, cell)) {
-        None => (Status::Held, String::new()),
-        Some(text) if cell.scenario.file().open_ended == Some(true) => {
-            (Status::Held, format!("{text}, which open.ended allows"))
-        }
-        Some(text) => {
-            let seconds = suggested_end(cell, summary).as_millis().div_ceil(1_000);
-            (
-                Status::NotTested,
-                format!("{text}; try --duration {seconds}s"),
-            )
-        }
+    let Some(reason) = reason else {
+        return Check::new(Fact::LongEnough, Status::Held, "");
     };
-    Check::new(Fact::LongEnough, status, evidence)
+
+    let mut text = describe(reason, cell);
+    if cell.scenario.file().open_ended == Some(true) {
+        let evidence = format!("{text}, which open.ended allows");
+        return Check::new(Fact::LongEnough, Status::Held, evidence);
+    }
+
+    if rising.is_some() || can_longer_run_help(cell, summary) {
+        let seconds = suggested_end(cell, summary).as_millis().div_ceil(1_000);
+        text += &format!("; try --duration {seconds}s");
+    } else if let Some(id) = missing_broker(reason, summary) {
+        text += &format!("; broker {id} never returns");
+    }
+    Check::not_tested(Fact::LongEnough, text)
+}
+
+/// Returns the id of a broker that never returns, and that has a replica of the reason's partition.
+fn missing_broker(reason: &CutShort, summary: &RunSummary) -> Option<i32> {
+    let partition = reason.partition()?;
+    let mut down = summary.brokers_down_for_good.iter();
+    let missing = down.find(|broker| broker.partitions.contains(&partition))?;
+    Some(missing.id)
+}
+
+/// Whether something is still due or under way, so that a longer run can end in another state.
+fn can_longer_run_help(cell: &Cell, summary: &RunSummary) -> bool {
+    let spec = &cell.spec;
+    let end = spec.end_of_load();
+    let under_load = summary.at(ReadAt::EndOfLoad);
+
+    // A fault is still active or still to come, or the cluster has not had the time to react to one.
+    let mut reasons = summary.cut_short.iter();
+    let has_active_fault = reasons
+        .clone()
+        .any(|reason| matches!(reason, CutShort::Fault(..)));
+    let has_later_fault = spec.faults.iter().any(|fault| fault.schedule.at > end);
+    let fault_times = [summary.last_fault, under_load.history.quiet_since];
+    let has_recent_fault = fault_times
+        .into_iter()
+        .flatten()
+        .any(|at| end - at < spec.quiet_time());
+    if has_active_fault || has_later_fault || has_recent_fault {
+        return true;
+    }
+
+    // A queue can drain once the load has passed its peak, or once a copy has ended.
+    let mut producers = spec.producers.iter();
+    let has_varying_load = producers.any(|producer| !producer.arrivals.is_steady_from(end));
+    let is_copying = under_load.catch_up.replicas > 0 && !under_load.is_follower_lag_growing;
+
+    reasons.all(|reason| match reason {
+        // These had an end, or have work left that only the end of the run interrupted.
+        CutShort::LeaderChanged(..)
+        | CutShort::IsrShrank(..)
+        | CutShort::Fault(..)
+        | CutShort::Rising(_)
+        | CutShort::Backlog(_) => true,
+        CutShort::Operation(_) => {
+            let mut down = summary.brokers_down_for_good.iter();
+            is_copying || down.all(|broker| broker.partitions.is_empty())
+        }
+        CutShort::Reassignment(_) => is_copying || missing_broker(reason, summary).is_none(),
+        CutShort::Outage(_) | CutShort::Records | CutShort::GrowingBacklog(_) => {
+            is_copying || (has_varying_load && missing_broker(reason, summary).is_none())
+        }
+        // The cluster has waited for these for longer than all its timeouts.
+        CutShort::NoLeader(_)
+        | CutShort::NoMajority
+        | CutShort::SilentBroker(_)
+        | CutShort::Shutdown(_) => false,
+    })
 }
 
 /// Returns an end of the load that leaves the cluster time to recover from the latest reason.

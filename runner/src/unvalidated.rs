@@ -13,6 +13,7 @@ use isrlab_sim::spec::{
     Node, PartitionAction, Target,
 };
 use isrlab_sim::summary::RunSummary;
+use itertools::Itertools;
 
 /// The fastest recorded network card, in bytes per second.
 const CARD_MAX: u64 = 5_000_000;
@@ -51,7 +52,50 @@ pub(crate) fn not_simulated(spec: &ClusterSpec, summary: &RunSummary) -> BTreeSe
     if has_combined_nodes && loses_disk {
         missing.insert(metadata_note.to_owned());
     }
+
+    missing.extend(throttle_lists_note(spec, summary));
     missing
+}
+
+/// Describes the throttled replicas that Kafka's tool would list, if a throttle of all replicas held back a move.
+///
+/// The tool lists the current replicas of a partition as leaders, and the new ones as followers
+/// (`ReassignPartitionsCommand`).
+fn throttle_lists_note(spec: &ClusterSpec, summary: &RunSummary) -> Option<String> {
+    let mut throttled = spec
+        .brokers
+        .iter()
+        .flat_map(|broker| &broker.throttled_replicas);
+    let has_lists = throttled.any(|replica| replica.partition.is_some());
+    if has_lists || summary.throttled.is_empty() {
+        return None;
+    }
+
+    let moves = started_faults(spec, summary).filter_map(|fault| fault.effect.reassignment());
+    let targets = Vec::from_iter(moves.flat_map(|moves| &moves.targets));
+    let &(&(topic, number), target) = targets.first()?;
+
+    let topic = &spec.topics[topic];
+    let current = &topic.partitions[number].replicas;
+    let pair = |id: &i32| format!("{number}:{id}");
+    let leaders = current.iter().map(pair).join(",");
+    let followers = target
+        .iter()
+        .filter(|id| !current.contains(id))
+        .map(pair)
+        .join(",");
+    let others = if targets.len() > 1 {
+        ", and add the other moved partitions"
+    } else {
+        ""
+    };
+    Some(format!(
+        "the throttled replicas that kafka-reassign-partitions lists. Here all replicas are throttled, and a real \
+        move can take much longer. To simulate the lists, give the topic {} \
+        leader.replication.throttled.replicas = \"{leaders}\" and \
+        follower.replication.throttled.replicas = \"{followers}\"{others}.",
+        topic.name
+    ))
 }
 
 /// Returns the faults that happened at least once in the run.

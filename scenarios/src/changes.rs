@@ -84,12 +84,6 @@ impl Changes {
             scenario = scenario.with_invariants(path)?;
         }
 
-        // The version comes before the selection, because rules run on top of it.
-        let properties = scenario.read_properties(&self.properties)?;
-        if self.profiles.is_empty() && !self.overrides.iter().any(|(key, _)| key == "compare") {
-            scenario = scenario.with_version_of(&properties)?;
-        }
-
         // The rules of `--rule` follow those of the scenario's file.
         let added = &scenario.rules()[first_added..];
         let requested = self.requested_profiles(&scenario, added, default)?;
@@ -102,7 +96,7 @@ impl Changes {
         scenario = scenario.select(selection);
 
         if !self.properties.is_empty() {
-            scenario = scenario.with_settings_of(properties)?;
+            scenario = scenario.with_properties(&self.properties)?;
         }
         if !self.overrides.is_empty() {
             scenario = scenario.with_overrides(&self.overrides)?;

@@ -10,7 +10,7 @@ use isrlab_sim::properties::Property;
 use itertools::Itertools;
 
 use crate::file::ScenarioFile;
-use crate::import::DEPLOYMENT_NAMES;
+use crate::import::VERSION;
 use crate::kafka;
 use crate::schema::SchemaNode;
 use crate::suggest::{did_you_mean, excerpt};
@@ -20,6 +20,10 @@ pub const ALLOW_ALL: &str = "all";
 
 /// Takes the place of the property in the name of a failed `[[expect]]` table.
 pub const EXPECTATION: &str = "expectation";
+
+// The parts of a recorded workload that can be unused, as in `producer.app.rows`.
+pub(crate) const COLUMNS: &str = "columns";
+pub(crate) const ROWS: &str = "rows";
 
 /// The names of everything that a scenario or a model can violate, except self-checks.
 #[derive(Clone, Debug, Default)]
@@ -85,9 +89,11 @@ impl<'a> CheckNames<'a> {
     /// # Errors
     /// If no violation or unused setting can have the name.
     pub fn check_allowed(&self, name: &str) -> Result<(), UnknownName> {
-        let is_producer = name
-            .strip_prefix("producer.")
-            .is_some_and(|table| self.producers.contains(&table));
+        let is_producer = name.strip_prefix("producer.").is_some_and(|rest| {
+            let (table, part) = rest.rsplit_once('.').unwrap_or_default();
+            let is_part = [COLUMNS, ROWS].contains(&part) && self.producers.contains(&table);
+            is_part || self.producers.contains(&rest)
+        });
         if is_producer || (self.has_settings && is_setting(name)) {
             return Ok(());
         }
@@ -140,7 +146,7 @@ fn is_setting(name: &str) -> bool {
         kafka::is_setting(name)
             || kafka::is_connect_setting(name)
             || SchemaNode::section("settings").key(name).is_some()
-            || DEPLOYMENT_NAMES.contains(&name)
+            || name == VERSION
     })
 }
 

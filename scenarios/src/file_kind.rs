@@ -7,7 +7,7 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 
 use crate::diagnostic::LoadError;
-use crate::import::{looks_like_settings, looks_like_yaml};
+use crate::import::{YAML_HELP, is_yaml, looks_like_settings};
 use crate::schema::SchemaNode;
 
 /// Number of bytes at the start of a file that decide its kind.
@@ -22,8 +22,10 @@ pub enum FileKind {
     Rule,
     /// TOML with `[[invariant]]` tables, for `--invariants`.
     Invariants,
-    /// Java properties, environment variables or YAML.
+    /// Java properties, or environment variables.
     Settings,
+    /// YAML, which no command reads.
+    Yaml,
     /// A plan for `kafka-reassign-partitions`.
     Reassignment,
     /// A broker's log messages, as text or JSON.
@@ -42,17 +44,17 @@ impl FileKind {
         let file = std::fs::File::open(path).ok()?;
         file.take(HEAD_BYTES).read_to_end(&mut head).ok()?;
         let text = String::from_utf8_lossy(&head);
-        if let Some(kind) = FileKind::of_text(text.trim_start_matches('\u{FEFF}')) {
+        if let Some(kind) = FileKind::of_text(path, text.trim_start_matches('\u{FEFF}')) {
             return Some(kind);
         }
 
         let name = path.to_string_lossy();
-        let endings = [".properties", ".env", ".yaml", ".yml"];
+        let endings = [".properties", ".env"];
         let has_settings_name = endings.iter().any(|ending| name.ends_with(ending));
         has_settings_name.then_some(FileKind::Settings)
     }
 
-    fn of_text(text: &str) -> Option<FileKind> {
+    fn of_text(path: &Path, text: &str) -> Option<FileKind> {
         let lines = || {
             text.lines()
                 .map(str::trim)
@@ -82,7 +84,9 @@ impl FileKind {
             Some(FileKind::Log)
         } else if looks_like_reassignment(text) {
             Some(FileKind::Reassignment)
-        } else if looks_like_yaml(text) || looks_like_settings(text) {
+        } else if is_yaml(path, text) {
+            Some(FileKind::Yaml)
+        } else if looks_like_settings(text) {
             Some(FileKind::Settings)
         } else {
             None
@@ -128,6 +132,7 @@ impl FileKind {
             FileKind::Rule => "a rule file",
             FileKind::Invariants => "a file with invariants",
             FileKind::Settings => "settings of brokers or clients",
+            FileKind::Yaml => "YAML",
             FileKind::Reassignment => "a reassignment plan",
             FileKind::Log => "a broker's log",
         }
@@ -141,6 +146,7 @@ impl FileKind {
             FileKind::Invariants => "replay SCENARIO --invariants",
             FileKind::Settings => "replay SCENARIO --properties",
             FileKind::Log => "logs",
+            FileKind::Yaml => return YAML_HELP.to_owned(),
             FileKind::Reassignment => {
                 return format!(
                     "name it in a scenario: a [[fault]] with kind = \"reassignment\" and file = {file:?}"

@@ -10,11 +10,11 @@ use isrlab_sim::protocol::Profile;
 use isrlab_sim::protocol::timestamp::Compression;
 use itertools::Itertools;
 
-use crate::build::range_notes;
 use crate::build::supported::{has_effect, has_setting};
+use crate::build::{Blueprint, range_notes};
 use crate::file::{Mirror, ScenarioFile, Settings};
 use crate::import::{
-    CLIENTS, UNPLACED, UnusedSetting, client_names, concerns_replication, profile_names,
+    CLIENTS, UNPLACED, UnusedSetting, concerns_replication, profile_names, table_names,
 };
 use crate::layer::{Layer, LayerKind};
 use crate::many_sends;
@@ -75,15 +75,31 @@ impl Scenario {
             layers.is_none_or(|layers| cells().any(|cell| !cell.has_values(layers.clone())))
         });
 
-        // A sweep may vary the versions and the number of brokers, so compare the files with each value.
+        // A sweep may vary the versions and the racks, so compare the files with each value.
         let specs = cells().flat_map(|cell| {
             let profiles = cell.selected().iter();
             Vec::from_iter(profiles.filter_map(|profile| cell.cluster_spec(profile).ok()))
         });
         unused.extend(self.input.properties.other_defaults(specs));
-        let sizes = cells().map(|cell| cell.blueprint.brokers.len());
-        unused.extend(self.input.properties.deployment.other_size(sizes));
 
+        // The racks and the number of replicas are in use if one cell has them.
+        let cluster = &self.input.properties.cluster;
+        let in_all_cells = |compare: &dyn Fn(&Blueprint) -> Option<UnusedSetting>| {
+            let reports: Option<Vec<_>> = cells().map(|cell| compare(&cell.blueprint)).collect();
+            reports?.into_iter().next()
+        };
+        unused.extend(in_all_cells(&|cell| cluster.other_racks(&cell.brokers)));
+        unused.extend(in_all_cells(&|cell| cluster.other_factor(&cell.topics)));
+
+        // A value of `--set` replaces that of every broker.
+        let is_imported = |name: &str| self.blueprint.imported_keys.iter().any(|key| key == name);
+        let partial = cluster.partial_settings().into_iter();
+        unused.extend(
+            partial
+                .filter(|setting| is_imported(&setting.name) && !self.has_default(&setting.name)),
+        );
+
+        unused.extend(cells().flat_map(|cell| cell.unused_arrivals));
         for cell in self.sample_cells(axes) {
             unused.extend(cell.hidden_settings());
             unused.extend(cell.ignored_settings());
@@ -216,13 +232,6 @@ impl Scenario {
             .notes(profiles, is_overridden, is_ignored);
 
         for &(name, layer) in &applied {
-            if name == "compare" && layer.is_from_settings_file() {
-                notes.push(format!(
-                    "--properties: {}: the version selects the profile {}",
-                    layer.place,
-                    self.profiles()[0].name()
-                ));
-            }
             notes.extend(no_effect(name, profiles).map(|reason| format!("{name} {reason}")));
             notes.extend(self.owner_note(layer, &applied));
         }
@@ -271,7 +280,7 @@ impl Scenario {
         let mut keys = Vec::new();
         for client in CLIENTS {
             if SchemaNode::section(client).key(name).is_some()
-                && let Some(table) = client_names(self.file(), client).first()
+                && let Some(table) = table_names(self.file(), client).first()
             {
                 keys.push(format!("{client}.{table}.{name}"));
             }

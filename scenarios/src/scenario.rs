@@ -19,7 +19,7 @@ use isrlab_sim::protocol::Profile;
 use isrlab_sim::protocol::formula::OwnFormula;
 use isrlab_sim::spec::ClusterSpec;
 use isrlab_sim::spec::invariant::Invariant;
-use isrlab_sim::summary::{MetricId, RunSummary};
+use isrlab_sim::summary::{MetricId, RunSummary, Subset};
 use itertools::Itertools;
 
 use crate::build::rules::{self, OwnRule, ProfileError};
@@ -90,6 +90,8 @@ pub struct Scenario {
     pub(crate) load_notes: Vec<String>,
     /// The overrides that a more specific value of the file hides.
     pub(crate) hidden: Vec<UnusedSetting>,
+    /// The columns and rows of recorded arrivals that its runs do not use.
+    pub(crate) unused_arrivals: Vec<UnusedSetting>,
     /// The validated file, from which the cluster for each profile is built.
     pub(crate) blueprint: Arc<Blueprint>,
     /// The last cluster that loading has checked. Most runs need just this one.
@@ -309,45 +311,20 @@ impl Scenario {
         self.input.selection.among(self.profiles())
     }
 
-    /// Overrides the settings of brokers and clients with those in Java properties, environment or
-    /// YAML files. A profile ignores the settings that it lacks. [`Scenario::notes`] lists those
-    /// that are not used. A version in the files selects the profile, unless the scenario or its
-    /// [`Selection`] names one.
+    /// Overrides the settings of brokers and clients with those in files of Java properties or `KAFKA_*` variables.
+    /// A profile ignores the settings that it lacks. [`Scenario::notes`] lists those that are not used.
     ///
     /// # Errors
-    /// If a file cannot be read or has no setting that is used, if two have different values, or if
-    /// a value is wrong.
+    /// If a file cannot be read, has another format, or has no setting that is used. Also if two files have different
+    /// values, or if a value is wrong.
     pub fn with_properties(&self, files: &[PathBuf]) -> Result<Scenario, LoadError> {
-        let properties = self.read_properties(files)?;
-        match &self.input.selection {
-            Selection::Given(profiles) if !profiles.is_empty() => self.with_settings_of(properties),
-            _ => self
-                .with_version_of(&properties)?
-                .with_settings_of(properties),
-        }
-    }
-
-    /// Returns the settings of `files` together with those of earlier files, without applying them.
-    pub(crate) fn read_properties(&self, files: &[PathBuf]) -> Result<Properties, LoadError> {
+        let mut properties = Properties::clone(&self.input.properties);
         for file in files {
             FileKind::Settings.check(file)?;
+            properties.read(file, self.file())?;
         }
-        let mut properties = Properties::clone(&self.input.properties);
-        properties.read(files, self.file())?;
         properties.place_voters(self.file(), &self.blueprint.brokers);
-        Ok(properties)
-    }
 
-    /// Sets `compare` to the version that the files name, unless the scenario already has that key.
-    pub(crate) fn with_version_of(&self, properties: &Properties) -> Result<Scenario, LoadError> {
-        match properties.profile_layer() {
-            Some(layer) if self.file().compare.is_empty() => self.with_layers([layer]),
-            _ => Ok(self.clone()),
-        }
-    }
-
-    /// Applies the simulated settings as overrides, and keeps all settings for the notes.
-    pub(crate) fn with_settings_of(&self, properties: Properties) -> Result<Scenario, LoadError> {
         let mut scenario = self.with_layers(properties.layers(self.file()))?;
         scenario.input.properties = Arc::new(properties);
         Ok(scenario)
@@ -718,9 +695,9 @@ impl Scenario {
     pub fn expects(&self, profile: &Profile, violation: &Violation, summary: &RunSummary) -> bool {
         let is_expected = |violation: &Violation| {
             self.in_force(profile, summary)
-                .any(|expectation| expectation.expects(violation, summary))
+                .any(|expectation| expectation.expects(violation))
         };
-        if is_expected(violation) {
+        if is_expected(violation) || self.expects_loss(profile, violation, summary) {
             return true;
         }
         if violation.cause == Cause::Unknown {
@@ -734,6 +711,20 @@ impl Scenario {
         };
         let mut others = summary.history.violations.iter();
         others.any(|other| implies(other) && is_expected(other))
+    }
+
+    /// Whether the settings allow a violation, and expectations require a loss of the records that it affects.
+    fn expects_loss(&self, profile: &Profile, violation: &Violation, summary: &RunSummary) -> bool {
+        if violation.allowed_by.is_none() {
+            return false;
+        }
+
+        let expecting = self
+            .in_force(profile, summary)
+            .filter(|expectation| expectation.expects_loss());
+        let subsets: Option<Vec<&Subset>> = expecting.map(Expectation::subset).collect();
+        // An expectation without a subject is about all records.
+        subsets.is_none_or(|subsets| Subset::own_loss(&subsets, violation, &summary.history))
     }
 
     /// Returns the expectations under this profile whose `given` certainly holds in the run.
@@ -860,13 +851,13 @@ impl Input {
         let Document {
             file,
             root,
-            mut notes,
+            notes,
             imported_keys,
             hidden,
         } = document.map_err(|problem| self.resolve(problem))?;
 
         let blueprint = Blueprint::new(file, root, imported_keys, &mut self.inputs, origin);
-        notes.append(&mut self.inputs.notes);
+        let unused_arrivals = std::mem::take(&mut self.inputs.unused);
         let resolve = |problem| self.resolve(problem);
         let blueprint = blueprint.map_err(resolve)?;
         supported::check_properties(&blueprint).map_err(resolve)?;
@@ -882,6 +873,7 @@ impl Input {
             cached_cluster,
             load_notes: notes,
             hidden,
+            unused_arrivals,
             written_compare: blueprint.listed.clone(),
             blueprint: Arc::new(blueprint),
         })

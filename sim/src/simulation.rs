@@ -7,7 +7,7 @@
 //! cause of a violation, or evaluates an invariant that must know the outages in advance.
 
 use crate::confirm::{confirm_causes, fixes};
-use crate::engine::SimTime;
+use crate::engine::{SimDuration, SimTime};
 use crate::event::{NoObserver, Observer, PartitionIndex, Tee};
 use crate::history::{CheckerConfig, HistoryChecker, Outages, Violation};
 use crate::spec::invariant::Invariant;
@@ -211,8 +211,10 @@ impl Simulation {
             cut_short = settled.cut_short;
         }
 
-        let totals = cluster.finish(now, &mut Tee::new(checker, observer));
+        let mut totals = cluster.finish(now, &mut Tee::new(checker, observer));
         let history = checker.finish(now);
+        totals.consumers.missed_max_ns =
+            missed_by_consumers(&cluster.spec, &history.outages).as_nanos();
 
         // Whatever is still pending shows that the run was cut short.
         cut_short.extend(history.open_outages.iter().copied().map(CutShort::Outage));
@@ -232,4 +234,20 @@ impl Simulation {
             None => Ok((end, summary)),
         }
     }
+}
+
+/// Returns the longest period that the load missed in a partition that a consumer of an application reads.
+fn missed_by_consumers(spec: &ClusterSpec, outages: &Outages) -> SimDuration {
+    // The consumers of mirrors come last.
+    let consumers = &spec.consumers[..spec.consumers.len() - spec.lag.tasks()];
+    let is_read = |partition: u32| {
+        let mut selections = consumers
+            .iter()
+            .map(|consumer| spec.select_partitions(consumer.topic, consumer.partition));
+        selections.any(|selected| selected.contains(&partition))
+    };
+
+    let periods = (0..).zip(outages.missed_by_partition());
+    let read = periods.filter(|&(partition, length)| !length.is_zero() && is_read(partition));
+    read.map(|(_, length)| length).max().unwrap_or_default()
 }

@@ -62,7 +62,8 @@ fn isr_shrinks_does_not_count_removals_by_the_controller() {
     let got = lab_with(CRASH).run_line("isrlab replay s.toml --verbose");
     let (table, zeros) = got.out.split_once("Always 0:").unwrap();
     assert!(
-        table.contains("removals") && zeros.contains("removals by leaders"),
+        table.contains("removed")
+            && crate::common::unwrapped(zeros).contains("ISR shrinks by leaders"),
         "{}",
         got.shown()
     );
@@ -83,7 +84,7 @@ fn the_shown_seed_is_furthest_beyond_the_limit() {
 #[test]
 fn distant_incidents_stay_apart_and_name_the_link_fault() {
     let lab = lab_with(
-        "fault = [{ name = 'f', kind = 'link-stall', broker = 1, at = '5s', for = '3s', every = '20s' }]",
+        "fault = [{ name = 'f', kind = 'link-stall', server.broker = 1, at = '5s', for = '3s', every = '20s' }]",
     );
     let got = lab.run_line("isrlab replay s.toml --duration 500s --out o --verbose");
     got.out_has("20 of 25 rows");

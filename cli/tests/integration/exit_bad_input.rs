@@ -291,8 +291,8 @@ fn recorded_arrivals_that_are_wrong() {
         ),
         ("time_ms\n1,2\n", "has 2 columns, but the header has 1"),
         (
-            "time_ms,records\n1,0\n",
-            "has no integer from 1 to 2147483647 in column records",
+            "time_ms,records\n1,-1\n",
+            "has no integer from 0 to 2147483647 in column records",
         ),
         (
             "time_s\n99999999999999999999\n",

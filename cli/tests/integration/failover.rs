@@ -202,7 +202,7 @@ fn the_voters_come_from_a_users_files() {
         .out_has("There was no controller, because the voters had no majority");
     for (text, note) in [
         (
-            "env:\n  KAFKA_PROCESS_ROLES: broker,controller\n  KAFKA_CONTROLLER_QUORUM_VOTERS: 0@a:1,1@b:1",
+            "KAFKA_PROCESS_ROLES=broker,controller\nKAFKA_CONTROLLER_QUORUM_VOTERS=0@a:1,1@b:1",
             "= [1, 2]",
         ),
         (
@@ -213,15 +213,6 @@ fn the_voters_come_from_a_users_files() {
             "process.roles=broker\ncontroller.quorum.bootstrap.servers=a:1,b:1,c:1",
             r#"= ["rack a", "rack b", "rack a"]"#,
         ),
-        (
-            "kind: KafkaNodePool\nspec:\n  replicas: 3\n  roles: [controller, broker]",
-            "= [1, 2, 3]",
-        ),
-        (
-            "controller:\n  replicaCount: 1\n  controllerOnly: true",
-            r#"= ["rack a"]"#,
-        ),
-        ("controller:\n  replicaCount: 5", "do not say which"),
         ("process.roles=broker,controller", "do not say which"),
     ] {
         lab.write("nodes", text);
@@ -283,11 +274,10 @@ fn a_quorum_that_is_not_the_users_is_reported() {
 fn a_topic_decides_about_its_unclean_elections() {
     let lab = lab();
     lab.write("brokers.properties", "unclean.leader.election.enable=true");
-    lab.write("t.yaml", "kind: KafkaTopic\nspec: {topicName: orders, config: {unclean.leader.election.enable: false}}");
     for profile in ["kafka-2.8", "kafka-4.4"] {
         let replay = format!("replay unclean-topic.toml --no-files --profile {profile}");
         run_in(&lab, &replay).code(0).out_has("unclean");
-        let options = "--properties t.yaml --properties brokers.properties";
+        let options = "--set topic.orders.unclean.leader.election.enable=false --properties brokers.properties";
         run_in(&lab, &format!("{replay} {options}")).out_has("orders-0 ended without a leader");
     }
 }

@@ -66,10 +66,11 @@ fn a_bad_manifest_does_not_lead_elsewhere() {
     lab.write("small.toml", SMALL);
     lab.run(&["replay", "small.toml", "--out", "out"]).code(0);
     lab.write("precious", "x");
-    let manifest = lab
-        .read("out/manifest.json")
-        .replace("\"summary.csv\"", "\"summary.csv\", \"../precious\"");
-    lab.write("out/manifest.json", manifest);
+    let mut manifest: serde_json::Value =
+        serde_json::from_str(&lab.read("out/manifest.json")).unwrap();
+    let files = manifest["files"].as_array_mut().unwrap();
+    files.push("../precious".into());
+    lab.write("out/manifest.json", manifest.to_string());
     lab.run(&["replay", "small.toml", "--out", "out"]).code(0);
     assert_eq!(lab.read("precious"), "x");
 }

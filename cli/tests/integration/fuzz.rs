@@ -307,20 +307,26 @@ topic = [{ name = 'safe', replicas = [1, 2] }]\nproducer = [{ name = 'p', topic 
 #[test]
 fn a_cluster_survives_only_what_was_tested() {
     let lab = Lab::new();
+    let search = "isrlab fuzz c.toml --no-files --seeds 1 --strict --allow all";
+
+    // The faults move to a record of a load that ends early.
     let arrivals = "arrivals = { kind = 'constant', interval = '1s', first = '0s', until = '3s' }";
     lab.write("c.toml", CLUSTER.replace("rate = \"2/s\"", arrivals));
-    let search = "isrlab fuzz c.toml --no-files --seeds 1 --strict --allow all";
+    lab.run_line(search)
+        .code(0)
+        .out_has("kill the leader survived");
+
+    let idle = "[[producer]]\nname = 'late'\narrivals = { interval = '1s', first = '1h' }";
+    lab.write("c.toml", format!("{CLUSTER}{idle}"));
     lab.run_line(search)
         .code(3)
-        .out_has("kill the leader not fully tested: no record");
-    lab.run_line(&format!("{search} --duration 10s"))
-        .code(3)
+        .out_has("kill the leader not fully tested: producer.late")
         .out_has("classic fault sequence was not fully tested");
 }
 
-/// The slow producer sends at 0 s and 70 s, so it misses a cut from 5 s to 65 s.
+/// The slow producer sends at 0 s and 70 s, so it would miss a cut from 5 s to 65 s.
 #[test]
-fn a_slow_producer_neither_hides_a_loss_nor_counts_as_tested() {
+fn a_slow_producer_neither_hides_a_loss_nor_fails_a_sound_cluster() {
     let lab = Lab::new();
     let text = "title = 't'\nduration = '60s'\nbrokers = 6\ncompare = 'kafka-4.1'\nsettings.min.insync.replicas = 2
 topic = [{ name = 'x', replicas = [[1, 2, 3], [4, 5, 6]] }, { name = 'y', replicas = [4, 5, 6] }]
@@ -337,8 +343,8 @@ producer = [
     .out_has("then destroy the leader's disk violates committed-is-kept")
     .out_has("then kill the other replicas violates committed-is-kept");
     lab.run_line(&format!("{search} --set producer.slow.topic=y"))
-        .code(3)
-        .out_has("then kill the other not fully tested: no record");
+        .code(0)
+        .out_has("then kill the other replicas survived");
 }
 
 #[test]
@@ -370,14 +376,13 @@ fn classic_faults_cause_an_unclean_election() {
     }
 }
 
-/// Followers at the log end stay in the ISR. The second record comes too late to remove them before the disk is lost at 51 s.
+/// The rule removes nobody, and a follower that is a voter too is not fenced.
 #[test]
 fn a_stall_that_removes_no_follower_has_tested_nothing() {
     let lab = Lab::new();
-    let arrivals = "arrivals = { kind = 'recorded', times = ['0s', '50.9s'] }";
-    lab.write("c.toml", CLUSTER.replace("rate = \"2/s\"", arrivals));
-    let options =
-        "--strict --duration 60s --set controller.voters=[1,2,3] --set timer.phases=fixed";
+    lab.write("c.toml", CLUSTER);
+    lab.write("never.toml", "leaves = 'false'");
+    let options = "--strict --rule never.toml --allow all --set controller.voters=[1,2,3]";
     let search = format!("isrlab fuzz c.toml --no-files --seeds 1 --format json {options}");
     let gap = &lab.run_line(&search).code(3).json()["search"]["classics"][5]["gap"];
     assert_eq!(gap, "no follower left the ISR during the first fault");

@@ -1,7 +1,7 @@
 //! The commands in `scenarios/tests/gate`, and the edges of the rules that decide them.
 
 use crate::cases::run_in;
-use crate::common::{Got, Lab};
+use crate::common::{Got, Lab, files, root};
 
 fn lab() -> Lab {
     Lab::with_files_of("scenarios/tests/gate")
@@ -26,10 +26,20 @@ fn replay(name: &str, edits: &[(&str, &str)], options: &str) -> Got {
 #[test]
 fn each_listed_command_has_its_exit_code() {
     let lab = lab();
+    std::fs::create_dir(lab.path("k-results")).unwrap();
+    for path in files(&root().join("cli/tests/edited-results")) {
+        std::fs::copy(&path, lab.path("k-results").join(path.file_name().unwrap())).unwrap();
+    }
+
     let mut wrong = Vec::new();
     for line in lab.read("cases.tsv").lines() {
         let (codes, command) = line.split_once('\t').unwrap();
-        let got = run_in(&lab, command).code.to_string();
+        // A refused command has no mark to compare.
+        let got = match codes {
+            "2" => lab.run_line(&format!("isrlab {command}")),
+            _ => run_in(&lab, command),
+        };
+        let got = got.code.to_string();
         if !codes.split(',').any(|code| code == got) {
             wrong.push(format!("{command}: {got}"));
         }
@@ -122,4 +132,282 @@ fn a_producer_without_records_is_an_unused_setting() {
 fn a_scenario_can_expect_that_all_records_fail() {
     let expecting = "expect = [{ that = 'too large', holds = 'records_failed >= 1' }]\nfault =";
     replay("c-nothing-written", &[("fault =", expecting)], "").code(0);
+}
+
+#[test]
+fn a_missed_period_leaves_each_shorter_upper_limit_untested() {
+    // The leader is missing for about 9 s, between two records.
+    let consumer = ("fault =", "consumer = [{ name = 'c' }]\nfault =");
+    for (condition, code) in [
+        ("produce_latency_max_ms <= 2s", 3),
+        ("produce_latency_p99_ms <= 2s", 3),
+        ("consumer_gap_ms_max <= 2s", 3),
+        ("records_delayed == 0", 3),
+        (
+            "produce_latency_max_ms <= 15s && consumer_gap_ms_max <= 15s",
+            0,
+        ),
+        (
+            "produce_latency_min_ms <= 2s && produce_latency_max_ms >= 1ms",
+            0,
+        ),
+        ("records_failed == 0", 0),
+    ] {
+        let edits = [("produce_latency_max_ms <= 2s", condition), consumer];
+        let got = replay("a-sparse", &edits, "").code(code);
+        assert_eq!(
+            got.out.contains("partition = \"round-robin\""),
+            code == 3,
+            "{condition}"
+        );
+    }
+}
+
+#[test]
+fn failed_records_are_untested_if_a_missed_period_outlasts_the_retries() {
+    let edits = [("produce_latency_max_ms <= 2s", "records_failed == 0")];
+    // The backoffs of n retries take 0.1 + 0.2 + 0.4 + 0.8 s, and 1 s for each further one.
+    for (retries, code) in [(5, 3), (20, 0)] {
+        replay(
+            "a-sparse",
+            &edits,
+            &format!("--set producer.app.retries={retries}"),
+        )
+        .code(code);
+    }
+}
+
+#[test]
+fn a_period_that_the_load_meets_leaves_a_percentile_tested() {
+    let edits = [(
+        "produce_latency_max_ms <= 2s",
+        "produce_latency_p50_ms <= 100ms",
+    )];
+    replay(
+        "a-latency",
+        &edits,
+        "--set producer.app.partition=round-robin",
+    )
+    .code(0);
+}
+
+#[test]
+fn a_fault_without_records_leaves_failures_and_gaps_untested() {
+    let short_fault = "--set fault.f.restart.after=10s";
+    for condition in ["records_failed == 0", "consumer_gap_ms_max <= 1m"] {
+        let edits = [
+            ("produce_latency_max_ms <= 2s", condition),
+            ("fault =", "consumer = [{ name = 'c' }]\nfault ="),
+        ];
+        replay("a-sparse", &edits, short_fault)
+            .code(3)
+            .out_has("no record met a fault");
+    }
+}
+
+#[test]
+fn a_duration_is_suggested_only_if_a_longer_run_can_help() {
+    let single_replica = "--set topic.orders.replication.factor=1 --set min.insync.replicas=1";
+    let steady_load = [(", until = \"60s\"", ""), ("<= 2400", "<= 1000000")];
+    let no_limit = [("recovery_after_faults_ms <= 30s", "records_lost == 0")];
+    for (name, edits, options, reason, can_help) in [
+        (
+            "j-stays-down",
+            &no_limit[..],
+            single_replica,
+            "broker 1 never returns",
+            false,
+        ),
+        (
+            "j-stays-down",
+            &no_limit,
+            "--duration 21s",
+            "after the load had ended",
+            true,
+        ),
+        ("c-lag", &steady_load, "", "consumer c", false),
+        (
+            "c-lag",
+            &steady_load[1..],
+            "--duration 50s",
+            "consumer c",
+            true,
+        ),
+    ] {
+        let got = replay(name, edits, options).code(3).out_has(reason);
+        assert_eq!(
+            got.out.contains("try --duration"),
+            can_help,
+            "{}",
+            got.shown()
+        );
+        assert!(!got.out.contains("Use a longer"));
+    }
+
+    let got = replay("j-stays-down", &[], "").code(3);
+    assert!(got.out.contains("broker 1 never returns") && !got.out.contains("ended first"));
+}
+
+/// Returns a metric of a replay; `None` if it has no value.
+fn metric(arguments: &str, name: &str) -> Option<f64> {
+    let got = lab().run_line(&format!(
+        "isrlab replay {arguments} --no-files --format json"
+    ));
+    got.json()["cells"][0]["metrics"][name]["max"].as_f64()
+}
+
+#[test]
+fn a_consumer_with_a_rate_has_the_lag_of_a_queue() {
+    // 100 records arrive each second for 60 s, and 50 leave.
+    let lag = metric("c-lag.toml", "consumer_lag_max").unwrap();
+    assert!((lag - 3_000.0).abs() <= 3.0, "{lag}");
+
+    let catch_up_s = |options: &str| {
+        let arguments = format!("c-catch-up.toml --duration 400s{options}");
+        metric(&arguments, "consumer_caught_up_ms").map(|ms| (ms / 1_000.0).round())
+    };
+    assert_eq!(catch_up_s(""), Some(200.0));
+    assert_eq!(catch_up_s(" --set topic.orders.partitions=4"), Some(200.0));
+}
+
+#[test]
+fn a_consumer_catches_up_at_its_rate_less_that_of_the_load() {
+    let producer = |load: &str| format!("producer = [{{ name = 'p', {load} }}]\nconsumer =");
+    // 10,000 stored records shrink by 50 − 20 each second. A limit below the true time must fail.
+    for (load, limit, code) in [
+        ("rate = '20/s'", "330s", 1),
+        ("rate = '20/s'", "336s", 0),
+        ("rate = '0.1/s', records = 200", "320s", 1),
+        ("rate = '0.1/s', records = 200", "345s", 0),
+        ("rate = '60/s'", "390s", 1),
+    ] {
+        let edits = [
+            ("consumer =", &*producer(load)),
+            ("<= 5s", &format!("<= {limit}")),
+        ];
+        replay("c-catch-up", &edits, "--duration 400s").code(code);
+    }
+}
+
+#[test]
+fn the_unused_parts_of_a_recording_can_be_allowed() {
+    for (file, name) in [("e-count.csv", "columns"), ("e-late.csv", "rows")] {
+        let option = format!("--set producer.app.arrivals.file={file}");
+        let allow = format!("--allow producer.app.{name}");
+        replay("e-load", &[], &option).code(3).out_has(&allow);
+        replay("e-load", &[], &format!("{option} {allow}")).code(0);
+    }
+
+    let listed = [(
+        "file = \"e-calm.csv\"",
+        "times = ['1s', '2s', '61s'], records = [1, 0, 9]",
+    )];
+    replay("e-load", &listed, "").code(3).out_has("1 of 2 rows");
+}
+
+#[test]
+fn an_expected_loss_excuses_only_the_records_of_its_subject() {
+    let same_acks = "--set producer.log.acks=1";
+    replay("h-shared", &[], same_acks).code(1);
+
+    let both = [(
+        "expect = [",
+        "expect = [{ that = 'pay', holds = 'records_lost >= 1', of = 'producer pay' }, ",
+    )];
+    replay("h-shared", &both, same_acks).code(0);
+    replay("h-shared", &[("producer log", "topic orders")], "").code(0);
+
+    // The losses in two topics have the same cause.
+    let two_topics = [
+        (
+            "topic = [",
+            "topic = [{ name = 'logs', replicas = [1, 2, 3] }, ",
+        ),
+        ("name = \"log\",", "name = 'log', topic = 'logs',"),
+        ("name = \"pay\",", "name = 'pay', topic = 'orders',"),
+        ("producer log", "topic logs"),
+    ];
+    replay("h-shared", &two_topics, same_acks).code(1);
+}
+
+#[test]
+fn a_link_fault_of_a_broker_has_its_fetches_but_not_its_heartbeats() {
+    assert_eq!(metric("l-link.toml", "isr_shrinks_by_leader"), Some(1.0));
+    assert_eq!(metric("l-link.toml", "brokers_fenced"), Some(0.0));
+
+    replay("l-link", &[("broker = 3", "server.broker = 3")], "").code(0);
+    replay("l-link", &[("broker = 3", "server.broker = 1")], "").code(1);
+    replay("l-link", &[("broker = 3", "broker = 1")], "").code(1);
+}
+
+#[test]
+fn the_classic_faults_meet_a_slow_producer_that_a_weak_setting_harms() {
+    let lab = lab();
+    // Only the quiet topic has a single required copy.
+    let options =
+        "--seeds 1 --no-shrink --strict --no-files --set topic.audit.min.insync.replicas=1";
+    for first in ["0s", "50s"] {
+        let command =
+            format!("fuzz d-slow.toml {options} --set producer.cron.arrivals.first={first}");
+        let got = run_in(&lab, &command).code(1);
+        assert!(!got.out.contains("not fully tested"), "{}", got.shown());
+    }
+}
+
+#[test]
+fn only_force_replaces_an_edited_result_or_a_folder_named_parts() {
+    let lab = lab();
+    let replay = |options: &str| lab.run_line(&format!("isrlab replay g-size.toml{options}"));
+    for (folder, out) in [("r", " --out r"), ("isrlab-out/g-size", "")] {
+        replay(out).code(0);
+        replay(out).code(0);
+
+        for name in [
+            "summary.csv",
+            "report.html",
+            "parts/notes.txt",
+            "parts/1.json",
+        ] {
+            let file = format!("{folder}/{name}");
+            std::fs::create_dir_all(lab.path(&file).parent().unwrap()).unwrap();
+            lab.write(&file, "mine");
+            replay(out).code(2).err_has("--force");
+            assert_eq!(lab.read(&file), "mine");
+            replay(&format!("{out} --force")).code(0);
+        }
+    }
+}
+
+#[test]
+fn only_a_broker_with_a_replica_keeps_a_recovery_from_ending() {
+    let edits = [
+        (
+            "partitions = 3, replication.factor = 3",
+            "replicas = [2, 3, 4]",
+        ),
+        (
+            "fault = [",
+            "fault = [{ name = 'g', kind = 'crash', broker = 2, at = '100s', restart.after = '19s' }, ",
+        ),
+        ("recovery_after_faults_ms", "recovery_ms"),
+        ("brokers = 3", "brokers = 4"),
+    ];
+    replay("j-stays-down", &edits, "")
+        .code(3)
+        .out_has("the run ended first");
+}
+
+#[test]
+fn a_longer_run_is_suggested_after_a_late_burst() {
+    let burst = [
+        (
+            "file = \"e-calm.csv\"",
+            "times = ['55s', '56s', '57s'], records = [4000, 4000, 4000]",
+        ),
+        ("<= 2s", "<= 1m"),
+    ];
+    let short = replay("e-load", &burst, "").code(3);
+    let (_, advice) = short.out.split_once("try --duration ").unwrap();
+    let duration = advice.split(' ').next().unwrap();
+    replay("e-load", &burst, &format!("--duration {duration}")).code(0);
 }

@@ -18,6 +18,7 @@ mod exit_violated;
 mod explore;
 mod facade;
 mod failover;
+mod figures;
 mod folders;
 mod formulas;
 mod fuzz;

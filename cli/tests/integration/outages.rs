@@ -232,7 +232,7 @@ fn a_missed_period_counts_at_the_end_and_for_the_longest_latency() {
     }
     replay(&text("missed-latency"), "")
         .code(3)
-        .out_has("no record met a fault");
+        .out_has("the load missed a period that could have broken the limit");
 }
 
 #[test]

@@ -136,7 +136,7 @@ fn every_row_of_a_trace_is_sent() {
     }
     lab.run_line("isrlab validate gray-bytes.toml")
         .code(0)
-        .err_has("columns 2, 3 are ignored");
+        .err_has("the setting producer.app.columns is not used");
 }
 
 #[test]
@@ -144,7 +144,7 @@ fn a_note_counts_the_rows_that_are_not_sent() {
     let lab = lab();
     lab.write("trace.csv", "time_s\n119\n120\n121\n");
     lab.run_line("isrlab replay gray.toml --out out --force")
-        .err_has("leaves out 1 of 3 rows");
+        .out_has("leaves out 1 of 3 rows");
     assert_eq!(column(&lab, "records_offered"), [2.0]);
 }
 

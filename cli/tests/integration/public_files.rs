@@ -18,48 +18,16 @@ fn lab() -> Lab {
 }
 
 #[test]
-fn a_version_selects_the_profile_or_is_unused() {
+fn another_version_is_unused() {
     let lab = lab();
-    let run = |command: &str| {
+    let run = |options: &str| {
         lab.run_line(&format!(
-            "isrlab {command} last-replica.toml --properties compose.yml --strict --no-files"
+            "isrlab replay last-replica.toml --properties kafka.env --strict --no-files{options}"
         ))
     };
-    run("replay")
-        .code(1)
-        .err_has("compose.yml:4: the version selects the profile kafka-3.9");
-    run("replay --rule hybrid").out_has("kafka-3.9+hybrid");
-    run("replay --profile kafka-4.4")
-        .code(3)
-        .out_has("use --profile kafka-3.9");
-    run("replay --set compare=kafka-4.4").code(3);
-    run("replay --profile kafka-4.4 --allow version").code(0);
-}
-
-#[test]
-fn a_pool_of_brokers_is_compared_with_the_scenario() {
-    let lab = lab();
-    let replay = "isrlab replay mine.toml --properties kafka.yaml --properties brokers.yaml --strict --no-files";
-    for (options, code) in [
-        ("", 0),
-        ("--set brokers=4", 3),
-        ("--set brokers=4 --allow brokers", 0),
-    ] {
-        lab.run_line(&format!("{replay} {options}")).code(code);
-    }
-}
-
-#[test]
-fn later_values_win() {
-    let lab = lab();
-    lab.run_line(
-        "isrlab replay mine.toml --properties values.yaml --properties values-prod.yaml --out r",
-    )
-    .code(0);
-    assert!(
-        lab.read("r/report.html")
-            .contains("log.retention.hours=96\nmin.insync.replicas=2")
-    );
+    run("").code(3).out_has("use --profile kafka-3.9");
+    run(" --profile kafka-3.9").code(1);
+    run(" --allow version").code(0);
 }
 
 #[test]

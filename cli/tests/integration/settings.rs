@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use crate::cases::{self, run, run_in};
-use crate::common::{Got, Lab};
+use crate::common::{Got, Lab, root};
 
 const SCENARIO: &str = r#"title = "t"
 duration = "2s"
@@ -54,12 +54,9 @@ fn applied(lab: &Lab, file: &str) -> String {
 #[test]
 fn the_files_of_operators_are_read() {
     let lab = lab();
-    let timeouts = "broker.session.timeout.ms=30000 replica.lag.time.max.ms=60000";
     let producer =
         "producer.app.acks=1 producer.app.request.timeout.ms=5000 producer.app.retries=0";
     for (file, expected) in [
-        ("docker-compose.yml", timeouts),
-        ("values.yaml", timeouts),
         ("producer.properties", producer),
         (
             "server.properties",
@@ -93,18 +90,8 @@ fn settings_are_found_in_each_layout() {
     for text in [
         "\u{FEFF}min.insync.replicas : +02\r",
         "export KAFKA_CFG_MIN_INSYNC_REPLICAS='2'\nKAFKA_HEAP_OPTS=-Xmx1G\n",
-        "services:\n  k:\n    healthcheck: {retries: 9}\n    environment:\n      - KAFKA_MIN_INSYNC_REPLICAS=2\n",
-        "x-env: &e\n  KAFKA_MIN_INSYNC_REPLICAS: 1\nservices:\n  k:\n    environment:\n      KAFKA_MIN_INSYNC_REPLICAS: 2\n      <<: *e\n",
-        "x-env: &e\n  KAFKA_MIN_INSYNC_REPLICAS: 2\nservices:\n  k:\n    environment:\n      <<: [*e]\n",
-        "controller:\n  extraConfig: |\n    min.insync.replicas=2\nprovisioning:\n  topics:\n    - config: {min.insync.replicas: 1}\n",
-        "extraEnvVars:\n  - name: KAFKA_CFG_MIN_INSYNC_REPLICAS\n    value: \"2\"\n",
-        "kind: Kafka\nspec:\n  kafka:\n    config:\n      min.insync.replicas: 2\n---\nkind: KafkaTopic\nspec:\n  config:\n    min.insync.replicas: 1\n",
-        "minInsyncReplicas: 2\nnumIoThreads: ''\nreplicaCount: 3\nconfig:\n  numReplicaFetchers: 2\n",
-        "k:\n  environment: [KAFKA_MIN_INSYNC_REPLICAS=1, KAFKA_MIN_INSYNC_REPLICAS=2]\n",
-        "k:\n  command: sh -c 'start --override node.id=1 --override min.insync.replicas=2'\n",
-        "k:\n  command: [sh, -c, 'start --override min.insync.replicas=$${KAFKA_MIN_INSYNC_REPLICAS}']\n  environment: [KAFKA_MIN_INSYNC_REPLICAS=2]\n",
-        "config:\n  min.insync.replicas: 2\n---\nkind: KafkaConnect\nspec:\n  config: {producer.acks: 0}\n",
-        r#"{"kind": "Kafka", "spec": {"kafka": {"config": {"min.insync.replicas": 2}}}}"#,
+        "# As yq prints them.\nKAFKA_MIN_INSYNC_REPLICAS = 2\nKAFKA_LISTENERS = A://:1\n",
+        "listeners=A://host:\n  min.insync.replicas=2\n",
     ] {
         lab.write("file", text);
         assert_eq!(applied(&lab, "file"), "min.insync.replicas=2", "{text}");
@@ -126,7 +113,6 @@ fn the_other_names_decide_who_gets_a_shared_setting() {
             "group.id=a\nclient.rack=a\nshare.acquire.mode=record_limit\n",
             &format!("share.acquire.mode=record_limit {consumer}"),
         ),
-        ("spec:\n  producer:\n    config:\n      - ", &producer),
     ] {
         lab.write("file", format!("{text}request.timeout.ms=9000\n"));
         assert_eq!(applied(&lab, "file"), expected, "{text}");
@@ -186,49 +172,55 @@ fn a_value_out_of_range_has_its_file_and_line() {
 }
 
 #[test]
-fn a_name_without_dots_counts_beside_other_settings() {
+fn useless_files_are_refused() {
     let lab = lab();
-    lab.write("file", "kafka:\n  lingerMs: 7\n  acks: 1\n");
-    assert_eq!(
-        applied(&lab, "file"),
-        "producer.app.acks=1 producer.app.linger.ms=7"
-    );
-}
-
-#[test]
-fn useless_and_hostile_files_are_refused() {
-    let lab = lab();
-    let alias = |n: usize| format!("a{n}: &a{n} [{}]\n", format!("*a{},", n - 1).repeat(9));
-    let bomb = format!("a0: &a0 x\n{}", String::from_iter((1..30).map(alias)));
-    let chain = (1..999).map(|n| format!("a{n}: &a{n} [*a{}]\n", n - 1));
     for (text, message) in [
         (String::new(), "has no setting that isrlab uses"),
         ("log.dirs: /a\n".into(), "its settings are not simulated"),
-        ("a: [\n".into(), "is not valid YAML on line"),
         (
             "min.insync.replicas: ${N}".into(),
             "replace its placeholder",
         ),
-        (
-            "environment: [KAFKA_MIN_INSYNC_REPLICAS]".into(),
-            "replace its placeholder",
-        ),
-        ("env_file: kafka.env".into(), "`env_file` is not read"),
-        (
-            "config: |\n  # a\n  num.io.threads=x\n".into(),
-            "file.yaml:3: ",
-        ),
-        (bomb, "once its aliases are replaced"),
-        ("- ".repeat(100_000), "levels deep"),
-        (
-            format!("a0: &a0 x\n{}", String::from_iter(chain)),
-            "levels deep",
-        ),
+        ("0 = KAFKA_MIN_INSYNC_REPLICAS=2".into(), "has no setting"),
         ("#".repeat(5_000_000), "is larger than"),
     ] {
-        lab.write("file.yaml", text);
-        replay(&lab, "file.yaml").code(2).err_has(message);
+        lab.write("file", text);
+        replay(&lab, "file").code(2).err_has(message);
     }
+}
+
+#[test]
+fn yaml_is_refused_with_the_command_of_the_guide() {
+    let guide = std::fs::read_to_string(root().join("docs/guides/your-cluster.md")).unwrap();
+    let command = guide
+        .lines()
+        .find(|line| line.starts_with("    yq "))
+        .unwrap()
+        .trim();
+
+    let lab = lab();
+    lab.write("flat.yaml", "min.insync.replicas: 2");
+    lab.write(
+        "nested",
+        "  x_env: &shared\n    KAFKA_MIN_INSYNC_REPLICAS: 2",
+    );
+    lab.write("block", "extraConfig: |\n  min.insync.replicas=2");
+    lab.write("list", "environment:\n- KAFKA_MIN_INSYNC_REPLICAS=2");
+    lab.write("json", "{\"config\": {\n\"min.insync.replicas\": 2}}");
+    for file in [
+        "kafka.yaml",
+        "compose.yml",
+        "flat.yaml",
+        "nested",
+        "block",
+        "list",
+        "json",
+    ] {
+        replay(&lab, file).code(2).err_has(command);
+    }
+    lab.run_line("isrlab replay kafka.yaml")
+        .code(2)
+        .err_has(command);
 }
 
 #[test]
@@ -246,8 +238,9 @@ fn secrets_reach_no_output() {
             2,
         ),
         ("acks=all hunter2\n".into(), 2),
+        ("KAFKA_NUM_IO_THREADS=2\nKAFKA_hunter2=hunter2\n".into(), 0),
         (
-            "env:\n  KAFKA_NUM_IO_THREADS: 2\n  KAFKA_hunter2: hunter2\n".into(),
+            "node.id=1\nbroker.rack=hunter2\nKAFKA_VERSION=hunter2\nretention.ms=hunter2".into(),
             0,
         ),
         ("env:\n  password: \"hunter2\n  a: *hunter2\n".into(), 2),
@@ -309,30 +302,8 @@ fn notes_name_a_misspelt_setting_and_the_right_controller() {
     replay(&lab, "file --profile kafka-2.7")
         .err_has("are for KRaft, but ZooKeeper is simulated under kafka-2.7")
         .err_has("not settings of Kafka: file:3 (did you mean \"min.insync.replicas\"?)");
-    lab.write(
-        "file",
-        "kind: Kafka\nspec:\n  zookeeper: {}\n  kafka:\n    config: {num.io.threads: 2}\n",
-    );
+    lab.write("file", "zookeeper.connect=z:1\nnum.io.threads=2");
     replay(&lab, "file").err_has("--profile kafka-3.9-zk");
-    for text in [
-        "kind: KafkaNodePool\n---\nkind: Kafka\nspec:\n  kafka:\n    listeners: []\n    config: {num.io.threads: 2}\n",
-        "kraft:\n  enabled: true\nnumIoThreads: 2\n",
-    ] {
-        lab.write("file", text);
-        replay(&lab, "file --profile kafka-2.7").err_has("are for KRaft");
-    }
-}
-
-#[test]
-fn a_note_says_that_an_env_file_is_not_read() {
-    let lab = lab();
-    lab.write(
-        "file",
-        "k:\n  env_file: [a.env]\n  environment: [KAFKA_NUM_IO_THREADS=2]\n",
-    );
-    replay(&lab, "file")
-        .code(0)
-        .err_has("file: `env_file` is not read");
 }
 
 #[test]
@@ -349,8 +320,8 @@ fn a_file_for_another_command_names_that_command() {
         ("replay t.toml --rule", "rule.toml", "--rule rule.toml`"),
         (
             "replay t.toml --properties",
-            "values.yaml",
-            "--properties values.yaml`",
+            "producer.properties",
+            "--properties producer.properties`",
         ),
         (
             "replay t.toml --properties",
@@ -485,7 +456,7 @@ fn fuzz_and_shrink_ignore_a_property_that_the_profile_lacks() {
 
 #[test]
 fn a_setting_takes_effect_or_is_named() {
-    run("replay gate.toml --strict --properties strimzi.yaml")
+    run("replay gate.toml --strict --properties min-isr-3.properties")
         .code(1)
         .out_has("up to 33.5");
     run("replay broker-killed --properties min-isr-3.properties").out_has("33.5");
@@ -545,5 +516,4 @@ fn a_varied_setting_of_a_file_does_not_count_as_used() {
     let sweep =
         "sweep gate.toml --seeds 1 --duration 1s --vary min.insync.replicas=1,2 --properties";
     run(&format!("{sweep} min-isr-3.properties")).err_has("0 of 1 settings are used");
-    run(&format!("{sweep} strimzi.yaml")).err_has("topic.payments.min.insync.replicas");
 }

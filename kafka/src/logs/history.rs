@@ -557,6 +557,7 @@ impl History {
                         partitions: *partitions,
                     })
                 }
+                LogEvent::FetchesFrom(name, leader) => history.fetch_from(name, *leader, entry),
                 LogEvent::Refusal(..) | LogEvent::Truncation(..) | LogEvent::QuorumLeader(..) => {}
             }
         }
@@ -761,6 +762,23 @@ impl History {
             && (is_new_epoch || partition.leader.is_none())
         {
             self.follow_unknown_leader(index, role.broker, state, entry);
+        }
+    }
+
+    /// Applies a line in which a follower begins to fetch from `leader`. It only corrects another known leader.
+    ///
+    /// The line has no epoch, and may be late. So it does not count soon after a line that has one.
+    fn fetch_from(&mut self, name: &Name, leader: i32, entry: &Entry) {
+        let Some(&index) = self.by_name.get(name).and_then(|indexes| indexes.last()) else {
+            return;
+        };
+
+        let partition = &self.partitions[index];
+        let has_other_leader = partition.leader.is_some_and(|known| known != leader);
+        let may_be_late = partition.leader_epoch.is_some()
+            && entry.time_ms - partition.cursor.changed_ms <= SAME_EVENT_MS;
+        if has_other_leader && !may_be_late && !partition.is_deleted {
+            self.set_leader(index, leader, &State::default(), entry);
         }
     }
 

@@ -7,6 +7,7 @@
 //! have several marks. Some marks omit the start of a word: `ing ISR ` matches "Shrinking ISR" and "Expanding ISR".
 
 use isrlab_protocol::node::BrokerChangeKind;
+use itertools::Itertools;
 use serde::Serialize;
 
 use super::scan::{Ids, Name, after, between, id_after, ids, number, number_after, partition};
@@ -22,6 +23,8 @@ pub(crate) enum LogEvent {
     Refusal(Name, i32),
     State(Name, State),
     Truncation(Name, TruncationLine),
+    /// A follower begins to fetch the partition from the broker with this id.
+    FetchesFrom(Name, i32),
     /// The broker with this id starts, stops, or is fenced or unfenced.
     Broker(i32, BrokerChangeKind),
     /// The version of Kafka, such as `3.9.1`.
@@ -293,6 +296,37 @@ pub(crate) fn role_change(line: &str) -> Option<Vec<LogEvent>> {
         ..State::default()
     };
     state_in(line, state)
+}
+
+/// A follower adds partitions to its fetchers.
+///
+/// Before Kafka 2.1, each partition names its leader: `[t-0, initOffset 7 to broker BrokerEndPoint(2,…)]`. Later, the
+/// leader comes first: `to broker 2 for partitions Map(t-0 -> …)`.
+pub(crate) fn fetcher_added(line: &str) -> Option<Vec<LogEvent>> {
+    // The fetchers that move a replica between disks log the same words.
+    if !line.contains("[ReplicaFetcherManager on broker ") {
+        return Some(Vec::new());
+    }
+
+    let (start, list) = after(line, "Added fetcher ")?.split_once("for partitions ")?;
+    let common_leader = field(start, &["to broker ", "(id="], id);
+    let separator = if common_leader.is_some() {
+        " -> "
+    } else {
+        ", initOffset "
+    };
+
+    // Each piece ends with the name of a partition, and the next piece begins with its details.
+    let events = list
+        .split(separator)
+        .tuple_windows()
+        .filter_map(|(before, details)| {
+            let name = partition(before.rsplit([' ', '(', '[']).next()?)?;
+            let leader =
+                common_leader.or_else(|| field(details, &["EndPoint(", "to broker id:"], id))?;
+            Some(LogEvent::FetchesFrom(name, leader))
+        });
+    Some(events.collect())
 }
 
 /// Reads a `PartitionRegistration`, a `LeaderAndIsr` or a `LeaderAndIsrPartitionState`, in any of their forms.

@@ -30,13 +30,14 @@ const EVENTS: &[(&str, Parser)] = &[
     (" starts at Leader Epoch ", line::role_change),
     ("since it is already the leader with", line::same_role),
     ("since it is already a follower with", line::same_role),
-    // Truncations. The last row only shows which broker writes the file.
+    // Truncations and fetchers. The last row only shows which broker writes the file.
     ("Truncating partition ", line::fetcher_truncates),
     ("] Truncating to offset ", line::log_truncates),
     ("Truncating log ", line::log_truncates),
     (" below high watermark ", line::log_truncates),
     ("eset fetch offset for partition", line::offset_reset),
     ("reset its fetch offset from", line::offset_reset),
+    ("] Added fetcher ", line::fetcher_added),
     ("[ReplicaFetcherManager on broker ", |_| Some(Vec::new())),
     // A broker starts and stops.
     ("Kafka version", line::version),

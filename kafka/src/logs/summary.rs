@@ -62,6 +62,9 @@ pub struct Repeated {
     pub broker: i32,
     /// The time from the first removal to the last.
     pub period: Option<Period>,
+    /// The shortest and the longest time between two removals that took effect, in milliseconds.
+    /// `None` unless two of them have a known time.
+    pub interval_ms: Option<(i64, i64)>,
     /// All changes of this replica, including its returns.
     pub counts: Counts,
 }
@@ -109,6 +112,8 @@ pub struct ElectionGroup {
 pub struct Summary {
     /// The totals of the whole cluster.
     pub isr_changes: Counts,
+    /// The fewest and the most records that a follower lacked when its leader removed it; `None` if no line says.
+    pub records_behind: Option<(i64, i64)>,
     /// One entry for each pair of a leader and an author.
     pub by_leader: Vec<LeaderCounts>,
     /// One entry for each broker that an ISR change names.
@@ -128,6 +133,23 @@ struct Row<'a> {
     direction: Direction,
     /// The time since the replica left, if it returns and both times are known.
     absence_ms: Option<i64>,
+}
+
+impl Row<'_> {
+    /// Whether the replica really left the ISR.
+    fn is_removal(&self) -> bool {
+        self.direction == Direction::Left && self.change.status.is_applied()
+    }
+
+    /// Returns how far the log of a removed replica ended before the leader's; `None` if the line lacks either.
+    fn records_behind(&self) -> Option<i64> {
+        let offsets = &self.change.offsets;
+        let (_, follower_end) = offsets
+            .followers
+            .iter()
+            .find(|(id, _)| *id == self.broker)?;
+        self.is_removal().then_some(offsets.leo? - follower_end)
+    }
 }
 
 /// Groups items by a key. The largest group comes first.
@@ -160,6 +182,11 @@ impl Summary {
 
         Summary {
             isr_changes: counts(&Vec::from_iter(&rows)),
+            records_behind: rows
+                .iter()
+                .filter_map(Row::records_behind)
+                .minmax()
+                .into_option(),
             by_leader: by_leader.collect(),
             by_follower: by_follower.collect(),
             together: bursts(&rows),
@@ -174,13 +201,18 @@ fn left_repeatedly(history: &History, rows: &[Row<'_>]) -> Vec<Repeated> {
     let mut repeated = Vec::new();
     for ((partition, broker), rows) in group_by(rows, |row| (row.change.partition, row.broker)) {
         let removals = || rows.iter().filter(|row| row.direction == Direction::Left);
-        let applied = removals()
-            .filter(|row| row.change.status.is_applied())
-            .count();
+        let applied = removals().filter(|row| row.is_removal()).count();
         let without_effect = removals().count() - applied;
 
         if applied > 1 || without_effect > 1 {
+            let times_ms = removals()
+                .filter(|row| row.is_removal())
+                .map(|row| row.change.exact_time());
+            let intervals_ms = times_ms
+                .tuple_windows()
+                .filter_map(|(earlier, later)| Some(later? - earlier?));
             repeated.push(Repeated {
+                interval_ms: intervals_ms.minmax().into_option(),
                 partition: history.partitions[partition].name.clone(),
                 broker,
                 period: Period::of(removals().filter_map(|row| row.change.time_ms)),

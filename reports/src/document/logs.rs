@@ -223,7 +223,8 @@ impl<'a> View<'a> {
     /// Returns the sentences that qualify the headline.
     fn remarks(&self) -> Vec<String> {
         let Logs { input, history, .. } = self.logs;
-        let mut remarks = Vec::from_iter(self.largest_truncation());
+        let mut remarks = Vec::from_iter(self.removal_remark());
+        remarks.extend(self.largest_truncation());
         remarks.extend(self.controller_remarks());
         remarks.extend(self.harm_remarks());
         remarks.extend(self.uncertainty_remarks());
@@ -244,6 +245,53 @@ impl<'a> View<'a> {
             counted(input.lines, "line")
         ));
         remarks
+    }
+
+    /// Says who removed replicas, how far behind they were, and how often the most frequent one left.
+    /// Returns `None` if the logs show none of that.
+    fn removal_remark(&self) -> Option<String> {
+        let summary = &self.summary;
+        let mut sentences = Vec::new();
+
+        let repeated = summary
+            .left_repeatedly
+            .iter()
+            .filter(|replica| replica.counts.left > 1);
+        if let Some(replica) = repeated.min_by_key(|replica| Reverse(replica.counts.left)) {
+            let apart = replica
+                .interval_ms
+                .map(|range| format!(", {} apart", span(range, rounded_duration)));
+            sentences.push(format!(
+                "Broker {} left the ISR of {} {} times{}.",
+                replica.broker,
+                replica.partition,
+                count(replica.counts.left),
+                apart.unwrap_or_default()
+            ));
+        }
+
+        let authors = [
+            (Author::Leader, "a leader"),
+            (Author::Controller, "the controller"),
+        ];
+        let shares = authors.into_iter().filter_map(|(author, name)| {
+            let rows = summary.by_leader.iter().filter(|row| row.author == author);
+            let removals: u64 = rows.map(|row| row.counts.left).sum();
+            (removals > 0).then(|| format!("{} by {name}", count(removals)))
+        });
+        let shares = listed(shares);
+        if !shares.is_empty() {
+            sentences.push(format!("Removals: {shares}."));
+        }
+
+        if let Some(range) = summary.records_behind {
+            let unit = if range == (1, 1) { "record" } else { "records" };
+            sentences.push(format!(
+                "The leader logged the follower as {} {unit} behind.",
+                span(range, count)
+            ));
+        }
+        (!sentences.is_empty()).then(|| sentences.join(" "))
     }
 
     /// Describes the largest of the truncations whose size is known.
@@ -743,6 +791,17 @@ impl<'a> LastState<'a> {
 /// `one` and `many` are the singular and the plural of the words after the number.
 fn count_remark(total: usize, one: &str, many: &str, rest: &str) -> Option<String> {
     (total > 0).then(|| format!("{} {rest}", plural(total, one, many)))
+}
+
+/// Formats a range as `LOW to HIGH`, or as one value if both look the same.
+fn span((low, high): (i64, i64), format: fn(i64) -> String) -> String {
+    [low, high].map(format).into_iter().dedup().join(" to ")
+}
+
+/// Formats milliseconds. From 1 s on it rounds to 100 ms, so that a regular interval looks regular.
+fn rounded_duration(ms: i64) -> String {
+    let step_ms = if ms < 1_000 { 1.0 } else { 100.0 };
+    duration((ms as f64 / step_ms).round() * step_ms)
 }
 
 /// Whether a truncation went below the high watermark. Only then does it have that offset.

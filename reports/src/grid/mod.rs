@@ -87,7 +87,7 @@ impl Estimate {
 impl<'a> Grid<'a> {
     pub(crate) fn new(results: &'a Results) -> Self {
         let plan = &results.plan;
-        let producers = plan.scenario.file().producers.len();
+        let producers = &plan.scenario.file().producers;
         let keys = plan.axes.iter().map(|axis| Quantity::new(axis, producers));
         Grid {
             results,
@@ -192,7 +192,8 @@ impl<'a> Grid<'a> {
     }
 
     /// Returns the metrics of [`HEADLINES`], without the harms that no cell has.
-    /// If the runs used a limited resource or were throttled, the time to recover comes first.
+    /// If the runs used a limited resource or were throttled, the time to recover comes first. But it would also
+    /// span the time between several periods out of sync, so the removals then take its place.
     fn serious_metrics(&self) -> Vec<Statistic> {
         let cells = &self.results.cells;
         let is_positive = |metric: MetricId| {
@@ -203,7 +204,15 @@ impl<'a> Grid<'a> {
 
         let mut metrics = Vec::new();
         if is_positive(MetricId::UtilisationPercentMax) || is_positive(MetricId::ThrottledMaxMs) {
-            metrics.push(Statistic::from(MetricId::RecoveryMs));
+            let has_several_periods = cells
+                .iter()
+                .any(|cell| cell.metric(MetricId::OutOfSyncPeriods).max() > Some(1.0));
+            let first = if has_several_periods && is_positive(MetricId::IsrFlaps) {
+                MetricId::IsrShrinks
+            } else {
+                MetricId::RecoveryMs
+            };
+            metrics.push(Statistic::from(first));
         }
         let rows = HEADLINES
             .iter()

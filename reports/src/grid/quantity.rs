@@ -1,8 +1,9 @@
-//! Presents a varied key of a sweep as the quantity that a reader thinks in, such as a request rate.
+//! Presents a varied key of a sweep as the quantity that a reader thinks in, such as a rate.
 //!
 //! A *varied key* is a scenario setting for which the sweep tries several values.
-//! For example, `producer.p.arrivals.mean=2ms,100us` is shown as a request rate of 500 and 10,000 per second.
+//! For example, `producer.p.arrivals.mean=2ms,100us` is shown as a rate of 500 and 10,000 per second.
 
+use isrlab_scenarios::file::Producer;
 use isrlab_scenarios::{Axis, ColumnUnit};
 use itertools::Itertools;
 
@@ -30,8 +31,8 @@ pub(crate) struct Quantity {
 impl Quantity {
     /// Chooses the title, the unit and the format for a varied key.
     ///
-    /// `producers` is the number of producers in the scenario. The title names one only if there are several.
-    pub(crate) fn new(key: &Axis, producers: usize) -> Quantity {
+    /// `producers` are the tables of the scenario. The title names one only if there are several.
+    pub(crate) fn new(key: &Axis, producers: &[Producer]) -> Quantity {
         let mut numbers: Option<Vec<f64>> =
             key.values().iter().map(|value| value.number()).collect();
         let mut converted_column = None;
@@ -41,26 +42,30 @@ impl Quantity {
         });
 
         let of_producer = |quantity: &str, name: &str, unit: &str| match producers {
-            1 => format!("{quantity}{unit}"),
+            [_] => format!("{quantity}{unit}"),
             _ => format!("{quantity} of producer \"{name}\"{unit}"),
         };
-        let request_rate = |name| of_producer("request rate", name, " (requests/s)");
         let is_positive = numbers.iter().flatten().all(|number| *number > 0.0);
 
         let parts = key.key().split('.').collect_vec();
         // Each arm returns the title. Some also convert the numbers, or change their format.
         let title = match (parts.as_slice(), key.unit()) {
-            // The scenario has the time between requests, but people compare rates.
+            // The scenario has the time between sends, but people compare rates.
             (
                 ["producer", name, "arrivals", "mean" | "interval"],
                 Some(ColumnUnit::Milliseconds),
             ) if is_positive => {
                 numbers = numbers.map(|all| all.iter().map(|ms| 1e3 / ms).collect());
-                converted_column = Some(format!("producer.{name}.requests_per_s"));
+                converted_column = Some(format!(
+                    "producer.{name}.{}s_per_s",
+                    arrival_noun(name, producers)
+                ));
                 format = Some(human::count);
-                request_rate(name)
+                rate_title(name, producers)
             }
-            (["producer", name, .., "rate"], Some(ColumnUnit::PerSecond)) => request_rate(name),
+            (["producer", name, .., "rate"], Some(ColumnUnit::PerSecond)) => {
+                rate_title(name, producers)
+            }
             // The scenario has the one-way latency, but the ISR rules depend on the round trip.
             (["link", "follower", "latency", "median"], Some(ColumnUnit::Milliseconds)) => {
                 numbers = numbers.map(|all| all.iter().map(|ms| 2.0 * ms).collect());
@@ -164,6 +169,38 @@ impl Quantity {
     }
 }
 
+/// Returns the tables that the `name` in a key such as `producer.NAME.rate` selects.
+fn selected<'a>(name: &'a str, producers: &'a [Producer]) -> impl Iterator<Item = &'a Producer> {
+    producers
+        .iter()
+        .filter(move |table| name == "*" || table.name == name)
+}
+
+/// Returns what the rate of a producer counts. Batching puts several sends into one request, unless
+/// `records.per.request` replaces it.
+fn arrival_noun(name: &str, producers: &[Producer]) -> &'static str {
+    if selected(name, producers).all(|table| table.records_per_request.is_some()) {
+        "request"
+    } else {
+        "send"
+    }
+}
+
+/// Returns the title for the rate of a producer, such as `send rate of each producer (sends/s)`.
+fn rate_title(name: &str, producers: &[Producer]) -> String {
+    let count: usize = selected(name, producers)
+        .map(|table| table.count.unwrap_or(1))
+        .sum();
+    let owner = match (count, producers) {
+        (1, [_]) => String::new(),
+        (1, _) => format!(" of producer \"{name}\""),
+        (_, [_, _, ..]) if name != "*" => format!(" of each producer \"{name}\""),
+        _ => " of each producer".to_owned(),
+    };
+    let noun = arrival_noun(name, producers);
+    format!("{noun} rate{owner} ({noun}s/s)")
+}
+
 /// Returns the title for the key `link.NAME.latency.STATISTIC`, such as `median one-way latency of clients`.
 fn latency_title(name: &str, statistic: &[&str]) -> String {
     let link = match name {
@@ -180,9 +217,38 @@ fn latency_title(name: &str, statistic: &[&str]) -> String {
 mod tests {
     use super::*;
 
+    fn producer(name: &str, count: Option<usize>, records_per_request: Option<u32>) -> Producer {
+        Producer {
+            name: name.to_owned(),
+            count,
+            records_per_request,
+            ..Producer::default()
+        }
+    }
+
+    #[test]
+    fn a_rate_counts_requests_only_without_batching() {
+        let producers = [
+            producer("a", None, None),
+            producer("b", Some(3), None),
+            producer("c", None, Some(1)),
+        ];
+        for (name, tables, title) in [
+            ("a", 0..1, "send rate (sends/s)"),
+            ("b", 1..2, "send rate of each producer (sends/s)"),
+            ("b", 0..3, "send rate of each producer \"b\" (sends/s)"),
+            ("c", 0..3, "request rate of producer \"c\" (requests/s)"),
+            ("*", 0..3, "send rate of each producer (sends/s)"),
+        ] {
+            let key = format!("producer.{name}.rate=5/s,9/s").parse().unwrap();
+            assert_eq!(Quantity::new(&key, &producers[tables]).title, title);
+        }
+    }
+
     #[test]
     fn keys_are_shown_as_quantities() {
-        let of = |given: &str| Quantity::new(&given.parse().unwrap(), 1);
+        let producers = [producer("p", None, Some(1))];
+        let of = |given: &str| Quantity::new(&given.parse().unwrap(), &producers);
         let rate = of("producer.p.arrivals.mean=2ms,100us");
         assert_eq!(
             (rate.title.as_str(), rate.values.join(" ")),
@@ -198,10 +264,6 @@ mod tests {
             of("link.far.latency.median=1ms").title,
             "median one-way latency of the link \"far\""
         );
-        assert_eq!(
-            Quantity::new(&"producer.p.rate=5/s,9/s".parse().unwrap(), 2).title,
-            "request rate of producer \"p\" (requests/s)"
-        );
         let throttle = of("follower.replication.throttled.rate=25MB,1500kB");
         assert_eq!(throttle.values, ["25 MB/s", "1.5 MB/s"]);
         assert_eq!(of("producer.p.acks=all,1").values, ["all", "1"]);
@@ -216,7 +278,7 @@ mod tests {
             ("0,1,10", "k", "0|1|10"),
             ("a b,c b", "k", "a b|c b"),
         ] {
-            let key = Quantity::new(&format!("k={values}").parse().unwrap(), 1);
+            let key = Quantity::new(&format!("k={values}").parse().unwrap(), &[]);
             let (actual_title, actual_labels) = key.axis(key.has_equal_ratios());
             assert_eq!(actual_title, title);
             assert_eq!(actual_labels.join("|"), labels);

@@ -21,9 +21,9 @@ use isrlab_sim::event::{
     BrokerChange, Change, IsrAuthor, IsrCause, IsrChangeKind, PartitionIndex, QuorumState,
     Resource, Scope, Unavailability,
 };
-use isrlab_sim::protocol::ProduceError;
 use isrlab_sim::protocol::quota::ThrottleSide;
-use isrlab_sim::spec::{ClusterSpec, Effect, Node};
+use isrlab_sim::protocol::{Acks, ProduceError};
+use isrlab_sim::spec::{ClusterSpec, Effect, Node, ProducerSpec};
 use isrlab_sim::summary::{EndedWait, RunSummary, WaitEnd};
 use itertools::{Itertools, izip};
 
@@ -48,6 +48,7 @@ const RULES: &[fn(&PartitionFacts<'_>, &mut Episode)] = &[
     faults_and_limits,
     other_partition,
     producer_waits,
+    round_trips,
     follower_throttle,
     mirror_fault,
     link_faults,
@@ -264,11 +265,9 @@ impl PartitionFacts<'_> {
             return false;
         };
 
-        let timelines = &found.waits.by_partition;
-        let Ok(position) = timelines.binary_search_by_key(&self.index, |(index, _)| *index) else {
+        let Some(timeline) = found.waits.in_partition(self.index) else {
             return false;
         };
-        let (_, timeline) = &timelines[position];
         timeline.listed().iter().any(|outage| {
             impact.time.contains(&outage.from.as_nanos())
                 && outage.wait_max.as_nanos() >= impact.wait_ns / 2
@@ -446,6 +445,48 @@ fn producer_waits(facts: &PartitionFacts<'_>, episode: &mut Episode) {
             WaitEnd::Timeout(setting) => Reason::Timeout(setting.name()),
         });
     }
+}
+
+/// A broker handles the requests of a connection one by one. With `acks=all`, each takes a round trip to the farthest
+/// follower. So the batches queue if a producer fills them faster than that.
+fn round_trips(facts: &PartitionFacts<'_>, episode: &mut Episode) {
+    let leader = episode.first_leader();
+    let impact = &mut episode.impact;
+    let spec = facts.run.spec;
+    let is_shortage = |reason: &Reason| matches!(reason, Reason::BufferFull | Reason::Timeout(_));
+    if !facts.run.has_unexplained_wait(impact) || !impact.reasons.iter().all(is_shortage) {
+        return;
+    }
+
+    let Some(leader) = leader else { return };
+    let followers = facts.brokers().iter().filter(|&&id| id != leader);
+    let round_trips = followers.map(|&id| (spec.fetch_round_trip(id, leader), id));
+    let Some((round_trip, follower)) = round_trips.max() else {
+        return;
+    };
+
+    let round_trip_s = round_trip.as_nanos() as f64 / 1e9;
+    let is_too_fast = |(index, producer): (usize, &ProducerSpec)| {
+        let partitions = facts.run.summary.history.producers[index].partitions.len();
+        let batches_per_s = full_batches_per_s(producer) / partitions as f64;
+        producer.settings.acks == Acks::All
+            && batches_per_s * round_trip_s > 1.0
+            && facts.has_waited(index, impact)
+    };
+    if spec.producers.iter().enumerate().any(is_too_fast) {
+        impact.add_reason(Reason::RoundTrips(follower));
+    }
+}
+
+/// Returns the batches per second that a producer needs if it fills each of them.
+fn full_batches_per_s(producer: &ProducerSpec) -> f64 {
+    let sends_per_s = producer.arrivals.rate();
+    if producer.settings.arrival_is_request {
+        return sends_per_s;
+    }
+
+    let records_per_batch = (producer.settings.batch_size / producer.record_bytes).max(1);
+    sends_per_s * f64::from(producer.records_per_arrival) / f64::from(records_per_batch)
 }
 
 /// A new leader epoch makes a follower forget its lag, so its throttle applies even in the ISR.

@@ -289,7 +289,8 @@ impl DifferenceRow {
 }
 
 /// One row is one rectangle in the heat maps of a sweep with two or more keys. Each plotted metric is a further
-/// column. So is an axis that shows its key in another form: `round_trip_ms` or `producer.NAME.requests_per_s`.
+/// column. So is an axis that shows its key in another form: `round_trip_ms` or `producer.NAME.sends_per_s`.
+/// With `records.per.request`, the latter ends in `requests_per_s`.
 #[derive(Serialize, JsonSchema)]
 #[schemars(rename = "map")]
 pub(crate) struct MapRow {

@@ -265,7 +265,7 @@ fn the_lines_and_the_heat_map_equal_their_table_and_show_the_limit() {
     let column = |name| Vec::from_iter(plotted.iter().filter_map(|row| number(row, name)));
     assert_eq!(column("records_appended"), means);
     assert_eq!(
-        column("producer.producer.requests_per_s"),
+        column("producer.producer.sends_per_s"),
         [20.0, 20.0, 10.0, 10.0]
     );
     let lines = &panels(&report, "lines-records_appended")[0].rows[0];
@@ -654,7 +654,7 @@ fn lines_run_over_numbers_and_never_join_categories() {
             .find(|figure| figure.name.starts_with("lines-"))
             .unwrap()
     };
-    assert!(sweep(&keys).x_title.starts_with("request rate"));
+    assert!(sweep(&keys).x_title.starts_with("send rate"));
     let Data::Line { parts, .. } = &sweep(&keys[1..]).panels[0].rows[0].series[1].data else {
         panic!("the line follows its error bars")
     };

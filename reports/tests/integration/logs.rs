@@ -269,7 +269,7 @@ fn the_clocks_of_two_brokers_do_not_change_the_counts() {
         assert_shows(
             &logs,
             &[
-                "show 1 ISR removal and 1 ISR addition Not",
+                "show 1 ISR removal and 1 ISR addition Removals: 1 by a leader. Not",
                 "1 the leader 1 1",
             ],
         );

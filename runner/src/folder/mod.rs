@@ -1,17 +1,19 @@
 //! The output folder of a command: its lock, its manifest and its files.
 //!
 //! The *manifest*, `manifest.json`, names the command that wrote the folder, and lists its files. A later command
-//! removes the listed files, and leaves those of the user. The subfolder `parts` holds the finished runs of an
-//! unfinished command, so that repeating the command resumes it.
+//! removes the listed files, and leaves those of the user. An edited file counts as the user's.
+//! The subfolder `parts` holds the finished runs of an unfinished command, so that repeating the command resumes it.
 
 mod atomic_file;
 mod ownership;
 
+use std::collections::BTreeMap;
 use std::fs::{self, File, TryLockError};
 use std::io::{self, ErrorKind, Read};
 use std::path::{Path, PathBuf};
 
 pub use atomic_file::AtomicFile;
+use ownership::has_broken_stamp;
 pub use ownership::{Comment, OutputKind, is_any_junit, stamped};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
@@ -50,6 +52,9 @@ pub struct Manifest {
     pub exit_code: Option<u8>,
     /// Each file is listed before it is written.
     pub files: Vec<String>,
+    /// The CRC-32 of each of the `files`, from [`Folder::seal`]. It shows a later edit.
+    #[serde(default)]
+    checksums: BTreeMap<String, u32>,
 }
 
 impl Manifest {
@@ -64,6 +69,7 @@ impl Manifest {
             plan_sha256: None,
             exit_code: None,
             files: Vec::new(),
+            checksums: BTreeMap::new(),
         }
     }
 
@@ -93,7 +99,7 @@ pub enum Replace {
     SameResults,
     /// Any results by isrlab.
     AnyResults,
-    /// Any results, and files of the user that have the name of a new result.
+    /// Any results, even edited ones, and files of the user that have the name of a new result.
     AnyFile,
 }
 
@@ -115,6 +121,7 @@ impl Folder {
     /// # Errors
     /// If the folder is in use, or has files but no manifest. With [`Replace::SameResults`], also if it holds the
     /// results of another command or scenario, or the finished runs of another, unfinished plan.
+    /// Without [`Replace::AnyFile`], also if the user has edited a result, or has files in `parts`.
     pub fn claim(path: &Path, manifest: Manifest, replace: Replace) -> Result<Self, RunError> {
         if path.exists() && !path.is_dir() {
             return Err(unusable(path, "is a file, not a folder; remove it"));
@@ -158,10 +165,14 @@ impl Folder {
                     "is not empty and was not written by isrlab; nothing was changed: empty it";
                 return Err(unusable(path, problem));
             };
+            if self.replace != Replace::AnyFile {
+                self.check_unedited(&earlier)?;
+            }
             self.check_may_replace(&earlier)?;
 
-            let is_same_plan = earlier.plan_sha256 == self.manifest.plan_sha256;
-            if !is_same_plan || self.file(PARTS).is_symlink() {
+            let resumes =
+                earlier.plan_sha256 == self.manifest.plan_sha256 && earlier.exit_code.is_none();
+            if !resumes || self.file(PARTS).is_symlink() {
                 self.remove_parts()?;
             }
             stale.extend(earlier.files.into_iter().filter(|name| is_plain_name(name)));
@@ -175,6 +186,47 @@ impl Folder {
             remove(&path)?;
         }
         Ok(())
+    }
+
+    /// Refuses to replace the `earlier` results if that would remove work of the user.
+    fn check_unedited(&self, earlier: &Manifest) -> Result<(), RunError> {
+        let refuse = |name: &str, problem: &str| {
+            let problem =
+                format!("{problem}; nothing was changed: move it, replace it with --force");
+            Err(unusable(&self.file(name), &problem))
+        };
+
+        for name in earlier.files.iter().filter(|name| is_plain_name(name)) {
+            let path = self.file(name);
+            // A command that was killed has stored no checksums, but its scenarios and pages have their own.
+            let is_edited = match earlier.checksums.get(name) {
+                Some(&stored) => tree_checksum(&path)?.is_some_and(|found| found != stored),
+                None => has_broken_stamp(&path),
+            };
+            if is_edited {
+                return refuse(name, "was edited after isrlab wrote it");
+            }
+        }
+
+        if self.has_foreign_parts(earlier) {
+            return refuse(PARTS, "was not written by isrlab");
+        }
+        Ok(())
+    }
+
+    /// Whether `parts` is a file, or has one that the `earlier` command did not write. A finished command leaves none.
+    fn has_foreign_parts(&self, earlier: &Manifest) -> bool {
+        let path = self.file(PARTS);
+        // Only the link would be removed.
+        if path.is_symlink() {
+            return false;
+        }
+
+        let Ok(entries) = fs::read_dir(&path) else {
+            return path.is_file();
+        };
+        let mut names = entries.flatten().map(|entry| entry.file_name());
+        names.any(|name| earlier.exit_code.is_some() || !is_part_name(&name.to_string_lossy()))
     }
 
     /// Refuses to replace the `earlier` results if [`Replace::SameResults`] protects them.
@@ -222,6 +274,9 @@ impl Folder {
 
     /// Removes the subfolder of the parts, if it exists. Links are not followed.
     fn remove_parts(&self) -> Result<(), RunError> {
+        if self.file(PARTS).is_file() {
+            return remove(&self.file(PARTS));
+        }
         match fs::remove_dir_all(self.file(PARTS)) {
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
             removed => removed.map_err(RunError::io("remove", &self.file(PARTS))),
@@ -252,14 +307,27 @@ impl Folder {
         AtomicFile::write(&self.add(name)?, content)
     }
 
-    /// Marks the command as finished, so that repeating it starts from the beginning.
+    /// Stores the checksums of all listed files, so that a later command notices an edit.
     ///
     /// # Errors
-    /// If the manifest cannot be written, or the parts cannot be removed.
+    /// If a file cannot be read, or the manifest cannot be written.
+    pub fn seal(&mut self) -> Result<(), RunError> {
+        for name in &self.manifest.files {
+            if let Some(checksum) = tree_checksum(&self.path.join(name))? {
+                self.manifest.checksums.insert(name.clone(), checksum);
+            }
+        }
+        self.write_manifest()
+    }
+
+    /// [Seals](Self::seal) the folder, and marks the command as finished, so that repeating it starts from the beginning.
+    ///
+    /// # Errors
+    /// As for [`seal`](Self::seal), or if the parts cannot be removed.
     pub fn finish(&mut self, code: ExitCode) -> Result<(), RunError> {
+        self.remove_parts()?;
         self.manifest.exit_code = Some(code as u8);
-        self.write_manifest()?;
-        self.remove_parts()
+        self.seal()
     }
 
     fn write_manifest(&self) -> Result<(), RunError> {
@@ -328,6 +396,42 @@ pub fn checksum(path: &Path) -> Result<Option<u32>, RunError> {
             Err(source) => return Err(RunError::io("read", path)(source)),
         }
     }
+}
+
+/// Returns the CRC-32 of a file, or of the names and contents in a folder. `None` if `path` is neither.
+fn tree_checksum(path: &Path) -> Result<Option<u32>, RunError> {
+    let Ok(metadata) = fs::symlink_metadata(path) else {
+        return Ok(None);
+    };
+    if !metadata.is_dir() {
+        return if metadata.is_file() {
+            checksum(path)
+        } else {
+            Ok(None)
+        };
+    }
+
+    let entries = fs::read_dir(path).map_err(RunError::io("list", path))?;
+    let mut names = Vec::from_iter(entries.flatten().map(|entry| entry.file_name()));
+    names.sort();
+
+    let mut hasher = crc32fast::Hasher::new();
+    for name in names {
+        let content = tree_checksum(&path.join(&name))?.unwrap_or_default();
+        hasher.update(name.as_encoded_bytes());
+        hasher.update(&content.to_le_bytes());
+    }
+    Ok(Some(hasher.finalize()))
+}
+
+/// Whether a file in `parts` has a name that isrlab gives: `PART.json`, `TABLE-CELL-SEED.csv`, or a temporary one.
+fn is_part_name(name: &str) -> bool {
+    let is_number = |text: &str| text.parse::<u64>().is_ok();
+    let is_part = name.strip_suffix(".json").is_some_and(is_number);
+    let has_rows_of_run = name.strip_suffix(".csv").is_some_and(|stem| {
+        matches!(stem.rsplitn(3, '-').collect::<Vec<_>>()[..], [seed, cell, _] if is_number(seed) && is_number(cell))
+    });
+    is_part || has_rows_of_run || name.starts_with(TEMPORARY_PREFIX)
 }
 
 /// The content of a small file in a result folder; `None` if it does not exist.

@@ -14,6 +14,8 @@ use crate::RunError;
 const HEAD_BYTES: u64 = 1024;
 /// A larger file is not searched for a stamp.
 const STAMPED_BYTES_MAX: u64 = 64 * 1024 * 1024;
+/// The text of a stamp before its checksum.
+const STAMP_START: &str = "Written by isrlab (checksum ";
 
 /// A kind of output file. A new one replaces only an earlier one of the same kind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -102,7 +104,14 @@ pub fn stamped(content: &str, comment: Comment) -> String {
 
 fn stamp(content: &str) -> String {
     let checksum = crc32fast::hash(content.as_bytes());
-    format!("Written by isrlab (checksum {checksum:08x}).")
+    format!("{STAMP_START}{checksum:08x}).")
+}
+
+/// Whether a file has a stamp that does not fit its content any more.
+pub(super) fn has_broken_stamp(path: &Path) -> bool {
+    let is_broken =
+        |text: String| text.contains(STAMP_START) && !OutputKind::Stamped.matches(&text);
+    holds_data(path) && read_start(path, STAMPED_BYTES_MAX).is_ok_and(is_broken)
 }
 
 /// Whether `path` leads to a regular file that is not empty. A stream does not, even if it is redirected to one.

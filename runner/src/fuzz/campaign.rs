@@ -131,6 +131,8 @@ struct Exposure {
     active_faults: u32,
     /// When the first record was sent to each partition.
     first_sent_at: BTreeMap<PartitionIndex, SimTime>,
+    /// When the latest record was sent to each partition.
+    last_sent_at: BTreeMap<PartitionIndex, SimTime>,
     /// When the first record was sent to each partition during a fault.
     first_sent_in_fault_at: BTreeMap<PartitionIndex, SimTime>,
     /// When the ISR of each partition first shrank.
@@ -174,13 +176,24 @@ impl Observer for Exposure {
 
     fn event(&mut self, at: SimTime, event: &Event<'_>) {
         match event {
-            Event::Change(Change::FaultStarted { .. }) => self.active_faults += 1,
+            Event::Change(Change::FaultStarted { .. }) => {
+                self.active_faults += 1;
+                // A record that was sent at this same time is still on its way.
+                for (&partition, _) in self
+                    .last_sent_at
+                    .iter()
+                    .filter(|(_, sent_at)| **sent_at == at)
+                {
+                    self.first_sent_in_fault_at.entry(partition).or_insert(at);
+                }
+            }
             Event::Change(Change::FaultEnded { .. }) => self.active_faults -= 1,
             Event::Change(Change::Isr(change)) if change.kind == IsrChangeKind::Shrink => {
                 self.first_shrunk_at.entry(change.partition).or_insert(at);
             }
             Event::Record(RecordEvent::Sent { stream, .. }) => {
                 self.first_sent_at.entry(stream.partition).or_insert(at);
+                self.last_sent_at.insert(stream.partition, at);
                 if self.active_faults > 0 {
                     self.first_sent_in_fault_at
                         .entry(stream.partition)

@@ -270,6 +270,7 @@ fn map_fault(fault: &mut Fault, new_id: NewId<'_>) -> bool {
     };
     let mut ids = (broker.into_iter())
         .chain(&mut fault.client_broker)
+        .chain(&mut fault.server_broker)
         .chain(&mut fault.add)
         .chain(&mut fault.remove)
         .chain(&mut fault.leader)

@@ -217,7 +217,7 @@ fn plainer(fault: &Fault, brokers: &[i32]) -> Vec<Fault> {
         SlowDisk | SlowNetwork | MetadataDelay | LinkStall | LinkDelay | LinkLoss | Hold => {
             let named = match fault.broker {
                 Some(BrokerRef::Id(id)) => Some(id),
-                _ => fault.client_broker,
+                _ => fault.server_broker.or(fault.client_broker),
             };
             let affected = (brokers.iter()).filter(|&&id| named.is_none_or(|named| named == id));
             affected

@@ -14,6 +14,7 @@ use isrlab_sim::protocol::profile::ClientProfile;
 use isrlab_sim::protocol::{Acks, Profile};
 use isrlab_sim::spec::{self, ClientHost, ConsumerSpec, ProducerSpec};
 
+use super::recorded::Load;
 use super::{Blueprint, InputFiles, claim_name, clock, mirror, or_millis, set, settings, storage};
 use crate::diagnostic::Problem;
 use crate::document::Location;
@@ -51,6 +52,7 @@ pub(super) fn producers(
 ) -> Result<Vec<ProducerSpec>, Problem> {
     let mut producers = Vec::new();
     let mut names = HashSet::new();
+    let unix_origin = inputs.unix_origin(&blueprint.file.producers);
     for (table, at) in blueprint.root.zip("producer", &blueprint.file.producers) {
         if producers.len() + table.count.unwrap_or(1) > PRODUCERS_MAX {
             return at.refuse(
@@ -61,7 +63,12 @@ pub(super) fn producers(
         }
 
         let table_names = claim_producer_names(&mut names, table, at)?;
-        let template = producer(blueprint, table, at, inputs)?;
+        let load = Load {
+            producer: &table.name,
+            unix_origin,
+            duration: blueprint.file.duration.0,
+        };
+        let template = producer(blueprint, table, load, at, inputs)?;
         let partitions = blueprint.topics[template.topic].partitions.len();
 
         // Clones are spread over one interval even if `first` gives a time. Otherwise they would send in bursts.
@@ -194,6 +201,7 @@ fn check_producer_keys(table: &Producer, at: &Location) -> Result<(), Problem> {
 fn producer(
     blueprint: &Blueprint,
     table: &Producer,
+    load: Load<'_>,
     at: &Location,
     inputs: &mut InputFiles,
 ) -> Result<ProducerSpec, Problem> {
@@ -217,13 +225,7 @@ fn producer(
 
     let arrival_bytes = u64::from(spec.records_per_arrival) * u64::from(spec.record_bytes);
     spec.arrivals = match &table.arrivals {
-        Some(table) => arrivals(
-            table,
-            blueprint.file.duration.0,
-            arrival_bytes,
-            at.entry("arrivals"),
-            inputs,
-        )?,
+        Some(table) => arrivals(table, load, arrival_bytes, at.entry("arrivals"), inputs)?,
         None => spec::Arrivals::Constant {
             first: Default::default(),
             interval: interval(table.rate, arrival_bytes, at)?.unwrap_or_default(),
@@ -286,10 +288,10 @@ fn interval(
     Ok(Some(SimDuration::from_nanos(nanos as u64)))
 }
 
-/// Converts an `arrivals` table. The load lasts for `duration`, and each arrival has `arrival_bytes`.
+/// Converts an `arrivals` table. Each arrival has `arrival_bytes`.
 fn arrivals(
     table: &Arrivals,
-    duration: SimDuration,
+    load: Load<'_>,
     arrival_bytes: u64,
     at: &Location,
     inputs: &mut InputFiles,
@@ -349,7 +351,7 @@ fn arrivals(
             until,
         },
         ArrivalKind::Recorded => spec::Arrivals::Recorded {
-            arrivals: inputs.arrivals(table, duration, at)?,
+            arrivals: inputs.arrivals(table, load, at)?,
         },
     })
 }

@@ -184,6 +184,7 @@ impl FaultBuilder<'_> {
             ("leader", self.table.leader),
             ("follower", self.table.follower),
             ("client.broker", self.table.client_broker),
+            ("server.broker", self.table.server_broker),
         ] {
             self.blueprint
                 .check_brokers(id.as_slice(), self.at.entry(key))?;
@@ -239,9 +240,19 @@ impl FaultBuilder<'_> {
         })
     }
 
-    /// Returns an effect on the connections from the table's client to `target`, or else to any broker.
+    /// Returns an effect on the connections that the table selects. `target` has its `broker`, `brokers` or `rack`.
     fn on_connections(&self, target: Option<Target>, how: Impairment) -> Result<Effect, Problem> {
-        let links = LinkSet::Connections(self.client()?, target);
+        for key in ["broker", "brokers", "rack"] {
+            self.at.forbid_both([key, "server.broker"])?;
+        }
+
+        let links = match (self.client()?, target) {
+            (None, Some(brokers)) => LinkSet::OfBrokers(brokers),
+            (client, servers) => {
+                let server = self.table.server_broker.map(Target::from);
+                LinkSet::Connections(client, servers.or(server))
+            }
+        };
         Ok(Effect::Links {
             links,
             how,

@@ -102,7 +102,7 @@ pub(crate) struct Blueprint {
     pub sweep: Option<SweepSpec>,
     /// The brokers, sorted by id.
     pub brokers: Vec<BrokerSpec>,
-    topics: Vec<TopicSpec>,
+    pub topics: Vec<TopicSpec>,
     /// A table with `count = N` adds N producers (clones). The client settings depend on the
     /// profile, and are set later.
     producers: Vec<ProducerSpec>,

@@ -14,9 +14,11 @@ use isrlab_sim::spec::RecordedArrival;
 use itertools::Itertools;
 
 use super::check_order;
+use crate::check_names::{COLUMNS, ROWS};
 use crate::diagnostic::Problem;
 use crate::document::Location;
-use crate::file::Arrivals;
+use crate::file::{Arrivals, Producer};
+use crate::import::UnusedSetting;
 use crate::source::position;
 use crate::suggest::{excerpt, nearest};
 
@@ -51,8 +53,39 @@ pub(crate) struct InputFiles {
     pub allow_outside: bool,
     /// The files that have been read so far.
     pub files: Vec<InputFile>,
-    /// Warnings about the parts of files that the runs do not use.
-    pub notes: Vec<String>,
+    /// The columns and rows of recorded arrivals that the runs do not use.
+    pub unused: Vec<UnusedSetting>,
+}
+
+/// Places a producer's recorded arrivals in a run.
+#[derive(Clone, Copy)]
+pub(super) struct Load<'a> {
+    /// The name of the `[[producer]]` table.
+    pub producer: &'a str,
+    /// See [`InputFiles::unix_origin`].
+    pub unix_origin: SimTime,
+    /// The time after which the load ends.
+    pub duration: SimDuration,
+}
+
+impl Load<'_> {
+    /// Reports a `part`, [`COLUMNS`] or [`ROWS`], of the arrivals at `place`, which may be empty.
+    fn unused(self, part: &str, place: &str, reason: &str) -> UnusedSetting {
+        let name = format!("producer.{}.{part}", self.producer);
+        UnusedSetting::new(&name, place, reason)
+    }
+
+    /// Reports the arrivals that come after the end of the load; `None` if none does.
+    fn late_rows(self, arrivals: &[RecordedArrival], place: &str) -> Option<UnusedSetting> {
+        let duration = self.duration;
+        let rows = arrivals.len();
+        let late =
+            rows - arrivals.partition_point(|arrival| arrival.at <= SimTime::ZERO + duration);
+        let reason = format!(
+            "the load ends at duration = {duration}, which leaves out {late} of {rows} rows with records"
+        );
+        (late > 0).then(|| self.unused(ROWS, place, &reason))
+    }
 }
 
 /// A mistake in a recorded file. The message follows the name of the file and a colon.
@@ -99,11 +132,23 @@ impl From<csv::Error> for FileError {
 }
 
 impl InputFiles {
-    /// Returns the arrivals of a table of kind `recorded`. The load ends after `duration`.
+    /// Returns the Unix time that is time 0 of a run: that of the earliest row in all files with Unix times.
+    /// So the recordings of several producers keep their distance.
+    pub(super) fn unix_origin(&mut self, producers: &[Producer]) -> SimTime {
+        let names = producers
+            .iter()
+            .filter_map(|table| table.arrivals.as_ref()?.file.as_ref());
+        // `Self::arrivals` reports a file that cannot be read.
+        let starts = names.filter_map(|name| first_time(&self.text(name).ok()?));
+        let unix_starts = starts.filter(|&start| start >= UNIX_TIME_MIN);
+        unix_starts.min().unwrap_or_default()
+    }
+
+    /// Returns the arrivals of a table of kind `recorded`, without those of 0 records.
     pub(super) fn arrivals(
         &mut self,
         table: &Arrivals,
-        duration: SimDuration,
+        load: Load<'_>,
         at: &Location,
     ) -> Result<Vec<RecordedArrival>, Problem> {
         if table.records.is_some() && table.times.is_none() {
@@ -115,29 +160,37 @@ impl InputFiles {
         }
         at.require_one_of(["file", "times"], "a CSV file, or `times`")?;
 
-        if let Some(name) = &table.file {
-            let parsed = parse_rows(&self.read(name, at, ACCEPTED)?);
-            let (columns, arrivals) = parsed.or_else(|error| error.refuse(name, at, ACCEPTED))?;
-            let notes = [columns.note(), late_rows_note(&arrivals, duration)];
-            for note in notes.iter().flatten() {
-                self.notes.push(format!("{}: {note}", excerpt(name)));
-            }
-            return Ok(arrivals);
+        let mut arrivals = match &table.file {
+            Some(name) => self.arrivals_in_file(name, load, at)?,
+            None => listed_arrivals(table, at)?,
+        };
+        arrivals.retain(|arrival| arrival.records != Some(0));
+
+        let place = excerpt(table.file.as_deref().unwrap_or_default());
+        self.unused.extend(load.late_rows(&arrivals, &place));
+        Ok(arrivals)
+    }
+
+    /// Returns the rows of a CSV file, at their times in the run.
+    fn arrivals_in_file(
+        &mut self,
+        name: &str,
+        load: Load<'_>,
+        at: &Location,
+    ) -> Result<Vec<RecordedArrival>, Problem> {
+        let parsed = parse_rows(&self.read(name, at, ACCEPTED)?);
+        let (columns, mut arrivals) = parsed.or_else(|error| error.refuse(name, at, ACCEPTED))?;
+        if let Some(reason) = columns.describe_ignored() {
+            let header = format!("{}:1", excerpt(name));
+            self.unused.push(load.unused(COLUMNS, &header, &reason));
         }
 
-        let times = table.times.as_deref().unwrap_or_default();
-        check_order(times, PartialOrd::le, at.entry("times"))?;
-        if table.records.is_some() {
-            at.require_length("records", times.len())?;
+        if arrivals[0].at >= UNIX_TIME_MIN {
+            for arrival in &mut arrivals {
+                arrival.at = SimTime::ZERO + (arrival.at - load.unix_origin);
+            }
         }
-        Ok(times
-            .iter()
-            .enumerate()
-            .map(|(index, at)| RecordedArrival {
-                at: at.time(),
-                records: table.records.as_ref().map(|records| records[index]),
-            })
-            .collect())
+        Ok(arrivals)
     }
 
     /// Returns the text of the file `name`, which is the value of `file` in the table `at`.
@@ -203,20 +256,38 @@ impl InputFiles {
     }
 }
 
-/// Says how many rows come too late for a load that ends after `duration`; `None` if none does.
-fn late_rows_note(arrivals: &[RecordedArrival], duration: SimDuration) -> Option<String> {
-    let rows = arrivals.len();
-    let late = rows - arrivals.partition_point(|arrival| arrival.at <= SimTime::ZERO + duration);
-    (late > 0).then(|| {
-        format!("the load ends at duration = {duration}, which leaves out {late} of {rows} rows")
-    })
+/// Returns the arrivals in the keys `times` and `records`.
+fn listed_arrivals(table: &Arrivals, at: &Location) -> Result<Vec<RecordedArrival>, Problem> {
+    let times = table.times.as_deref().unwrap_or_default();
+    check_order(times, PartialOrd::le, at.entry("times"))?;
+    if table.records.is_some() {
+        at.require_length("records", times.len())?;
+    }
+
+    let arrivals = times.iter().enumerate().map(|(index, at)| RecordedArrival {
+        at: at.time(),
+        records: table.records.as_ref().map(|records| records[index]),
+    });
+    Ok(arrivals.collect())
 }
 
-/// Parses a CSV file of arrivals. Unix times are shifted so that the first row is at time 0.
-fn parse_rows(text: &str) -> Result<(Columns, Vec<RecordedArrival>), FileError> {
-    let mut reader = csv::ReaderBuilder::new()
+fn csv_reader(text: &str) -> csv::Reader<&[u8]> {
+    csv::ReaderBuilder::new()
         .trim(csv::Trim::All)
-        .from_reader(text.as_bytes());
+        .from_reader(text.as_bytes())
+}
+
+/// Returns the time of the first row of a CSV file; `None` if the file has a mistake up to there.
+fn first_time(text: &str) -> Option<SimTime> {
+    let mut reader = csv_reader(text);
+    let columns = Columns::find(reader.headers().ok()?).ok()?;
+    let row = reader.records().next()?.ok()?;
+    Some(columns.parse_row(&row).ok()?.at)
+}
+
+/// Parses a CSV file of arrivals. The result has at least one, with the time that the file gives.
+fn parse_rows(text: &str) -> Result<(Columns, Vec<RecordedArrival>), FileError> {
+    let mut reader = csv_reader(text);
     let columns = Columns::find(reader.headers()?)?;
 
     let mut arrivals: Vec<RecordedArrival> = Vec::new();
@@ -236,11 +307,8 @@ fn parse_rows(text: &str) -> Result<(Columns, Vec<RecordedArrival>), FileError> 
         arrivals.push(arrival);
     }
 
-    let first = arrivals.first().ok_or(FileError::Empty)?.at;
-    if first >= UNIX_TIME_MIN {
-        for arrival in &mut arrivals {
-            arrival.at = SimTime::ZERO + (arrival.at - first);
-        }
+    if arrivals.is_empty() {
+        return Err(FileError::Empty);
     }
     Ok((columns, arrivals))
 }
@@ -266,10 +334,10 @@ impl Columns {
         let records = match self.records.map(|column| &row[column]) {
             None | Some("") => None,
             Some(text) => match text.parse::<u32>() {
-                Ok(count) if (1..=records_max).contains(&count) => Some(count),
+                Ok(count) if count <= records_max => Some(count),
                 _ => {
                     return Err(format!(
-                        "has no integer from 1 to {records_max} in column records"
+                        "has no integer from 0 to {records_max} in column records"
                     ));
                 }
             },
@@ -281,7 +349,7 @@ impl Columns {
     }
 
     /// Lists the ignored columns by their numbers; `None` without any.
-    fn note(&self) -> Option<String> {
+    fn describe_ignored(&self) -> Option<String> {
         let numbers = self.ignored.iter().map(|index| index + 1).join(", ");
         let subject = match self.ignored.len() {
             0 => return None,
@@ -289,7 +357,7 @@ impl Columns {
             _ => format!("columns {} are", excerpt(&numbers)),
         };
         Some(format!(
-            "{subject} ignored; isrlab reads only time_{} and records",
+            "{subject} ignored, because isrlab reads only time_{} and records",
             self.unit
         ))
     }

@@ -105,6 +105,19 @@ impl Condition<RunQuantity> {
         margins(&self.expression, &read)
     }
 
+    /// Whether the condition holds only as long as records that meet a fault do not raise its metrics.
+    pub(super) fn needs_records_in_fault(&self, summary: &RunSummary) -> bool {
+        let read = |metric: &Metric, summary: &_| {
+            let Interval(low, high) = range(metric, summary);
+            if metric.needs.needs_records_in_fault() {
+                Interval(low, INFINITY)
+            } else {
+                Interval(low, high)
+            }
+        };
+        truth(&self.expression, summary, read) != Interval::TRUE
+    }
+
     /// Whether the condition is false in every run in which all these metrics are 0.
     pub(crate) fn requires_any(&self, ids: &[MetricId]) -> bool {
         let read = |metric: &Metric, _: &_| {
@@ -214,10 +227,11 @@ fn range(metric: &Metric, summary: &RunSummary) -> Interval {
         Some(Reading::Exact(value) | Reading::Rising(value) | Reading::Observed { value, .. }) => {
             Interval::exactly(scaled(value))
         }
-        Some(Reading::Unfinished { so_far_ns }) => Interval(so_far_ns.into(), INFINITY),
+        Some(Reading::Unfinished { so_far_ns, .. }) => Interval(so_far_ns.into(), INFINITY),
         Some(Reading::Unacknowledged {
             measured_ns,
             counted_ns,
+            ..
         }) => Interval(
             measured_ns.map_or(0, i128::from),
             counted_ns.map_or(INFINITY, i128::from),
@@ -255,6 +269,10 @@ fn proven(metric: &Metric, summary: &RunSummary) -> Interval {
         Some(Reading::Observed {
             value, with_missed, ..
         }) => Interval(scaled(value), scaled(with_missed)),
+        Some(Reading::Unacknowledged { missed_ns, .. }) => {
+            let Interval(low, high) = range(metric, summary);
+            Interval(low, high.max(missed_ns.into()))
+        }
         _ => range(metric, summary),
     }
 }
@@ -334,8 +352,15 @@ fn describe(metric: &Metric, summary: &RunSummary) -> String {
         Some(Reading::Exact(value) | Reading::Rising(value) | Reading::Observed { value, .. }) => {
             format!("{name} = {}", with_unit(value))
         }
-        Some(Reading::Unfinished { so_far_ns }) => {
-            format!("{name} >= {} (the run ended first)", time(so_far_ns))
+        Some(Reading::Unfinished {
+            so_far_ns,
+            missing_broker,
+        }) => {
+            let reason = match missing_broker {
+                Some(id) => format!("broker {id} never returns"),
+                None => "the run ended first".to_owned(),
+            };
+            format!("{name} >= {} ({reason})", time(so_far_ns))
         }
         Some(Reading::Unacknowledged { counted_ns, .. }) => {
             let records = summary.history.records;

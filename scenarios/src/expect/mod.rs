@@ -190,15 +190,14 @@ impl Expectation {
         }
     }
 
-    /// Whether the scenario has faults, and no record of its subject met any in this run.
+    /// Whether it is an upper limit on waits or failures, and no record of its subject met a fault of the scenario.
     pub fn misses_faults(&self, summary: &RunSummary) -> bool {
-        match &self.check {
-            Check::Metrics {
-                subset: Some(subset),
-                ..
-            } => summary.select(subset).history.misses_faults,
-            _ => summary.history.misses_faults,
-        }
+        let Check::Metrics { condition, subset } = &self.check else {
+            return false;
+        };
+        let selected = subset.as_ref().map(|subset| summary.select(subset));
+        let summary = selected.as_ref().unwrap_or(summary);
+        summary.history.misses_faults && condition.needs_records_in_fault(summary)
     }
 
     /// Returns the lowest and the highest value that it allows for a metric of the whole cluster, in
@@ -284,23 +283,29 @@ impl Expectation {
         }
     }
 
-    /// Whether the expectation asks for this violation, usually by naming its property.
-    ///
-    /// For a loss that the settings allow, a condition that requires lost records is enough. Its subject must
-    /// have records in the violation's partition.
-    pub(crate) fn expects(&self, violation: &Violation, summary: &RunSummary) -> bool {
-        match &self.check {
+    /// Whether the expectation names the property of this violation, and its cause if it has one.
+    pub(crate) fn expects(&self, violation: &Violation) -> bool {
+        match self.check {
             Check::Violates(property, cause) => {
-                *property == violation.property
-                    && cause.is_none_or(|cause| cause == violation.cause)
-            }
-            Check::Metrics { condition, subset } => {
-                let covers = |subset: &Subset| subset.covers(violation.partition, &summary.history);
-                violation.allowed_by.is_some()
-                    && subset.as_ref().is_none_or(covers)
-                    && condition.requires_any(&[MetricId::RecordsLost])
+                property == violation.property && cause.is_none_or(|cause| cause == violation.cause)
             }
             _ => false,
+        }
+    }
+
+    /// Whether its condition requires lost records, as `records_lost >= 1` does.
+    pub(crate) fn expects_loss(&self) -> bool {
+        match &self.check {
+            Check::Metrics { condition, .. } => condition.requires_any(&[MetricId::RecordsLost]),
+            _ => false,
+        }
+    }
+
+    /// Returns the records in `of`; `None` for the whole cluster.
+    pub(crate) fn subset(&self) -> Option<&Subset> {
+        match &self.check {
+            Check::Metrics { subset, .. } => subset.as_ref(),
+            _ => None,
         }
     }
 
@@ -440,13 +445,13 @@ impl Expectation {
         let violations = summary.history.violations.iter();
         let best = violations
             .filter(|found| found.property == property)
-            .max_by_key(|found| self.expects(found, summary));
+            .max_by_key(|found| self.expects(found));
         let got = match best {
             Some(found) => violated(property.name(), Some(found.cause)),
             None => NO_VIOLATION.to_owned(),
         };
 
-        if best.is_some_and(|found| self.expects(found, summary)) {
+        if best.is_some_and(|found| self.expects(found)) {
             (Status::Held, got)
         } else {
             failure(&got, &violated(property.name(), cause))

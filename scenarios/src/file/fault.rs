@@ -48,8 +48,9 @@ pub struct Fault {
     /// The affected broker: an id, `"leader of orders-0"`, or the `"subject"` of the event in
     /// `after`.
     ///
-    /// The `link-` kinds affect only the links to this broker, and need an id. Default: any broker,
-    /// for the `link-` kinds and `hold`; all, for `rolling-restart`.
+    /// The `link-` kinds need an id. They affect the links to this broker and its own fetches, but
+    /// not its heartbeats. With a `client.` key, they affect only that client's links to it.
+    /// Default: any broker, for the `link-` kinds and `hold`; all, for `rolling-restart`.
     pub broker: Option<BrokerRef>,
     /// Several brokers, in place of `broker`; not for `hold`. A rolling restart or a replacement takes them
     /// in this order. Other faults affect them at the same time. Default: none.
@@ -64,6 +65,9 @@ pub struct Fault {
     /// Only links over which this producer or share group sends requests. Default: any client.
     #[serde(rename = "client.producer")]
     pub client_producer: Option<String>,
+    /// Only links over which this broker receives requests. Default: any broker.
+    #[serde(rename = "server.broker")]
+    pub server_broker: Option<i32>,
     /// One side of a network partition: broker ids, client names, `"controller"` or `"rack NAME"`.
     /// Default: none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

@@ -59,13 +59,13 @@ pub enum FaultKind {
     #[schemars(extend("x-requires" = ["for", "from"], "x-allows" = ["to", "both.ways"]))]
     Partition,
     /// Messages sent over the links are held back until the fault ends, and then arrive in order.
-    #[schemars(extend("x-requires" = ["for"], "x-allows" = ["client.broker", "client.producer", "broker"]))]
+    #[schemars(extend("x-requires" = ["for"], "x-allows" = ["client.broker", "client.producer", "server.broker", "broker"]))]
     LinkStall,
     /// Messages sent over the links take longer.
-    #[schemars(extend("x-requires" = ["for", "extra"], "x-allows" = ["client.broker", "client.producer", "broker"]))]
+    #[schemars(extend("x-requires" = ["for", "extra"], "x-allows" = ["client.broker", "client.producer", "server.broker", "broker"]))]
     LinkDelay,
     /// Some messages sent over the links are lost. TCP sends them again after 200 ms.
-    #[schemars(extend("x-requires" = ["for"], "x-allows" = ["one.in", "client.broker", "client.producer", "broker"]))]
+    #[schemars(extend("x-requires" = ["for"], "x-allows" = ["one.in", "client.broker", "client.producer", "server.broker", "broker"]))]
     LinkLoss,
     /// A mirror waits up to 5 s for records in flight, flushes its offsets, and restarts, even if
     /// it had failed.
@@ -231,7 +231,7 @@ impl FaultKind {
         )
     }
 
-    /// Whether the fault affects the links from a client to `broker`.
+    /// Whether the fault is one of the `link-` kinds.
     pub fn affects_links(self) -> bool {
         matches!(self, Self::LinkStall | Self::LinkDelay | Self::LinkLoss)
     }

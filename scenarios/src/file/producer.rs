@@ -119,20 +119,20 @@ pub struct Arrivals {
     /// The mean rate of each clone; for `on-off`, during a burst. Default: set by `interval` or
     /// `mean`.
     pub rate: Option<Rate>,
-    /// Time from one request to the next. Default: set by `rate`.
+    /// Time from one send to the next. Default: set by `rate`.
     pub interval: Option<NonZeroDuration>,
-    /// Mean time from one request to the next. Default: set by `rate`.
+    /// Mean time from one send to the next. Default: set by `rate`.
     pub mean: Option<NonZeroDuration>,
-    /// Time of the first request. For `on-off` it counts from the beginning of each burst, and must
+    /// Time of the first send. For `on-off` it counts from the beginning of each burst, and must
     /// be less than `on`.
     ///
     /// Clones are spread over the interval after it. Default: [set by the seed](limits.md#timers), within one interval.
     pub first: Option<Duration>,
     /// Start of the ramp or of the random process.
     ///
-    /// A random process sends its first request one random gap later. Default: `"0s"`.
+    /// A random process first sends one random gap later. Default: `"0s"`.
     pub start: Option<Duration>,
-    /// No request is sent at this time or later. Default: no limit.
+    /// Nothing is sent at this time or later. Default: no limit.
     pub until: Option<NonZeroDuration>,
     /// Mean time from one pause to the next. Default: `"250ms"`.
     #[serde(rename = "pause.every")]
@@ -144,24 +144,25 @@ pub struct Arrivals {
     pub on: Option<NonZeroDuration>,
     /// Length of the pause between bursts. Default: none.
     pub off: Option<Duration>,
-    /// Requests per second at the start of the ramp. Default: none.
+    /// Sends per second at the start of the ramp. Default: none.
     #[schemars(range(min = 1e-9, max = 1e9))]
     pub from: Option<f64>,
-    /// Requests per second at the end of the ramp, and from then on. Default: none.
+    /// Sends per second at the end of the ramp, and from then on. Default: none.
     #[schemars(range(min = 1e-9, max = 1e9))]
     pub to: Option<f64>,
     /// Length of the ramp. Default: none.
     pub over: Option<NonZeroDuration>,
-    /// Times of the requests, in order. Default: those in `file`.
+    /// Times of the sends, in order. Default: those in `file`.
     #[schemars(length(min = 1))]
     pub times: Option<Vec<Duration>>,
-    /// Number of records in the request at each of the `times`. Default: `records.per.request`.
-    #[schemars(length(min = 1), inner(range(min = 1)))]
+    /// Number of records at each of the `times`. Default: the producer's `records` or `records.per.request`.
+    #[schemars(length(min = 1))]
     pub records: Option<Vec<u32>>,
     /// A CSV file, relative to the scenario. It has a sorted column `time_ns`, `time_us`, `time_ms`
-    /// or `time_s`, and optionally `records`. Other columns are ignored. Unix times count from the first row.
+    /// or `time_s`, and optionally `records`. Unix times count from the earliest row of all producers' files.
     ///
-    /// An empty `records` means `records.per.request`. Default: `times`.
+    /// Other columns, and rows after `duration`, are [unused](verdicts.md#unused-producers). An empty `records` has the
+    /// default of the key `records`. Default: `times`.
     pub file: Option<String>,
 }
 
@@ -176,7 +177,7 @@ pub enum ArrivalKind {
     /// At random, independently of each other (a Poisson process). Give `rate` or `mean`.
     #[schemars(extend("x-allows" = ["rate", "mean", "start", "until"]))]
     Poisson,
-    /// Like `poisson`, with random pauses that hold requests back. Give `rate` or `mean`.
+    /// Like `poisson`, with random pauses that hold sends back. Give `rate` or `mean`.
     #[schemars(extend("x-allows" = ["rate", "mean", "pause.every", "pause.mean", "start", "until"]))]
     Paused,
     /// In bursts, from time 0. Give `rate` or `interval`.

@@ -7,7 +7,7 @@
 const SPACES: [char; 3] = [' ', '\t', '\x0c'];
 
 /// The quotes of a shell.
-pub(super) const QUOTES: [char; 2] = ['"', '\''];
+const QUOTES: [char; 2] = ['"', '\''];
 
 /// A name and its value. Either may be a secret, because a malformed line can put any text there.
 #[derive(Clone)]
@@ -16,20 +16,15 @@ pub(super) struct Entry {
     pub value: String,
     /// The line of the file on which it starts, from 1.
     pub line: usize,
-    /// Identifies the path of its section in a YAML file (a `yaml::PathId`); `None` in other files.
-    pub path: Option<u64>,
-    /// Whether a later file replaces it. `value` is then the later one, or empty.
-    pub is_replaced: bool,
 }
 
 /// Parses names and values like Java's `Properties.load`, and trims the values like Kafka.
 ///
 /// `=`, `:` or a space separates a name from its value, and a backslash continues a line.
-/// The text starts on line `first_line` of its file. Also reads
-/// `export KAFKA_NAME="value"`.
-pub(super) fn entries(text: &str, first_line: usize) -> Vec<Entry> {
+/// Also reads `export KAFKA_NAME="value"`.
+pub(super) fn entries(text: &str) -> Vec<Entry> {
     let text = text.replace("\r\n", "\n");
-    let mut lines = (first_line..).zip(text.split(['\n', '\r']));
+    let mut lines = (1..).zip(text.split(['\n', '\r']));
     let mut entries = Vec::new();
     while let Some((line, mut part)) = lines.next() {
         part = part.trim_start_matches(SPACES);
@@ -52,8 +47,6 @@ pub(super) fn entries(text: &str, first_line: usize) -> Vec<Entry> {
             value = value.trim().trim_matches(QUOTES);
         }
         entries.push(Entry {
-            path: None,
-            is_replaced: false,
             name: unescape(name),
             value: unescape(value).trim().to_owned(),
             line,
@@ -123,7 +116,7 @@ mod tests {
             ("export KAFKA_A=\"1\" # one", "KAFKA_A", "1"),
         ] {
             let expected = [(name.to_owned(), value.to_owned())];
-            let found = entries(text, 1)
+            let found = entries(text)
                 .into_iter()
                 .map(|entry| (entry.name, entry.value));
             assert_eq!(Vec::from_iter(found), expected, "{text:?}");

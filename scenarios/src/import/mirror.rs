@@ -239,10 +239,7 @@ impl Properties {
                 let Some(route) = route else { continue };
                 // This is `producer` or `consumer` for the routes to a client. No setting belongs to another word.
                 let (client, _) = route.key_prefix.split_once('.').unwrap_or_default();
-                for Entry {
-                    name, value, line, ..
-                } in last.values()
-                {
+                for Entry { name, value, line } in last.values() {
                     let Some(rest) = name.strip_prefix(&route.name_prefix) else {
                         continue;
                     };

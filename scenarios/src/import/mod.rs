@@ -4,8 +4,7 @@
 //! not applicable, or unknown. A simulated setting becomes overrides of the scenario ([`Properties::layers`]).
 //!
 //! - An *entry* is a name and its value, and its *place* is `FILE:LINE`.
-//! - A *section* is the entries of one broker or application. A YAML file can have many.
-//! - An *owner* reads a setting: `broker`, `producer` or `consumer`.
+//! - An *owner* reads a setting: `broker`, `producer` or `consumer`. A file has the settings of one broker or application.
 //! - An [`UnusedSetting`] could change the result, but does not take effect.
 //!
 //! The methods that add settings count those that they have *used*: applied, or compared with the simulation.
@@ -14,20 +13,18 @@
 //! These files hold passwords. So no text of a file is kept or shown, except the name of a known
 //! setting, and the value of a simulated one if it is a number or an accepted word.
 
-mod deployment;
+mod cluster;
 mod export;
 mod java;
 mod librdkafka;
 mod mirror;
-mod overlay;
 mod quorum;
-mod release;
 mod versioned;
-mod yaml;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::PathBuf;
+use std::path::Path;
 
+pub(crate) use cluster::VERSION;
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::protocol::Profile;
 use isrlab_sim::protocol::controller::ControllerKind;
@@ -35,19 +32,19 @@ use isrlab_sim::spec::ClusterSpec;
 use itertools::Itertools;
 use java::Entry;
 use mirror::Reader;
-use overlay::Content;
 pub(crate) use quorum::UNPLACED;
 use versioned::{BY_VERSION, Owner, VersionedSetting};
-pub(crate) use yaml::looks_like_yaml;
 
 use crate::diagnostic::LoadError;
-use crate::file::{ClientLibrary, ScenarioFile, Topic, parse_size};
+use crate::file::{ClientLibrary, ScenarioFile, parse_size};
 use crate::kafka::{fixed_default, is_not_simulated, is_setting, is_setting_of, setting_names};
 use crate::layer::{Layer, LayerKind};
+use crate::read::read_bytes;
 use crate::schema::SchemaNode;
 use crate::suggest::nearest;
 
 const BROKER: &str = "broker";
+const TOPIC: &str = "topic";
 pub(crate) const CLIENTS: [&str; 2] = ["producer", "consumer"];
 
 /// Number of unknown names that get a suggestion. Finding one takes a comparison with every setting.
@@ -80,9 +77,10 @@ const REPLICATION_PREFIXES: [&str; 14] = [
 /// Plugins of brokers have their own clients and topics, whose settings end with Kafka's names.
 const PLUGIN_PREFIXES: [&str; 4] = ["confluent.", "cruise.control.", "rlmm.", "rsm."];
 
-/// Files that a Compose file names are not opened, because it may come from a stranger.
-const ENV_FILE_HELP: &str =
-    "`env_file` is not read; pass the output of `docker compose config` instead";
+/// Shows how to convert a file that [`is_yaml`].
+pub(crate) const YAML_HELP: &str = "isrlab reads no YAML or JSON. Extract the settings of one broker or client, and pass \
+    the result to --properties. For example, with Strimzi:\n    \
+    yq -o props 'select(.kind == \"Kafka\") | .spec.kafka.config' kafka.yaml > server.properties";
 
 // The reasons why a setting is unused.
 const DIFFERS: &str = "it is not simulated, and differs from its default";
@@ -114,14 +112,6 @@ fn is_default(default: &str, value: &str) -> bool {
             None => pattern.eq_ignore_ascii_case(value),
         })
 }
-
-/// The key of Docker Compose that names another file with settings.
-const ENV_FILE: &str = "env_file";
-const VERSION: &str = "version";
-const BROKERS: &str = "brokers";
-
-/// The names of unused settings that Kafka lacks, because they describe a deployment.
-pub(crate) const DEPLOYMENT_NAMES: [&str; 3] = [ENV_FILE, VERSION, BROKERS];
 
 /// A setting of the user that could change the result, and does not take effect. It holds no secret.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -171,7 +161,7 @@ struct Setting {
 pub(crate) struct Properties {
     /// The paths of the files, in the order of reading.
     pub(crate) files: Vec<String>,
-    /// The simulated settings, by names such as `min.insync.replicas`, `producer.acks` or `topic.NAME.partitions`.
+    /// The simulated settings, by names such as `min.insync.replicas` or `producer.acks`.
     simulated: BTreeMap<String, Setting>,
     /// Settings of Kafka that are not simulated.
     not_simulated: BTreeSet<String>,
@@ -180,24 +170,21 @@ pub(crate) struct Properties {
     not_applicable: BTreeSet<String>,
     /// `FILE:LINE` of each name that Kafka does not have. The name itself might be a secret.
     unknown_places: Vec<String>,
-    /// Whether the brokers use ZooKeeper instead of KRaft; `None` if the files do not say.
-    has_zookeeper: Option<bool>,
-    /// The first two numbers of `inter.broker.protocol.version`.
-    protocol_version: Option<(u8, u8)>,
+    /// A file that has each kind of controller. The key is whether that is ZooKeeper instead of KRaft.
+    controller_files: BTreeMap<bool, String>,
     /// The settings that are unused under every profile, and that could change the result.
     unused: Vec<UnusedSetting>,
-    /// The settings of controllers in the files of other nodes, each with its value.
-    skipped_on_brokers: Vec<(UnusedSetting, String)>,
+    /// The settings that are in the file of a node that ignores them, each with the overrides that would give it to
+    /// its owners. For example, a broker's file has a setting of controllers or topics.
+    misplaced: Vec<(UnusedSetting, Vec<Layer>)>,
     /// Notes that hold under every profile.
     file_notes: Vec<String>,
-    /// The file that decided `has_zookeeper`.
-    controller_file: String,
     controllers: quorum::Controllers,
     /// A file whose producer settings have a name that only librdkafka has.
     librdkafka_file: Option<String>,
     /// The settings whose default depends on the version, and so on the profile.
     versioned: Vec<VersionedSetting>,
-    pub(crate) deployment: deployment::Deployment,
+    pub(crate) cluster: cluster::StatedCluster,
     /// `FILE:LINE` of each client setting without the prefix `producer.` or `consumer.`.
     pub(crate) unprefixed: BTreeSet<String>,
 }
@@ -210,7 +197,7 @@ impl Properties {
             .any(|unused| unused.name == name && unused.reason == AMBIGUOUS_HELP)
     }
 
-    /// Returns the overrides that would give a setting to its other possible owner: the clients, or the
+    /// Returns the overrides that would give a setting to its other possible owner: the clients, the topics or the
     /// controllers. `None` if its owner is not the reason why it is unused.
     pub(crate) fn other_owner_layers(
         &self,
@@ -222,12 +209,8 @@ impl Properties {
             place,
             reason,
         } = unused;
-        if let Some((_, value)) = self
-            .skipped_on_brokers
-            .iter()
-            .find(|(skipped, _)| skipped == unused)
-        {
-            return Some(layers_for(name, value, place, scenario));
+        if let Some((_, layers)) = self.misplaced.iter().find(|(other, _)| other == unused) {
+            return Some(layers.clone());
         }
         if reason != AMBIGUOUS_HELP {
             return None;
@@ -279,7 +262,10 @@ impl Properties {
         self.file_notes
             .iter()
             .cloned()
-            .chain(self.other_controller(profiles).map(|unused| unused.reason))
+            .chain(
+                self.other_controllers(profiles)
+                    .map(|(_, unused)| unused.reason),
+            )
             .chain((!account.is_empty()).then_some(account))
             .map(|note| format!("--properties: {note}"))
             .collect()
@@ -287,26 +273,20 @@ impl Properties {
 
     /// Returns the settings that could change the result, and that have no layer.
     pub(crate) fn unused(&self, profiles: &[Profile]) -> impl Iterator<Item = UnusedSetting> {
-        let fits =
-            |profile: &Profile| Some(profile.controller.has_zookeeper()) == self.has_zookeeper;
-        let controller = if profiles.iter().any(fits) {
-            None
-        } else {
-            self.other_controller(profiles)
+        let is_simulated = |has_zookeeper| {
+            profiles
+                .iter()
+                .any(|profile| profile.controller.has_zookeeper() == has_zookeeper)
         };
-        let skipped = self.skipped_on_brokers.iter().map(|(setting, _)| setting);
-        let unused = self.unused.iter().chain(skipped);
-        let versions = self.deployment.other_versions(profiles, self.has_zookeeper);
+        let controller =
+            self.other_controllers(profiles)
+                .filter_map(move |(has_zookeeper, unused)| {
+                    (!is_simulated(has_zookeeper)).then_some(unused)
+                });
+        let misplaced = self.misplaced.iter().map(|(setting, _)| setting);
+        let unused = self.unused.iter().chain(misplaced);
+        let versions = self.cluster.other_versions(profiles, self.has_zookeeper());
         unused.cloned().chain(controller).chain(versions)
-    }
-
-    /// Returns the override that selects the version of the files; `None` if they name none.
-    pub(crate) fn profile_layer(&self) -> Option<Layer> {
-        let (profile, place) = self.deployment.profile(self.has_zookeeper)?;
-        Some(Layer {
-            place: place.to_owned(),
-            ..Layer::of_override(LayerKind::Property, "compare", profile.name())
-        })
     }
 
     /// Reports the settings that differ from their default in the version of one of the `specs`.
@@ -327,10 +307,34 @@ impl Properties {
         unused
     }
 
-    /// Reports the brokers' kind of controller if one of the `profiles` has the other kind. It
+    /// Whether the brokers use ZooKeeper instead of KRaft; `None` if the files do not say, or disagree.
+    fn has_zookeeper(&self) -> Option<bool> {
+        self.controller_files.keys().copied().exactly_one().ok()
+    }
+
+    /// Returns each report of [`Self::other_controller`], with whether its file has ZooKeeper.
+    fn other_controllers(
+        &self,
+        profiles: &[Profile],
+    ) -> impl Iterator<Item = (bool, UnusedSetting)> {
+        self.controller_files
+            .iter()
+            .filter_map(|(&has_zookeeper, file)| {
+                Some((
+                    has_zookeeper,
+                    self.other_controller(has_zookeeper, file, profiles)?,
+                ))
+            })
+    }
+
+    /// Reports the kind of controller in a `file` if one of the `profiles` has the other kind. It
     /// suggests the profile of the brokers' version or protocol version, or else the newest.
-    fn other_controller(&self, profiles: &[Profile]) -> Option<UnusedSetting> {
-        let has_zookeeper = self.has_zookeeper?;
+    fn other_controller(
+        &self,
+        has_zookeeper: bool,
+        file: &str,
+        profiles: &[Profile],
+    ) -> Option<UnusedSetting> {
         let name = if has_zookeeper {
             "zookeeper.connect"
         } else {
@@ -342,25 +346,21 @@ impl Properties {
             profile.controller.has_zookeeper() != has_zookeeper
         })?;
 
-        // A protocol version such as 2.8 includes every patch release.
-        let version_max = self
-            .protocol_version
-            .map(|(major, minor)| vec![major.into(), minor.into(), u32::MAX]);
         let controller = if has_zookeeper {
             ControllerKind::ZooKeeper
         } else {
             ControllerKind::Kraft
         };
-        let suggested = match self.deployment.profile(self.has_zookeeper) {
-            Some((profile, _)) if profile.controller.has_zookeeper() == has_zookeeper => profile,
-            _ => Profile::latest(version_max.as_deref(), Some(controller)),
+        let suggested = match self.cluster.profile(Some(has_zookeeper)) {
+            Some(profile) if profile.controller.has_zookeeper() == has_zookeeper => profile,
+            _ => Profile::latest(None, Some(controller)),
         };
 
         let reason = format!(
             "the settings are for {wanted}, but {simulated} is simulated under {others}; use a profile such as --profile {}",
             suggested.name()
         );
-        Some(UnusedSetting::new(name, &self.controller_file, &reason))
+        Some(UnusedSetting::new(name, file, &reason))
     }
 
     /// Returns the overrides that apply the settings to a scenario, first those of the brokers.
@@ -383,113 +383,59 @@ impl Properties {
         layers
     }
 
-    /// Adds the settings of more files. Fails if `scenario` uses nothing of one file.
-    pub(crate) fn read(
-        &mut self,
-        paths: &[PathBuf],
-        scenario: &ScenarioFile,
-    ) -> Result<(), LoadError> {
-        let mut files = Vec::new();
-        for path in paths {
-            files.push((path.display().to_string(), Content::read(path)?));
-        }
-
-        overlay::replace_entries(&mut files);
-        self.deployment.add(&overlay::take_components(&mut files));
-        for (file, content) in files {
-            self.add_file(file, content, scenario)?;
-        }
-        Ok(())
-    }
-
-    /// Adds the settings of one file. Fails if none of them is used.
-    fn add_file(
-        &mut self,
-        file: String,
-        content: Content,
-        scenario: &ScenarioFile,
-    ) -> Result<(), LoadError> {
+    /// Adds the settings of a file. Fails if it cannot be read, or if `scenario` uses nothing of it.
+    pub(crate) fn read(&mut self, path: &Path, scenario: &ScenarioFile) -> Result<(), LoadError> {
+        let file = path.display().to_string();
+        let mut entries = read_entries(path)?;
         self.files.push(file.clone());
         let earlier_unused_count = self.unused.len();
-        let had_zookeeper = self.has_zookeeper;
-        // `read` has already taken the version and the number of brokers from all files. That counts as a use.
-        let describes_deployment = self.deployment.files.contains(&file);
-        let mut used = if describes_deployment { 1 } else { 0 };
 
-        let is_yaml = matches!(content, Content::Yaml(_));
-        let mut yaml_help = None;
-        let mut sections = match content {
-            Content::Yaml(found) => {
-                yaml_help = help_for_unused_yaml(&found, scenario);
-                used += self.add_resources(&found, &file, scenario)?;
-                found.sections
-            }
-            Content::Java(entries) => {
-                for Entry { name, line, .. } in ambiguous_entries(&entries, scenario) {
-                    self.note_unused(name, &format!("{file}:{line}"), AMBIGUOUS_HELP);
-                }
-                vec![entries]
+        let has_release = self.cluster.take_release(&mut entries, &file);
+        for Entry { name, line, .. } in ambiguous_entries(&entries, scenario) {
+            self.note_unused(name, &format!("{file}:{line}"), AMBIGUOUS_HELP);
+        }
+
+        let is_broker = entries
+            .iter()
+            .any(|entry| BROKER_MARKS.contains(&setting_name(&entry.name).as_str()));
+        let used = match Reader::of(&entries, scenario).filter(|_| !is_broker) {
+            Some(reader) => self.add_connect(reader, &entries, &file, scenario)?,
+            None => {
+                self.translate_names(&mut entries, is_broker, &file);
+                self.add_entries(&entries, &file, scenario)?
             }
         };
 
-        for entries in &mut sections {
-            used += self.prepare_section(entries, &file, scenario)?;
-        }
-        if is_yaml {
-            // Most sections of a YAML file are about other things.
-            sections.retain(|entries| entries.iter().any(|entry| resembles_setting(&entry.name)));
-        }
-
-        for entries in &sections {
-            used += self.add_section(entries, &file, scenario)?;
-        }
-        if self.has_zookeeper != had_zookeeper {
-            self.controller_file.clone_from(&file);
-        }
-        if used > 0 {
+        if used > 0 || has_release {
             return Ok(());
         }
 
         let help = spelling_help(&self.unused[earlier_unused_count..])
-            .or(yaml_help.map(str::to_owned))
-            .unwrap_or_else(|| self.help_for_unused_file(&sections).to_owned());
+            .unwrap_or_else(|| self.help_for_unused_file(&entries).to_owned());
         let message = "has no setting that isrlab uses";
         Err(LoadError::in_file(&file, message, Some(help)))
     }
 
-    /// Converts the names of a section to those of brokers and Java clients.
-    ///
-    /// A section of Kafka Connect is added immediately instead, and left empty. Returns how many settings that used.
-    fn prepare_section(
-        &mut self,
-        entries: &mut Vec<Entry>,
-        file: &str,
-        scenario: &ScenarioFile,
-    ) -> Result<usize, LoadError> {
-        let is_broker = entries
-            .iter()
-            .any(|entry| BROKER_MARKS.contains(&setting_name(&entry.name).as_str()));
-        if !is_broker && let Some(reader) = Reader::of(entries, scenario) {
-            return self.add_connect(reader, &std::mem::take(entries), file, scenario);
-        }
-
+    /// Converts the names of variables and of librdkafka to those of brokers and Java clients.
+    fn translate_names(&mut self, entries: &mut [Entry], is_broker: bool, file: &str) {
         for entry in entries.iter_mut() {
             entry.name = setting_name(&entry.name);
         }
-        if !is_broker {
-            let is_librdkafka_producer = librdkafka::translate(entries);
-            if is_librdkafka_producer {
-                self.librdkafka_file = Some(file.to_owned());
-                self.file_notes.push(format!(
-                    "{file}: the names are librdkafka's, so its producer is simulated"
-                ));
-            }
+        if is_broker {
+            return;
         }
-        Ok(0)
+
+        let is_librdkafka_producer = librdkafka::translate(entries);
+        if is_librdkafka_producer {
+            self.librdkafka_file = Some(file.to_owned());
+            self.file_notes.push(format!(
+                "{file}: the names are librdkafka's, so its producer is simulated"
+            ));
+        }
     }
 
     /// Returns the general advice for a file of which nothing is used.
-    fn help_for_unused_file(&self, sections: &[Vec<Entry>]) -> &'static str {
+    fn help_for_unused_file(&self, entries: &[Entry]) -> &'static str {
         if self
             .unused
             .iter()
@@ -498,46 +444,18 @@ impl Properties {
             return mirror::WRONG_PREFIX;
         }
 
-        let has_known_setting = sections.iter().flatten().any(is_known_entry)
+        let has_known_setting = entries.iter().any(is_known_entry)
             || !self.not_simulated.is_empty()
             || !self.not_applicable.is_empty();
         if has_known_setting {
             "its settings are not simulated, or are for a kind of client that the scenario lacks; leave the file out"
         } else {
-            "--properties reads Java properties, KAFKA_* variables, Compose files, Helm values and Strimzi resources"
+            "--properties reads lines such as min.insync.replicas=2 or KAFKA_MIN_INSYNC_REPLICAS=2"
         }
-    }
-
-    /// Adds all of a YAML file but its `sections`, and returns how many settings are used.
-    fn add_resources(
-        &mut self,
-        found: &yaml::Found,
-        file: &str,
-        scenario: &ScenarioFile,
-    ) -> Result<usize, LoadError> {
-        self.has_zookeeper = self.has_zookeeper.or(found.has_zookeeper);
-        if found.has_env_file {
-            self.file_notes.push(format!("{file}: {ENV_FILE_HELP}"));
-            self.unused
-                .push(UnusedSetting::new(ENV_FILE, file, ENV_FILE_HELP));
-        }
-
-        let mut used = self.add_topics(&found.topics, file, scenario)?;
-        if found.changes_earlier_file {
-            used += 1;
-        }
-        for pool in &found.pools {
-            self.controllers.add_pool(pool, file);
-            used += 1;
-        }
-        for (reader, entries) in &found.connect {
-            used += self.add_connect(*reader, entries, file, scenario)?;
-        }
-        Ok(used)
     }
 
     /// Adds the settings of one broker or application, and returns how many of them are used.
-    fn add_section(
+    fn add_entries(
         &mut self,
         entries: &[Entry],
         file: &str,
@@ -547,11 +465,11 @@ impl Properties {
         let last = BTreeMap::from_iter(entries.iter().map(|entry| (entry.name.as_str(), entry)));
         let readers = readers(&Vec::from_iter(last.keys().copied()));
 
-        let mut used = 0;
+        let mut used = usize::from(self.record_controller(&last, file));
         if readers == [BROKER] {
-            self.record_controller(&last);
             let describes_controllers = self.controllers.add_node(&last, file);
-            if describes_controllers {
+            let describes_cluster = self.cluster.add_node(&last, file);
+            if describes_controllers || describes_cluster {
                 used += 1;
             }
         }
@@ -561,22 +479,14 @@ impl Properties {
             if !is_last {
                 continue;
             }
-            // A later file has replaced the entry (see `overlay`). That is no reason to refuse this file.
-            if entry.is_replaced {
-                used += 1;
-                continue;
-            }
 
             let place = format!("{file}:{}", entry.line);
             if !is_known(&entry.name) {
                 self.add_unknown(&entry.name, &place);
                 continue;
             }
-            if entry.name == "inter.broker.protocol.version" {
-                self.deployment.add_feature_level(&entry.value, &place);
-            }
 
-            let is_skipped = self.skip_on_broker(entry, &last, &place);
+            let is_skipped = self.skip_on_broker(entry, &last, &place, scenario);
             if is_skipped {
                 used += 1;
             } else {
@@ -586,7 +496,7 @@ impl Properties {
         Ok(used)
     }
 
-    /// Gives a known setting to its owners, and returns how often it is used. `readers` are those of its section.
+    /// Gives a known setting to its owners, and returns how often it is used. `readers` are those of its file.
     fn add_known(
         &mut self,
         entry: &Entry,
@@ -597,9 +507,7 @@ impl Properties {
         let (owners, name) = owners_and_name(entry, readers, scenario);
         if owners.is_empty() {
             self.not_applicable.insert(entry.name.clone());
-            let reason = "no broker or client of the scenario reads it from this file";
-            self.add_unused_if_critical(name, place, reason);
-            return Ok(0);
+            return Ok(self.add_misplaced(entry, place, scenario));
         }
 
         let mut used = 0;
@@ -630,86 +538,53 @@ impl Properties {
         if !is_simulated {
             self.not_simulated.insert(name.to_owned());
         }
-
-        // This default changes no topic of the scenario, so it is only compared with them.
-        // A value of 1 just repeats Kafka's own default.
-        if name == "default.replication.factor" {
-            used += 1;
-            let fits = |topic| has_factor(topic, &entry.value);
-            if entry.value != "1" && !scenario.topics.iter().all(fits) {
-                let reason = "a topic of the scenario has another number of replicas";
-                self.add_unused_if_critical(name, place, reason);
-            }
-        }
         Ok(used)
     }
 
-    /// Adds the settings of single topics, and returns how many of them are used.
-    fn add_topics(
-        &mut self,
-        topics: &[(String, Vec<Entry>)],
-        file: &str,
-        scenario: &ScenarioFile,
-    ) -> Result<usize, LoadError> {
-        // Other topics do not matter if the file describes all those of the scenario.
-        let is_complete = scenario
-            .topics
-            .iter()
-            .all(|own| topics.iter().any(|(name, _)| *name == own.name));
+    /// Compares a setting that no reader of its file has with the topics and clients for which it may be meant.
+    /// Returns how many of those three kinds it was compared with.
+    fn add_misplaced(&mut self, entry: &Entry, place: &str, scenario: &ScenarioFile) -> usize {
+        let [producer, consumer] = CLIENTS;
+        let (sections, name) = match split_client(&entry.name) {
+            Some((client, name)) => (vec![client], name),
+            None => (vec![TOPIC, producer, consumer], entry.name.as_str()),
+        };
 
         let mut used = 0;
-        for (topic, entries) in topics {
-            for Entry {
-                name,
-                value,
-                line,
-                is_replaced,
-                ..
-            } in entries
-            {
-                if *is_replaced {
-                    used += 1;
-                    continue;
-                }
-
-                let place = format!("{file}:{line}");
-                // These lists are not imported, because `plain_value` accepts only numbers and known words.
-                let schema = if name.ends_with(".throttled.replicas") {
-                    None
-                } else {
-                    SchemaNode::section("topic").key(name)
-                };
-                let default = fixed_default("topic", name);
-
-                if !is_setting(name) && schema.is_none() {
-                    self.add_unknown(name, &place);
-                } else if !scenario.topics.iter().any(|own| own.name == *topic) {
-                    self.not_applicable.insert(name.clone());
-                    if !is_complete && !default.is_some_and(|default| is_default(default, value)) {
-                        self.add_unused_if_critical(
-                            name,
-                            &place,
-                            "the scenario has no topic of this name",
-                        );
-                    }
-                } else if let Some(schema) = schema {
-                    let key = format!("topic.{topic}.{name}");
-                    self.insert(&key, DEFAULT_RANK, value, schema, &place, scenario)?;
-                    used += 1;
-                } else {
-                    self.not_simulated.insert(name.clone());
-                    used += self.check_default(Owner::Brokers, name, value, default, &place);
-                    if default.is_none() {
-                        self.add_unused_if_critical(
-                            name,
-                            &place,
-                            "it is not simulated for a single topic",
-                        );
-                    }
-                }
+        for section in sections {
+            let tables = table_names(scenario, section);
+            if tables.is_empty() || !is_setting_of(section, name) {
+                continue;
             }
+            let Some(schema) = SchemaNode::section(section).key(name) else {
+                let default = fixed_default(section, name);
+                used +=
+                    self.check_default(Owner::named(section), name, &entry.value, default, place);
+                continue;
+            };
+
+            let reason = format!(
+                "it is a setting of {section}s, so Kafka ignores it in this file; put it into the scenario's [[{section}]]"
+            );
+            let unused = UnusedSetting::new(name, place, &reason);
+            match plain_value(name, &entry.value, schema) {
+                Some(value) => {
+                    let layer =
+                        |table| property_layer(&format!("{section}.{table}.{name}"), &value, place);
+                    self.misplaced
+                        .push((unused, tables.iter().map(layer).collect()));
+                }
+                None => self.unused.push(unused),
+            }
+            used += 1;
         }
-        Ok(used)
+
+        // A mirror has clients too, and gets no setting from such a file.
+        if used == 0 && concerns_replication(name) {
+            let reason = "no broker or client of the scenario reads it from this file";
+            self.unused.push(UnusedSetting::new(name, place, reason));
+        }
+        used
     }
 
     /// Returns [`fixed_default`] for a broker or client. That of a producer depends on its library.
@@ -762,13 +637,6 @@ impl Properties {
     fn note_unused(&mut self, name: &str, place: &str, reason: &str) {
         self.file_notes.push(format!("{place}: {name}: {reason}"));
         self.unused.push(UnusedSetting::new(name, place, reason));
-    }
-
-    /// Records an unused setting if it decides about losses and outages.
-    fn add_unused_if_critical(&mut self, name: &str, place: &str, reason: &str) {
-        if concerns_replication(name) {
-            self.unused.push(UnusedSetting::new(name, place, reason));
-        }
     }
 
     /// Records a name that Kafka lacks. It may be a typo, or belong to a plugin or a container image.
@@ -835,10 +703,7 @@ impl Properties {
                 return Ok(());
             }
         } else if let Some(earlier) = earlier.filter(|earlier| earlier.value != value) {
-            let message = format!(
-                "{name} is {value}, and {} in another file or section",
-                earlier.value
-            );
+            let message = format!("{name} is {value}, and {} in another file", earlier.value);
             let help = "all brokers share their settings, and so do all clients; keep one value";
             return Err(LoadError::in_file(place, message, Some(help.to_owned())));
         }
@@ -855,29 +720,26 @@ impl Properties {
         Ok(())
     }
 
-    /// Records a broker's kind of controller and its protocol version.
+    /// Records the kind of controller that a file names. Returns whether it names one.
     ///
     /// Follows `KafkaConfig.requiresZookeeper` in Kafka 3.9: a node with `process.roles` uses KRaft.
-    fn record_controller(&mut self, entries: &BTreeMap<&str, &Entry>) {
-        let value = |name| Some(entries.get(name)?.value.as_str()).filter(|text| !text.is_empty());
-        if value("process.roles").is_some() {
-            self.has_zookeeper = Some(false);
-        } else if value("zookeeper.connect").is_some() {
-            self.has_zookeeper = Some(true);
+    fn record_controller(&mut self, entries: &BTreeMap<&str, &Entry>, file: &str) -> bool {
+        let has = |name| {
+            entries
+                .get(name)
+                .is_some_and(|entry| !entry.value.is_empty())
+        };
+        let names_one = has("process.roles") || has("zookeeper.connect");
+        if names_one {
+            let has_zookeeper = !has("process.roles");
+            self.controller_files.insert(has_zookeeper, file.to_owned());
         }
-
-        let version = value("inter.broker.protocol.version").and_then(|version| {
-            let mut numbers = version.split(['.', '-']).map(|number| number.parse().ok());
-            let major = numbers.next()??;
-            let minor = numbers.next()??;
-            Some((major, minor))
-        });
-        self.protocol_version = version.or(self.protocol_version);
+        names_one
     }
 }
 
 /// Returns the owners in the scenario that read a known setting, and its name without a client's prefix.
-/// The owners are among the `readers` of its section, unless the name itself says otherwise.
+/// The owners are among the `readers` of its file, unless the name itself says otherwise.
 fn owners_and_name<'a>(
     entry: &'a Entry,
     readers: &[&'a str],
@@ -892,7 +754,7 @@ fn owners_and_name<'a>(
     };
     owners.retain(|&owner| match owner {
         BROKER => is_broker_setting(name) || is_settings_key(name),
-        client => is_setting_of(client, name) && !client_names(scenario, client).is_empty(),
+        client => is_setting_of(client, name) && !table_names(scenario, client).is_empty(),
     });
     (owners, name)
 }
@@ -908,42 +770,69 @@ fn spelling_help(unused: &[UnusedSetting]) -> Option<String> {
     ))
 }
 
-/// Returns the advice in case nothing of a YAML file is used; `None` if its content suggests no reason.
-fn help_for_unused_yaml(found: &yaml::Found, scenario: &ScenarioFile) -> Option<&'static str> {
-    if found.has_env_file {
-        return Some(ENV_FILE_HELP);
-    }
+/// Parses a file as Java properties. Fails if it cannot be read, or is YAML or JSON.
+fn read_entries(path: &Path) -> Result<Vec<Entry>, LoadError> {
+    // Java reads Latin-1. Any text that matters here is ASCII, and so the same in UTF-8.
+    let bytes = read_bytes(path, "a file with settings", |_| None)?;
+    let text = String::from_utf8_lossy(&bytes);
+    let text = text.trim_start_matches('\u{FEFF}');
 
-    let is_own = |name: &str| scenario.topics.iter().any(|topic| topic.name == name);
-    let has_only_other_topics =
-        !found.topics.is_empty() && !found.topics.iter().any(|(name, _)| is_own(name));
-    let help = "no topic of the scenario has the name of a topic in this file; rename the scenario's topic";
-    has_only_other_topics.then_some(help)
+    if is_yaml(path, text) || text.trim_start().starts_with('{') {
+        let file = path.display().to_string();
+        let message = "looks like YAML or JSON";
+        return Err(LoadError::in_file(
+            &file,
+            message,
+            Some(YAML_HELP.to_owned()),
+        ));
+    }
+    Ok(java::entries(text))
 }
 
-/// Whether a name is a setting, or an abbreviation or typo of a key of `[settings]`.
-fn resembles_setting(name: &str) -> bool {
-    let simulated = SchemaNode::section("settings").key_names();
-    is_known(name) || name == "min.isr" || simulated.iter().any(|known| is_typo_of(name, known))
+/// Whether a file has the name of a YAML file, or a key whose value is nested on the next line.
+///
+/// Java would parse most lines of such a file as properties, and so mix the settings of unrelated programs.
+pub(crate) fn is_yaml(path: &Path, text: &str) -> bool {
+    let extension = path.extension().unwrap_or_default();
+    if extension == "yaml" || extension == "yml" {
+        return true;
+    }
+
+    let indent = |line: &str| line.len() - line.trim_start().len();
+    let opens_block = |line: &str| {
+        let Some((key, value)) = line.split_once(':') else {
+            return false;
+        };
+        // A block of text, an anchor or a comment may follow the colon.
+        let value = value.trim_start();
+        !key.contains('=') && (value.is_empty() || value.starts_with(['|', '>', '&', '#']))
+    };
+
+    let lines = text.lines().filter(|line| {
+        let line = line.trim_start();
+        !line.is_empty() && !line.starts_with(['#', '!'])
+    });
+    lines.tuple_windows().any(|(line, next)| {
+        opens_block(line) && (indent(next) > indent(line) || next.trim_start().starts_with("- "))
+    })
+}
+
+/// Returns the override of one key by the setting at `place`.
+fn property_layer(key: &str, value: &str, place: &str) -> Layer {
+    Layer {
+        place: place.to_owned(),
+        ..Layer::of_override(LayerKind::Property, key, value)
+    }
 }
 
 /// Returns one override for each table of the scenario that gets a setting.
 fn layers_for(name: &str, value: &str, place: &str, scenario: &ScenarioFile) -> Vec<Layer> {
-    let layer = |key: &str| Layer {
-        place: place.to_owned(),
-        ..Layer::of_override(LayerKind::Property, key, value)
-    };
-    // A topic that already has this many replicas keeps their brokers.
-    let is_same = |topic: &Topic| {
-        name == format!("topic.{}.replication.factor", topic.name) && has_factor(topic, value)
-    };
     match split_client(name) {
-        Some((client, name)) => client_names(scenario, client)
+        Some((client, name)) => table_names(scenario, client)
             .iter()
-            .map(|table| layer(&format!("{client}.{table}.{name}")))
+            .map(|table| property_layer(&format!("{client}.{table}.{name}"), value, place))
             .collect(),
-        None if scenario.topics.iter().any(is_same) => vec![],
-        None => vec![layer(name)],
+        None => vec![property_layer(name, value, place)],
     }
 }
 
@@ -974,7 +863,7 @@ pub(crate) fn profile_names(
 
 /// Whether a text, read as Java properties, has a setting of Kafka.
 pub(crate) fn looks_like_settings(text: &str) -> bool {
-    java::entries(text, 1).iter().any(is_known_entry)
+    java::entries(text).iter().any(is_known_entry)
 }
 
 /// Returns the setting that an unknown name abbreviates, or has after a prefix
@@ -1009,9 +898,7 @@ fn ambiguous_entries<'a>(entries: &'a [Entry], scenario: &ScenarioFile) -> Vec<&
     let fits = |owner| known().all(|entry| is_setting_of(owner, &entry.name));
     let ambiguous = CLIENTS
         .into_iter()
-        .filter(|&client| {
-            fits(BROKER) && fits(client) && !client_names(scenario, client).is_empty()
-        })
+        .filter(|&client| fits(BROKER) && fits(client) && !table_names(scenario, client).is_empty())
         .flat_map(|client| {
             known().filter(move |entry| SchemaNode::section(client).key(&entry.name).is_some())
         })
@@ -1023,14 +910,6 @@ fn ambiguous_entries<'a>(entries: &'a [Entry], scenario: &ScenarioFile) -> Vec<&
 fn is_typo_of(name: &str, known: &str) -> bool {
     name.len().abs_diff(known.len()) <= TYPO_EDITS_MAX
         && strsim::osa_distance(name, known) <= TYPO_EDITS_MAX
-}
-
-/// Whether `value` is the topic's number of replicas.
-fn has_factor(topic: &Topic, value: &str) -> bool {
-    let factor = topic
-        .replication_factor
-        .or(topic.replicas.first().map(Vec::len));
-    factor == value.parse().ok()
 }
 
 /// Converts the name of a container's variable, and drops the prefix of one listener's setting.
@@ -1049,15 +928,6 @@ fn setting_name(name: &str) -> String {
     of_listener.unwrap_or(&name).to_owned()
 }
 
-/// Returns the first `node.id` or `broker.id`, in any spelling.
-fn node_id<'a>(entries: impl IntoIterator<Item = &'a Entry>) -> Option<String> {
-    entries
-        .into_iter()
-        .filter(|entry| !entry.value.is_empty())
-        .find(|entry| matches!(setting_name(&entry.name).as_str(), "node.id" | "broker.id"))
-        .map(|entry| entry.value.clone())
-}
-
 /// Whether `[settings]` has a key of this name.
 fn is_settings_key(name: &str) -> bool {
     SchemaNode::section("settings").key(name).is_some()
@@ -1073,13 +943,6 @@ fn is_known(name: &str) -> bool {
     is_setting(name)
         || is_settings_key(name)
         || split_client(name).is_some_and(|(client, name)| is_setting_of(client, name))
-}
-
-/// Whether a setting marks its owner as a broker. Clients lack it, and tools also connect to ZooKeeper.
-fn is_only_for_brokers(name: &str) -> bool {
-    is_setting_of(BROKER, name)
-        && !name.starts_with("zookeeper.")
-        && !CLIENTS.iter().any(|client| is_setting_of(client, name))
 }
 
 fn is_broker_setting(name: &str) -> bool {
@@ -1124,21 +987,12 @@ fn readers(names: &[&str]) -> Vec<&'static str> {
     }
 }
 
-/// Returns the names of the scenario's producers or consumers. `client` is one of [`CLIENTS`].
-pub(crate) fn client_names<'a>(scenario: &'a ScenarioFile, client: &str) -> Vec<&'a str> {
-    match client {
-        "producer" => Vec::from_iter(
-            scenario
-                .producers
-                .iter()
-                .map(|producer| producer.name.as_str()),
-        ),
-        _ => Vec::from_iter(
-            scenario
-                .consumers
-                .iter()
-                .map(|consumer| consumer.name.as_str()),
-        ),
+/// Returns the names of the scenario's tables in a `section`: `topic`, or one of [`CLIENTS`].
+pub(crate) fn table_names<'a>(scenario: &'a ScenarioFile, section: &str) -> Vec<&'a str> {
+    match section {
+        TOPIC => Vec::from_iter(scenario.topics.iter().map(|topic| &*topic.name)),
+        "producer" => Vec::from_iter(scenario.producers.iter().map(|producer| &*producer.name)),
+        _ => Vec::from_iter(scenario.consumers.iter().map(|consumer| &*consumer.name)),
     }
 }
 
@@ -1169,7 +1023,7 @@ fn is_own_key(key: &str) -> bool {
 
 /// Returns the error for a value that [`plain_value`] refuses. It does not quote the value, which may be a secret.
 fn invalid_value(place: &str, key: &str, value: &str, schema: SchemaNode) -> LoadError {
-    let help = "replace its placeholder with the value, as `docker compose config` does";
+    let help = "replace its placeholder with the value";
     let help = (value.is_empty() || value.contains(['$', '{'])).then(|| help.to_owned());
     let mut error = LoadError::in_file(place, "has a value that is not accepted", help);
     error.0.key = key.to_owned();

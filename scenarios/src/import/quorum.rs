@@ -9,7 +9,6 @@ use isrlab_sim::spec::BrokerSpec;
 use itertools::Itertools;
 
 use super::java::Entry;
-use super::yaml::Pool;
 use super::{DEFAULT_RANK, Properties, Setting, UnusedSetting, layers_for};
 use crate::file::{Node, ScenarioFile, VOTERS_MAX};
 
@@ -44,8 +43,6 @@ pub(super) struct Controllers {
     dedicated_ids: BTreeSet<i32>,
     /// The id of each listed voter. Bootstrap servers have no ids.
     listed_ids: Vec<Option<i32>>,
-    /// The pools of controllers, by name. They take precedence over `listed_ids`.
-    pools: BTreeMap<String, Pool>,
 }
 
 impl Controllers {
@@ -84,12 +81,6 @@ impl Controllers {
         true
     }
 
-    pub(super) fn add_pool(&mut self, pool: &Pool, file: &str) {
-        self.place = Some(format!("{file}:{}", pool.line));
-        self.has_combined |= pool.is_combined;
-        self.pools.insert(pool.name.clone(), pool.clone());
-    }
-
     /// Returns the elements of `controller.voters`; `None` if the voters are unknown or too many.
     ///
     /// Combined nodes are the brokers with their ids, or else the first brokers. Dedicated voters get
@@ -97,23 +88,12 @@ impl Controllers {
     fn voters(&self, brokers: &[BrokerSpec]) -> Option<Vec<String>> {
         let mut combined: Vec<Option<i32>> = Vec::new();
         let mut dedicated_count = 0;
-        if self.pools.is_empty() {
-            for &id in &self.listed_ids {
-                let is_dedicated = id.is_some_and(|id| self.dedicated_ids.contains(&id));
-                if self.has_combined && !is_dedicated {
-                    combined.push(id);
-                } else {
-                    dedicated_count += 1;
-                }
-            }
-        }
-        for pool in self.pools.values() {
-            let size = usize::from(pool.size?);
-            if pool.is_combined {
-                // The nodes of a pool have no known ids.
-                combined.resize(combined.len() + size, None);
+        for &id in &self.listed_ids {
+            let is_dedicated = id.is_some_and(|id| self.dedicated_ids.contains(&id));
+            if self.has_combined && !is_dedicated {
+                combined.push(id);
             } else {
-                dedicated_count += size;
+                dedicated_count += 1;
             }
         }
 
@@ -153,6 +133,7 @@ impl Properties {
         Entry { name, value, .. }: &Entry,
         entries: &BTreeMap<&str, &Entry>,
         place: &str,
+        scenario: &ScenarioFile,
     ) -> bool {
         let is_only_broker = entries
             .get(ROLES)
@@ -161,7 +142,8 @@ impl Properties {
             return false;
         }
         let unused = UnusedSetting::new(name, place, ONLY_A_BROKER);
-        self.skipped_on_brokers.push((unused, value.to_lowercase()));
+        let layers = layers_for(name, &value.to_lowercase(), place, scenario);
+        self.misplaced.push((unused, layers));
         true
     }
 

@@ -106,34 +106,13 @@ fn a_prefix_without_effect_is_reported() {
 }
 
 #[test]
-fn workers_and_connectors_are_read_in_each_layout() {
-    let worker = "config: {producer.linger.ms: 7, producer.retries: 1}";
-    let connector =
-        "{class: MirrorSourceConnector, tasksMax: 2, config: {producer.override.retries: 3}}";
-    let maker = "kind: KafkaMirrorMaker2\nspec:\n";
-    let plain = "offset.storage.topic=o\nproducer.linger.ms=7\nproducer.retries=1";
-    for texts in [
-        &["tasks.max=2\nproducer.override.retries=3", plain][..],
-        &[
-            plain,
-            r#"{"config": {"tasks.max": "2", "producer.override.retries": "3"}}"#,
-        ],
-        &[&format!(
-            "kind: KafkaConnector\nspec: {connector}\n---\nkind: KafkaConnect\nspec:\n  {worker}"
-        )],
-        &[&format!(
-            "{maker}  target: {{{worker}}}\n  mirrors: [{{sourceConnector: {connector}, checkpointConnector: {{tasksMax: 9}}}}]"
-        )],
-        &[&format!(
-            "{maker}  connectCluster: B\n  clusters: [{{alias: A}}, {{alias: B, {worker}}}]\n  \
-            mirrors: [{{sourceCluster: C, sourceConnector: {{}}}}, {{sourceCluster: A, sourceConnector: {connector}}}]"
-        )],
-    ] {
+fn the_files_of_a_worker_and_a_connector_are_read_in_any_order() {
+    let worker = "offset.storage.topic=o\nproducer.linger.ms=7\nproducer.retries=1";
+    let connector = "tasks.max=2\nproducer.override.retries=3";
+    for texts in [[worker, connector], [connector, worker]] {
         let expected = "tasks.max=2 producer.override.linger.ms=7 producer.override.retries=3";
-        assert!(check(texts, "mirror.A", expected).is_empty(), "{texts:?}");
+        assert!(check(&texts, "mirror.A", expected).is_empty(), "{texts:?}");
     }
-    let text = include_str!("../cases/lag/mirror-settings.yaml");
-    assert!(check(&[text], "mirror.A", "producer.override.batch.size=65536").is_empty());
 }
 
 #[test]
@@ -304,7 +283,6 @@ fn unused(text: &str) -> Vec<String> {
 
 #[test]
 fn a_setting_that_is_not_simulated_must_have_the_default_of_its_owner() {
-    let topic = "kind: KafkaTopic\nspec:\n topicName: t\n config:\n  ";
     let idle = "connections.max.idle.ms";
     for (start, name, default, other) in [
         ("node.id=1\n", idle, "600000", "540000"),
@@ -320,7 +298,6 @@ fn a_setting_that_is_not_simulated_must_have_the_default_of_its_owner() {
             "900",
         ),
         ("tasks.max=1\n", "errors.tolerance", "NONE", "all"),
-        (topic, "cleanup.policy", "delete", "compact"),
     ] {
         assert!(
             unused(&format!("{start}{name}: {default}")).is_empty(),
@@ -343,24 +320,6 @@ fn the_settings_of_a_connector_are_named_with_their_prefixes() {
     assert_eq!(unused(text), ["target.cluster.batch.size"]);
     let notes = read(text).unwrap().notes(&[]).concat();
     assert!(notes.contains("not simulated: producer.override.receive.buffer.bytes"));
-}
-
-#[test]
-fn only_the_chart_of_kafka_selects_the_controller() {
-    let umbrella = include_str!("../cases/clients/umbrella-values.yaml");
-    let beside = "db:\n  zookeeper: {enabled: true}\nkafka: {numIoThreads: 2}";
-    let own = "kafka:\n  zookeeper: {enabled: true}\n  numIoThreads: 2";
-    let scenario = format!("compare = 'kafka-3.7'\n{SCENARIO}");
-    for (text, count) in [(umbrella, 0), (beside, 0), (own, 1)] {
-        let unused = with_text(&scenario, text).unused_settings(&[]);
-        assert_eq!(unused.len(), count, "{text}");
-    }
-}
-
-#[test]
-fn a_file_for_other_topics_says_so() {
-    let text = include_str!("../cases/clients/other-topic-values.yaml");
-    assert!(read(text).is_err_and(|error| error.contains("no topic of the scenario has the name")));
 }
 
 #[test]

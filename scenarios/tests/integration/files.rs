@@ -112,17 +112,18 @@ fn unix_times_count_from_the_first_row() {
 }
 
 #[test]
-fn notes_name_the_unused_parts_of_a_recording_without_quoting_it() {
+fn the_unused_parts_of_a_recording_are_named_without_quoting_it() {
     let scenario = recorded(b"password,time_ms\nhunter2,999\nx,1000\ny,1001\n").unwrap();
-    assert_eq!(
-        scenario.notes(&[]),
-        [
-            "arrivals.csv: column 1 is ignored; isrlab reads only time_ms and records",
-            "arrivals.csv: the load ends at duration = 1s, which leaves out 1 of 3 rows",
-        ]
-    );
+    let unused = scenario.unused_settings(&[]);
+    let names = Vec::from_iter(unused.iter().map(|setting| &setting.name));
+    assert_eq!(names, ["producer.p.columns", "producer.p.rows"]);
+
+    let all_texts = format!("{unused:?}");
+    assert!(all_texts.contains("leaves out 1 of 3 rows"), "{all_texts}");
+    assert!(!all_texts.contains("password") && !all_texts.contains("hunter2"));
+
     let longer = scenario.with_overrides(&[("duration", "2s")]).unwrap();
-    assert_eq!(longer.notes(&[]).len(), 1);
+    assert_eq!(longer.unused_settings(&[]).len(), 1);
 }
 
 #[test]
@@ -145,8 +146,8 @@ fn wrong_recordings_are_named_with_their_line() {
             "arrivals.csv:2: has no plain decimal number in column time_ms",
         ),
         (
-            b"time_ms,records\n1,0\n",
-            "arrivals.csv:2: has no integer from 1 to 2147483647 in column records",
+            b"time_ms,records\n1,-1\n",
+            "arrivals.csv:2: has no integer from 0 to 2147483647 in column records",
         ),
         (
             b"time_ms,records\n1\n",

@@ -170,7 +170,7 @@ fn a_list_of_brokers_acts_like_a_fault_for_each() {
     for keys in [
         "kind = 'pause', for = '20s'",
         "kind = 'slow-disk', for = '20s', extra = '2s'",
-        "kind = 'link-delay', for = '20s', extra = '2s'",
+        "kind = 'link-delay', for = '20s', extra = '2s', client.broker = 3",
         "kind = 'power-loss', restart.after = '20s'",
     ] {
         let fault = |brokers: &str| format!("{keys}, at = '10s', {brokers}");

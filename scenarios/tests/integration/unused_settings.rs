@@ -28,12 +28,7 @@ fn a_setting_beats_the_library_also_in_a_repeated_run() {
 }
 
 #[test]
-fn topics_of_strimzi_and_names_of_librdkafka_are_read() {
-    let strimzi = with_file(&load("gate", ""), "strimzi.yaml");
-    for (scenario, expected) in [(&strimzi, 3), (&set(&strimzi, "min.insync.replicas=1"), 1)] {
-        assert_eq!(min_isr(scenario), Some(expected));
-        assert_eq!(scenario.unused_settings(&[]), []);
-    }
+fn names_of_librdkafka_are_read() {
     let producer = with_file(&load("gate", ""), "librdkafka.properties")
         .file()
         .properties_of("producer", "app");
@@ -61,11 +56,6 @@ fn unused_settings_have_a_place_and_a_reason() {
             with_file(&own, "min-isr-3.properties"),
             "3.properties:1",
             "topic.own",
-        ),
-        (
-            with_file(&load("flap", ""), "strimzi.yaml"),
-            "strimzi.yaml:17",
-            "no topic",
         ),
         (
             set(&own, "zookeeper.session.timeout.ms=6s"),
@@ -146,8 +136,6 @@ fn a_setting_about_replication_applies_or_is_unused() {
         std::fs::write(&file, text).unwrap();
         load("gate", "").with_properties(&[file]).unwrap()
     };
-    let chart = "provisioning:\n  topics: [{name: payments, config: {min.insync.replicas: 3}}]";
-    let strimzi = "kind: Kafka\nspec:\n  kafka: {version: 2.8.0, config: {num.io.threads: 2}}";
     for (text, expected) in [
         (
             "num.io.threads=2\nzookeeper.connect=z:1",
@@ -161,10 +149,6 @@ fn a_setting_about_replication_applies_or_is_unused() {
         ("request.timeout.ms=60000\nnode.id=1", ""),
         ("producer.request.timeout.ms=60000", ""),
         ("min.insync.replicas=2", ""),
-        (
-            "k:\n  env_file: a\n  environment: [KAFKA_NUM_IO_THREADS=2]",
-            "env_file",
-        ),
         ("linger.ms=5\nspring.kafka.producer.acks=1", "acks"),
         ("linger.ms=5\nspring.application.name=a", ""),
         ("num.io.threads=2\nmin.isr=3", "min.insync.replicas"),
@@ -176,12 +160,6 @@ fn a_setting_about_replication_applies_or_is_unused() {
             "num.io.threads=2\ncruise.control.metrics.reporter.acks=1",
             "",
         ),
-        (
-            "db: {image: postgres, env_file: a}\nk:\n  environment: [KAFKA_NUM_IO_THREADS=2]",
-            "",
-        ),
-        (chart, ""),
-        (strimzi, "version"),
     ] {
         let unused = read(text).unused_settings(&[]);
         let names = String::from_iter(unused.into_iter().map(|setting| setting.name));
@@ -205,11 +183,6 @@ fn a_setting_about_replication_applies_or_is_unused() {
         assert_eq!(unused.name, name);
         assert!(unused.reason.contains("Kafka lacks"), "{unused:?}");
     }
-    assert_eq!(min_isr(&read(chart)), Some(3));
-
-    let axis: Axis = "min.insync.replicas=1,2".parse().unwrap();
-    let notes = with_file(&load("gate", ""), "strimzi.yaml").notes(&[axis]);
-    assert!(!notes.concat().contains("does not apply"), "{notes:?}");
 }
 
 #[test]

@@ -62,6 +62,8 @@ pub struct ProducerInfo {
     pub is_idempotent: bool,
     /// `linger.ms`. This part of a wait does not count as a delay.
     pub linger: SimDuration,
+    /// For how long the producer keeps trying to send a record. A longer problem can make records fail.
+    pub retry_time: SimDuration,
     /// For the producer of a mirror: the source of each target partition.
     pub mirror_sources: BTreeMap<PartitionIndex, PartitionIndex>,
 }

@@ -221,6 +221,7 @@ impl Findings {
             records.duplicated += counts.duplicated;
 
             let waits = &producer.waits;
+            outages.has_missed_failures |= producer.has_missed_failures;
             outages.is_measured |= waits.is_measured && self.outages.is_measured;
             outages.has_application_records |= waits.wait_max.is_some();
             outages.wait_max = outages.wait_max.max(waits.wait_max.unwrap_or_default());

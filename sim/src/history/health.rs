@@ -48,6 +48,12 @@ pub struct Health {
     /// The time from the first missing replica until all were in sync and stayed so. It is 0 if none was ever
     /// out of sync, and `None` if one still is at the end.
     pub time_to_sync: Option<SimDuration>,
+    /// The number of periods in which any replica was out of sync.
+    pub out_of_sync_periods: u64,
+    /// The longest of those periods, including one that has not ended.
+    pub out_of_sync_max: SimDuration,
+    /// The start of the latest of those periods.
+    out_of_sync_since: SimTime,
     /// When `out_of_sync` last fell.
     synced_at: SimTime,
 }
@@ -57,6 +63,9 @@ impl Health {
     fn advance(&mut self, at: SimTime) {
         let length = (at - self.counted_until).as_nanos();
         self.counted_until = at;
+        if self.out_of_sync > 0 {
+            self.out_of_sync_max = self.out_of_sync_max.max(at - self.out_of_sync_since);
+        }
 
         for (time, count) in [
             (&mut self.under_replicated, self.counts.under_replicated),
@@ -96,6 +105,12 @@ impl Health {
 
         // The last member of an ISR can stay in it while its broker is down.
         let is_out_of_sync = |status: Status| status.is_out_of_sync() || status.is_offline;
+        let continues_period =
+            self.out_of_sync > 0 || (self.out_of_sync_periods > 0 && self.synced_at == at);
+        if is_out_of_sync(status) && !continues_period {
+            self.out_of_sync_periods += 1;
+            self.out_of_sync_since = at;
+        }
         update(&mut self.out_of_sync, is_out_of_sync);
         if is_out_of_sync(status) {
             self.first_out_of_sync.get_or_insert(at);

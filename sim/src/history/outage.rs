@@ -104,6 +104,19 @@ impl Timeline {
         self.listed.sort_by_key(|outage| outage.from);
     }
 
+    /// Returns for how long the listed outages overlap a period.
+    fn overlap(&self, period: &Outage) -> SimDuration {
+        let first = self
+            .listed
+            .partition_point(|outage| outage.until <= period.from);
+        let overlapping = self.listed[first..]
+            .iter()
+            .take_while(|outage| outage.from < period.until);
+        overlapping
+            .map(|outage| outage.until.min(period.until) - outage.from.max(period.from))
+            .sum()
+    }
+
     pub(super) fn add_all(&mut self, other: &Timeline) {
         self.omitted += other.omitted;
         for &outage in &other.listed {
@@ -169,6 +182,8 @@ pub struct Outages {
     /// The load may have missed them. One that outlasts the run ends at
     /// `SimTime::MAX`, unless the partition has an open outage.
     pub impaired: Timelines,
+    /// A producer [missed](Self::missed) a period that lasted for longer than it keeps trying to send a record.
+    pub has_missed_failures: bool,
     /// The longest wait of an application's record, late or not.
     pub wait_max: SimDuration,
     /// A valid record was offered, and the events showed when each record was done.
@@ -183,9 +198,31 @@ impl Outages {
     /// The reason why a limit is not tested, if it is above 0 and below [`Self::on_time_max`].
     pub const BELOW_THRESHOLD: &str = "a short wait exceeded the limit, and this metric ignores short waits. To count shorter outages, lower outage.threshold";
 
-    /// The reason why a limit is not tested, if it holds but [`Self::with_missed`] exceeds it.
-    pub const MISSED: &str =
-        "a partition could not commit for longer than that, while no record was sent to it";
+    /// The reason why a limit is not tested, if it holds only because the load missed a period.
+    pub const MISSED: &str = "the load missed a period that could have broken the limit: a partition could not \
+        commit, and for some of that time no record waited there. To meet such a period, set partition = \"round-robin\" in the \
+        producer, and a rate that gives each partition a record every second";
+
+    /// Returns the length of the longest [impaired](Self::impaired) period that the load missed; 0 if it missed none.
+    ///
+    /// The load *missed* a period if no late record waited during more than the threshold of it. `observed` has the
+    /// outages that count, and `impaired` the periods of the same partition.
+    pub fn missed(&self, impaired: &Timeline, observed: &Timeline) -> SimDuration {
+        let is_missed =
+            |period: &&Outage| period.length() - observed.overlap(period) > self.threshold;
+        let missed = impaired.listed.iter().filter(is_missed);
+        missed.map(Outage::length).max().unwrap_or_default()
+    }
+
+    /// Returns [`Self::missed`] of each partition.
+    pub fn missed_by_partition(&self) -> impl Iterator<Item = SimDuration> {
+        let timelines = self
+            .impaired
+            .partitions
+            .iter()
+            .zip(&self.observed.partitions);
+        timelines.map(|(impaired, observed)| self.missed(impaired, observed))
+    }
 
     /// Returns the outages if the load had missed none of [`Self::impaired`].
     pub fn with_missed(&self) -> Timelines {

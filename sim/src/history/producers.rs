@@ -7,12 +7,15 @@ use std::ops::Range;
 use super::{Outage, RecordCounts, Timeline};
 use crate::engine::SimDuration;
 use crate::event::PartitionIndex;
+use crate::protocol::Acks;
 
 /// What became of the records of one producer.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ProducerFindings {
     /// The indices of the partitions that the producer writes to.
     pub partitions: Range<u32>,
+    /// Its `acks` setting; `None` only in the default value.
+    pub acks: Option<Acks>,
     /// The producer's share of [`super::Findings::records`]. Stored and diverged records belong to no producer.
     pub records: RecordCounts,
     /// Records that the producer reported as successful.
@@ -23,6 +26,8 @@ pub struct ProducerFindings {
     pub has_unknown_losses: bool,
     /// The scenario has faults, but none of its records was offered or waited while one was active.
     pub misses_faults: bool,
+    /// See [`super::Outages::has_missed_failures`].
+    pub has_missed_failures: bool,
     /// How long its records waited.
     pub waits: ProducerWaits,
 }
@@ -43,6 +48,13 @@ pub struct ProducerWaits {
 }
 
 impl ProducerWaits {
+    /// Returns the outages of a partition; `None` if it had none.
+    pub fn in_partition(&self, partition: PartitionIndex) -> Option<&Timeline> {
+        let timelines = &self.by_partition;
+        let found = timelines.binary_search_by_key(&partition, |(index, _)| *index);
+        found.ok().map(|position| &timelines[position].1)
+    }
+
     pub(super) fn add_outage(&mut self, partition: PartitionIndex, outage: Outage) {
         let timelines = &mut self.by_partition;
         let found = timelines.binary_search_by_key(&partition, |(index, _)| *index);

@@ -85,7 +85,9 @@ impl Monitor {
         error: ControllerError,
         out: &mut Reporter<'_>,
     ) {
-        self.stats.isr_changes_refused += 1;
+        if !error.fails_whole_request() {
+            self.stats.isr_changes_refused += 1;
+        }
         self.excuse_refused_removal(id.partition);
         out.emit(Change::IsrRefused {
             partition: id.partition,

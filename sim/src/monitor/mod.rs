@@ -701,12 +701,7 @@ impl Monitor {
         observer: &mut dyn Observer,
     ) -> RunSummary {
         self.measure_shutdowns(now);
-
-        // The time to catch up is known only if every consumer has caught up.
-        let caught_up: Option<Vec<_>> = consumers.iter().map(Consumer::caught_up_after).collect();
-        self.stats.consumers.caught_up_ns = caught_up
-            .and_then(|times| times.into_iter().max())
-            .map(|time| time.as_nanos());
+        self.summarise_catch_up(consumers, now);
 
         for position in consumers.iter().flat_map(Consumer::positions) {
             let (_, log) = view.latest_leader(position.partition);

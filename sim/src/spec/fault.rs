@@ -176,6 +176,10 @@ impl Effect {
                 links: LinkSet::Connections(_, servers),
                 ..
             } => servers.clone(),
+            Self::Links {
+                links: LinkSet::OfBrokers(target),
+                ..
+            } => Some(target.clone()),
             Self::Hold { broker, .. } => broker.map(Target::One),
             &Self::Admin(Command::PreferLeader(_, id)) => Some(id.into()),
             Self::Links { .. }
@@ -326,6 +330,9 @@ pub struct Restart {
 pub enum LinkSet {
     /// Both directions of the connections from a client to brokers; `None` for any. Roles are not accepted.
     Connections(Option<Node>, Option<Target>),
+    /// Both directions of the connections to these brokers, and of those over which they fetch.
+    /// Their connections to the controller are not included. Roles are not accepted.
+    OfBrokers(Target),
     /// The messages between two groups of nodes, whichever has opened the connection.
     Between {
         /// The senders.
@@ -350,6 +357,12 @@ impl LinkSet {
                     .is_none_or(|target| target.ids().contains(id))
                     && named_client.as_ref().is_none_or(|named| named == client);
                 [is_included; 2]
+            }
+            LinkSet::OfBrokers(target) => {
+                let is_named =
+                    |node: &Node| matches!(node, Node::Broker(id) if target.ids().contains(id));
+                let is_to_broker = matches!(server, Node::Broker(_));
+                [is_to_broker && (is_named(client) || is_named(server)); 2]
             }
             LinkSet::Between {
                 from,

@@ -200,6 +200,16 @@ impl ClusterSpec {
         limit.min(SETTLING_MAX)
     }
 
+    /// Returns the mean round trip of a fetch between the brokers with these ids, without faults.
+    pub fn fetch_round_trip(&self, follower: i32, leader: i32) -> SimDuration {
+        let rack = |id| self.brokers[self.broker_index(id)].rack.as_ref();
+        let rack_link = self.links.rack_link(rack(follower), rack(leader));
+        let link = self
+            .links
+            .between(&Node::Broker(follower), leader, rack_link);
+        link.request_latency.mean() + link.response_latency.mean()
+    }
+
     /// Returns the facts that decide which properties apply to its runs.
     pub fn subject(&self) -> Subject {
         let longest_run = self.duration + self.settling_limit();
@@ -732,6 +742,19 @@ impl Arrivals {
         }
     }
 
+    /// Whether the arrivals go on for ever after `time`, at one mean rate and without bursts.
+    pub fn is_steady_from(&self, time: SimTime) -> bool {
+        match *self {
+            Arrivals::Constant { until, .. }
+            | Arrivals::Poisson { until, .. }
+            | Arrivals::Paused { until, .. } => until.is_none(),
+            Arrivals::Ramp {
+                start, over, until, ..
+            } => until.is_none() && start + over <= time,
+            Arrivals::OnOff { .. } | Arrivals::Recorded { .. } => false,
+        }
+    }
+
     /// Returns the arrivals per second: the highest rate of a burst or ramp, and the mean of a recording.
     pub fn rate(&self) -> f64 {
         match self {
@@ -771,6 +794,45 @@ pub struct LinksSpec {
     pub overrides: Vec<LinkOverride>,
     /// The settings between racks. The first that matches replaces the default.
     pub racks: Vec<RackLink>,
+}
+
+impl LinksSpec {
+    /// Returns the first settings that match the racks of two hosts; `None` unless they are in different racks.
+    pub(crate) fn rack_link(
+        &self,
+        one: Option<&String>,
+        other: Option<&String>,
+    ) -> Option<&RackLink> {
+        let (one, other) = one.zip(other)?;
+        if one == other {
+            return None;
+        }
+
+        let joins = |racks: &[String; 2]| racks.contains(one) && racks.contains(other);
+        self.racks
+            .iter()
+            .find(|link| link.racks.as_ref().is_none_or(joins))
+    }
+
+    /// Returns the settings of a client's link to a broker: the first matching override, or else those
+    /// between their racks, or else the default. A broker as the `client` stands for its fetchers.
+    pub(crate) fn between(
+        &self,
+        client: &Node,
+        broker_id: i32,
+        rack_link: Option<&RackLink>,
+    ) -> LinkSpec {
+        let default = if matches!(client, Node::Broker(_)) {
+            rack_link.map_or(self.follower, |link| link.follower)
+        } else {
+            rack_link.map_or(self.producer, |link| link.producer)
+        };
+        let matching = self
+            .overrides
+            .iter()
+            .find(|entry| entry.client == *client && entry.broker.is_none_or(|id| id == broker_id));
+        matching.map_or(default, |entry| entry.link)
+    }
 }
 
 /// Settings that replace the default for some links.

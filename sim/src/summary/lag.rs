@@ -136,17 +136,26 @@ impl LagSummary {
 
     /// Returns the counts of a formula, such as `proposed-14112`, over all readers.
     pub fn formula(&self, name: &str) -> LagCounts {
-        self.sum(|formula| formula.name() == name)
+        Self::sum(self.readers.values(), |formula| formula.name() == name)
+    }
+
+    /// Like [`Self::formula`], over the readers of one kind. A formula of the user can fit both kinds.
+    pub fn formula_for(&self, kind: ReaderKind, name: &str) -> LagCounts {
+        let readers = self.readers.values().filter(|reader| reader.kind == kind);
+        Self::sum(readers, |formula| formula.name() == name)
     }
 
     /// Returns the counts of all formulas of the user, over all readers.
     pub(crate) fn own_formulas(&self) -> LagCounts {
-        self.sum(Formula::is_own)
+        Self::sum(self.readers.values(), Formula::is_own)
     }
 
-    fn sum(&self, includes: impl Fn(&Formula) -> bool) -> LagCounts {
+    fn sum<'a>(
+        readers: impl Iterator<Item = &'a ReaderSummary>,
+        includes: impl Fn(&Formula) -> bool,
+    ) -> LagCounts {
         let mut sum = LagCounts::default();
-        let all = self.readers.values().flat_map(|reader| &reader.formulas);
+        let all = readers.flat_map(|reader| &reader.formulas);
         for (formula, counts) in all {
             if includes(formula) {
                 sum.add(counts);

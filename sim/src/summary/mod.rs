@@ -66,6 +66,8 @@ pub struct RunSummary {
     pub cut_short: Vec<CutShort>,
     /// When the latest fault with an effect began, or an operation last stopped a broker.
     pub last_fault: Option<SimTime>,
+    /// The brokers that a fault has stopped, and that nothing will start again.
+    pub brokers_down_for_good: Vec<DownForGood>,
     /// Virtual time that the run covered, including the time in which it settled, nanoseconds.
     pub duration_ns: u64,
     /// Events handled.
@@ -137,7 +139,7 @@ pub struct RunSummary {
     pub brokers_fenced: u64,
     /// Times a broker's registration or controlled shutdown timed out.
     pub broker_timeouts: u64,
-    /// ISR changes that the controller refused.
+    /// ISR changes that the controller refused. A request that failed as a whole does not count.
     pub isr_changes_refused: u64,
     /// Records that replicas truncated.
     pub records_truncated: u64,
@@ -170,6 +172,15 @@ pub struct RunSummary {
     pub lag: LagSummary,
     /// Whether the faults had an effect, and the checks anything to test.
     pub exercised: Exercised,
+}
+
+/// A broker that never returns.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DownForGood {
+    /// The `broker.id`.
+    pub id: i32,
+    /// The partitions that still have a replica on it.
+    pub partitions: Vec<PartitionIndex>,
 }
 
 /// The replicas of running brokers that are outside their ISRs. Those that an operation has yet to add count too.
@@ -402,11 +413,14 @@ pub struct Exercised {
 pub struct ConsumerStats {
     /// Times a consumer had to continue at an earlier offset.
     pub rewinds: u64,
-    /// The largest lag of a consumer in a partition: committed records that it had not read yet.
+    /// The largest lag of a consumer in a partition: committed records that it had not processed yet.
     pub lag_max: i64,
     /// The longest time in which a consumer got no records although there were new ones,
     /// in nanoseconds.
     pub gap_max_ns: u64,
+    /// The longest period that the load [missed](crate::history::Outages::missed) in a partition with a consumer,
+    /// in nanoseconds.
+    pub missed_max_ns: u64,
     /// The longest time from a consumer's start until it had caught up, in nanoseconds. `None`
     /// without consumers, or if one never caught up.
     pub caught_up_ns: Option<u64>,

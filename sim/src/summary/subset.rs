@@ -3,12 +3,13 @@
 //! [`RunSummary::select`] builds a smaller summary of their records, from which metrics are read as usual.
 //! It also fills in what the metrics' *premises* need: the conditions without which a metric tests nothing.
 
+use std::collections::BTreeSet;
 use std::ops::Range;
 
 use super::metric::Component;
 use super::{Metric, MetricId, RunSummary};
 use crate::event::PartitionIndex;
-use crate::history::{Findings, ProducerFindings};
+use crate::history::{Findings, LostRecords, ProducerFindings, Violation};
 
 /// A part of a run's records.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -50,15 +51,54 @@ impl Subset {
         Self::METRICS.contains(&metric.id) || (is_topic && metric.needs == Component::Timestamps)
     }
 
-    /// Whether the subset can have records in this partition.
-    pub fn covers(&self, partition: PartitionIndex, findings: &Findings) -> bool {
-        if let Subset::Topic { partitions, .. } = self {
-            return partitions.contains(&partition.0);
+    /// Whether the `subsets` together have all the records whose loss led to a violation.
+    ///
+    /// Losses are known by partition and `acks`, and by producer. So this compares their totals.
+    pub fn own_loss(subsets: &[&Subset], violation: &Violation, findings: &Findings) -> bool {
+        let mut indices = BTreeSet::new();
+        for subset in subsets {
+            match subset {
+                Subset::Topic { partitions, .. } if partitions.contains(&violation.partition.0) => {
+                    return true;
+                }
+                Subset::Topic { .. } => {}
+                Subset::Producers(range) => indices.extend(range.clone()),
+            }
         }
-        let producers = self.producers(findings);
-        producers
+
+        // The producers of the subsets that may have written those records.
+        let has_acks = |producer: &ProducerFindings| {
+            findings.losses.iter().any(|loss| {
+                loss.partition == violation.partition
+                    && loss.allowed_by == violation.allowed_by
+                    && Some(loss.acks) == producer.acks
+            })
+        };
+        let named = indices
+            .into_iter()
+            .filter_map(|index| findings.producers.get(index));
+        let authors = Vec::from_iter(named.filter(|producer| {
+            producer.partitions.contains(&violation.partition.0) && has_acks(producer)
+        }));
+
+        // The expectation is then not tested, which says more than a violation would.
+        if authors.iter().any(|producer| producer.has_unknown_losses) {
+            return true;
+        }
+
+        let may_be_theirs = |loss: &&LostRecords| {
+            authors.iter().any(|producer| {
+                producer.partitions.contains(&loss.partition.0) && producer.acks == Some(loss.acks)
+            })
+        };
+        let lost_by_anyone: u64 = findings
+            .losses
             .iter()
-            .any(|producer| producer.partitions.contains(&partition.0))
+            .filter(may_be_theirs)
+            .map(|loss| loss.records)
+            .sum();
+        let lost_by_them: u64 = authors.iter().map(|producer| producer.records.lost).sum();
+        !authors.is_empty() && lost_by_them >= lost_by_anyone
     }
 
     /// Returns the findings of the producers that write the subset's records.

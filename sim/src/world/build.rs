@@ -113,6 +113,7 @@ impl Cluster {
             stalls: Vec::new(),
             may_defer: false,
             last_fault: None,
+            never_restarted: Default::default(),
             is_settling: false,
             faults: spec
                 .faults
@@ -324,6 +325,7 @@ impl Cluster {
                 acks: producer.settings.acks,
                 is_idempotent: producer.settings.enable_idempotence,
                 linger: producer.settings.linger,
+                retry_time: producer.settings.retry_time(),
                 mirror_sources: spec
                     .copied_by(id)
                     .map(|(from, to)| (to.partition, from))

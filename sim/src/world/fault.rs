@@ -390,6 +390,12 @@ impl Cluster {
                     both_ways,
                     client: None,
                 },
+                LinkSet::OfBrokers(_) => Scope::Links {
+                    to: Some(self.other_brokers_and_clients(&ids)),
+                    from: Some(ids.into_iter().map(Node::Broker).collect()),
+                    both_ways: true,
+                    client: None,
+                },
                 LinkSet::Connections(client, servers) => Scope::Links {
                     client: match client {
                         Some(Node::Broker(id)) => Some(id),
@@ -416,6 +422,19 @@ impl Cluster {
             }
             Effect::ShareWrites { .. } => Scope::Reader(Vec::new()),
         }
+    }
+
+    /// Returns all clients, and the brokers whose `broker.id` is not among `ids`.
+    fn other_brokers_and_clients(&self, ids: &[i32]) -> Vec<Node> {
+        let spec = &self.spec;
+        let brokers = spec.brokers.iter().map(|broker| broker.id);
+        let others = brokers.filter(|id| !ids.contains(id)).map(Node::Broker);
+
+        let producers = spec.producers.iter().map(|producer| &producer.name);
+        let consumers = spec.consumers.iter().map(|consumer| &consumer.name);
+        let groups = spec.lag.share_groups.iter().map(|group| &group.name);
+        let clients = producers.chain(consumers).chain(groups);
+        others.chain(clients.cloned().map(Node::Client)).collect()
     }
 
     /// Starts an occurrence of a fault, and schedules its end and the next occurrence.
@@ -501,6 +520,13 @@ impl Cluster {
                         let broker = self.spec.brokers[affected].id;
                         observer.emit(now, Evidence::StoppedByFault { broker });
                         stopped.push(affected);
+
+                        // A crash during a shutdown replaces the shutdown's restart.
+                        if let BrokerFault::Stop(_, None) = fault {
+                            self.never_restarted.insert(affected);
+                        } else {
+                            self.never_restarted.remove(&affected);
+                        }
                     }
                 }
                 has_effect

@@ -117,7 +117,7 @@ impl Cluster {
     fn has_consumed(&self, committed: &[Range<Offset>], now: SimTime) -> bool {
         self.consumers.iter().all(|consumer| {
             let mut positions = consumer.positions();
-            consumer.unprocessed(now) == 0
+            !consumer.is_busy(now)
                 && positions.all(|position| {
                     committed
                         .get(position.partition.index())

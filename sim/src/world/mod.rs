@@ -30,7 +30,7 @@ mod stop;
 mod throttle;
 mod totals;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use self::fault::{Fault, Stall};
 use self::operator::Operator;
@@ -45,6 +45,7 @@ use crate::environment::Environment;
 use crate::event::{Event, Observer};
 use crate::hardware::network::HoldOutcome;
 use crate::hardware::scheduled::Scheduled;
+use crate::protocol::controller::BrokerIndex;
 use crate::protocol::node::{Arena, Broker, Config, Consumer, ControllerNode};
 use crate::spec::ClusterSpec;
 
@@ -78,6 +79,8 @@ pub(crate) struct Cluster {
     may_defer: bool,
     /// When the latest fault or step of an operation began.
     last_fault: Option<SimTime>,
+    /// The brokers whose latest stop by a fault has no restart.
+    never_restarted: BTreeSet<BrokerIndex>,
     /// Whether the load has ended, so that the run only waits for its result.
     is_settling: bool,
     /// The scheduler, the network, the machines and the monitor.

@@ -7,7 +7,8 @@ use super::operator::Operator;
 use super::{Cluster, view};
 use crate::engine::SimTime;
 use crate::event::{NoObserver, Observer};
-use crate::summary::RunSummary;
+use crate::protocol::controller::{BrokerIndex, PartitionIndex};
+use crate::summary::{DownForGood, RunSummary};
 
 impl Cluster {
     /// Returns the totals so far, without the history. The run can continue.
@@ -32,17 +33,16 @@ impl Cluster {
             .monitor
             .finish(view!(self), applications, now, observer);
 
-        for (consumer, spec) in applications.iter().zip(&self.spec.consumers) {
-            let catch_up_time = consumer.caught_up_after().unwrap_or(now - spec.start);
-            let longest = &mut summary.consumers.caught_up_min_ns;
-            *longest = catch_up_time.as_nanos().max(*longest);
-        }
         for group in &self.share_groups {
             group.add_counts(&mut summary.lag.groups);
         }
         summary.lag.own_violations = self.environment.monitor.own_formula_violations();
 
         summary.last_fault = self.last_fault;
+        summary.brokers_down_for_good = (self.never_restarted.iter())
+            .filter(|&&broker| !self.brokers[broker].is_running())
+            .map(|&broker| self.down_for_good(broker))
+            .collect();
         summary.throttled = self.throttle_usages();
         summary.exercised.has_throttle = self.spec.has_throttle();
         summary.resources = self.environment.network.usage(now);
@@ -60,6 +60,18 @@ impl Cluster {
             })
             .collect();
         summary
+    }
+
+    /// Describes a broker that never returns.
+    fn down_for_good(&self, broker: BrokerIndex) -> DownForGood {
+        let has_replica = |&partition: &PartitionIndex| {
+            let state = self.controller.state().partition(partition);
+            state.is_some_and(|state| state.replicas.contains(&broker))
+        };
+        DownForGood {
+            id: self.spec.brokers[broker].id,
+            partitions: view!(self).partitions().filter(has_replica).collect(),
+        }
     }
 
     /// Returns for each partition when a bottleneck on or between its brokers was last full.

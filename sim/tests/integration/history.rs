@@ -44,6 +44,7 @@ impl Script {
             acks,
             is_idempotent: acks == Acks::All,
             linger: ms(0),
+            retry_time: ms(120_000),
         };
         let checker = HistoryChecker::new(CheckerConfig {
             faults: Vec::new(),

@@ -458,6 +458,18 @@ fn neutral_clause(results: &Results, harms: &[MetricId]) -> Option<String> {
             && is_positive(neutral.requires)
             && is_in_every_run(neutral.metric)
     })?;
+
+    // The time until all replicas were in sync would also span the time between the periods.
+    let has_several_periods = cells
+        .iter()
+        .any(|cell| cell.metric(OutOfSyncPeriods).max() > Some(1.0));
+    if neutral.metric == RecoveryMs && has_several_periods {
+        let describe =
+            |clause, metric: MetricId| comparison(results, clause, cells.iter(), metric.into());
+        let periods = describe("periods with replicas out of sync: {}", OutOfSyncPeriods);
+        let longest = describe("the longest took {}", OutOfSyncMsMax);
+        return Some(format!("{periods}; {longest}"));
+    }
     Some(comparison(
         results,
         neutral.clause,

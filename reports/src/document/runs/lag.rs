@@ -312,7 +312,7 @@ fn formulas(run: &RunDetails, kind: ReaderKind) -> Vec<(&Formula, LagCounts)> {
     // The first reader of this kind supplies only the list of formulas.
     let reader = lag.readers.values().find(|reader| reader.kind == kind);
     let all = reader.into_iter().flat_map(|reader| &reader.formulas);
-    all.map(|(formula, _)| (formula, lag.formula(formula.name())))
+    all.map(|(formula, _)| (formula, lag.formula_for(kind, formula.name())))
         .collect()
 }
 
@@ -347,13 +347,28 @@ fn compare_formulas(run: &RunDetails, kind: ReaderKind) -> Option<Vec<String>> {
         .max()?;
     let peak = human::counted(peak, "record");
 
+    // A formula of the user can fit both kinds of reader.
+    let mut readers = run.end_of_load().lag.readers.values();
+    let subject = if readers.any(|reader| reader.kind != kind) {
+        format!("for the {kind}, ")
+    } else {
+        String::new()
+    };
+
     let name = recommended.name();
     let mut clauses = vec![
-        format!("the recommended formula is {name}: {}", recommended.text()),
+        format!(
+            "{subject}the recommended formula is {name}: {}",
+            recommended.text()
+        ),
         format!("with a backlog of up to {peak}, {name} {}", judged(counts)),
     ];
     for (formula, counts) in others {
-        clauses.push(format!("the formula {} {}", formula.name(), judged(counts)));
+        clauses.push(format!(
+            "{subject}the formula {} {}",
+            formula.name(),
+            judged(counts)
+        ));
     }
     Some(clauses)
 }

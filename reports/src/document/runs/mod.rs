@@ -727,7 +727,9 @@ impl Details {
                 .into_iter()
                 .map(|value| (value, run.spec.profile.name()))
         });
-        let names = |names: Vec<&str>| {
+        let names = |mut names: Vec<&str>| {
+            // One run can have a value twice.
+            names.dedup();
             if names.len() == self.runs.len() {
                 Profiles::All
             } else {

@@ -28,6 +28,8 @@ pub(crate) enum Reason {
     NoMetadata,
     /// The follower with this id fetched too slowly, until its leader removed it.
     SlowFollower(i32),
+    /// A producer needs more requests per second than the round trip to the follower with this id allows.
+    RoundTrips(i32),
     /// The broker with this id was throttled as a follower. This reason is a guess.
     Throttle(i32),
     /// The topic has records that no follower can fetch.
@@ -127,6 +129,10 @@ impl Reason {
             Self::SlowFollower(id) => [
                 &format!("follower {id} fell behind"),
                 &format!("follower {id} fell behind"),
+            ],
+            Self::RoundTrips(id) => [
+                &format!("batches queued for round trips to follower {id}"),
+                &format!("the batches queued, because each needs a round trip to follower {id}"),
             ],
             Self::Throttle(id) => [
                 &format!("probably the follower throttle of broker {id}"),

@@ -3,10 +3,12 @@
 //! `classic.toml` defines each sequence as *steps*. A step is a kind of fault and a *role*, such as "crash the leader".
 //! An *aim* is a producer, one of its partitions and a rack, and turns the roles into brokers. A sequence gets one
 //! scenario for each aim, but aims that lead to the same faults share a scenario.
+//!
+//! The first step must meet a record of the aim's producer. A run without faults shows when that producer sends.
 
-use isrlab_scenarios::file::{
-    BrokerRef, Duration, Fault, FaultKind, ListedBroker, Node, NonZeroDuration,
-};
+use std::cell::Cell;
+
+use isrlab_scenarios::file::{BrokerRef, Fault, FaultKind, ListedBroker, Node, NonZeroDuration};
 use isrlab_scenarios::{LoadError, Scenario};
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::event::{Event, Interest, Observer, PartitionIndex, RecordEvent};
@@ -14,12 +16,14 @@ use isrlab_sim::spec::{self, ClusterSpec, Partitioner, ProducerSpec};
 use itertools::{Itertools, iproduct};
 use serde::Deserialize;
 
-use super::{Generator, LENGTH_MAX, Target};
+use super::{Generator, Target};
 use crate::panic::catch_panic;
 use crate::simulate;
 
 /// The time in which records are written before the first step.
 const WRITE_TIME: SimDuration = SimDuration::from_secs(5);
+/// The first step keeps its usual time if the producer sends within this time after it.
+const SEND_DELAY_MAX: SimDuration = SimDuration::from_secs(1);
 /// A later step keeps this distance from the limits of its start.
 const MARGIN: SimDuration = SimDuration::from_secs(1);
 
@@ -98,6 +102,8 @@ enum Role {
 /// The part of a cluster that gives the roles a meaning.
 struct Aim<'a> {
     producer: &'a ProducerSpec,
+    /// The time of the first step.
+    start: SimDuration,
     /// The brokers of one of the producer's partitions, the leader first.
     replicas: &'a [i32],
     rack: Option<&'a String>,
@@ -135,7 +141,9 @@ impl Generator {
         let spec = self.base.cluster_spec(&self.profile)?;
         // TOML has only signed integers.
         let seed = seed & i64::MAX as u64;
-        let aims = aims(&spec, &LastSends::of(&spec, seed, keep_going));
+        // No classic run is shorter than the one without a fault.
+        let length = self.duration(&[], self.template.partition_packets, &spec);
+        let aims = aims(&spec, &Sends::of(&spec, length, seed, keep_going));
         let target = self.target(&spec, None);
 
         list.sequence
@@ -209,7 +217,7 @@ impl Generator {
         let spec = target.spec;
         let window = self.template.duration.0;
         let longest = SimDuration::from_millis(target.length_max_ms);
-        let mut at = first_step(aim.producer, spec);
+        let mut at = aim.start;
         let mut faults: Vec<Fault> = Vec::new();
         // The number of random faults that would have the same effect.
         let mut random_fault_count = 0;
@@ -288,53 +296,57 @@ fn detection_time(kind: FaultKind, spec: &ClusterSpec) -> SimDuration {
     }
 }
 
-/// Returns when the faults begin that aim at a producer. Producers that start in the same second share their runs.
-fn first_step(producer: &ProducerSpec, spec: &ClusterSpec) -> SimDuration {
+/// Returns when the faults usually begin that aim at a producer. Producers that start in the same second share their runs.
+fn usual_start(producer: &ProducerSpec, spec: &ClusterSpec) -> SimDuration {
     SimDuration::from_secs(producer.arrivals.start().as_secs()) + WRITE_TIME.min(spec.duration / 4)
 }
 
-/// Finds the partition that each producer writes to when its faults begin.
+/// The time and the partition of a producer's send.
+#[derive(Clone, Copy)]
+struct SentRecords {
+    at: SimDuration,
+    partition: PartitionIndex,
+}
+
+/// Finds the send that the faults of each producer must meet: the first from its [`usual_start`] on, or else the last.
 /// A sticky or slow producer leaves its other partitions idle.
-struct LastSends {
-    by_producer: Vec<LastSend>,
+struct Sends<'a> {
+    spec: &'a ClusterSpec,
+    /// `None` for a producer that has not sent.
+    by_producer: Vec<Option<SentRecords>>,
+    /// The number of producers that have not sent from their usual start on.
+    missing: &'a Cell<usize>,
 }
 
-struct LastSend {
-    /// The time by which the producer has sent again after its first step.
-    until: SimDuration,
-    /// The partition of the last send up to `until`.
-    partition: Option<PartitionIndex>,
-}
-
-impl LastSends {
-    /// Simulates the beginning of a run without faults.
-    fn of(spec: &ClusterSpec, seed: u64, keep_going: &dyn Fn() -> bool) -> Self {
-        let times = spec.producers.iter().map(|producer| {
-            let interval = SimDuration::from_nanos((1e9 / producer.arrivals.rate()) as u64);
-            first_step(producer, spec) + interval.min(LENGTH_MAX)
-        });
-        let unsent = times.clone().map(|until| LastSend {
-            until,
-            partition: None,
-        });
-        let mut sends = LastSends {
-            by_producer: unsent.collect(),
+impl Sends<'_> {
+    /// Simulates a run without faults for at most `length`. Returns the send of each producer.
+    fn of(
+        spec: &ClusterSpec,
+        length: SimDuration,
+        seed: u64,
+        keep_going: &dyn Fn() -> bool,
+    ) -> Vec<Option<SentRecords>> {
+        let missing = Cell::new(spec.producers.len());
+        let mut sends = Sends {
+            spec,
+            by_producer: vec![None; spec.producers.len()],
+            missing: &missing,
         };
 
-        let beginning = ClusterSpec {
-            duration: times.max().unwrap_or_default().min(spec.duration),
+        let without_faults = ClusterSpec {
+            duration: length,
             faults: Vec::new(),
             invariants: Vec::new(),
             ..spec.clone()
         };
         // The sequence without a fault reports any error of this run.
-        let keep_going = &mut |_| keep_going();
-        let _ = catch_panic(|| simulate(&beginning, seed, None, &mut sends, keep_going));
-        sends
+        let keep_going = &mut |_| missing.get() > 0 && keep_going();
+        let _ = catch_panic(|| simulate(&without_faults, seed, None, &mut sends, keep_going));
+        sends.by_producer
     }
 }
 
-impl Observer for LastSends {
+impl Observer for Sends<'_> {
     fn interest(&self) -> Interest {
         Interest {
             records: true,
@@ -343,27 +355,53 @@ impl Observer for LastSends {
     }
 
     fn event(&mut self, at: SimTime, event: &Event<'_>) {
-        if let Event::Record(RecordEvent::Sent { stream, .. }) = event
-            && let Some(last_send) = self.by_producer.get_mut(stream.producer as usize)
-            && at <= SimTime::ZERO + last_send.until
-        {
-            last_send.partition = Some(stream.partition);
+        let Event::Record(RecordEvent::Sent { stream, .. }) = event else {
+            return;
+        };
+        let index = stream.producer as usize;
+        let start = usual_start(&self.spec.producers[index], self.spec);
+        let chosen = &mut self.by_producer[index];
+        if chosen.is_some_and(|send| send.at >= start) {
+            return;
+        }
+
+        let at = at - SimTime::ZERO;
+        let partition = stream.partition;
+        *chosen = Some(SentRecords { at, partition });
+        if at >= start {
+            self.missing.update(|count| count - 1);
         }
     }
 }
 
+/// Returns when the faults begin that aim at the producer with this index, so that they meet its `send`.
+fn start_of_faults(index: usize, send: Option<SentRecords>, spec: &ClusterSpec) -> SimDuration {
+    let usual = usual_start(&spec.producers[index], spec);
+    let Some(send) = send else {
+        return usual;
+    };
+
+    // The producers of mirrors come last. A fault can block their source, and so prevent any later send.
+    let is_mirror = index >= spec.producers.len() - spec.lag.tasks();
+    let follows_soon = (usual..=usual + SEND_DELAY_MAX).contains(&send.at);
+    if follows_soon && !is_mirror {
+        usual
+    } else {
+        send.at
+    }
+}
+
 /// Returns one partition of each topic for each way in which it is written and replicated, with each rack.
-/// Of equal producers, the fastest is chosen.
-fn aims<'a>(spec: &'a ClusterSpec, sends: &LastSends) -> Vec<Aim<'a>> {
-    let producers = spec.producers.iter().zip(&sends.by_producer);
+/// Of equal producers, the fastest is chosen. `sends` has an entry for each producer.
+fn aims<'a>(spec: &'a ClusterSpec, sends: &[Option<SentRecords>]) -> Vec<Aim<'a>> {
+    let producers = spec.producers.iter().enumerate();
     let fastest_first = producers
-        .sorted_by(|(left, _), (right, _)| right.arrivals.rate().total_cmp(&left.arrivals.rate()));
+        .sorted_by(|(_, left), (_, right)| right.arrivals.rate().total_cmp(&left.arrivals.rate()));
 
     // `unique_by` keeps the first of equal partitions, so the one that is being written comes first.
-    let written = fastest_first.flat_map(|(producer, last_send)| {
-        let current = last_send
-            .partition
-            .and_then(|partition| spec.partitions().nth(partition.index()));
+    let written = fastest_first.flat_map(|(index, producer)| {
+        let start = start_of_faults(index, sends[index], spec);
+        let current = sends[index].and_then(|send| spec.partitions().nth(send.partition.index()));
         let all = &spec.topics[producer.topic].partitions;
         let partitions = match producer.partitioner {
             Partitioner::Partition(number) => &all[number..=number],
@@ -372,9 +410,9 @@ fn aims<'a>(spec: &'a ClusterSpec, sends: &LastSends) -> Vec<Aim<'a>> {
         current
             .into_iter()
             .chain(partitions)
-            .map(move |partition| (producer, &partition.replicas))
+            .map(move |partition| (producer, start, &partition.replicas))
     });
-    let representatives = written.unique_by(|(producer, replicas)| {
+    let representatives = written.unique_by(|(producer, _, replicas)| {
         (
             producer.topic,
             producer.settings.acks,
@@ -389,8 +427,9 @@ fn aims<'a>(spec: &'a ClusterSpec, sends: &LastSends) -> Vec<Aim<'a>> {
         .map(|broker| broker.rack.as_ref())
         .unique();
     iproduct!(representatives, racks)
-        .map(|((producer, replicas), rack)| Aim {
+        .map(|((producer, start, replicas), rack)| Aim {
             producer,
+            start,
             replicas,
             rack,
         })
@@ -439,7 +478,7 @@ impl Aim<'_> {
         let of_kind = |kind: FaultKind| Fault {
             name: kind.name(),
             kind,
-            at: Duration::from_millis(at.as_millis()),
+            at: at.into(),
             length: kind.accepts("for").then_some(length),
             restart_after: kind.accepts("restart.after").then_some(length),
             ..Fault::default()
@@ -454,7 +493,7 @@ impl Aim<'_> {
             let stall = |&id| Fault {
                 name: format!("link-stall-{id}"),
                 client_broker: Some(id),
-                broker: Some(BrokerRef::Id(self.leader())),
+                server_broker: Some(self.leader()),
                 ..of_kind(FaultKind::LinkStall)
             };
             return ids.iter().map(stall).collect();

@@ -201,7 +201,7 @@ impl Target<'_> {
                 // The fault affects the connections of a client, those to the victim, or those that the victim opens.
                 match (random.between(0, 3), self.client(random)) {
                     (0, Some(producer)) => fault.client_producer = Some(producer),
-                    (1, _) => fault.broker = Some(BrokerRef::Id(id)),
+                    (1, _) => fault.server_broker = Some(id),
                     _ => fault.client_broker = Some(id),
                 }
                 fault.one_in = (kind == LinkLoss).then(|| random.pick(&[2, 3, 10]));
@@ -252,7 +252,7 @@ impl Target<'_> {
             fault.delay = random
                 .one_in(2)
                 .then(|| Duration::from_millis(random.magnitude(1, 500)));
-            if !fault.kind.affects_links() && fault.broker.is_some() && random.one_in(2) {
+            if fault.broker.is_some() && random.one_in(2) {
                 fault.broker = Some(BrokerRef::Subject);
             }
         } else if !matches!(fault.kind, Hold | RollingRestart | BrokerReplacement)

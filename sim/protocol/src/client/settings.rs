@@ -309,6 +309,24 @@ impl ProducerSettings {
             .backoff(self.retry_backoff, self.retry_backoff_max, attempts)
     }
 
+    /// Returns for how long the producer keeps trying to send a batch, if each attempt fails immediately.
+    pub fn retry_time(&self) -> SimDuration {
+        /// The backoff has stopped growing after this many attempts.
+        const GROWING_ATTEMPTS: u32 = 32;
+
+        let growing = self.retries.min(GROWING_ATTEMPTS);
+        let first_backoffs: SimDuration =
+            (1..=growing).map(|attempts| self.backoff(attempts)).sum();
+        let later_backoffs = self.backoff(growing) * u64::from(self.retries - growing);
+
+        let expiry = if self.rules.delivery_timeout {
+            self.delivery_timeout
+        } else {
+            self.request_timeout
+        };
+        expiry.min(first_backoffs + later_backoffs)
+    }
+
     /// Returns how long the producer waits for a response, and the setting that decides it. librdkafka
     /// leaves `request.timeout.ms` to the broker.
     pub fn response_timeout(&self) -> (SimDuration, ProducerTimeout) {

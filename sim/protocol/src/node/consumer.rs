@@ -122,11 +122,27 @@ struct Position {
     confirmed_at: SimTime,
     /// The log had no more records. Every response that omits the partition confirms that.
     is_at_end: bool,
-    /// When it first reached the high watermark.
+    /// See [`ReadProgress::caught_up_at`].
     caught_up_at: Option<SimTime>,
+    /// See [`ReadProgress::processed_at`].
+    processed_at: Option<SimTime>,
+    /// The records that were not processed yet just after the latest response.
+    received: Offset,
 }
 
 impl Position {
+    /// Returns how many records it has received, but not processed yet. Each takes `record_time`.
+    fn unprocessed(&self, record_time: SimDuration, now: SimTime) -> Offset {
+        let Some(processed_at) = self.processed_at else {
+            return 0;
+        };
+        // The records of other partitions can come first.
+        let left = (processed_at - now)
+            .as_nanos()
+            .div_ceil(record_time.as_nanos());
+        self.received.min(left as Offset)
+    }
+
     fn is_led_by(&self, broker: BrokerIndex) -> bool {
         self.leader
             .is_some_and(|leader| leader.broker == u32::from(broker.0))
@@ -168,6 +184,13 @@ pub struct ReadProgress {
     pub offset: Offset,
     /// When the consumer was last up to date.
     pub up_to_date: SimTime,
+    /// When it first processed a response that reached the high watermark; this can lie in the future.
+    ///
+    /// A response does not count if processing it takes longer than `fetch.max.wait.ms`, because the high watermark
+    /// may have moved on by then.
+    pub caught_up_at: Option<SimTime>,
+    /// When it has processed all records before `offset`. `None` if processing takes no time, or without records.
+    pub processed_at: Option<SimTime>,
 }
 
 /// Kafka's Java consumer with a fixed assignment. It has no group, and commits no offsets.
@@ -234,6 +257,8 @@ impl Consumer {
                 confirmed_at: SimTime::ZERO,
                 is_at_end: false,
                 caught_up_at: (offset == high_watermark).then_some(SimTime::ZERO),
+                processed_at: None,
+                received: 0,
             }
         };
 
@@ -300,23 +325,31 @@ impl Consumer {
         self
     }
 
-    /// Returns the time from its start until it had reached the high watermark of each partition
-    /// once; `None` if it has not yet.
-    pub fn caught_up_after(&self) -> Option<SimDuration> {
-        let mut last = self.start;
-        for position in &self.positions {
-            last = last.max(position.caught_up_at?);
-        }
-        Some(last - self.start)
+    /// Returns the earliest time for a fetch.
+    pub fn start(&self) -> SimTime {
+        self.start
     }
 
     /// Returns how far the consumer has read each of its partitions.
     pub fn positions(&self) -> impl Iterator<Item = ReadProgress> {
-        self.positions.iter().map(|position| ReadProgress {
+        self.positions
+            .iter()
+            .map(|position| self.progress(position))
+    }
+
+    /// Returns how far the consumer has read one of its partitions.
+    pub fn position(&self, partition: PartitionIndex) -> ReadProgress {
+        self.progress(&self.positions[self.index_of(partition)])
+    }
+
+    fn progress(&self, position: &Position) -> ReadProgress {
+        ReadProgress {
             partition: position.partition,
             offset: position.offset.max(0),
             up_to_date: position.up_to_date(&self.connections),
-        })
+            caught_up_at: position.caught_up_at,
+            processed_at: position.processed_at,
+        }
     }
 
     /// Whether it has started, but does not know yet where to read one of its partitions.
@@ -324,24 +357,29 @@ impl Consumer {
         self.start <= now && self.positions[self.index_of(partition)].offset == UNKNOWN_OFFSET
     }
 
-    /// Returns how many of the `committed` offsets of one of its partitions it still has to read; 0
+    /// Returns how many of the `committed` offsets of one of its partitions it still has to process; 0
     /// before its start. Without a position, `auto.offset.reset` decides.
     pub fn lag(&self, partition: PartitionIndex, committed: Range<Offset>, now: SimTime) -> Offset {
-        let next = match self.positions[self.index_of(partition)].offset {
+        let position = &self.positions[self.index_of(partition)];
+        let next = match position.offset {
             _ if now < self.start => committed.end,
             UNKNOWN_OFFSET => reset_offset(&self.client, committed.clone()),
             offset => offset.max(committed.start),
         };
-        (committed.end - next).max(0)
+        (committed.end - next).max(0) + position.unprocessed(self.record_time(), now)
     }
 
-    /// Returns how many records it has received, but not processed yet at its [`Pace`].
-    pub fn unprocessed(&self, now: SimTime) -> Offset {
-        let Pace::PerRecord(time) = self.pace else {
-            return 0;
-        };
-        let left = self.busy_until - now;
-        left.as_nanos().div_ceil(time.as_nanos().max(1)) as Offset
+    /// Whether it has received records that it has not processed yet at its [`Pace`].
+    pub fn is_busy(&self, now: SimTime) -> bool {
+        now < self.busy_until
+    }
+
+    /// Returns the time that it needs to process one record.
+    fn record_time(&self) -> SimDuration {
+        match self.pace {
+            Pace::PerRecord(time) => time,
+            Pace::Polled => SimDuration::ZERO,
+        }
     }
 
     /// Handles a [`Timer::Consumer`]. One that is no longer due has no effect.
@@ -670,7 +708,6 @@ impl Consumer {
                 return Some(polled);
             }
             Pace::PerRecord(time) if records > 0 && !time.is_zero() => {
-                self.busy_until = self.busy_until.max(cx.now) + time * records as u64;
                 self.set_timer(broker, ConsumerTimer::Poll, self.busy_until, cx);
             }
             _ => self.fetch_or_connect(broker, cx),
@@ -680,6 +717,7 @@ impl Consumer {
 
     /// Processes the result for one position. Returns `false` if the metadata is stale.
     fn read(&mut self, index: usize, result: &FetchResult, cx: &mut Context<'_>) -> bool {
+        let record_time = self.record_time();
         let position = &mut self.positions[index];
         position.leave_end(&self.connections);
 
@@ -718,9 +756,19 @@ impl Consumer {
             }
         };
 
-        if to >= result.high_watermark {
-            position.caught_up_at.get_or_insert(cx.now);
+        // The application processes the records of all responses one after another.
+        if result.records() > 0 && !record_time.is_zero() {
+            position.received = position.unprocessed(record_time, cx.now) + result.records();
+            self.busy_until = self.busy_until.max(cx.now) + record_time * result.records() as u64;
+            position.processed_at = Some(self.busy_until);
         }
+
+        if position.caught_up_at.is_none() && to >= result.high_watermark {
+            let processed_at = position.processed_at.map_or(cx.now, |at| at.max(cx.now));
+            let is_prompt = processed_at - cx.now <= self.client.consumer.fetch_max_wait;
+            position.caught_up_at = is_prompt.then_some(processed_at);
+        }
+
         let has_jumped = to != from + result.records();
         if has_jumped {
             cx.emit(NodeEvent::ConsumerMoved {

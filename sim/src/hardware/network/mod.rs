@@ -313,34 +313,10 @@ impl Network {
         }
     }
 
-    /// Returns the first settings that match the racks of two hosts; `None` unless they are in different racks.
-    fn rack_link(&self, client: &Host, server: &Host) -> Option<&RackLink> {
-        let one = client.rack.as_ref()?;
-        let other = server.rack.as_ref()?;
-        if one == other {
-            return None;
-        }
-
-        let joins = |racks: &[String; 2]| racks.contains(one) && racks.contains(other);
-        self.spec
-            .racks
-            .iter()
-            .find(|link| link.racks.as_ref().is_none_or(joins))
-    }
-
-    /// Returns the settings of a client's link to a broker: the first matching override, or else those
-    /// between their racks, or else the default.
+    /// Returns the settings of a client's link to a broker, with the jitter of fetches.
     fn link_spec(&self, client: &Client, broker_id: i32, rack_link: Option<&RackLink>) -> LinkSpec {
         let is_fetcher = matches!(client.peer, Peer::Fetcher(..));
-        let default = if is_fetcher {
-            rack_link.map_or(self.spec.follower, |link| link.follower)
-        } else {
-            rack_link.map_or(self.spec.producer, |link| link.producer)
-        };
-        let matching = self.spec.overrides.iter().find(|entry| {
-            entry.client == client.end && entry.broker.is_none_or(|id| id == broker_id)
-        });
-        let mut spec = matching.map_or(default, |entry| entry.link);
+        let mut spec = self.spec.between(&client.end, broker_id, rack_link);
 
         // `fetch.jitter.percent` varies only a latency that is not random already.
         if is_fetcher && let Distribution::Constant(latency) = spec.request_latency {
@@ -354,7 +330,9 @@ impl Network {
     fn add_client_link(&mut self, client: &Client, broker: BrokerIndex) -> &mut Link {
         let id = self.brokers[broker].id;
         let server = self.transfers.brokers[broker].clone();
-        let rack_link = self.rack_link(&client.host, &server);
+        let rack_link = self
+            .spec
+            .rack_link(client.host.rack.as_ref(), server.rack.as_ref());
         let spec = self.link_spec(client, id, rack_link);
 
         let capacity = rack_link.and_then(|link| link.capacity);

@@ -7,7 +7,7 @@ use std::ops::Range;
 use crate::engine::{SimDuration, SimTime};
 use crate::protocol::Offset;
 use crate::protocol::controller::PartitionIndex;
-use crate::protocol::node::Consumer;
+use crate::protocol::node::{Consumer, ReadProgress};
 use crate::summary::Backlog;
 use crate::view::View;
 
@@ -32,6 +32,19 @@ struct SampledPartition {
     /// The value at the last sample.
     high_watermark: Offset,
     is_active: bool,
+    /// The high watermark after its latest change.
+    latest_high_watermark: Offset,
+    /// When the consumer first had processed every committed record, as far as the changes so far have shown.
+    emptied_at: Option<SimTime>,
+}
+
+impl SampledPartition {
+    /// Returns when the consumer first had processed every committed record.
+    fn emptied_by(&self, progress: ReadProgress, now: SimTime) -> Option<SimTime> {
+        let has_all = progress.offset >= self.latest_high_watermark;
+        let latest = progress.processed_at.filter(|&at| has_all && at <= now);
+        self.emptied_at.or(latest)
+    }
 }
 
 impl ConsumerRecord {
@@ -40,6 +53,8 @@ impl ConsumerRecord {
         let unread = SampledPartition {
             high_watermark: 0,
             is_active: true,
+            latest_high_watermark: 0,
+            emptied_at: None,
         };
         ConsumerRecord {
             backlog: Backlog::default(),
@@ -50,13 +65,36 @@ impl ConsumerRecord {
         }
     }
 
-    /// Makes the next sample read a partition, because its high watermark or its backlog may have changed.
-    pub(super) fn activate(&mut self, partition: PartitionIndex) {
+    /// Handles a partition whose high watermark or backlog may have changed. The next sample reads it.
+    pub(super) fn on_change(
+        &mut self,
+        progress: ReadProgress,
+        high_watermark: Offset,
+        now: SimTime,
+    ) {
+        let partition = progress.partition;
         let sampled = &mut self.partitions[partition.index() - self.first.index()];
+        sampled.emptied_at = sampled.emptied_by(progress, now);
+        sampled.latest_high_watermark = high_watermark;
+
         if !sampled.is_active {
             sampled.is_active = true;
             self.active.push(partition);
         }
+    }
+
+    /// Returns the time from the consumer's start until it had caught up in each partition once; `None` if it has not.
+    pub(super) fn catch_up_time(&self, consumer: &Consumer, now: SimTime) -> Option<SimDuration> {
+        let mut last = consumer.start();
+        for (progress, sampled) in consumer.positions().zip(&self.partitions) {
+            let prompt = progress.caught_up_at.filter(|&at| at <= now);
+            let first = prompt
+                .into_iter()
+                .chain(sampled.emptied_by(progress, now))
+                .min();
+            last = last.max(first?);
+        }
+        Some(last - consumer.start())
     }
 
     /// Adds a sample to the backlog. `cycle` is the time that the consumer needs for one poll and its record.
@@ -67,7 +105,7 @@ impl ConsumerRecord {
         cycle: SimDuration,
         now: SimTime,
     ) {
-        let mut records = consumer.unprocessed(now);
+        let mut records = 0;
         self.active.retain(|&partition| {
             let sampled = &mut self.partitions[partition.index() - self.first.index()];
             let committed = view.committed(partition);

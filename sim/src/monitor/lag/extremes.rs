@@ -2,7 +2,7 @@
 //!
 //! The *backlog* is the true number of unprocessed records, and each formula *reports* a lag as its estimate. Both
 //! are summed over the partitions. A formula's extremes are its lowest and highest lag, and how far that was below
-//! and above the backlog.
+//! and above the backlog. A partition without a report is left out on both sides.
 
 use super::reports::Reports;
 use crate::engine::SimTime;
@@ -22,20 +22,22 @@ struct Reported {
     sum: i128,
     /// The number of partitions that have a report.
     partitions: usize,
+    /// The backlog of the partitions that have a report.
+    backlog: i64,
     /// The extremes before the current `sum`. The other fields of these counts are unused.
     earlier: LagCounts,
 }
 
 impl Reported {
     /// Returns the extremes, including the current report.
-    fn extremes(&self, backlog: i64) -> LagCounts {
+    fn extremes(&self) -> LagCounts {
         let mut counts = self.earlier;
         if self.partitions > 0 {
             let lag = self.sum.clamp(i64::MIN.into(), i64::MAX.into()) as i64;
             counts.min = Some(counts.min.map_or(lag, |min| min.min(lag)));
             counts.max = counts.max.max(Some(lag));
-            counts.below_max = counts.below_max.max(backlog.saturating_sub(lag));
-            counts.above_max = counts.above_max.max(lag.saturating_sub(backlog));
+            counts.below_max = counts.below_max.max(self.backlog.saturating_sub(lag));
+            counts.above_max = counts.above_max.max(lag.saturating_sub(self.backlog));
         }
         counts
     }
@@ -77,7 +79,7 @@ impl Extremes {
     fn advance(&mut self, now: SimTime) {
         if self.changed_at < now {
             for formula in &mut self.reported {
-                formula.earlier = formula.extremes(self.backlog.value);
+                formula.earlier = formula.extremes();
             }
         }
         self.changed_at = now;
@@ -86,8 +88,16 @@ impl Extremes {
     /// Sets the backlog of one partition, in records.
     pub(super) fn set_backlog(&mut self, partition: usize, backlog: i64, now: SimTime) {
         self.advance(now);
-        let own = &mut self.partitions[partition].backlog;
+        let PartitionLags {
+            backlog: own,
+            reported,
+        } = &mut self.partitions[partition];
         let change = backlog - own.value;
+        for (total, lag) in self.reported.iter_mut().zip(reported) {
+            if lag.is_some() {
+                total.backlog += change;
+            }
+        }
         for gauge in [own, &mut self.backlog] {
             gauge.value += change;
             gauge.max = gauge.max.max(gauge.value);
@@ -102,10 +112,13 @@ impl Extremes {
                 self.advance(now);
                 let total = &mut self.reported[formula];
                 total.sum += i128::from(lag.unwrap_or(0)) - i128::from(old.unwrap_or(0));
-                match (old, lag) {
-                    (None, Some(_)) => total.partitions += 1,
-                    (Some(_), None) => total.partitions -= 1,
-                    _ => {}
+                let backlog = self.partitions[partition].backlog.value;
+                if old.is_none() {
+                    total.partitions += 1;
+                    total.backlog += backlog;
+                } else if lag.is_none() {
+                    total.partitions -= 1;
+                    total.backlog -= backlog;
                 }
             }
         }
@@ -119,7 +132,7 @@ impl Extremes {
         }
 
         for ((_, counts), formula) in reader.formulas.iter_mut().zip(&self.reported) {
-            let extremes = formula.extremes(self.backlog.value);
+            let extremes = formula.extremes();
             counts.min = extremes.min;
             counts.max = extremes.max;
             counts.below_max = extremes.below_max;

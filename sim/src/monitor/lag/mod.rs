@@ -319,7 +319,9 @@ impl Monitor {
                 let lag = lags.backlog(reader, partition, view, readers, now);
                 match reader {
                     Reader::Consumer(index) => {
-                        lags.consumers[index].activate(partition);
+                        let progress = readers.consumers[index].position(partition);
+                        let high_watermark = view.committed(partition).end;
+                        lags.consumers[index].on_change(progress, high_watermark, now);
                         stats.consumers.lag_max = stats.consumers.lag_max.max(lag)
                     }
                     Reader::Mirror(id) => lags.mirrors[id.reader]
@@ -349,6 +351,21 @@ impl Monitor {
                 record.sample(&consumers[index], view, cycle, now);
             }
         }
+    }
+
+    /// Stores how long the consumers of applications needed to catch up.
+    pub(super) fn summarise_catch_up(&mut self, consumers: &[Consumer], now: SimTime) {
+        let mut longest = SimDuration::ZERO;
+        let mut have_all_caught_up = !consumers.is_empty();
+        for (consumer, record) in consumers.iter().zip(&self.lags.consumers) {
+            let time = record.catch_up_time(consumer, now);
+            have_all_caught_up &= time.is_some();
+            longest = longest.max(time.unwrap_or(now - consumer.start()));
+        }
+
+        let stats = &mut self.stats.consumers;
+        stats.caught_up_min_ns = longest.as_nanos();
+        stats.caught_up_ns = have_all_caught_up.then_some(longest.as_nanos());
     }
 
     /// Names the first reader that is [falling behind](crate::summary::Backlog::is_falling_behind).

@@ -270,6 +270,8 @@ pub enum Reading {
     Unfinished {
         /// The lower bound: how long the run has waited for the event.
         so_far_ns: u64,
+        /// The `broker.id` of a broker that the event needs, and that never returns.
+        missing_broker: Option<i32>,
     },
     /// A latency that looks shorter because some records were never acknowledged.
     Unacknowledged {
@@ -277,6 +279,8 @@ pub enum Reading {
         measured_ns: Option<u64>,
         /// The value that counts against a limit; `None` exceeds every limit.
         counted_ns: Option<u64>,
+        /// The longest period that the load missed. A limit below it is not tested.
+        missed_ns: u64,
     },
 }
 
@@ -294,9 +298,10 @@ pub enum OverSeeds {
 pub enum Component {
     /// Brokers and their load.
     Brokers,
-    /// The waits of records, with their latencies and outages.
-    /// A run with faults tests them only if a record is offered or waits while a fault is active.
+    /// The waits of records, with their latencies, outages and failures.
     Waits,
+    /// The waits of consumers for records.
+    ConsumerWaits,
     /// The controller's view of leaders, ISRs and brokers.
     Controller,
     /// Consumers, including those of mirrors.
@@ -316,11 +321,16 @@ pub enum Component {
 }
 
 impl Component {
+    /// Whether a run with faults tests an upper limit on it only if a record is offered or waits during a fault.
+    pub fn needs_records_in_fault(self) -> bool {
+        matches!(self, Self::Waits | Self::ConsumerWaits)
+    }
+
     /// Whether the cluster has this part.
     pub fn is_in(self, spec: &ClusterSpec) -> bool {
         match self {
             Self::Brokers | Self::Waits | Self::Controller => true,
-            Self::Consumers => !spec.consumers.is_empty(),
+            Self::Consumers | Self::ConsumerWaits => !spec.consumers.is_empty(),
             Self::Mirrors => !spec.lag.mirrors.is_empty(),
             Self::ShareGroups => !spec.lag.share_groups.is_empty(),
             Self::Readers => Self::Mirrors.is_in(spec) || Self::ShareGroups.is_in(spec),

@@ -11,7 +11,8 @@ use crate::event::TaskState;
 use crate::history::{LatencyQuantiles, Recovery, TimeInState, Timelines};
 use crate::protocol::TimeMs;
 use crate::summary::{
-    Backlog, LagCounts, LimitKind, OperationSummary, Progress, ReadAt, ReaderSummary, RunSummary,
+    Backlog, DownForGood, LagCounts, LimitKind, OperationSummary, Progress, ReadAt, ReaderSummary,
+    RunSummary,
 };
 
 /// Returns an exact count, limited to `i64::MAX`.
@@ -93,6 +94,43 @@ pub(super) fn longest_wait(summary: &RunSummary) -> Option<Reading> {
     observed(
         outages.wait_max,
         outages.impaired.longest(),
+        SimDuration::ZERO,
+    )
+}
+
+/// Returns the longest period that the load missed in any partition.
+fn longest_missed(summary: &RunSummary) -> SimDuration {
+    let periods = summary.history.outages.missed_by_partition();
+    periods.max().unwrap_or_default()
+}
+
+/// Returns a count that could be any higher if the load `has_missed` a period.
+fn count_with_missed(value: u64, has_missed: bool) -> Option<Reading> {
+    let value = i64::try_from(value).unwrap_or(i64::MAX);
+    Some(Reading::Observed {
+        value: MetricValue::Count(value),
+        with_missed: MetricValue::Count(if has_missed { i64::MAX } else { value }),
+        ignored_ns: 0,
+    })
+}
+
+/// Reads a number of failed records or requests.
+pub(super) fn failures(value: u64, summary: &RunSummary) -> Option<Reading> {
+    count_with_missed(value, summary.history.outages.has_missed_failures)
+}
+
+/// Reads the number of late records.
+pub(super) fn late_records(summary: &RunSummary) -> Option<Reading> {
+    let has_missed = !longest_missed(summary).is_zero();
+    count_with_missed(summary.history.records.delayed, has_missed)
+}
+
+/// Reads the longest gap of a consumer. It could have been as long as a period that the load missed.
+pub(super) fn consumer_gap(summary: &RunSummary) -> Option<Reading> {
+    let consumers = &summary.consumers;
+    observed(
+        SimDuration::from_nanos(consumers.gap_max_ns),
+        SimDuration::from_nanos(consumers.missed_max_ns),
         SimDuration::ZERO,
     )
 }
@@ -210,7 +248,18 @@ pub(super) fn unfinished_since(summary: &RunSummary, since: SimTime) -> Option<R
 }
 
 pub(super) fn unfinished(so_far_ns: u64) -> Option<Reading> {
-    Some(Reading::Unfinished { so_far_ns })
+    Some(Reading::Unfinished {
+        so_far_ns,
+        missing_broker: None,
+    })
+}
+
+/// Returns the time so far of a recovery. It cannot end if it needs a `missing` broker.
+fn unfinished_recovery(so_far: SimDuration, missing: Option<&DownForGood>) -> Option<Reading> {
+    Some(Reading::Unfinished {
+        so_far_ns: so_far.as_nanos(),
+        missing_broker: missing.map(|broker| broker.id),
+    })
 }
 
 /// Reads the time until all replicas were in sync, or a lower bound if one still is not.
@@ -218,8 +267,20 @@ pub(super) fn time_to_sync(summary: &RunSummary) -> Option<Reading> {
     let health = &summary.history.health;
     match health.time_to_sync {
         Some(time) => nanos(time.as_nanos()),
-        None => unfinished_since(summary, health.first_out_of_sync.unwrap_or(end(summary))),
+        None => {
+            let since = health.first_out_of_sync.unwrap_or(end(summary));
+            let mut down = summary.brokers_down_for_good.iter();
+            let missing = down.find(|broker| !broker.partitions.is_empty());
+            unfinished_recovery(end(summary) - since, missing)
+        }
     }
+}
+
+/// Reads the longest period in which a replica was out of sync. It counts as rising while one is.
+pub(super) fn longest_out_of_sync(summary: &RunSummary) -> Option<Reading> {
+    let health = &summary.history.health;
+    let longest = MetricValue::Nanos(health.out_of_sync_max.as_nanos());
+    gauge(longest, health.time_to_sync.is_none())
 }
 
 /// Reads the longest recovery, or a lower bound if the cluster has not recovered; `None` without a fault.
@@ -233,7 +294,7 @@ pub(super) fn recovery_after_faults(summary: &RunSummary) -> Option<Reading> {
     match history.quiet_since {
         Some(since) => unfinished(so_far.max(end(summary) - since).as_nanos()),
         None if history.recovery == Recovery::NoFault => None,
-        None => unfinished(so_far.as_nanos()),
+        None => unfinished_recovery(so_far, summary.brokers_down_for_good.first()),
     }
 }
 
@@ -254,10 +315,24 @@ pub(super) fn longest_operation(summary: &RunSummary) -> Option<Reading> {
     }
 }
 
-/// Reads a quantile of the produce latency. Against a limit, an unacknowledged record waits forever.
+/// Reads a quantile of the produce latency. It could have been as long as a period that the load missed.
 pub(super) fn latency(
     summary: &RunSummary,
     quantile: fn(&LatencyQuantiles) -> u64,
+) -> Option<Reading> {
+    latency_with(summary, quantile, longest_missed(summary))
+}
+
+/// Reads the shortest produce latency. More records could not have raised it.
+pub(super) fn shortest_latency(summary: &RunSummary) -> Option<Reading> {
+    latency_with(summary, |quantiles| quantiles.min_ns, SimDuration::ZERO)
+}
+
+/// Reads a quantile, given the longest `missed` period. Against a limit, an unacknowledged record waits forever.
+fn latency_with(
+    summary: &RunSummary,
+    quantile: fn(&LatencyQuantiles) -> u64,
+    missed: SimDuration,
 ) -> Option<Reading> {
     let history = &summary.history;
     let measured_ns = (history.latency.count > 0).then(|| quantile(&history.latency));
@@ -268,7 +343,12 @@ pub(super) fn latency(
             measured_ns,
             // `u64::MAX` stands for a record that waits forever.
             counted_ns: (worst_ns < u64::MAX).then_some(worst_ns),
+            missed_ns: missed.as_nanos(),
         }),
-        _ => nanos(measured_ns?),
+        _ => observed(
+            SimDuration::from_nanos(measured_ns?),
+            missed,
+            SimDuration::ZERO,
+        ),
     }
 }

@@ -6,7 +6,7 @@
 //! | --- | --- | --- |
 //! | `id` | `IsrShrinks` | the variant of [`MetricId`] |
 //! | `name` | `"isr_shrinks"` | the name in scenarios and in `summary.csv` |
-//! | `label` | `Some("ISR removals")` | the name in reports |
+//! | `label` | `Some("replicas removed")` | the name in reports |
 //! | `unit` | `Count` | the [`Unit`] |
 //! | `over_seeds` | `Mean` | how the values of several seeds are combined |
 //! | `read_at` | `EndOfLoad` | whether it is read when the load stops, or after the run has settled |
@@ -55,18 +55,18 @@ macro_rules! metrics {
 // id, name, label, unit, over_seeds, read_at, needs, on_real_brokers, premise, read, doc
 metrics! {
     // ISR changes
-    IsrShrinks, "isr_shrinks", Some("ISR removals"), Count, Mean, EndOfLoad, Controller, Harm, ISR_CHECKED,
+    IsrShrinks, "isr_shrinks", Some("replicas removed"), Count, Mean, EndOfLoad, Controller, Harm, ISR_CHECKED,
         |run| count(run.isr_shrinks),
         "Replicas removed from an ISR, by leaders or by the controller.";
-    IsrShrinksByLeader, "isr_shrinks_by_leader", Some("removals by leaders"), Count, Mean, EndOfLoad, Controller, Unobserved, ISR_CHECKED,
+    IsrShrinksByLeader, "isr_shrinks_by_leader", Some("ISR shrinks by leaders"), Count, Mean, EndOfLoad, Controller, Unobserved, ISR_CHECKED,
         |run| count(run.isr_shrinks_by_leader),
-        "Times a leader removed replicas from its ISR. `IsrShrinksPerSec` counts only these.";
+        "ISR changes by which a leader removed one or more replicas. `IsrShrinksPerSec` counts only these.";
     IsrExpands, "isr_expands", Some("ISR joins"), Count, Mean, EndOfLoad, Controller, Harm, FOLLOWED,
         |run| count(run.isr_expands),
         "Replicas that joined an ISR (`IsrExpandsPerSec`).";
     IsrChangesRefused, "isr_changes_refused", None, Count, Mean, EndOfLoad, Controller, Unobserved, ISR_CHECKED,
         |run| count(run.isr_changes_refused),
-        "ISR changes that leaders proposed and that the controller or ZooKeeper rejected (`FailedIsrUpdatesPerSec`).";
+        "ISR changes that leaders proposed and that the controller or ZooKeeper rejected (`FailedIsrUpdatesPerSec`). A request that no controller answered does not count.";
     IsrFlaps, "isr_flaps", Some("ISR flaps"), Count, Mean, EndOfLoad, Controller, Harm, ISR_CHECKED,
         |run| count(run.flaps),
         "Removed replicas that rejoined the ISR.";
@@ -96,6 +96,12 @@ metrics! {
     RecoveryMs, "recovery_ms", Some("in sync after"), Milliseconds, Mean, EndOfLoad, Brokers, Unobserved, RAN,
         time_to_sync,
         "Time until all replicas were in sync. It counts from when the first was missing or being added; 0 if none was.";
+    OutOfSyncPeriods, "out_of_sync_periods", Some("periods out of sync"), Count, Mean, EndOfLoad, Brokers, Unobserved, RAN,
+        |run| count(run.history.health.out_of_sync_periods),
+        "Separate periods in which any replica was out of sync. `recovery_ms` spans all of them, and the time between them.";
+    OutOfSyncMsMax, "out_of_sync_ms_max", Some("longest time out of sync"), Milliseconds, Max, EndOfLoad, Brokers, Unobserved, RAN,
+        longest_out_of_sync,
+        "Longest of the periods in `out_of_sync_periods`.";
     RecoveryAfterFaultsMs, "recovery_after_faults_ms", None, Milliseconds, Mean, EndOfLoad, Brokers, Unobserved, RAN,
         recovery_after_faults,
         "Longest time from the end of a fault until every partition had a leader, a full ISR and no outage. Time in which a fault is active or a broker starts does not count.";
@@ -159,8 +165,8 @@ metrics! {
     RequestsAcked, "requests_acked", None, Count, Mean, Settled, Brokers, Unobserved, REQUESTED,
         |run| count(run.requests_acked),
         "Successful produce requests (with acks=0: requests sent).";
-    RequestsFailed, "requests_failed", None, Count, Mean, Settled, Brokers, Unobserved, REQUESTED,
-        |run| count(run.requests_failed),
+    RequestsFailed, "requests_failed", None, Count, Mean, Settled, Waits, Unobserved, REQUESTED,
+        |run| failures(run.requests_failed, run),
         "Failed produce requests.";
     RequestRetries, "request_retries", None, Count, Mean, Settled, Brokers, Unobserved, REQUESTED,
         |run| count(run.request_retries),
@@ -197,8 +203,8 @@ metrics! {
     RecordsLost, "records_lost", Some("records lost"), Count, Mean, Settled, Brokers, Harm, WRITTEN,
         |run| count(run.history.records.lost).filter(|_| !run.history.has_unknown_losses),
         "Acknowledged records that are not in the final log.";
-    RecordsFailed, "records_failed", Some("records failed"), Count, Mean, Settled, Brokers, Harm, REQUESTED,
-        |run| count(run.history.records.failed),
+    RecordsFailed, "records_failed", Some("records failed"), Count, Mean, Settled, Waits, Harm, REQUESTED,
+        |run| failures(run.history.records.failed, run),
         "Records for which the producer reported an error.";
     RecordsFailedButWritten, "records_failed_but_written", None, Count, Mean, Settled, Brokers, Unobserved, REQUESTED,
         |run| count(run.history.records.failed_but_written),
@@ -207,7 +213,7 @@ metrics! {
         |run| count(run.history.records.pending),
         "Records that never got an outcome.";
     RecordsDelayed, "records_delayed", None, Count, Mean, Settled, Waits, Harm, APPLICATION_WAITED,
-        |run| count(run.history.records.delayed),
+        late_records,
         "Late records: they waited for longer than `linger.ms` plus `outage.threshold`, whatever their outcome.";
     ProduceWaitMsMax, "produce_wait_ms_max", Some("longest wait"), Milliseconds, Max, Settled, Waits, Harm, APPLICATION_WAITED,
         longest_wait,
@@ -250,7 +256,7 @@ metrics! {
 
     // Produce latency
     ProduceLatencyMinMs, "produce_latency_min_ms", None, Milliseconds, Mean, Settled, Waits, Unobserved, ACKNOWLEDGED,
-        |run| latency(run, |quantiles| quantiles.min_ns),
+        shortest_latency,
         "Shortest produce latency: the time from `send` to the acknowledgement. Long waits of failed or pending records count, too.";
     ProduceLatencyMeanMs, "produce_latency_mean_ms", None, Milliseconds, Mean, Settled, Waits, Unobserved, ACKNOWLEDGED,
         |run| latency(run, |quantiles| quantiles.mean_ns),
@@ -289,12 +295,12 @@ metrics! {
         "Times a consumer had to continue at an earlier offset.";
     ConsumerLagMax, "consumer_lag_max", None, Count, Max, EndOfLoad, Consumers, Unobserved, CONSUMED,
         |run| signed(run.consumers.lag_max),
-        "Most committed records of a partition that a consumer had not read. Unlike `records-lag-max`, it also grows without fetches.";
+        "Most committed records of a partition that a consumer had not processed. Unlike `records-lag-max`, it also grows without fetches.";
     ConsumerCaughtUpMs, "consumer_caught_up_ms", None, Milliseconds, Mean, EndOfLoad, Consumers, Unobserved, CONSUMED,
         |run| run.consumers.caught_up_ns.map_or(unfinished(run.consumers.caught_up_min_ns), nanos),
-        "Longest time from the start of a consumer until it had reached the high watermark of each partition once.";
-    ConsumerGapMsMax, "consumer_gap_ms_max", Some("longest consumer pause"), Milliseconds, Max, Settled, Consumers, Unobserved, CONSUMED,
-        |run| nanos(run.consumers.gap_max_ns),
+        "Longest time from the start of a consumer until it had processed each partition up to its high watermark once.";
+    ConsumerGapMsMax, "consumer_gap_ms_max", Some("longest consumer pause"), Milliseconds, Max, Settled, ConsumerWaits, Unobserved, CONSUMED,
+        consumer_gap,
         "Longest time in which a consumer received no records of a partition although there were new ones. It can include `fetch.max.wait.ms`.";
 
     // Timestamps and retention

@@ -47,4 +47,13 @@ pub enum ControllerError {
     UnknownTopicOrPartition,
 }
 
+impl ControllerError {
+    /// Whether the error is about a whole `AlterPartition` request, and not about one partition.
+    ///
+    /// The broker then repeats the request without telling the partition (`AlterPartitionManager`).
+    pub fn fails_whole_request(self) -> bool {
+        matches!(self, Self::NotController | Self::StaleBrokerEpoch)
+    }
+}
+
 impl std::error::Error for ControllerError {}

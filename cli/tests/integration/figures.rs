@@ -1,0 +1,156 @@
+//! The numbers and labels that were once wrong or misleading. The inputs are in `tests/figures`.
+
+use crate::common::{Got, Lab, unwrapped};
+
+fn lab() -> Lab {
+    Lab::with_files_of("cli/tests/figures")
+}
+
+/// Runs a command in that folder. Its output has single spaces in place of line breaks and columns.
+fn run(command: &str) -> Got {
+    let got = lab().run_line(&format!("isrlab {command}"));
+    Got {
+        out: unwrapped(&got.out),
+        ..got
+    }
+}
+
+fn metric(arguments: &str, name: &str) -> f64 {
+    let got = lab().run_line(&format!(
+        "isrlab replay {arguments} --no-files --format json"
+    ));
+    got.json()["cells"][0]["metrics"][name]["max"]
+        .as_f64()
+        .unwrap()
+}
+
+#[test]
+fn an_axis_counts_requests_only_if_each_send_is_one() {
+    let sweep =
+        "isrlab sweep axis.toml --vary producer.app.rate=1000/s,2000/s --plot requests --out r";
+    for (options, title, requests) in [
+        ("", "send rate (sends/s)", ["2000", "2000"]),
+        (
+            " --set producer.app.records.per.request=1",
+            "request rate (requests/s)",
+            ["10000", "20000"],
+        ),
+    ] {
+        let lab = lab();
+        lab.run_line(&format!("{sweep}{options}")).code(0);
+        assert!(lab.read("r/report.html").contains(title));
+        let rows = lab.rows("r/summary.csv");
+        assert_eq!(
+            Vec::from_iter(rows.iter().map(|row| &row["requests"])),
+            requests
+        );
+    }
+}
+
+#[test]
+fn the_labels_tell_removed_replicas_from_isr_changes() {
+    let lab = lab();
+    lab.run_line("isrlab replay kafka-4485 --duration 31s --out r")
+        .code(0);
+    let report = lab.read("r/report.html");
+    assert!(report.contains("replicas removed") && report.contains("ISR shrinks by leaders"));
+}
+
+#[test]
+fn separate_periods_out_of_sync_are_counted() {
+    let got = run("replay backup-every-minute.toml --no-files")
+        .out_has("Periods with replicas out of sync: 3; the longest took ");
+    assert!(!got.out.contains("in sync after"), "{}", got.shown());
+
+    // The periods are the 13.117 s with a reduced ISR.
+    let (_, rest) = got.out.split_once("the longest took ").unwrap();
+    let longest_s: f64 = rest.split(' ').next().unwrap().parse().unwrap();
+    assert!((13.117 / 3.0..13.117).contains(&longest_s), "{longest_s}");
+
+    run("sweep backup-every-minute.toml --vary replica.lag.time.max.ms=10s,30s --seeds 1 --duration 100s --no-files")
+        .out_has("replicas removed (isr_shrinks)");
+}
+
+#[test]
+fn a_partition_without_a_report_adds_no_error() {
+    run("replay mirror-starts.toml --no-files")
+        .out_has("corrected-14112 is off by up to 8,181 and");
+}
+
+#[test]
+fn a_request_that_no_controller_answers_is_no_refused_change() {
+    assert_eq!(metric("no-controller.toml", "isr_changes_refused"), 0.0);
+}
+
+#[test]
+fn a_throttled_move_names_the_lists_of_kafkas_tool() {
+    let got = run("replay small-move.toml --verbose --no-files").out_has("in sync after 12.079 s");
+
+    let mut options = String::new();
+    for side in ["leader", "follower"] {
+        let key = format!("{side}.replication.throttled.replicas");
+        let (_, rest) = got.out.split_once(&format!("{key} = \"")).unwrap();
+        let (list, _) = rest.split_once('"').unwrap();
+        options += &format!(" --set topic.orders.{key}={list}");
+    }
+    let listed = run(&format!(
+        "replay small-move.toml --verbose --no-files{options}"
+    ))
+    .out_has("in sync after 20.");
+    assert!(!listed.out.contains("kafka-reassign-partitions"));
+}
+
+#[test]
+fn batches_that_queue_name_the_far_follower() {
+    let reason = "each needs a round trip to follower 3";
+    run("replay far-follower.toml --no-files").out_has(reason);
+
+    // With acks=1 no request waits for a follower, although the commits do.
+    let got = run(
+        "replay far-follower.toml --no-files --set producer.app.acks=1 --set link.far.latency=2s",
+    );
+    assert!(
+        got.out.contains("Records waited") && !got.out.contains(reason),
+        "{}",
+        got.shown()
+    );
+}
+
+#[test]
+fn a_formula_is_judged_for_each_kind_of_reader_and_profile() {
+    let got = run("replay formula-twice.toml --no-files")
+        .out_has("For the mirror, the formula zero is off by up to 1 and")
+        .out_has("For the share group, the formula zero is off by up to 1 and");
+    assert!(!got.out.contains("Under kafka-4.4"), "{}", got.shown());
+
+    run("replay formula-twice-two-profiles.toml --allow all --no-files")
+        .out_has("For the mirror, the formula zero is off by up to 1 and")
+        .out_has("Under kafka-4.4, for the share group, the formula zero is off by up to 320")
+        .out_has("Under kafka-4.0, for the share group, the formula zero is off by up to 380");
+}
+
+#[test]
+fn a_broker_that_fetches_a_partition_is_not_its_leader() {
+    let lab = lab();
+    let log = lab.read("leader-moved.log");
+    let (_, added) = log.split_once("Added fetcher ").unwrap();
+    for wording in [
+        added,
+        "for partitions List([[other,1], initOffset 7 to broker BrokerEndPoint(3,c,9092)] , [[orders,0], initOffset 7 to broker BrokerEndPoint(2,b,9092)] )",
+        "for partitions ArrayBuffer([[orders,0], initOffset 7 to broker id:2,host:b,port:9092] )",
+        "to broker BrokerEndPoint(id=2, host=b:9092) for partitions Map(orders-0 -> (offset=7, leaderEpoch=1))",
+        "to broker 2 for partitions HashMap(other-1 -> InitialFetchState(None,BrokerEndPoint(id=2, host=b:9092),1,7), orders-0 -> InitialFetchState(None,BrokerEndPoint(id=2, host=b:9092),1,7))",
+    ] {
+        lab.write("a.log", log.replace(added, wording));
+        let facts = lab.run_line("isrlab logs a.log --format json").json();
+        assert_eq!(facts["partitions"][0]["leader"], 2, "{wording}");
+    }
+}
+
+#[test]
+fn logs_say_how_often_who_and_how_far_behind() {
+    run("logs backup-every-minute.log")
+        .out_has("Broker 4 left the ISR of payments-3 3 times, 60 s apart.")
+        .out_has("Removals: 3 by a leader.")
+        .out_has("2,734 to 2,803 records behind");
+}
