@@ -12,9 +12,8 @@ use isrlab_reports::story::{Story, Violations, write_shrunk};
 use isrlab_runner::folder::{Folder, is_plain_name};
 use isrlab_runner::fuzz::{Example, Shrinking};
 use isrlab_runner::shrink::{Shrunk, checks, shrink};
-use isrlab_runner::{CheckId, CheckKind, Finding, Plan, Results, RunError, parallel};
+use isrlab_runner::{CheckKind, Finding, Plan, Results, RunError, parallel};
 use isrlab_scenarios::file::ScenarioFile;
-use isrlab_scenarios::{Layer, Scenario};
 use isrlab_sim::engine::SimDuration;
 
 use crate::interrupt;
@@ -126,7 +125,7 @@ fn shrink_all(
         let file = &example.files[0];
         note(&format!("minimising {file} for {}", example.finding));
 
-        let shrunk = load(plan, example).and_then(|scenario| {
+        let shrunk = example.scenario(plan).and_then(|scenario| {
             let profile = &scenario.profiles()[0];
             let finding = example.finding_in_text(plan);
             shrink(&scenario, profile, &finding, interrupt::control())
@@ -179,24 +178,9 @@ fn untitled(shrunk: &Shrunk) -> ScenarioFile {
     }
 }
 
-/// Parses the scenario of an example. Refuses an example whose run panics.
-fn load(plan: &Plan, example: &Example) -> Result<Scenario, RunError> {
-    if let CheckId::Panic(_) = example.finding.id {
-        return Err(RunError::refused("its run does not reach the end"));
-    }
-    // The origin is the `.found.toml` file, which is the last in the list. `add_story` runs before it exists.
-    let origin = example.files.last().map_or("example.toml", String::as_str);
-    Scenario::from_layers(
-        &[Layer::scenario(origin, &example.text)],
-        plan.scenario.inputs().to_vec(),
-        &[],
-    )
-    .map_err(RunError::refused)
-}
-
 /// Runs an example again, and sets its story. Returns its text with that story as `about`.
 fn add_story(plan: &Plan, example: &mut Example) -> Result<String, RunError> {
-    let mut scenario = load(plan, example)?;
+    let mut scenario = example.scenario(plan)?;
     let profile = &scenario.profiles()[0].clone();
     let finding = example.finding_in_text(plan);
 

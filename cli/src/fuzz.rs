@@ -105,11 +105,14 @@ pub(crate) fn fuzz(args: &FuzzArgs) -> Result<ExitCode, Error> {
         let progress = &|current: &Progress| progress(&Progress { budget, ..*current });
         let (path, _temporary) = parts_path(folder.as_ref())?;
         let parts = options.open_parts(plan, &path, Control { stop, progress })?;
-        if args.remote.on.is_none() {
-            return fuzzer.run(&parts);
-        }
-        dask::run(&parts, args.remote.scheduler.as_deref())?;
-        fuzzer.results(&parts)
+        let mut results = if args.remote.on.is_some() {
+            dask::run(&parts, args.remote.scheduler.as_deref())?;
+            fuzzer.results(&parts)?
+        } else {
+            fuzzer.run(&parts)?
+        };
+        results.explain(Control { stop, progress })?;
+        Ok::<_, RunError>(results)
     })?;
 
     if let Some(folder) = &mut folder {

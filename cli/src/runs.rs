@@ -93,7 +93,7 @@ pub(crate) fn sweep(args: &SweepArgs) -> Result<ExitCode, Error> {
     let mut folder =
         options.claim_folder(&plan, plan.sweep_command(), "-sweep", Rerun::SameResults)?;
     let identity = Identity::by_cell(&plan);
-    let results = with_progress(!options.output.quiet, |control| {
+    let (results, failed_run) = with_progress(!options.output.quiet, |control| {
         let (path, _temporary) = parts_path(folder.as_ref())?;
         let parts: Parts<'_> = options.open_parts(&plan, &path, control)?;
         match args.remote.on {
@@ -111,11 +111,40 @@ pub(crate) fn sweep(args: &SweepArgs) -> Result<ExitCode, Error> {
             Some(folder) => write_differences(folder, &parts, &mut results)?,
             None => results.compare(&parts, |_| Ok(()))?,
         }
-        Ok::<_, RunError>(results)
+        results.explain(control)?;
+        let failed_run = observe_worst_failure(&results, control)?;
+        Ok::<_, RunError>((results, failed_run))
     })?;
 
+    // The figures of a sweep show no single run.
     let details = Details::default();
-    options.report(folder, identity, results, &details, document::sweep)
+    options.report(
+        folder,
+        identity,
+        results,
+        &details,
+        |results, figures, folder| {
+            let mut document = document::sweep(results, figures, folder);
+            document::add_events(&mut document, results, &failed_run);
+            document
+        },
+    )
+}
+
+/// Repeats the worst run of a complete sweep for its details, if it failed.
+fn observe_worst_failure(results: &Results, control: Control<'_>) -> Result<Details, RunError> {
+    let has_failed = results.is_complete() && results.outcome().is_failure();
+    let Some(worst) = results.worst_cell().filter(|_| has_failed) else {
+        return Ok(Details::default());
+    };
+
+    let cell = results.plan.prepare(worst.cell)?;
+    let log = RunLog::new(cell.layout.clone());
+    let run = observe(&cell, worst.worst_seed, None, log, &mut |_| {
+        !control.is_stopped()
+    })?;
+    let runs = Vec::from_iter(run);
+    Ok(Details { runs })
 }
 
 /// The records of the finished runs, as they are read from their parts.
@@ -168,9 +197,10 @@ fn run_observed(
     })?;
 
     let tables = folder.map(|folder| RunTables::create(folder, identity, events.as_ref()));
-    let results = tabulate(&parts, tables.transpose()?, |records| {
+    let mut results = tabulate(&parts, tables.transpose()?, |records| {
         Results::of(plan, records)
     })?;
+    results.explain(control)?;
 
     let seed = match results.worst_cell() {
         Some(cell) if results.is_complete() => cell.worst_seed,

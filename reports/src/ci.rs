@@ -11,6 +11,7 @@ use isrlab_scenarios::printable::escape;
 use itertools::Itertools;
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
 
+use crate::explanation::paragraphs;
 use crate::group::grouped;
 use crate::human::{counted, joined};
 use crate::wording::{clause, evidence};
@@ -78,7 +79,7 @@ fn message(total: &CheckTotal) -> String {
     if let Some(seed) = total.seed {
         message += &format!(" (seed {seed})");
     }
-    message
+    joined(&message, ". ", &paragraphs(&total.check).join(" "))
 }
 
 /// Converts a check to a JUnit test case with the class name `class`.
@@ -95,6 +96,9 @@ fn test_case(class: &str, total: &CheckTotal) -> TestCase {
     status.set_message(message(total));
     if total.outcome.is_failure() {
         let mut description = evidence(&total.check);
+        for paragraph in paragraphs(&total.check) {
+            description += &format!("\n{paragraph}");
+        }
         if !total.command.is_empty() {
             description += &format!("\nrepeat it: {}", total.command);
         }

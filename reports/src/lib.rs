@@ -23,6 +23,7 @@
 
 pub mod ci;
 pub mod document;
+mod explanation;
 mod fields;
 pub mod figure;
 mod grid;

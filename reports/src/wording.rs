@@ -171,13 +171,29 @@ fn verb(check: &Check) -> &'static str {
         (CheckKind::Setting, _) => " is not used",
         (_, Status::Held) => " held",
         (_, Status::NotTested) => " was not tested",
-        (_, Status::Allowed) if check.policy == Some(Policy::Allowed) => " is violated but allowed",
+        (_, Status::Allowed)
+            if matches!(check.policy, Some(Policy::Allowed | Policy::AllowedBug)) =>
+        {
+            " is violated but allowed"
+        }
         (_, Status::Allowed) if check.policy == Some(Policy::KnownRisk) => {
             " is violated by a known bug"
         }
         (_, Status::Allowed) => " is violated as expected",
         (CheckKind::Expectation | CheckKind::SelfCheck, _) => " failed",
         _ => " is violated",
+    }
+}
+
+/// Returns [`Check::explanation`], and the page of the cause if that is a known bug.
+pub(crate) fn explanation_with_page(check: &Check) -> String {
+    match check.cause.filter(|cause| cause.is_known_bug()) {
+        Some(bug) => format!(
+            "{} See {}.",
+            check.explanation(),
+            isrlab_runner::page_of(bug)
+        ),
+        None => check.explanation(),
     }
 }
 
@@ -203,7 +219,11 @@ pub(crate) fn evidence(check: &Check) -> String {
         ..
     }) = check.violation.as_deref()
     else {
-        return check.evidence.clone();
+        let cause = check
+            .cause
+            .filter(|_| check.policy == Some(Policy::AllowedBug));
+        let cause = cause.map_or(String::new(), |bug| format!("cause: {}", bug.name()));
+        return human::joined(&check.evidence, "; ", &cause);
     };
 
     let others = match partitions.saturating_sub(1) {

@@ -8,12 +8,10 @@
 
 use isrlab_scenarios::{Expectation, Scenario};
 pub use isrlab_scenarios::{Margin, Status};
-use isrlab_sim::engine::SimDuration;
 use isrlab_sim::event::Cause;
-use isrlab_sim::properties::Property;
-use isrlab_sim::spec::ClusterSpec;
 use serde::{Deserialize, Serialize};
 
+use crate::explanation::{Change, Explanation};
 use crate::{CheckId, CheckKind, ExitCode};
 
 /// The effect of a check on a command. The greatest of all checks decides.
@@ -97,6 +95,8 @@ pub enum Policy {
     Required,
     /// The violation was not expected, but is allowed by name.
     Allowed,
+    /// The check holds if the run is repeated with the fix of a bug that is allowed. That bug is its cause.
+    AllowedBug,
     /// A known bug of this Kafka version has put records at risk. Their loss would be another check.
     KnownRisk,
     /// The check is about the scenario's own faults, which a search has replaced.
@@ -123,7 +123,7 @@ pub struct Check {
     /// Set if `--require`, `--allow` or the key `allow` applies to it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub policy: Option<Policy>,
-    /// Set if a built-in property is violated. A real run may show none.
+    /// Set if a built-in property is violated, or with [`Policy::AllowedBug`]. A real run may show none.
     #[serde(with = "cause_name")]
     pub cause: Option<Cause>,
     /// The values or the reason behind the status; may be empty. The first line is a summary.
@@ -136,6 +136,9 @@ pub struct Check {
     /// The details, if the history of a run violates a property or an invariant.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub violation: Option<Box<Violation>>,
+    /// The changes with which it holds. Only a failed total has them, after [`Results::explain`](crate::Results::explain).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub explanation: Option<Box<Explanation>>,
 }
 
 /// The parts of a [`Check`] that identify it in other runs.
@@ -190,71 +193,6 @@ pub struct Violation {
     pub records: u64,
     /// The details of a violated invariant; `None` for a built-in property.
     pub invariant: Option<InvariantFacts>,
-    /// Set if the run had a custom ISR rule, and no known cause explains the violation.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub suspect: Option<SuspectRule>,
-}
-
-/// A custom ISR rule that is the likely cause of a violation.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct SuspectRule {
-    /// The name of the rule without the profile, such as `hybrid`.
-    pub name: String,
-    /// The built-in profile that it changes.
-    pub base: String,
-    /// The longest time between two fetches of a follower that keeps up. Set if the property is about such followers.
-    pub fetch_gap_ns: Option<u64>,
-    /// Whether `base` violated the property too, with the same settings. `None` if the command did not run it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub base_fails: Option<bool>,
-}
-
-impl SuspectRule {
-    /// Returns the rule of `spec` as the suspect for a violation of `property`; `None` without a custom rule.
-    pub(crate) fn of(spec: &ClusterSpec, property: Property) -> Option<Self> {
-        spec.profile.custom_rule()?;
-
-        // The name is `kafka-4.4+hybrid` for a rule on top of a profile, and `hybrid` for a rule alone.
-        let profile = spec.profile.name();
-        let (base, name) = profile
-            .split_once('+')
-            .unwrap_or((spec.profile.base_name(), profile));
-        let needs_keeping_up =
-            matches!(property, Property::StaysInIsr | Property::NewLeaderKeepsIsr);
-        Some(SuspectRule {
-            name: name.to_owned(),
-            base: base.to_owned(),
-            base_fails: None,
-            fetch_gap_ns: needs_keeping_up
-                .then(|| spec.replication.replica_lag_time_max.as_nanos() / 2),
-        })
-    }
-
-    /// Says in complete sentences how likely the rule is to be the cause.
-    fn explanation(&self) -> String {
-        let SuspectRule { name, base, .. } = self;
-        let mut text = match self.base_fails {
-            None => {
-                format!("The rule {name} is the likely cause, unless {base} without it fails too.")
-            }
-            Some(false) => {
-                format!(
-                    "The rule {name} is the likely cause: {base} ran without it, and had no such violation."
-                )
-            }
-            Some(true) => {
-                format!("The profile {base} violates this property without the rule {name} too.")
-            }
-        };
-
-        if let Some(gap) = self.fetch_gap_ns.map(SimDuration::from_nanos) {
-            text += &format!(
-                " A follower keeps up if it fetches all new records at least every {gap}, which is half of \
-                 replica.lag.time.max.ms. So it also keeps up during a shorter pause."
-            );
-        }
-        text
-    }
 }
 
 /// The details of an [`InvariantViolation`](isrlab_sim::summary::InvariantViolation).
@@ -288,6 +226,7 @@ impl Check {
             margins: Vec::new(),
             place: String::new(),
             violation: None,
+            explanation: None,
         }
     }
 
@@ -393,17 +332,45 @@ impl Check {
         invariant.map_or("", |facts| &facts.text)
     }
 
-    /// Returns the custom ISR rule that is the likely cause of the violation.
-    pub fn suspect(&self) -> Option<&SuspectRule> {
-        self.violation.as_ref()?.suspect.as_ref()
+    /// Whether it is a violation that a setting, a rule or a bug may explain, because no known bug does so far.
+    pub(crate) fn can_depend_on_changes(&self) -> bool {
+        let is_about_cluster = self.kind.is_property() || self.kind == CheckKind::Expectation;
+        let has_culprit = self
+            .cause
+            .is_some_and(|cause| cause.is_known_bug() || cause == Cause::OwnFormula);
+        self.status == Status::Violated && is_about_cluster && !has_culprit
     }
 
-    /// Returns the cause for display: its name, or `probably the rule hybrid`.
+    /// Like [`Self::can_depend_on_changes`], and the events name no fault or setting as its cause either.
+    pub(crate) fn can_be_unnamed_bug(&self) -> bool {
+        self.can_depend_on_changes() && self.cause.is_none_or(|cause| cause == Cause::Unknown)
+    }
+
+    /// Whether the check with this subject was tested and held, among the `checks` of one run.
+    /// It may have held only in a repetition with the fix of an allowed bug.
+    pub(crate) fn holds_in(checks: &[Check], id: &CheckId) -> bool {
+        let mut same = checks.iter().filter(|check| check.id == *id).peekable();
+        same.peek().is_some()
+            && same.all(|check| {
+                check.status == Status::Held || check.policy == Some(Policy::AllowedBug)
+            })
+    }
+
+    /// Returns the changes that an experiment has confirmed.
+    pub fn confirmed_changes(&self) -> impl Iterator<Item = &Change> {
+        let explanations = self.explanation.iter();
+        explanations.flat_map(|explanation| explanation.confirmed())
+    }
+
+    /// Returns the cause for display: its name. In place of `unknown`, it is `the rule hybrid` if the check holds without
+    /// that rule.
     pub fn cause_label(&self) -> Option<String> {
-        match self.suspect().filter(|rule| rule.base_fails != Some(true)) {
-            Some(rule) => Some(format!("probably the rule {}", rule.name)),
-            None => self.cause.map(|cause| cause.name().to_owned()),
-        }
+        let cause = self.cause?;
+        let rule = self.confirmed_changes().find_map(|change| match change {
+            Change::WithoutRule(name) if cause == Cause::Unknown => Some(name),
+            _ => None,
+        });
+        Some(rule.map_or(cause.name().to_owned(), |name| format!("the rule {name}")))
     }
 
     /// Returns the explanation of the cause, or advice, in complete sentences; it may be empty.
@@ -418,17 +385,26 @@ impl Check {
             return format!("To accept that, add --allow {name}.");
         }
 
-        match self.suspect() {
-            Some(rule) => rule.explanation(),
-            None => {
-                let Some(cause) = self.cause else {
-                    return String::new();
-                };
-                let explanation = cause.explanation();
-                explanation.to_owned()
-            }
+        // A guarantee must hold with any settings, so only a rule or a fix settles an unknown cause.
+        let mut changes = self.confirmed_changes();
+        let is_settled = changes.any(|change| !matches!(change, Change::Setting { .. }));
+        match self.cause {
+            None => String::new(),
+            Some(Cause::Unknown) if is_settled => String::new(),
+            Some(cause) => cause.explanation().to_owned(),
         }
     }
+}
+
+/// A run in which a check failed, as far as an experiment needs to know it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FailedRun {
+    /// The seed of the simulation.
+    pub seed: u64,
+    /// The number of simulated events.
+    pub events: u64,
+    /// The checks that it violated, even if that is expected or allowed.
+    pub violated: Vec<CheckId>,
 }
 
 /// One check over all runs of a cell, or a check of the whole command.
@@ -451,6 +427,9 @@ pub struct CheckTotal {
     pub runs: u64,
     /// The command that shows a violation; otherwise empty.
     pub command: String,
+    /// If it failed in a replay or a sweep: the first such run, and then the quoted run or else the second.
+    #[serde(skip)]
+    pub failed_runs: Vec<FailedRun>,
 }
 
 /// The run that a total quotes if several runs fail with the same rank.
@@ -492,6 +471,7 @@ impl CheckTotal {
             seed: None,
             runs: 0,
             command: String::new(),
+            failed_runs: Vec::new(),
         }
     }
 
@@ -536,7 +516,10 @@ impl CheckTotal {
                 if quoted.prefers(&self.check, &total.check) {
                     total.check = self.check;
                     total.seed = self.seed;
+                    total.failed_runs.truncate(1);
                 }
+                total.failed_runs.extend(self.failed_runs);
+                total.failed_runs.truncate(2);
             }
             Some(total) if rank(total) < rank(&self) => *total = self,
             Some(_) => {}

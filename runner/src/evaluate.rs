@@ -4,7 +4,7 @@
 //! They also list each *harm*: trouble that violates no promise of Kafka, such as an outage. A harm never fails a run.
 
 use isrlab_scenarios::ExpectationObserver;
-use isrlab_sim::engine::SimTime;
+use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::event::{Cause, Evaluation};
 use isrlab_sim::history;
 use isrlab_sim::properties::Property;
@@ -15,8 +15,7 @@ use isrlab_sim::summary::{
 use itertools::Itertools;
 
 use crate::{
-    Cell, Check, CheckId, CheckKind, Fact, HEADLINES, InvariantFacts, Policy, Status, SuspectRule,
-    Violation,
+    Cell, Check, CheckId, CheckKind, Fact, HEADLINES, InvariantFacts, Policy, Status, Violation,
 };
 
 const SECOND_NS: u64 = 1_000_000_000;
@@ -123,12 +122,20 @@ fn violation_check(cell: &Cell, summary: &RunSummary, found: &history::Violation
         own.map(describe_report).join("; ")
     } else if let Some(candidate) = findings.incomplete_candidate(found) {
         candidate.to_string()
+    } else if found.cause == Cause::Unknown
+        && matches!(
+            found.property,
+            Property::StaysInIsr | Property::NewLeaderKeepsIsr
+        )
+    {
+        let gap_ns = cell.spec.replication.replica_lag_time_max.as_nanos() / 2;
+        format!(
+            "a follower keeps up if it fetches all new records at least every {}, which is half of \
+             replica.lag.time.max.ms",
+            SimDuration::from_nanos(gap_ns)
+        )
     } else {
         findings.repetition_note("")
-    };
-    let suspect = match found.cause {
-        Cause::Unknown => SuspectRule::of(&cell.spec, found.property),
-        _ => None,
     };
 
     let mut check = Check {
@@ -140,7 +147,6 @@ fn violation_check(cell: &Cell, summary: &RunSummary, found: &history::Violation
             partitions: 1,
             records: found.records,
             invariant: None,
-            suspect,
         })),
         ..Check::new(found.property, status, evidence)
     };
@@ -268,7 +274,6 @@ fn invariant(cell: &Cell, summary: &RunSummary, result: &InvariantResult) -> Che
         partition: cell.layout.partitions[first.partition].to_string(),
         partitions: result.partitions,
         records: 0,
-        suspect: None,
         invariant: Some(InvariantFacts {
             text: result.text.clone(),
             follower: first.follower,

@@ -12,7 +12,7 @@ use isrlab_sim::properties::Property;
 use itertools::Itertools;
 use serde::{Deserialize, Serialize};
 
-use crate::{Check, CheckId, CheckKind, Status};
+use crate::{Check, CheckId, CheckKind, Policy, Status};
 
 /// A way to fail. Two runs fail in the same way if they have an equal finding.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -55,14 +55,14 @@ impl Finding {
         })
     }
 
-    /// Like [`Finding::shown_by`], but without a violation that only `violates` with `at` shows.
-    /// A changed run cannot be searched for that.
+    /// Like [`Finding::shown_by`], but without a violation that only `violates` with `at` shows, or whose cause only a
+    /// repetition shows. A changed run cannot be searched for those.
     pub fn of(check: &Check) -> Option<Finding> {
         // `evaluate::add_expected_violation` creates these checks.
         let is_momentary = check.kind == CheckKind::Guarantee
             && check.status == Status::Allowed
             && check.cause.is_none();
-        if is_momentary {
+        if is_momentary || check.policy == Some(Policy::AllowedBug) {
             None
         } else {
             Finding::shown_by(check)
@@ -82,7 +82,8 @@ impl Finding {
 
     /// Whether `name` is its cause, its property, or `PROPERTY:CAUSE`.
     pub fn is_named(&self, name: &str) -> bool {
-        name == self.detail || name == self.property || name == self.to_string()
+        let is_cause = self.cause.is_some_and(|cause| cause.name() == name);
+        is_cause || name == self.detail || name == self.property || name == self.to_string()
     }
 }
 
@@ -95,6 +96,11 @@ impl Ord for Finding {
             .then_with(|| self.property.cmp(&other.property))
             .then_with(|| self.detail.cmp(&other.detail))
             .then_with(|| self.id.expectation().cmp(&other.id.expectation()))
+            .then_with(|| {
+                self.cause
+                    .map(Cause::name)
+                    .cmp(&other.cause.map(Cause::name))
+            })
     }
 }
 

@@ -15,6 +15,8 @@ pub mod dask;
 mod error;
 mod evaluate;
 mod exit;
+mod experiment;
+mod explanation;
 mod finding;
 pub mod folder;
 pub mod fuzz;
@@ -37,14 +39,15 @@ mod sweep;
 mod unvalidated;
 
 pub use check::{
-    Check, CheckKey, CheckTotal, InvariantFacts, Margin, Outcome, Policy, Status, Strictness,
-    SuspectRule, Violation,
+    Check, CheckKey, CheckTotal, FailedRun, InvariantFacts, Margin, Outcome, Policy, Status,
+    Strictness, Violation,
 };
 pub use check_id::{CheckId, CheckKind, Fact};
 pub use comparison::Comparison;
 pub use control::{ClassicsProgress, Control, Progress, parallel};
 pub use error::RunError;
 pub use exit::ExitCode;
+pub use explanation::{Change, Explanation, Remedy, page_of};
 pub use finding::Finding;
 pub use gate::Gate;
 pub use headline::{HEADLINES, Harm, Headline};

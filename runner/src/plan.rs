@@ -13,6 +13,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use isrlab_scenarios::{Axis, CheckNames, InputFile, Layer, LayerKind, LoadError, Scenario};
+use isrlab_sim::engine::SimDuration;
 use isrlab_sim::protocol::Profile;
 use isrlab_sim::protocol::membership::IsrRule;
 use isrlab_sim::spec::ClusterSpec;
@@ -83,6 +84,7 @@ struct StoredPlan {
 }
 
 /// One value for each varied key under one profile, ready to run.
+#[derive(Clone)]
 pub struct Cell {
     /// The position of the cell in its plan, from 0.
     pub number: usize,
@@ -113,6 +115,28 @@ impl Cell {
             scenario,
             spec,
         })
+    }
+
+    /// Returns the cell with other rules in its cluster. `profile` replaces the one that its scenario has adapted.
+    pub(crate) fn with_profile(&self, profile: Profile) -> Cell {
+        let mut cell = self.clone();
+        cell.spec.profile = profile;
+        cell
+    }
+
+    /// Returns the cell with other settings, and a load of the same length; `None` if they are invalid under `profile`.
+    pub(crate) fn with_scenario(&self, scenario: Scenario, profile: &Profile) -> Option<Cell> {
+        let mut cell = Cell::new(self.number, scenario, profile).ok()?;
+        cell.gate = self.gate.clone();
+        cell.is_fuzzed = self.is_fuzzed;
+        cell.spec.duration = self.spec.duration;
+        Some(cell)
+    }
+
+    /// Fixes the length of the load. A fuzzed run ends it early, and a repetition must not end it at another time.
+    pub(crate) fn end_load_at(&mut self, duration_ns: u64) {
+        self.spec.duration = SimDuration::from_nanos(duration_ns);
+        self.spec.ends_after_recovery = false;
     }
 }
 

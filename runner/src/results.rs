@@ -202,13 +202,6 @@ impl Results {
         let mut results = Results::add_up(plan, plan.replay_command(), records)?;
         plan.set_violation_commands(&mut results.checks);
 
-        for index in 0..results.checks.len() {
-            let total = &results.checks[index];
-            if let Some(cell) = total.cell {
-                results.checks[index].check = results.compared_with_base(cell, &total.check);
-            }
-        }
-
         results.use_seeds_of_failures();
 
         let untested = results.untested(results.unchecked(), no_run_uses);
@@ -229,39 +222,6 @@ impl Results {
         }
     }
 
-    /// Returns a check of `cell`. If it suspects a custom rule, it gets the result of the profile without that rule.
-    pub fn compared_with_base(&self, cell: usize, check: &Check) -> Check {
-        let mut check = check.clone();
-        if let Some(violation) = &mut check.violation
-            && let Some(rule) = &mut violation.suspect
-        {
-            rule.base_fails = self.violates(&rule.base, cell, &check.id);
-        }
-        check
-    }
-
-    /// Returns whether `profile` violated a property with the varied values of `cell`; `None` if its runs are missing.
-    fn violates(&self, profile: &str, cell: usize, id: &CheckId) -> Option<bool> {
-        let profiles = &self.plan.profiles;
-        let position = profiles.iter().position(|other| other.name() == profile)?;
-        let first_of_point = cell - cell % profiles.len();
-        let base = self.cell(first_of_point + position)?;
-
-        // The checks are sorted by cell, and those without a cell come last.
-        let first = self
-            .checks
-            .partition_point(|total| total.cell.is_some_and(|cell| cell < base.cell));
-        let totals = self.checks[first..]
-            .iter()
-            .take_while(|total| total.cell == Some(base.cell));
-        let has_violation = totals
-            .filter(|total| total.check.id == *id)
-            .any(|total| total.check.has_violation());
-
-        // One run can show a violation, but only all runs can show its absence.
-        (has_violation || base.runs == self.plan.seeds.count).then_some(has_violation)
-    }
-
     /// Adds up the cells. The caller must [`finish`](Self::finish) the results.
     pub(crate) fn add_up<E>(
         plan: &Plan,
@@ -278,10 +238,15 @@ impl Results {
                 results.add_cell(std::mem::take(&mut cell), std::mem::take(&mut totals));
             }
             cell.add(&record, plan.strictness());
+            let as_failed = record.as_failed();
             results.not_validated.extend(record.not_validated);
             results.not_simulated.extend(record.not_simulated);
             for check in record.checks {
-                CheckTotal::of_run(check, record.seed, plan.strictness()).add_seed_to(&mut totals);
+                let mut total = CheckTotal::of_run(check, record.seed, plan.strictness());
+                if total.outcome == Outcome::Failed {
+                    total.failed_runs.push(as_failed.clone());
+                }
+                total.add_seed_to(&mut totals);
             }
         }
 

@@ -10,12 +10,13 @@ use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::event::{NoObserver, Observer, Tee};
 use isrlab_sim::spec::ClusterSpec;
 use isrlab_sim::summary::{METRICS, MetricId, MetricValue, ReadAt, RunSummary, Subset};
-use isrlab_sim::{RunEnd, RunOptions, Simulation};
+use isrlab_sim::{RunEnd, RunOptions, Simulation, known_bugs, with_fixes};
 use serde::{Deserialize, Serialize};
 
+use crate::check::FailedRun;
 use crate::{
-    Cell, Check, Outcome, RunError, Statistic, Strictness, evaluate, needs_records, settling,
-    unvalidated,
+    Cell, Check, Fact, Gate, Outcome, Policy, RunError, Statistic, Status, Strictness, evaluate,
+    needs_records, settling, unvalidated,
 };
 
 /// A run that reached its end.
@@ -50,6 +51,7 @@ impl Run {
             cell: cell.number,
             seed,
             duration_ns: summary.at(ReadAt::EndOfLoad).duration_ns,
+            events: summary.events,
             metrics: METRICS
                 .iter()
                 .map(|metric| metric.value(&summary))
@@ -61,6 +63,76 @@ impl Run {
             files: Vec::new(),
         };
         Run { record, summary }
+    }
+
+    /// Excuses each violation that is gone if the run is repeated with the fix of a bug that `gate` allows.
+    /// Returns `None` if `keep_going` stopped a repetition.
+    ///
+    /// The result decides the exit code, so unlike those of an experiment, these repetitions have no limit.
+    pub(crate) fn excuse_allowed_bugs(
+        mut self,
+        cell: &Cell,
+        gate: &Gate,
+        keep_going: &mut dyn FnMut(SimTime) -> bool,
+    ) -> Option<Self> {
+        let RunRecord {
+            seed,
+            duration_ns,
+            checks,
+            ..
+        } = &mut self.record;
+        let profile = &cell.spec.profile;
+        let has_candidate = checks.iter().any(Check::can_be_unnamed_bug);
+        let bugs = if has_candidate {
+            known_bugs(profile)
+        } else {
+            Vec::new()
+        };
+
+        for bug in bugs {
+            let is_candidate = |check: &Check| {
+                check.can_be_unnamed_bug() && !gate.allows(check) && gate.allows_bug(check, bug)
+            };
+            if !checks.iter().any(is_candidate) {
+                continue;
+            }
+
+            let mut fixed = cell.with_profile(with_fixes(profile, &[bug]));
+            fixed.end_load_at(*duration_ns);
+            // A run that cannot be simulated, or in which isrlab contradicts itself, excuses nothing.
+            let Ok(repetition) = evaluate_run(
+                &fixed,
+                *seed,
+                Sampling::ForChecks,
+                &mut NoObserver,
+                keep_going,
+            ) else {
+                continue;
+            };
+            let repetition = repetition?.record;
+            if repetition.outcome(Strictness::Lenient) == Outcome::Bug {
+                continue;
+            }
+
+            let repeated = repetition.checks;
+            let mut has_excused = false;
+            for check in checks.iter_mut().filter(|check| is_candidate(check)) {
+                if Check::holds_in(&repeated, &check.id) {
+                    check.status = Status::Allowed;
+                    check.policy = Some(Policy::AllowedBug);
+                    check.cause = Some(bug);
+                    has_excused = true;
+                }
+            }
+
+            // The bug also accounts for a run that is cut short only without its fix.
+            let long_enough = Fact::LongEnough.into();
+            if has_excused && Check::holds_in(&repeated, &long_enough) {
+                checks.retain(|check| check.id != long_enough);
+                checks.push(Check::new(long_enough, Status::Held, ""));
+            }
+        }
+        Some(self)
     }
 }
 
@@ -114,6 +186,8 @@ pub struct RunRecord {
     pub seed: u64,
     /// The virtual length of the run, without settling.
     pub duration_ns: u64,
+    /// The number of simulated events.
+    pub events: u64,
     /// The value of each metric, in the order of [`METRICS`].
     pub metrics: Vec<Option<MetricValue>>,
     /// The results of each producer, in the order of the scenario. Empty for a fuzzed or real run.
@@ -154,6 +228,16 @@ impl RunRecord {
         match statistic {
             Statistic::Metric(id) => self.value(id),
             Statistic::Share(share) => Some(f64::from(self.value(share.metric)? > 0.0)),
+        }
+    }
+
+    /// Returns what an experiment must know about this run.
+    pub(crate) fn as_failed(&self) -> FailedRun {
+        let violated = self.checks.iter().filter(|check| check.has_violation());
+        FailedRun {
+            seed: self.seed,
+            events: self.events,
+            violated: violated.map(|check| check.id.clone()).collect(),
         }
     }
 
@@ -198,11 +282,23 @@ pub enum Sampling {
     ForChecks,
 }
 
-/// Runs a cell with one seed, and evaluates its checks.
+/// Runs a cell with one seed, and evaluates its checks. A failed run is repeated with the fix of each allowed bug.
 ///
 /// # Errors
 /// As for [`simulate`], which also explains `None`.
 pub fn run(
+    cell: &Cell,
+    seed: u64,
+    sampling: Sampling,
+    observer: &mut dyn Observer,
+    keep_going: &mut dyn FnMut(SimTime) -> bool,
+) -> Result<Option<Run>, RunError> {
+    let run = evaluate_run(cell, seed, sampling, observer, keep_going)?;
+    Ok(run.and_then(|run| run.excuse_allowed_bugs(cell, &cell.gate, keep_going)))
+}
+
+/// Simulates a cell with one seed, and evaluates its checks.
+pub(crate) fn evaluate_run(
     cell: &Cell,
     seed: u64,
     sampling: Sampling,

@@ -65,6 +65,18 @@ pub struct Layer {
     /// `FILE:LINE` of a property, if it is known. Runs do not depend on it.
     #[serde(skip)]
     pub(crate) place: String,
+    /// The keys of a file that count as absent. Only the scenarios of experiments have any, and none is stored.
+    #[serde(skip)]
+    pub(crate) omitted: Vec<TableKey>,
+}
+
+/// A key in a table of a scenario, such as `acks` in the `[[producer]]` named `app`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct TableKey {
+    pub section: &'static str,
+    /// The name or id of the table; empty for `[settings]`.
+    pub table: String,
+    pub key: String,
 }
 
 impl Layer {
@@ -79,6 +91,7 @@ impl Layer {
             file: file.to_owned(),
             text: text.to_owned(),
             place: String::new(),
+            omitted: Vec::new(),
         }
     }
 

@@ -66,6 +66,7 @@ const GROUPS: &[(&str, &[LibraryEntry])] = &[
             "renumbered-duplicates",
             "deleted-in-flight",
             "rebootstrap-duplicates",
+            "expired-first-attempt",
             "evicted-batches",
             "reassigned-below-min-isr",
             "kafka-14359",

@@ -462,6 +462,16 @@ impl Scenario {
         self.reload(layers, Runs::Unchanged)
     }
 
+    /// Replaces its layers. It keeps the expectations that it has now.
+    pub(crate) fn with_other_layers(&self, layers: Vec<Layer>) -> Result<Scenario, LoadError> {
+        let runs = if self.has_dropped_expectations() {
+            Runs::Changed
+        } else {
+            Runs::Unchanged
+        };
+        self.reload(layers, runs)
+    }
+
     /// Loads other layers with the recorded files and the selection of this scenario.
     fn reload(&self, layers: Vec<Layer>, runs: Runs) -> Result<Scenario, LoadError> {
         let origin = if self.is_built_in() {
@@ -823,7 +833,7 @@ impl Input {
     }
 
     /// Whether the scenario comes from [`Scenario::with_file`], so that its values have no positions.
-    fn is_from_values(&self) -> bool {
+    pub(crate) fn is_from_values(&self) -> bool {
         self.generated_layer.is_some()
     }
 

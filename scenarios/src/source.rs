@@ -94,6 +94,12 @@ impl Sources {
         layer
     }
 
+    /// Returns the index of the layer that contains a span.
+    pub(crate) fn index_of(&self, span: Span) -> usize {
+        let before = self.iter().take_while(|(start, _)| *start <= span.start);
+        before.count() - 1
+    }
+
     /// Returns the text that contains a span, and the span's range in it.
     fn locate(&self, span: Span) -> (&str, Range<usize>) {
         let (start, layer) = self.find(span);

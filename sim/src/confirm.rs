@@ -120,6 +120,36 @@ fn with_fix(mut profile: Profile, cause: Cause) -> Option<Profile> {
     }
 }
 
+/// Returns the known bugs of a profile that [`with_fixes`] can remove one by one.
+pub fn known_bugs(profile: &Profile) -> Vec<Cause> {
+    // These two have no switch. The fix of each is the next ISR profile.
+    let of_isr_profile = match profile.isr_profile {
+        IsrProfile::Pre4485 => Some(Cause::MovingLogEnd),
+        IsrProfile::Post4485 => Some(Cause::JoinedEarly),
+        _ => None,
+    };
+    let defects = profile.defects.iter();
+    let defects = defects.filter(|defect| defect.is_released() && defect.occurs_in(profile));
+    of_isr_profile
+        .into_iter()
+        .chain(defects.map(Cause::Defect))
+        .collect()
+}
+
+/// Returns the profile without some of its [`known_bugs`].
+pub fn with_fixes(profile: &Profile, bugs: &[Cause]) -> Profile {
+    let mut fixed = profile.clone();
+    for &bug in bugs {
+        match bug {
+            Cause::Defect(defect) => fixed = fixed.with_defects(&[], &[defect]),
+            Cause::MovingLogEnd => fixed.isr_profile = IsrProfile::Post4485,
+            Cause::JoinedEarly => fixed.isr_profile = IsrProfile::EpochStart,
+            _ => {}
+        }
+    }
+    fixed
+}
+
 /// Returns the bugs that `original` has and `fixed` lacks.
 pub(crate) fn fixes(original: &Profile, fixed: &Profile) -> Vec<Cause> {
     let defects = original.defects.iter();

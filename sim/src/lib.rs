@@ -47,9 +47,10 @@ mod timestamps;
 mod view;
 mod world;
 
+pub use confirm::{known_bugs, with_fixes};
 pub use isrlab_protocol::{self as protocol, properties};
 pub use simulation::{SelfCheckFailure, Simulation};
-pub use world::{Overload, RunEnd, RunOptions};
+pub use world::{Overload, RunEnd, RunOptions, WORK_PER_CHECK};
 
 /// Whether this crate was compiled with optimisations. Without them, runs take about ten times as long.
 pub const IS_OPTIMISED: bool = !matches!(env!("OPT_LEVEL").as_bytes(), b"0");

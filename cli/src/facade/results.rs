@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::time::Duration;
 
-use isrlab_runner::{Check, CheckTotal, Outcome, Plan, RunRecord};
+use isrlab_runner::{Check, CheckTotal, Control, Outcome, Plan, RunRecord};
 use isrlab_scenarios::similar_metrics;
 use isrlab_sim::summary::metric::{METRICS, MetricValue, Unit};
 
@@ -25,10 +25,16 @@ pub struct Results {
 }
 
 impl Results {
-    /// Adds up the finished runs of `plan`, and appends the scenario's notes to `notes`.
-    pub(crate) fn new(plan: &Plan, records: Vec<RunRecord>, mut notes: Vec<String>) -> Self {
-        let Ok(totals) =
+    /// Adds up the finished runs of `plan`, explains their failures, and appends the scenario's notes to `notes`.
+    pub(crate) fn new(
+        plan: &Plan,
+        records: Vec<RunRecord>,
+        mut notes: Vec<String>,
+    ) -> Result<Self, Error> {
+        let Ok(mut totals) =
             isrlab_runner::Results::of::<Infallible>(plan, records.iter().cloned().map(Ok));
+        totals.explain(Control::default())?;
+
         let cell = |number| totals.cell(number).expect("the cell has a run");
         let run = |record: RunRecord| Run {
             profile: cell(record.cell).profile.clone(),
@@ -39,12 +45,12 @@ impl Results {
         };
 
         notes.extend(plan.scenario.notes(&plan.axes));
-        Results {
+        Ok(Results {
             outcome: totals.outcome(),
             runs: records.into_iter().map(run).collect(),
             checks: totals.checks,
             notes,
-        }
+        })
     }
 }
 

@@ -211,11 +211,7 @@ impl Scenario {
             observer,
             &mut |_| true,
         )?;
-        Ok(Results::new(
-            &plan,
-            Vec::from_iter(run.map(|run| run.record)),
-            notes,
-        ))
+        Results::new(&plan, Vec::from_iter(run.map(|run| run.record)), notes)
     }
 
     /// Returns the plan of a replay, and the notes about its options.
@@ -244,5 +240,5 @@ fn run_all(plan: &Plan, notes: Vec<String>) -> Result<Results, Error> {
         run_unobserved(&plan.prepare(cell)?, seed, &mut |_| true)
             .map_err(|error| plan.in_cell(cell, error))
     })?;
-    Ok(Results::new(plan, records, notes))
+    Results::new(plan, records, notes)
 }

@@ -65,7 +65,7 @@ fn a_wait_for_a_connection_names_its_setting() {
         "{replay} --set producer.app.request.timeout.ms=2s --set producer.app.acks=1"
     ))
     .code(1)
-    .out_has("ended by socket.connection.setup.timeout.ms");
+    .out_has("socket.connection.setup.timeout.ms expired");
     run(&format!(
         "{replay} --strict --properties producer.properties"
     ))

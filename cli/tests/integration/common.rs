@@ -192,6 +192,16 @@ impl Got {
     }
 
     #[track_caller]
+    pub(crate) fn out_lacks(self, unwanted: &str) -> Self {
+        assert!(
+            !unwrapped(&self.out).contains(unwanted),
+            "not wanted in stdout\n~~~\n{unwanted}\n~~~\ngot\n{}",
+            self.shown()
+        );
+        self
+    }
+
+    #[track_caller]
     pub(crate) fn err_has(self, wanted: &str) -> Self {
         assert!(
             self.err.contains(wanted),

@@ -71,7 +71,10 @@ fn findings_lose_acknowledged_records() {
 #[test]
 #[ignore = "needs Java and Maven: .ci/full brokers"]
 fn findings_prevent_recovery() {
-    assert_violates("recovers", &["cleared-elr", "stuck-reassignment"]);
+    assert_violates(
+        "recovers",
+        &["cleared-elr", "stuck-reassignment", "expired-first-attempt"],
+    );
 }
 
 /// The two tests above run the same scenarios without the fixes.
@@ -84,6 +87,7 @@ fn fixes_remove_their_bugs_from_the_brokers_and_the_prediction() {
         ("stale-fetch-offset", "committed-is-kept"),
         ("reassigned-below-min-isr", "committed-is-kept"),
         ("stuck-reassignment", "recovers"),
+        ("expired-first-attempt", "recovers"),
     ];
     let is_fixed = |bug: &str, property: &str| {
         let got = reproduce(&Lab::new(), bug, &format!("4.4.0 --fixed {bug}"));

@@ -1,6 +1,7 @@
 //! Tests of the `isrlab` command.
 
 mod cases;
+mod causes;
 mod check;
 mod check_cluster;
 mod check_exit_codes;

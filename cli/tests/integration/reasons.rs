@@ -45,27 +45,21 @@ fn a_producer_inside_a_lost_zone_is_named_and_its_wait_comes_first() {
         "during fault zone. The producer was cut off from the leader by fault zone.",
     );
     assert_has(&out, "Only producer pa in rack a waited that long.");
-    assert!(!reasons.contains("ended by"), "{reasons}");
+    assert_has(&reasons, "only producer pa in rack a");
 
     let (_, reasons) = replay_fast("clients-bc.toml", 0);
-    assert_has(&reasons, "ended by broker.session.timeout.ms");
     assert!(!reasons.contains("only"), "{reasons}");
 }
 
 #[test]
 fn the_lag_limit_ends_the_outage_of_a_cut_between_two_zones() {
-    let (out, reasons) = replay_fast("two-zones.toml", 1);
+    let (out, _) = replay_fast("two-zones.toml", 1);
     assert_has(
         &out,
         "on broker 4. Another partition of its leader was blocked.",
     );
-    assert_has(&out, "The outage was ended by replica.lag.time.max.ms.");
-    assert_eq!(reasons.matches("ended by").count(), 1, "{reasons}");
 
     replay_fast("two-zones.toml --set replica.lag.time.max.ms=5s", 0);
-
-    let (_, reasons) = replay_fast("two-zones.toml --set fault.zone.for=5s", 0);
-    assert!(!reasons.contains("ended by"), "{reasons}");
 }
 
 #[test]
@@ -91,15 +85,14 @@ fn repeated_waits_for_a_follower_outside_the_isr_are_counted() {
 }
 
 #[test]
-fn a_custom_rule_is_the_likely_cause_of_an_unexplained_violation() {
+fn a_custom_rule_is_the_cause_if_the_guarantee_holds_without_it() {
     let lab = lab();
     let got = lab
         .run_line("isrlab replay gray.toml --rule hyst.toml --out o")
         .code(1);
     let out = unwrapped(&got.out);
-    assert_has(&out, "(cause: probably the rule hyst)");
-    assert_has(&out, "kafka-4.4 ran without it, and had no such violation.");
-    assert!(!lab.read("o/report.html").contains("fails too"));
+    assert_has(&out, "(cause: the rule hyst)");
+    assert_has(&out, "It holds without the rule hyst.");
     assert_has(&out, "fetches all new records at least every 15");
     assert!(
         !out.contains("unknown") && !out.contains("new bug"),
@@ -156,17 +149,6 @@ fn the_step_of_each_election_has_the_time_and_the_old_leader_of_its_event() {
 }
 
 #[test]
-fn no_setting_ends_an_outage_that_waited_for_the_controller() {
-    let lab = crate::cases::lab();
-    lab.run_line("isrlab replay controller-down.toml --out o")
-        .code(0);
-    assert_eq!(
-        lab.rows("o/incidents.csv")[0]["reasons"],
-        "waits for follower 3"
-    );
-}
-
-#[test]
 fn no_timeout_gets_the_credit_for_the_end_of_a_cut() {
     let got = lab()
         .run_line("isrlab replay clients.toml --set producer.request.timeout.ms=3s")
@@ -176,10 +158,7 @@ fn no_timeout_gets_the_credit_for_the_end_of_a_cut() {
         &out,
         "during fault zone. The producer was cut off from the leader by fault zone.",
     );
-    assert!(
-        !out.contains("ended by") && !out.contains("expired"),
-        "{out}"
-    );
+    assert!(!out.contains("expired"), "{out}");
 }
 
 #[test]
@@ -190,18 +169,8 @@ fn a_rule_is_not_blamed_if_its_base_fails_too() {
         "leaves = \"lag > 0\"\ncheck.period = \"100ms\"",
     );
     let command = "isrlab replay kafka-4485 --rule eager.toml --profile pre-4485+eager";
-    assert_has(
-        &unwrapped(&lab.run_line(command).out),
-        "unless pre-4485 without it fails too",
-    );
-
-    let out = unwrapped(
-        &lab.run_line(&format!("{command} --profile pre-4485 --out o"))
-            .out,
-    );
-    assert_has(
-        &out,
-        "pre-4485 violates this property without the rule eager too",
-    );
-    assert!(!out.contains("probably the rule"), "{out}");
+    lab.run_line(command)
+        .code(1)
+        .out_has("No single change helps. Tried: removing the rule eager")
+        .out_lacks("cause: the rule");
 }

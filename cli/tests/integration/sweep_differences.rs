@@ -118,7 +118,6 @@ fn a_sweep_of_a_rule_draws_means_and_offers_a_run_with_the_rule() {
         "{GRAY} --plot unavailable_ms_max --vary rule.fast=1s,2s --duration 25s --seeds 3 --out o"
     ))
     .code(0)
-    .out_has("kafka-4.4 ran without it")
     .out_has("--profile kafka-4.4+hyst3");
     let svg = lab.read("o/differences-unavailable_ms_max.svg");
     assert!(svg.contains("mean of 3 seeds") && !svg.contains("maximum of"));

@@ -363,10 +363,16 @@ fn a_producer_that_causes_its_own_errors_leaves_recovers_untested() {
     for file in [
         "invalid-records-leave-gaps.toml",
         "sequence-error-is-retried.toml",
-        "one-producer-times-out.toml",
     ] {
         run(&format!("replay {file} --require recovers")).code(3);
     }
+}
+
+#[test]
+fn a_partition_has_recovered_if_it_appends_the_batches_that_expire_in_their_producer() {
+    run("replay one-producer-times-out.toml --require recovers")
+        .code(0)
+        .out_has("Only producer b waited that long");
 }
 
 #[test]

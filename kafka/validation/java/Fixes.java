@@ -17,7 +17,8 @@ public class Fixes {
         PARTITION("kafka.cluster.Partition", "f4e8cd88908e10c5"),
         BUILDER("org.apache.kafka.controller.PartitionChangeBuilder", "16e1cc5071795bab"),
         REASSIGNMENT("org.apache.kafka.controller.PartitionReassignmentReplicas", "fc86b52333c213af"),
-        CONTROLLER("org.apache.kafka.controller.ReplicationControlManager", "88692b4c76bd5f9c");
+        CONTROLLER("org.apache.kafka.controller.ReplicationControlManager", "88692b4c76bd5f9c"),
+        SENDER("org.apache.kafka.clients.producer.internals.Sender", "c3232e97fabf0f7a");
 
         final String className, hash;
 
@@ -51,16 +52,22 @@ public class Fixes {
         }
         for (String name : new TreeSet<>(List.of(args).subList(1, args.length))) {
             switch (name) {
+                case "expired-first-attempt" -> resolveFirstAttempts();
                 case "forgotten-proposal" -> keepProposal();
                 case "reassigned-below-min-isr" -> awaitMinIsr();
                 case "removed-replica-elected" -> electOnlyReplicas();
                 case "stale-fetch-offset" -> forgetFetchOffsets();
                 case "stuck-reassignment" -> replaceBothLists();
-                default -> refuse("no fix for " + name + "; accepted are forgotten-proposal, reassigned-below-min-isr, "
-                    + "removed-replica-elected, stale-fetch-offset and stuck-reassignment");
+                default -> refuse("no fix for " + name + "; accepted are expired-first-attempt, forgotten-proposal, "
+                    + "reassigned-below-min-isr, removed-replica-elected, stale-fetch-offset and stuck-reassignment");
             }
         }
         for (CtClass changed : CHANGED) changed.writeFile(args[0]);
+    }
+
+    /** An expired batch makes its partition unresolved if it has a sequence number, even during its first attempt. */
+    static void resolveFirstAttempts() throws Exception {
+        replaceCalls(Target.SENDER.method("failExpiredBatches"), "inRetry", "$_ = $0.hasSequence();");
     }
 
     /** Metadata whose epochs the leader already has leave its open proposal in place. */

@@ -15,7 +15,8 @@ use itertools::Itertools;
 use crate::{Error, Result};
 
 /// The defects that `java/Fixes.java` can fix.
-const FIXES: [Defect; 5] = [
+const FIXES: [Defect; 6] = [
+    Defect::ExpiredFirstAttempt,
     Defect::ForgottenProposal,
     Defect::ReassignedBelowMinIsr,
     Defect::RemovedReplicaElected,

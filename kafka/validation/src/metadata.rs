@@ -61,6 +61,8 @@ pub(crate) struct LeaderStart {
 pub(crate) struct PartitionMetadata {
     pub states: Vec<PartitionState>,
     pub leader_starts: Vec<LeaderStart>,
+    /// When a leader logged that it refused a batch for its sequence number. Not read with ZooKeeper.
+    pub sequence_errors_ms: Vec<i64>,
 }
 
 impl PartitionMetadata {
@@ -73,6 +75,7 @@ impl PartitionMetadata {
                 isr: replicas.to_vec(),
                 ..PartitionState::default()
             }],
+            sequence_errors_ms: Vec::new(),
             leader_starts: vec![LeaderStart {
                 time_ms: 0,
                 broker: replicas[0],
@@ -210,6 +213,15 @@ impl PartitionMetadata {
                 offset: number_after(line, " from offset ")?,
             })
         }));
+
+        // The exception follows the line with the time and the partition.
+        for (line, next) in log.lines().tuple_windows() {
+            if next.contains(".OutOfOrderSequenceException:")
+                && line.split([' ', ':']).any(|word| word == name)
+            {
+                self.sequence_errors_ms.extend(parse_time(line, 0));
+            }
+        }
     }
 }
 

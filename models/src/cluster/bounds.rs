@@ -403,7 +403,9 @@ fn missing_feature(defect: Defect) -> Option<&'static str> {
         Kafka12751 => "empty ISR changes",
         Kafka12996 | Kafka16452 => "deleted or offloaded records",
         Kafka13173 => "sessions that expire together",
-        Kafka14359 | RebootstrapDuplicates | RenumberedDuplicates => "idempotent producers",
+        Kafka14359 | ExpiredFirstAttempt | RebootstrapDuplicates | RenumberedDuplicates => {
+            "idempotent producers"
+        }
         Kafka19476 | Kafka20034 | DeletedInFlight => "share groups",
         Kafka8733 | Kafka13091 | Kafka15021 | Kafka19996 | ProduceStall => "property about time",
         _ => return None,

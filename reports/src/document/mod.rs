@@ -25,7 +25,7 @@ use std::path::Path;
 use isrlab_runner::{Outcome, quoted};
 pub use logs::{logs, logs_files};
 use maud::{Markup, html};
-pub use runs::{replay, reproduction, search, sweep};
+pub use runs::{add_events, replay, reproduction, search, sweep};
 use serde_json::Value;
 pub use shrink::shrink;
 use table::{Cell, Table, TableBuilder};

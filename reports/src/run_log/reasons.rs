@@ -7,7 +7,7 @@
 //!
 //! An episode arrives here with its obstacles as reasons. Most rules explain the time that those leave over.
 //! For example, the leader is down for 9 s and is then replaced, but a record waits for 30 s. `old_leader` adds that
-//! the record waited for the old leader, and `ending_setting` names the producer's timeout that ended the wait.
+//! the record waited for the old leader, and `producer_waits` names the producer's timeout that expired meanwhile.
 //!
 //! The rules are heuristics. Their limits trade missed reasons against naming a coincidence.
 
@@ -18,8 +18,8 @@ use isrlab_sim::event::BrokerChangeKind::{
     Fenced, Paused, Resumed, ShutdownTimedOut, ShuttingDown, Stopped, Unfenced,
 };
 use isrlab_sim::event::{
-    BrokerChange, Change, IsrAuthor, IsrCause, IsrChangeKind, PartitionIndex, QuorumState,
-    Resource, Scope, Unavailability,
+    BrokerChange, Change, IsrCause, IsrChangeKind, PartitionIndex, QuorumState, Resource, Scope,
+    Unavailability,
 };
 use isrlab_sim::protocol::quota::ThrottleSide;
 use isrlab_sim::protocol::{Acks, ProduceError};
@@ -35,12 +35,8 @@ use crate::human::{counted, listed};
 
 /// The maximum number of producers that a reason names.
 const NAMES_MAX: usize = 3;
-/// A removal that took more than this multiple of its timeout waited for something else, such as a controller.
-const TIMEOUT_MULTIPLE_MAX: u64 = 2;
 /// A resource explains an episode only partly if it was full for less than the episode's length divided by this.
 const BRIEFLY_FULL_DIVISOR: u64 = 4;
-/// The event that ends an outage may precede that end by the outage's length divided by this.
-const RECOVERY_DIVISOR: u64 = 10;
 
 /// The rules run in this order. Each sees the reasons that the earlier ones have found.
 const RULES: &[fn(&PartitionFacts<'_>, &mut Episode)] = &[
@@ -58,7 +54,6 @@ const RULES: &[fn(&PartitionFacts<'_>, &mut Episode)] = &[
     producer_cut_off,
     time_of_each_wait,
     follower_outside_isr,
-    ending_setting,
     some_producers,
 ];
 
@@ -92,7 +87,6 @@ struct Removal {
     at_ns: u64,
     broker: i32,
     cause: IsrCause,
-    by: IsrAuthor,
 }
 
 impl<'a> RunFacts<'a> {
@@ -126,7 +120,6 @@ impl<'a> RunFacts<'a> {
                     at_ns: at.as_nanos(),
                     broker: replica.broker,
                     cause: replica.cause,
-                    by: change.by,
                 }));
             }
         }
@@ -155,35 +148,6 @@ impl<'a> RunFacts<'a> {
             .filter(|(_, occurrences)| occurrences.iter().any(applies))
             .map(|&(name, _)| Reason::DuringFault(name.clone()))
             .collect()
-    }
-
-    /// Returns the setting or rule that decided the time of a removal, if one did.
-    /// `waited_ns` is the length of the longest obstacle around the removal.
-    fn setting_of(&self, removal: &Removal, waited_ns: u64) -> Option<&'static str> {
-        // A fault can end a session before its timeout, or hold the controller back beyond it.
-        let mut faults = self.faults.iter().flat_map(|(_, occurrences)| occurrences);
-        let has_timed_out = removal.by == IsrAuthor::FENCING
-            && faults
-                .all(|fault| fault.start_ns() != removal.at_ns && fault.end_ns() != removal.at_ns);
-
-        let ClusterSpec {
-            replication,
-            profile,
-            ..
-        } = self.spec;
-        let session = replication.session_timeout(profile);
-        let (setting, value) = match removal.cause {
-            IsrCause::LagMessages => return Some("replica.lag.max.messages"),
-            IsrCause::Rule => return Some("the custom ISR rule"),
-            IsrCause::LagTime => ("replica.lag.time.max.ms", replication.replica_lag_time_max),
-            _ if !has_timed_out => return None,
-            _ if profile.controller.has_zookeeper() => ("zookeeper.session.timeout.ms", session),
-            _ => ("broker.session.timeout.ms", session),
-        };
-
-        let is_timely =
-            waited_ns.saturating_sub(self.threshold_ns) / TIMEOUT_MULTIPLE_MAX <= value.as_nanos();
-        is_timely.then_some(setting)
     }
 
     /// Returns whether a part of a wait is long enough for a reason of its own: more than half the threshold.
@@ -443,6 +407,7 @@ fn producer_waits(facts: &PartitionFacts<'_>, episode: &mut Episode) {
         impact.add_reason(match end {
             WaitEnd::SlowConnect => Reason::SlowConnect,
             WaitEnd::Timeout(setting) => Reason::Timeout(setting.name()),
+            WaitEnd::MissedGap => Reason::MissedGap,
         });
     }
 }
@@ -727,101 +692,6 @@ fn follower_outside_isr(facts: &PartitionFacts<'_>, episode: &mut Episode) {
         }
         impact.add_wait(Reason::OutsideIsr(id), outside_ns);
     }
-}
-
-/// Names the setting that ended the episode's longest outage, if one did.
-fn ending_setting(facts: &PartitionFacts<'_>, episode: &mut Episode) {
-    let phases = facts.history.phases(&episode.impact.time);
-    let outages = phases.chunk_by(|one, next| one.until_ns == next.from_ns);
-    let times = outages.map(|phases| phases[0].from_ns..phases[phases.len() - 1].until_ns);
-    let Some(outage) = times.max_by_key(|time| time.end - time.start) else {
-        return;
-    };
-    if episode.impact.is_open {
-        return;
-    }
-
-    // Producers need time to find the leader and to send their backlog, which grows with the outage.
-    let recovery_ns = facts
-        .run
-        .threshold_ns
-        .max((outage.end - outage.start) / RECOVERY_DIVISOR);
-    let ending = outage.end.saturating_sub(recovery_ns).max(outage.start)..outage.end;
-
-    if let Some(setting) = ending_removal(facts, episode, &ending)
-        .or_else(|| ending_timeout(facts, &episode.impact, &outage, &ending))
-    {
-        episode
-            .impact
-            .reasons
-            .retain(|reason| *reason != Reason::Timeout(setting));
-        episode.impact.add_reason(Reason::EndedBy(setting));
-    }
-}
-
-/// Returns the setting that removed a broker from an ISR during `ending`, if the records had waited for that broker.
-fn ending_removal(
-    facts: &PartitionFacts<'_>,
-    episode: &Episode,
-    ending: &Range<u64>,
-) -> Option<&'static str> {
-    let reasons = &episode.impact.reasons;
-    let own = facts.history.phases(&episode.impact.time);
-    let mut phases = Vec::from_iter(own.iter().map(|&phase| (facts.index, phase)));
-    if reasons.contains(&Reason::OtherPartition) {
-        phases.extend(facts.blocked_neighbours(episode.first_leader()));
-    }
-    phases.retain(|(_, phase)| touches(ending, (phase.from_ns, phase.until_ns)));
-
-    // A removal cannot end these obstacles.
-    if phases.iter().any(|(_, phase)| {
-        matches!(
-            phase.reason,
-            Some(Unavailability::NoLeader | Unavailability::UnderMinIsr)
-        )
-    }) {
-        return None;
-    }
-
-    let was_awaited = |broker, phase: &Outage| match phase.reason {
-        Some(Unavailability::WaitsForFollower(id) | Unavailability::FollowerRetransmits(id)) => {
-            id == broker
-        }
-        _ => {
-            episode.leaders.contains(&Some(broker))
-                || reasons.contains(&Reason::SlowFollower(broker))
-        }
-    };
-    let removals = phases.iter().flat_map(|(index, phase)| {
-        facts.run.removals[*index].iter().filter(move |removal| {
-            touches(ending, (removal.at_ns, removal.at_ns)) && was_awaited(removal.broker, phase)
-        })
-    });
-    let last = removals.max_by_key(|removal| removal.at_ns)?;
-
-    let obstacles = phases.iter().filter(|(_, phase)| phase.has_obstacle());
-    let waited_ns = obstacles.map(|(_, phase)| phase.length_ns()).max();
-    facts.run.setting_of(last, waited_ns.unwrap_or(0))
-}
-
-/// Returns the producer's timeout that expired during `ending`, and for the first time since the last obstacle.
-/// A timeout that had expired before did not help then, so something else has ended the outage.
-fn ending_timeout(
-    facts: &PartitionFacts<'_>,
-    impact: &Impact,
-    outage: &Range<u64>,
-    ending: &Range<u64>,
-) -> Option<&'static str> {
-    let last = facts.history.phases(outage).last()?;
-    let timeouts = facts
-        .wait_ends(last.from_ns..outage.end)
-        .filter_map(|(at, end)| match end {
-            WaitEnd::Timeout(setting) => Some((at, setting.name())),
-            WaitEnd::SlowConnect => None,
-        });
-
-    let (at, setting) = timeouts.unique_by(|&(_, setting)| setting).last()?;
-    (at >= ending.start && impact.reasons.contains(&Reason::Timeout(setting))).then_some(setting)
 }
 
 /// Names the producers that waited at least half as long as the worst one, if the partition has others.

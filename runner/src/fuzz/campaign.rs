@@ -15,7 +15,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Instant;
 
 use isrlab_scenarios::file::Fault;
-use isrlab_scenarios::{LoadError, Scenario};
+use isrlab_scenarios::{Layer, LoadError, Scenario};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{
     Cause, Change, Event, Interest, IsrChangeKind, Observer, PartitionIndex, RecordEvent, Tee,
@@ -29,10 +29,11 @@ use super::length::{Extension, has_steady_load, shorten};
 use super::{Corpus, Coverage, Generator, Visit};
 use crate::fuzz_results::{ClassicResult, Example};
 use crate::panic::{Panic, catch_panic};
+use crate::run::evaluate_run;
 use crate::{
     Cell, Check, CheckId, CheckKind, CheckTotal, ClassicsProgress, Control, Fact, Finding,
     Finished, Outcome, PartSizes, Parts, Plan, Progress, Run, RunError, Sampling, Status,
-    Strictness, parallel, run,
+    Strictness, parallel,
 };
 
 /// The number of seeds between two updates of the corpus.
@@ -88,6 +89,20 @@ impl Example {
             Some(name) => format!("\"{name}\""),
             None => format!("seed {}", self.seed),
         }
+    }
+
+    /// Parses its text. The scenario has the name of the example's last file, if it was saved.
+    ///
+    /// # Errors
+    /// If its run panics, and so cannot be repeated.
+    pub fn scenario(&self, plan: &Plan) -> Result<Scenario, RunError> {
+        if let CheckId::Panic(_) = self.finding.id {
+            return Err(RunError::refused("its run does not reach the end"));
+        }
+        let origin = self.files.last().map_or("example.toml", String::as_str);
+        let layers = [Layer::scenario(origin, &self.text)];
+        Scenario::from_layers(&layers, plan.scenario.inputs().to_vec(), &[])
+            .map_err(RunError::refused)
     }
 
     /// Returns the finding as a run of `text` has it.
@@ -520,7 +535,8 @@ impl Campaign {
         for sequence in sequences {
             let finished = sequence.scenarios.len().min(remaining_runs.len());
             let runs = Vec::from_iter(remaining_runs.drain(..finished));
-            let findings = runs.iter().flat_map(|run| Finding::all_in(&run.checks));
+            let checks = runs.iter().flat_map(|run| &run.checks);
+            let findings = checks.filter_map(Finding::shown_by);
             let findings = Vec::from_iter(findings.sorted().dedup());
 
             let gap = sequence
@@ -630,20 +646,21 @@ impl Campaign {
         let scenario = &cell.scenario;
         let mut coverage = Coverage::default();
         let mut exposure = Exposure::default();
-        let run = run(
+        let run = evaluate_run(
             cell,
             scenario.seed(),
             Sampling::ForChecks,
             &mut Tee::new(&mut coverage, &mut exposure),
             &mut |_| keep_going(),
         )?;
+        let gate = plan.gate.with_scenario(&plan.scenario);
+        let run = run.and_then(|run| run.excuse_allowed_bugs(cell, &gate, &mut |_| keep_going()));
         let Some(mut run) = run else {
             return Ok(None);
         };
 
         // Faults of the same kind can give equal checks, which must count as one run.
         let mut checks = Vec::new();
-        let gate = plan.gate.with_scenario(&plan.scenario);
         for check in run.record.checks.drain(..) {
             let Some(mut check) = for_search(check, plan, cell) else {
                 continue;

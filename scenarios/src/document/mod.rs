@@ -107,6 +107,9 @@ impl<T: DeserializeOwned> Document<T> {
                     start,
                 ),
             }
+            for key in &layer.omitted {
+                overrides::remove(&mut table, key)?;
+            }
         }
         let hidden = precedence::resolve(&mut table, sources, &mut notes)?;
 

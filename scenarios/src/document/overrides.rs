@@ -14,7 +14,7 @@ use super::{join_dotted_keys, label};
 use crate::diagnostic::Problem;
 use crate::file::{DEFAULT_LINKS, Rule};
 use crate::import::CLIENTS;
-use crate::layer::LayerKind;
+use crate::layer::{LayerKind, TableKey};
 use crate::schema::SchemaNode;
 use crate::source::{Sources, Span};
 use crate::suggest::{did_you_mean, excerpt};
@@ -110,6 +110,23 @@ pub(super) fn apply<'a>(
         );
     }
     Ok(notes)
+}
+
+/// Removes a key, if its table has it.
+pub(super) fn remove(root: &mut DeTable<'_>, omitted: &TableKey) -> Result<(), Problem> {
+    let section = omitted.section;
+    let table = if omitted.table.is_empty() {
+        root.get_mut(section).and_then(as_table)
+    } else {
+        let mut tables = named_tables(root, section).into_iter();
+        tables.find_map(|(name, table)| (name == omitted.table).then_some(table))
+    };
+
+    if let Some(table) = table {
+        join_dotted_keys(table, SchemaNode::section(section), section)?;
+        table.remove(omitted.key.as_str());
+    }
+    Ok(())
 }
 
 /// Expands `producer.KEY` or `producer.*.KEY` to a path for each producer, and likewise for consumers.

@@ -87,7 +87,7 @@ impl Settings {
 }
 
 /// Returns the value of the setting `name` without a unit: `"2s"` becomes `2000`, and `"1KiB"` becomes `1024`.
-fn property_value(name: &str, value: &Value) -> String {
+pub(crate) fn property_value(name: &str, value: &Value) -> String {
     let Value::String(text) = value else {
         return serde_json::json!(value).to_string();
     };

@@ -200,3 +200,9 @@ fn a_share_partition_that_forgets_deleted_records_does_not_stall() {
         );
     }
 }
+
+#[test]
+fn a_producer_that_resolves_an_expired_first_attempt_recovers() {
+    let text = include_str!("../../library/open-bugs/expired-first-attempt.toml");
+    assert_fixed(text, "expired-first-attempt", "renumbered-duplicates");
+}

@@ -11,7 +11,7 @@ use std::ops::Range;
 use super::ClientContext;
 use super::arrivals::ArrivalSchedule;
 use crate::engine::{self, SimTime, Streams};
-use crate::event::{Batch, Evidence, RecordEvent, Stream};
+use crate::event::{Batch, Cause, Evidence, RecordEvent, Stream};
 use crate::hardware::network::Envelope;
 use crate::hardware::scheduled::Scheduled;
 use crate::protocol::client::{
@@ -22,6 +22,7 @@ use crate::protocol::controller::{BrokerIndex, PartitionIndex};
 use crate::protocol::node::{
     Body, ConnectionId, Generation, Message, ProduceBatch, ProduceRequest,
 };
+use crate::protocol::profile::Defect;
 use crate::protocol::{Acks, ProduceError};
 use crate::spec::{ClusterSpec, Partitioner, TimerPhases};
 use crate::summary::{RunSummary, WaitEnd};
@@ -444,6 +445,14 @@ impl ProducerEffects for ClientEffects<'_, '_> {
     fn leader_epoch_fell(&mut self, partition: u32) {
         let stream = self.stream(partition);
         self.cx.emit(Evidence::LeaderEpochFell { stream });
+    }
+
+    fn missed_gap(&mut self, partition: u32) {
+        self.end_wait(partition, WaitEnd::MissedGap);
+
+        let partition = self.stream(partition).partition;
+        let cause = Cause::Defect(Defect::ExpiredFirstAttempt);
+        self.cx.emit(Evidence::Stalled { partition, cause });
     }
 
     fn accepted(&mut self, partition: u32, records: u32, was_blocked: bool) {

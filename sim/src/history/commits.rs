@@ -19,7 +19,7 @@ use crate::protocol::ProduceError;
 pub(super) struct Uncommitted {
     /// For how long a healthy partition has had records without a commit, or has kept refusing one producer.
     pub stall: SimDuration,
-    /// For how long all attempts of one producer have failed, even by its own timeouts.
+    /// For how long all attempts of one producer have failed without an append, even by its own timeouts.
     pub failing: SimDuration,
     /// No commit has followed for longer than the outage threshold, although valid records wait, have failed or were
     /// lost uncommitted. A producer's own limits can cause that too.
@@ -100,7 +100,7 @@ pub(super) struct Commits {
     pub failed_at: SimTime,
     /// The refusals since a leader last accepted a batch of the producer.
     refusals: Streaks,
-    /// All errors since the producer's last successful write.
+    /// All errors since then.
     errors: Streaks,
 }
 
@@ -144,15 +144,11 @@ impl Commits {
         self.has_dropped |= fate == Fate::Dropped;
     }
 
-    /// Records that a leader appended a batch. That ends the refusals of its producer only.
+    /// Records that a leader appended or acknowledged a batch. That ends the streaks of its producer only.
+    ///
+    /// The batch may have expired in the producer. Its load or its timeouts cause that, and not the partition.
     #[inline(always)]
     pub(super) fn on_accepted(&mut self, producer: u32) {
-        self.refusals.end(producer);
-    }
-
-    /// Records that a producer has got an acknowledgement, or needs none.
-    #[inline(always)]
-    pub(super) fn on_written(&mut self, producer: u32) {
         self.refusals.end(producer);
         self.errors.end(producer);
     }

@@ -344,6 +344,23 @@ impl Findings {
         self.set_recovery(recovery);
     }
 
+    /// Replaces an untested `recovers` with what other observations show. It holds if no partition is `unrecovered`.
+    pub fn decide_recovery(&mut self, unrecovered: &[PartitionIndex], end: SimTime) {
+        self.evaluations.forget(Property::Recovers);
+        self.set_recovery(match unrecovered {
+            [] => Recovery::Held,
+            _ => Recovery::Violated,
+        });
+        for &partition in unrecovered {
+            self.add(Violation::new(
+                Property::Recovers,
+                Cause::Unknown,
+                end,
+                partition,
+            ));
+        }
+    }
+
     pub(super) fn set_recovery(&mut self, recovery: Recovery) {
         self.recovery = recovery;
         if let Some(evaluation) = recovery.evaluation() {

@@ -390,7 +390,7 @@ impl HistoryChecker {
             self.partitions[partition].commits.on_failure(fate);
         } else if acks != Acks::None {
             let commits = &mut self.partitions[partition].commits;
-            commits.on_written(batch.stream.producer);
+            commits.on_accepted(batch.stream.producer);
             if !self.config.observes_commits {
                 commits.on_commit(self.now);
             }
@@ -592,10 +592,7 @@ impl HistoryChecker {
         history.authors.add(span, batch.stream.producer, logs);
 
         history.written.add(span, acks);
-        match acks {
-            Acks::None => history.commits.on_written(batch.stream.producer),
-            _ => history.commits.on_accepted(batch.stream.producer),
-        }
+        history.commits.on_accepted(batch.stream.producer);
         if self.config.observes_commits {
             let has_uncommitted = history.replicas.has_uncommitted();
             history.commits.on_append(now, has_uncommitted);

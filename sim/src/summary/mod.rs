@@ -214,6 +214,8 @@ pub enum WaitEnd {
     SlowConnect,
     /// A timeout of the producer passed.
     Timeout(ProducerTimeout),
+    /// A sequence error arrived, after the producer had ignored the error of an expired batch.
+    MissedGap,
 }
 
 /// The effect of one broker's replication throttle.

@@ -51,7 +51,7 @@ use crate::spec::ClusterSpec;
 
 /// The number of events and partition samples between two checks for cancellation and overload.
 /// A lower number stops a run sooner, but each check visits all brokers and producers.
-const WORK_PER_CHECK: u64 = 1 << 15;
+pub const WORK_PER_CHECK: u64 = 1 << 15;
 
 /// All nodes and their environment. A clone produces the same future events as the original.
 #[derive(Clone)]

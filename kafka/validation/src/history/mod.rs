@@ -23,7 +23,7 @@ use isrlab_sim::event::{
     Allowance, Batch, Change, Event, Evidence, LeaderChange, LocalRoleChange, Observer,
     PartitionIndex, RecordEvent, Removal, Replica, Span, Status, Stream, Truncation,
 };
-use isrlab_sim::history::{CheckerConfig, Findings, HistoryChecker};
+use isrlab_sim::history::{CheckerConfig, Findings, HistoryChecker, Recovery};
 use isrlab_sim::protocol::log::History;
 use isrlab_sim::protocol::profile::Defect;
 use isrlab_sim::protocol::{Acks, Offset, ProduceError, TermId};
@@ -82,10 +82,51 @@ pub(crate) fn check(plan: &Plan, run: &Observations<'_>) -> Findings {
         checker.event(time(*time_ms), event);
     }
     let mut findings = checker.finish(time(end));
+    if findings.recovery == Recovery::AwaitingCommit {
+        judge_by_appends(plan, run, &mut findings);
+    }
 
     // Reads of the warm-up's records are checked, but not counted.
     findings.reads.read = findings.reads.read.saturating_sub(warm_up_reads(run));
     findings
+}
+
+/// How a partition treated one producer at the end of a run.
+#[derive(Clone, Copy, PartialEq)]
+enum Appends {
+    /// Its latest records are committed.
+    Continue,
+    /// Its records are missing, and the leader has logged sequence errors, for the whole quiet time.
+    AreRefused,
+    /// Its latest records are missing, which its own timeouts can explain.
+    AreMissing,
+}
+
+/// Decides `recovers` from the final logs, for a healthy cluster whose producers get no acknowledgements.
+///
+/// An overloaded producer gives up on records that the leader still appends and commits.
+fn judge_by_appends(plan: &Plan, run: &Observations<'_>, findings: &mut Findings) {
+    let quiet_since = findings.quiet_since.unwrap_or_default();
+    let quiet_since_ms = run.window.start + quiet_since.as_millis() as i64;
+
+    let mut refusing = Vec::new();
+    let mut do_all_continue = true;
+    for partition in 0..run.metadata.len() {
+        let history = PartitionHistory::new(plan, run, partition);
+        let appends = history.appends_by_producer(quiet_since_ms);
+        do_all_continue &= !appends.is_empty()
+            && appends
+                .iter()
+                .all(|&of_producer| of_producer == Appends::Continue);
+        if appends.contains(&Appends::AreRefused) {
+            refusing.push(history.partition);
+        }
+    }
+
+    if do_all_continue || !refusing.is_empty() {
+        let end = SimTime::from_millis((run.window.end - run.window.start) as u64);
+        findings.decide_recovery(&refusing, end);
+    }
 }
 
 /// Counts the reads of records that were sent before the scenario. Those have negative keys.
@@ -259,6 +300,48 @@ impl<'a> PartitionHistory<'a> {
         self.add_final_logs(&leader_log, &final_keys);
         self.discard_undelivered();
         self.events
+    }
+
+    /// Compares the records of each producer with the committed ones. The last fault ended at `quiet_since_ms`.
+    fn appends_by_producer(&self, quiet_since_ms: i64) -> Vec<Appends> {
+        let config = &self.plan.checker;
+
+        // A stored high watermark is seconds old. But a record on every disk of the ISR is committed too.
+        let isr = &self.metadata.state().isr;
+        let final_logs = self.run.final_logs[self.partition.index()].iter();
+        let in_isr = final_logs.filter(|(id, _)| isr.contains(id));
+        let copies = in_isr
+            .flat_map(|(_, log)| keys(log).into_iter().unique())
+            .counts();
+        let is_committed = |key: Key| copies.get(&key) == Some(&isr.len());
+
+        let outcomes = chain!(self.client_events("ack"), self.client_events("failed"));
+        let by_producer = outcomes.into_group_map_by(ClientEvent::producer);
+        let producers = by_producer
+            .into_iter()
+            .filter(|(producer, _)| producer.is_some());
+        let judge = |outcomes: Vec<ClientEvent<'_>>| {
+            let committed = outcomes.iter().filter(|event| is_committed(event.number));
+            let committed_ms = committed.map(|event| event.time_ms).fold(0, i64::max);
+            let last_ms = outcomes.iter().map(|event| event.time_ms).fold(0, i64::max);
+            if self.run.window.end - committed_ms <= config.outage_threshold.as_millis() as i64 {
+                return Appends::Continue;
+            }
+
+            let period = committed_ms.max(quiet_since_ms)..=last_ms;
+            let errors = self.metadata.sequence_errors_ms.iter();
+            match errors
+                .filter(|at| period.contains(at))
+                .minmax()
+                .into_option()
+            {
+                Some((first, last)) if last - first >= config.quiet_time.as_millis() as i64 => {
+                    Appends::AreRefused
+                }
+                _ => Appends::AreMissing,
+            }
+        };
+        producers.map(|(_, outcomes)| judge(outcomes)).collect()
     }
 
     /// Gives each broker the log that was found on its disk. The last leader comes first, and then resigns.
@@ -454,6 +537,7 @@ impl<'a> PartitionHistory<'a> {
         let PartitionMetadata {
             states,
             leader_starts,
+            ..
         } = self.metadata;
         let changes = states
             .array_windows()

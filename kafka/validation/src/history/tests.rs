@@ -347,3 +347,51 @@ fn each_record_with_acks_0_has_one_outcome() {
         [1; 4]
     );
 }
+
+/// Returns `recovers` for a producer whose record of each second times out.
+/// The logs have those before `stored_until`, and the leader logs a sequence error in each second of `refused`.
+fn recovery_without_acks(stored_until: Key, refused: Range<i64>) -> Recovery {
+    let case = Case {
+        acks: "all",
+        ..Case::default()
+    };
+    let mut plan = case.plan();
+    plan.checker.quiet_time = isrlab_sim::engine::SimDuration::from_secs(20);
+
+    let mut metadata = case.metadata();
+    let log = String::from_iter(refused.map(|second| {
+        format!(
+            "[2000-01-01 00:00:{second:02},000] ERROR Error processing append operation on partition id:t-0 (x)\n\
+             org.apache.kafka.common.errors.OutOfOrderSequenceException: Out of order sequence number\n"
+        )
+    }));
+    metadata.add_broker_log("t-0", 1, &log);
+
+    let lines = (0..50).map(|key| Line::TimedOut { key, at: key }.text());
+    let final_log = || FinalLog {
+        records: (0..stored_until).map(|key| (key, key)).collect(),
+        high_watermark: 0,
+    };
+    let observations = Observations {
+        window: START_MS..START_MS + 50_000,
+        clients: &ClientOutput(lines.collect()),
+        actions: &[],
+        metadata: &[metadata],
+        final_logs: &[BTreeMap::from([(1, final_log()), (2, final_log())])],
+    };
+
+    let mut findings = Findings::default();
+    findings.excuse_recovery(Recovery::AwaitingCommit);
+    judge_by_appends(&plan, &observations, &mut findings);
+    findings.recovery
+}
+
+#[test]
+fn appends_and_refusals_decide_a_recovery_without_acknowledgements() {
+    assert_eq!(recovery_without_acks(50, 0..0), Recovery::Held);
+    assert_eq!(recovery_without_acks(10, 10..50), Recovery::Violated);
+
+    // The producer's own timeouts can explain missing records, and earlier refusals have ended.
+    assert_eq!(recovery_without_acks(10, 0..0), Recovery::AwaitingCommit);
+    assert_eq!(recovery_without_acks(40, 0..50), Recovery::AwaitingCommit);
+}

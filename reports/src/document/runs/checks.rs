@@ -9,9 +9,10 @@ use isrlab_runner::{Check, CheckKind, CheckTotal, Finding, Outcome, Plan, Result
 use itertools::Itertools;
 
 use crate::document::{self, Block, Item, Section};
+use crate::explanation::paragraphs;
 use crate::group::grouped;
 use crate::human::{capitalized, count, counted, joined, listed};
-use crate::wording::{clause, evidence, stated};
+use crate::wording::{clause, evidence, explanation_with_page, stated};
 
 /// The maximum number of different results that are quoted for one check.
 const QUOTED_MAX: usize = 4;
@@ -155,6 +156,10 @@ pub(crate) fn list(results: &Results, problems: &[Group<'_>], quote: Quote) -> B
         items[index]
             .details
             .retain(|detail| !(earlier.contains(detail) && detail.ends_with('.')));
+    }
+
+    for (item, group) in items.iter_mut().zip(problems) {
+        item.details.extend(experiment_lines(results, group));
     }
 
     // Of consecutive entries with the same command, only the last shows it.
@@ -349,7 +354,7 @@ fn item(results: &Results, group: &Group<'_>, quote: Quote) -> Item {
 
     let mut details = evidence_lines(results, group, quote);
     if check.kind != CheckKind::SelfCheck {
-        details.push(check.explanation());
+        details.push(explanation_with_page(check));
     }
     details.retain(|line| !line.is_empty());
 
@@ -362,16 +367,41 @@ fn item(results: &Results, group: &Group<'_>, quote: Quote) -> Item {
     }
 }
 
+/// Returns the totals of a group whose results are shown. The grid shows the other cells of a sweep.
+fn quoted<'a>(results: &Results, group: &'a Group<'a>) -> &'a [&'a CheckTotal] {
+    if results.plan.axes.is_empty() {
+        &group.totals
+    } else {
+        &group.totals[..1]
+    }
+}
+
+/// Says with which changes the check holds. A line that is not true of each quoted cell names its profiles.
+/// A sweep quotes one combination, and the others may fail for other reasons.
+fn experiment_lines(results: &Results, group: &Group<'_>) -> Vec<String> {
+    let totals = quoted(results, group);
+    let all = totals.iter().flat_map(|total| {
+        let paragraphs = paragraphs(&total.check).into_iter();
+        paragraphs.map(|paragraph| (paragraph, &total.profile))
+    });
+
+    let lines = grouped(all).into_iter().map(|(paragraph, profiles)| {
+        if totals.len() < group.totals.len() {
+            format!("In that combination: {paragraph}")
+        } else if profiles.len() == totals.len() {
+            paragraph
+        } else {
+            format!("{}: {paragraph}", listed(profiles))
+        }
+    });
+    lines.collect()
+}
+
 /// Returns lines of the form `CELLS: EVIDENCE` for one group. Cells with the same evidence share a line.
 fn evidence_lines(results: &Results, group: &Group<'_>, quote: Quote) -> Vec<String> {
     let plan = &results.plan;
-    // The grid shows the other cells of a sweep.
-    let quoted = if plan.axes.is_empty() {
-        &group.totals[..]
-    } else {
-        &group.totals[..1]
-    };
-    let quotations = quoted.iter().map(|total| quote(results, total));
+    let totals = quoted(results, group).iter();
+    let quotations = totals.map(|total| quote(results, total));
     let by_evidence =
         grouped(quotations.map(|quotation| (quotation.evidence, quotation.cell_name)));
 

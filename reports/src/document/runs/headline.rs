@@ -101,7 +101,7 @@ struct Harm<'a> {
 
 /// Returns the verdict of a replay or a sweep.
 ///
-/// `answers` are clauses about one run, so they are shown only with one seed.
+/// `answers` are clauses about one run.
 pub(crate) fn verdict(grid: &Grid<'_>, answers: &[String]) -> Verdict {
     let results = grid.results;
     let mut clauses = clauses(grid, worst_check(results));
@@ -112,10 +112,7 @@ pub(crate) fn verdict(grid: &Grid<'_>, answers: &[String]) -> Verdict {
     }
     let others = other_harms(grid, &clauses);
 
-    let mut remarks = Vec::new();
-    if results.plan.seeds.count == 1 {
-        remarks.extend(answers.iter().map(|answer| sentence(answer)));
-    }
+    let mut remarks = Vec::from_iter(answers.iter().map(|answer| sentence(answer)));
 
     if !grid.keys.is_empty() {
         clauses.splice(..0, grids::tally(results));
@@ -142,7 +139,7 @@ pub(crate) fn verdict(grid: &Grid<'_>, answers: &[String]) -> Verdict {
 }
 
 /// Turns a clause into a sentence.
-fn sentence(clause: &str) -> String {
+pub(super) fn sentence(clause: &str) -> String {
     human::capitalized(clause) + "."
 }
 

@@ -28,7 +28,9 @@ struct Outage<'a> {
 }
 
 /// Says where and why the longest outage of all runs happened, without the final full stop.
-pub(crate) fn answer(details: &Details) -> Option<String> {
+///
+/// `which_run` begins that sentence, such as `with seed 7, `. It may be empty.
+pub(crate) fn answer(details: &Details, which_run: &str) -> Option<String> {
     let mut outages = Vec::new();
     for run in &details.runs {
         for incident in &run.incidents {
@@ -52,8 +54,9 @@ pub(crate) fn answer(details: &Details) -> Option<String> {
         .max_by_key(|outage| outage.episode.impact.unavailable_ns)?;
 
     let mut text = format!(
-        "a partition has an outage while its writes wait for more than {}. The longest outage was in partition {}",
+        "a partition has an outage while its writes wait for more than {}. {} {}",
         human::length(run.spec.outage_threshold),
+        human::capitalized(&format!("{which_run}the longest outage was in partition")),
         episode.partition
     );
     if details.runs.len() > 1 {

@@ -217,14 +217,46 @@ fn verdict(grid: &Grid<'_>, details: &Details, subject: Subject) -> Verdict {
     if checks::is_brief(grid.results) && !answers.is_empty() {
         headline::from_answers(grid, answers)
     } else {
-        let reasons = chain!(
-            incidents::broker_timeout(details),
-            incidents::answer(details),
-            lag::unprocessed(details)
-        );
-        answers.splice(..0, reasons);
-        headline::verdict(grid, &answers)
+        let run = which_run(grid.results, details);
+        let of_run = answers.into_iter().map(|answer| run.clone() + &answer);
+        let clauses = events(details, &run).chain(of_run).collect_vec();
+        headline::verdict(grid, &clauses)
     }
+}
+
+/// Returns the start of a clause about the run in `details`, such as `with seed 7, `.
+/// It is empty if each profile has only one run.
+fn which_run(results: &Results, details: &Details) -> String {
+    let plan = &results.plan;
+    let Some(RunDetails { record, .. }) = details.runs.first() else {
+        return String::new();
+    };
+
+    let is_one_of_profiles = details.runs.len() < plan.profiles.len();
+    let profile = is_one_of_profiles.then(|| plan.profile(record.cell).name().to_owned());
+    let seed = (plan.seeds.count > 1).then(|| format!("seed {}", record.seed));
+    let names = chain!(profile, plan.settings(record.cell), seed).collect_vec();
+    if names.is_empty() {
+        return String::new();
+    }
+    format!("with {}, ", human::listed(names))
+}
+
+/// Returns the clauses that say what happened to brokers, partitions and readers. `run` comes from [`which_run`].
+fn events(details: &Details, run: &str) -> impl Iterator<Item = String> {
+    let of_run = move |clause: String| format!("{run}{clause}");
+    chain!(
+        incidents::broker_timeout(details).map(of_run),
+        incidents::answer(details, run),
+        lag::unprocessed(details).into_iter().map(of_run)
+    )
+}
+
+/// Adds to the document of a sweep what happened in the one run of `details`.
+pub fn add_events(document: &mut Document, results: &Results, details: &Details) {
+    let run = which_run(results, details);
+    let sentences = events(details, &run).map(|clause| headline::sentence(&clause));
+    document.verdict.remarks.extend(sentences);
 }
 
 /// Names the written files in the terminal.

@@ -6,7 +6,7 @@
 use isrlab_runner::folder::Folder;
 use isrlab_runner::fuzz::{ClassicResult, Example};
 use isrlab_runner::{
-    CheckId, CheckKind, CheckTotal, Fact, Finding, Outcome, Policy, Results, Status, quoted,
+    Change, CheckId, CheckKind, CheckTotal, Fact, Finding, Outcome, Policy, Results, Status, quoted,
 };
 use isrlab_scenarios::ALLOW_ALL;
 use isrlab_sim::event::Cause;
@@ -18,9 +18,10 @@ use maud::html;
 use super::checks::{self, Found, Quotation, findings};
 use super::{NAMED_MAX, headline};
 use crate::document::{Block, Document, Item, Section, TableBuilder, play_command};
+use crate::explanation::paragraphs;
 use crate::group::grouped;
 use crate::human::{self, count, counted};
-use crate::wording::evidence;
+use crate::wording::{evidence, explanation_with_page};
 
 const CLASSICS: &str = "Classic fault sequences";
 const LOSS_NOTE: &str = "A finding marked ! does not fail the search: you allowed it, or the settings allow that loss. \
@@ -210,7 +211,11 @@ fn saved_examples(results: &Results) -> impl Iterator<Item = SavedExample<'_>> {
 /// Says what is violated, how often and why.
 fn describe(results: &Results, found: &Found<'_>) -> Item {
     let Found { finding, totals } = found;
-    let check = &found.worst().check;
+    // The experiment belongs to the profile of the example.
+    let explained = totals
+        .iter()
+        .find(|total| total.check.explanation.is_some());
+    let check = &explained.unwrap_or(&found.worst()).check;
     let runs = counted(totals.iter().map(|total| total.runs).sum::<u64>(), "run");
     let name = &check.name;
 
@@ -235,7 +240,7 @@ fn describe(results: &Results, found: &Found<'_>) -> Item {
         details.push(format!("What should hold: {}.", check.sentence()));
     }
     if !check.explanation().is_empty() {
-        details.push(format!("Why it fails: {}", check.explanation()));
+        details.push(format!("Why it fails: {}", explanation_with_page(check)));
     }
 
     let violations = totals
@@ -253,6 +258,13 @@ fn describe(results: &Results, found: &Found<'_>) -> Item {
         Some(SavedExample { file, .. }) => format!("Example: {file}, from {}", example.origin()),
         None => format!("First found with {}.", example.origin()),
     }));
+    let experiment = paragraphs(check);
+    if !experiment.is_empty() {
+        details.push(format!(
+            "That run was repeated with changes. {}",
+            experiment.join(" ")
+        ));
+    }
     Item::new(found.worst().outcome.into(), sentence, details)
 }
 
@@ -355,7 +367,7 @@ fn commands(results: &Results, findings: &[Found<'_>], folder: Option<&Folder>) 
         found.worst().outcome == Outcome::Failed && !found.worst().check.is_required()
     });
     let options = failures
-        .filter_map(|found| allow_name(&found.finding))
+        .flat_map(|found| named_bugs(found))
         .map(|name| format!("--allow {}", quoted(name)))
         .unique()
         .join(" ");
@@ -499,11 +511,14 @@ fn omitted_faults(results: &Results) -> Vec<Block> {
     blocks
 }
 
-/// Returns the name that allows a finding with a known cause. An unknown cause would allow every new bug,
-/// and the user's own expectations and invariants are the purpose of the search.
-fn allow_name(finding: &Finding) -> Option<&'static str> {
-    finding
-        .cause
-        .filter(|cause| !matches!(cause, Cause::Unknown | Cause::OwnFormula))
-        .map(Cause::name)
+/// Returns the bugs of Kafka that explain a finding. To allow any other cause would hide what the search is for.
+fn named_bugs<'a>(found: &Found<'a>) -> Vec<&'a str> {
+    let cause = found.finding.cause.filter(|cause| cause.is_known_bug());
+    let totals = found.totals.iter();
+    let changes = totals.flat_map(|total| total.check.confirmed_changes());
+    let fixed = changes.filter_map(|change| match change {
+        Change::Fix { bug, .. } => Some(bug.as_str()),
+        _ => None,
+    });
+    chain!(cause.map(Cause::name), fixed).collect()
 }

@@ -17,11 +17,11 @@ use crate::story::{short_story, steps_to};
 /// unless that [is ordinary](is_ordinary).
 pub(crate) fn section(results: &Results, details: &Details) -> Section {
     let mut blocks = Vec::new();
-    for (run, check) in violated_checks(results, details) {
+    for (run, check) in violated_checks(details) {
         let Some(violation) = check.violation.as_deref() else {
             continue;
         };
-        let steps = steps_to(run.logged(&results.plan), &check, &violation.partition);
+        let steps = steps_to(run.logged(&results.plan), check, &violation.partition);
         if steps.is_empty() {
             continue;
         }
@@ -33,7 +33,7 @@ pub(crate) fn section(results: &Results, details: &Details) -> Section {
             run.spec.profile.name()
         );
         let is_worst = blocks.is_empty();
-        if is_worst && !is_ordinary(&check) {
+        if is_worst && !is_ordinary(check) {
             blocks.push(Block::Note(format!("{title}: the main steps")));
             blocks.extend(short_story(&steps).map(Block::Text));
         }
@@ -51,11 +51,10 @@ pub(crate) fn section(results: &Results, details: &Details) -> Section {
 }
 
 /// Returns one violated check for each profile and cause, with its run. The worst comes first.
-fn violated_checks<'a>(results: &Results, details: &'a Details) -> Vec<(&'a RunDetails, Check)> {
+fn violated_checks(details: &Details) -> Vec<(&RunDetails, &Check)> {
     let mut violated = Vec::new();
     for run in &details.runs {
         for check in &run.record.checks {
-            let check = results.compared_with_base(run.record.cell, check);
             // No event of the cluster explains a mistake in a formula.
             if check.violation.is_some() && check.cause != Some(Cause::OwnFormula) {
                 violated.push((run, check));

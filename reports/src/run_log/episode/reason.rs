@@ -52,6 +52,8 @@ pub(crate) enum Reason {
     BatchTooLarge,
     /// The producer waited for a connection.
     SlowConnect,
+    /// The producer ignored the error of a batch that had expired, and then got sequence errors.
+    MissedGap,
     /// A consumer got no records.
     ConsumerWaits,
     /// No rule explains a long wait.
@@ -60,8 +62,6 @@ pub(crate) enum Reason {
     OutsideIsr(i32),
     /// The fault with this name kept a producer from reaching the leader.
     ProducerCutOff(String),
-    /// The setting or rule that ended the longest outage.
-    EndedBy(&'static str),
     /// The producers that waited much longer than the others, such as `producer app in rack a`.
     Only(String),
 }
@@ -75,8 +75,6 @@ pub(crate) enum Role {
     Wait,
     /// An event at one moment, or a remark.
     Incidental,
-    /// The setting or rule that ended the outage.
-    End,
     /// The producers that waited.
     Clients,
 }
@@ -86,7 +84,6 @@ impl Reason {
         match self {
             Self::DuringFault(_) | Self::AfterFault(_) => Role::Fault,
             Self::Timeout(_) | Self::UncleanElection | Self::EventLimit => Role::Incidental,
-            Self::EndedBy(_) => Role::End,
             Self::Only(_) => Role::Clients,
             _ => Role::Wait,
         }
@@ -138,10 +135,7 @@ impl Reason {
                 &format!("probably the follower throttle of broker {id}"),
                 &format!("the reason was probably the follower throttle of broker {id}"),
             ],
-            Self::RecordTooLarge => [
-                "a record exceeds replica.fetch.max.bytes",
-                "a record exceeds replica.fetch.max.bytes",
-            ],
+            Self::RecordTooLarge => ["a record exceeds replica.fetch.max.bytes"; 2],
             Self::Timeout(setting) => [
                 &format!("{setting} expired"),
                 &format!("the producer's {setting} expired meanwhile"),
@@ -163,17 +157,15 @@ impl Reason {
                 "records waited for the old leader",
                 "the records waited for the old leader",
             ],
-            Self::OtherPartition => [
-                "another partition of its leader was blocked",
-                "another partition of its leader was blocked",
-            ],
-            Self::BatchTooLarge => [
-                "batches exceeded max.message.bytes",
-                "batches exceeded max.message.bytes",
-            ],
+            Self::OtherPartition => ["another partition of its leader was blocked"; 2],
+            Self::BatchTooLarge => ["batches exceeded max.message.bytes"; 2],
             Self::SlowConnect => [
                 "producer waited for a connection",
                 "the producer waited for a connection",
+            ],
+            Self::MissedGap => [
+                "sequence errors (expired-first-attempt)",
+                "the producer ignored the error of an expired batch and then got sequence errors, which is the Kafka bug expired-first-attempt",
             ],
             Self::ConsumerWaits => ["a consumer got no records", "a consumer got no records"],
             Self::OutsideIsr(id) => [
@@ -183,10 +175,6 @@ impl Reason {
             Self::ProducerCutOff(fault) => [
                 &format!("producer cut off by fault {fault}"),
                 &format!("the producer was cut off from the leader by fault {fault}"),
-            ],
-            Self::EndedBy(setting) => [
-                &format!("ended by {setting}"),
-                &format!("the outage was ended by {setting}"),
             ],
             Self::Only(producers) => [
                 &format!("only {producers}"),

@@ -43,6 +43,12 @@ pub struct ClientRules {
     /// A new producer epoch also takes over batches that may be in the log (the defect
     /// `renumbered-duplicates`). Otherwise they fail.
     pub(crate) renumbers_stored_batches: bool,
+    /// The producer ignores the error of a batch that has expired in flight (KAFKA-14884, 3.6 on). Before, that error
+    /// began a new producer epoch.
+    pub(crate) drops_late_errors: bool,
+    /// A batch that expires during its first attempt makes its partition unresolved, as a retry does. This is our fix
+    /// of the defect `expired-first-attempt`.
+    pub(crate) resolves_first_attempts: bool,
     /// A batch of several records that is too large for the leader is split (KIP-126, 0.11 on).
     pub(crate) splits_batches: bool,
     /// A second split halves a batch (4.2 on). Otherwise the parts have up to `batch.size` bytes again.
@@ -233,6 +239,8 @@ impl ProducerSettings {
             rebootstrap: false,
             forgets_leader_epochs: false,
             renumbers_stored_batches: false,
+            drops_late_errors: false,
+            resolves_first_attempts: false,
             splits_batches: false,
             halves_batches: false,
             is_librdkafka: false,

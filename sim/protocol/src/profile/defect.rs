@@ -139,6 +139,9 @@ described_enum! {
     RenumberedDuplicates, "renumbered-duplicates",
         "After a sequence error, an idempotent producer gives new sequence numbers to batches that a leader may \
          have stored. The leader then takes them for new ones.";
+    ExpiredFirstAttempt, "expired-first-attempt",
+        "A batch expires during its first attempt, and its leader refuses it. The idempotent producer misses the gap in \
+         its sequence numbers, so the leader refuses its later batches too (Java clients from 3.6 on).";
     StuckReassignment, "stuck-reassignment",
         "A new reassignment can wrongly inherit the old one's list of replicas to add or remove. It then removes \
          the wrong replica, or never completes. In Kafka 3.8 to 4.2 it does complete.";
@@ -168,7 +171,7 @@ described_enum! {
 
 impl Defect {
     /// The bugs for which `docs/findings` proposes a fix. [`Fix::All`] removes them.
-    pub const WITH_PROPOSED_FIX: [Defect; 15] = [
+    pub const WITH_PROPOSED_FIX: [Defect; 16] = [
         Defect::Kafka14359,
         Defect::ForgottenProposal,
         Defect::LateProposal,
@@ -180,11 +183,25 @@ impl Defect {
         Defect::MinIsrOfPartition0,
         Defect::RebootstrapDuplicates,
         Defect::RenumberedDuplicates,
+        Defect::ExpiredFirstAttempt,
         Defect::StuckReassignment,
         Defect::ReassignedBelowMinIsr,
         Defect::UnassignedIsrMember,
         Defect::DeletedInFlight,
     ];
+
+    /// Whether a release of Kafka has this defect. The others are unsafe variants that show why a rule is needed.
+    pub fn is_released(self) -> bool {
+        !matches!(
+            self,
+            Defect::Kip320FirstTry
+                | Defect::ShrinkImmediately
+                | Defect::NoMinIsrGuard
+                | Defect::NoUncleanCheck
+                | Defect::NoHighWatermarkCheck
+                | Defect::NoEpochStartCheck
+        )
+    }
 
     /// Whether the simulator can reproduce this defect under a profile, because that has the affected mechanism.
     /// `profile.defects` says whether the defect is switched on.
@@ -202,6 +219,7 @@ impl Defect {
             | Defect::Kafka16452
             | Defect::Kafka19476
             | Defect::DeletedInFlight
+            | Defect::ExpiredFirstAttempt
             | Defect::RebootstrapDuplicates
             | Defect::RenumberedDuplicates => true,
 

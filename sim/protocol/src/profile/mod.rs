@@ -355,6 +355,8 @@ impl Profile {
         settings.rules.forgets_leader_epochs = self.defects.contains(Defect::RebootstrapDuplicates);
         settings.rules.renumbers_stored_batches =
             self.defects.contains(Defect::RenumberedDuplicates);
+        settings.rules.resolves_first_attempts =
+            settings.rules.drops_late_errors && !self.defects.contains(Defect::ExpiredFirstAttempt);
         settings
     }
 
@@ -604,6 +606,7 @@ mod tests {
                 "stale-fetch-offset",
                 "rebootstrap-duplicates",
                 "renumbered-duplicates",
+                "expired-first-attempt",
                 "stuck-reassignment"
             ]
         );
@@ -626,6 +629,7 @@ mod tests {
                 "stale-fetch-offset",
                 "rebootstrap-duplicates",
                 "renumbered-duplicates",
+                "expired-first-attempt",
                 "stuck-reassignment"
             ]
         );

@@ -121,7 +121,7 @@ impl Profile {
                              watermark (KIP-101), and receives whole batches. Unclean leader election is off by \
                              default.", {
                 follower_truncation = FollowerTruncation::EpochEnd;
-                defects = profile.defects.without(&[Kafka1211]);
+                defects = profile.defects.without(&[Kafka1211]).with(&[ExpiredFirstAttempt]);
                 fetch_size_rule = FetchSizeRule::WholeBatches;
                 timestamp_rules = Some(TimestampRules::V0_11);
                 retention_keeps_uncommitted = true;

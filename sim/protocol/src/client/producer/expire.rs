@@ -7,7 +7,6 @@ use super::{ANY_BROKER, Producer, ProducerEffects, Timer};
 use crate::ProduceError;
 use crate::client::ProducerTimeout;
 use crate::client::batch::{BatchId, RequestKind};
-use crate::produce::{sequence_after, sequence_precedes};
 use crate::time::{SimDuration, SimTime};
 
 impl Producer {
@@ -152,14 +151,11 @@ impl Producer {
             effects.timed_out(batch.partition, setting);
         }
 
-        // An earlier attempt may have been appended.
-        if self.settings.enable_idempotence && batch.attempts > 0 {
-            let queue = &mut self.queues[batch.partition];
-            let end_sequence = sequence_after(batch.sequence, batch.records);
-            if !queue.is_unresolved() || sequence_precedes(queue.unresolved_sequence, end_sequence)
-            {
-                queue.unresolved_sequence = end_sequence;
-            }
+        // An attempt may have been appended. Kafka thinks only of earlier ones (`ProducerBatch.inRetry`).
+        let was_sent = batch.attempts > 0
+            || (batch.expired_in_flight && self.settings.rules.resolves_first_attempts);
+        if self.settings.enable_idempotence && was_sent {
+            self.mark_unresolved(id);
         }
 
         self.fail(id, ProduceError::RequestTimedOut, effects);

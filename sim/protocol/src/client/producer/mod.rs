@@ -123,6 +123,9 @@ pub trait ProducerEffects {
     /// One attempt to send a batch failed. The batch may still be retried.
     fn attempt_failed(&mut self, batch: &ProducerBatch, error: ProduceError);
 
+    /// A sequence error shows a gap in the log, and the producer has ignored the error that left it.
+    fn missed_gap(&mut self, partition: u32);
+
     /// A batch will be sent again.
     fn retries(&mut self);
 

@@ -86,6 +86,7 @@ impl Producer {
         let partition = batch.partition;
         let queue = &mut self.queues[partition];
         queue.in_flight -= 1;
+        queue.has_ignored_error = false;
         let end_sequence = sequence_after(batch.sequence, batch.records);
         if sequence_precedes(queue.acked_sequence, end_sequence) {
             queue.acked_sequence = end_sequence;
@@ -121,7 +122,14 @@ impl Producer {
         self.needs_rebuild = true;
         self.wants_metadata |= error.means_stale_metadata();
         effects.attempt_failed(&batch, error);
+
+        let is_out_of_order =
+            settings.enable_idempotence && error == ProduceError::OutOfOrderSequenceNumber;
+        if is_out_of_order && queue.has_ignored_error && !queue.is_unresolved() {
+            effects.missed_gap(batch.partition);
+        }
         if batch.expired_in_flight {
+            self.on_late_error(id, error);
             return self.batches.release(id);
         }
 
@@ -140,8 +148,6 @@ impl Producer {
             batch.attempts
         };
         let may_retry = !is_expired && u32::from(retries) < settings.retries;
-        let is_out_of_order =
-            settings.enable_idempotence && error == ProduceError::OutOfOrderSequenceNumber;
         let will_retry = may_retry && (error.is_retriable() || is_out_of_order);
         if !will_retry {
             if settings.enable_idempotence {
@@ -173,6 +179,37 @@ impl Producer {
             settings.rules.leader_discovery && error == ProduceError::NotLeaderOrFollower;
         if has_leader_hint && metadata_version > self.queues[batch.partition].metadata_version {
             self.update_leader(batch.partition, metadata_version, effects);
+        }
+    }
+
+    /// Handles the error of a batch that has expired in flight, and so has already failed.
+    ///
+    /// Up to 3.5, `Sender.failBatch` passed every error to `TransactionManager.handleFailedBatch`.
+    fn on_late_error(&mut self, id: BatchId, error: ProduceError) {
+        let settings = self.settings;
+        if !settings.enable_idempotence {
+            return;
+        }
+
+        let batch = self.batches[id];
+        let is_out_of_order = error == ProduceError::OutOfOrderSequenceNumber;
+        if settings.rules.drops_late_errors {
+            let queue = &mut self.queues[batch.partition];
+            queue.has_ignored_error |= !queue.is_unresolved();
+        } else if is_out_of_order || u32::from(batch.attempts) < settings.retries {
+            self.mark_unresolved(id);
+            self.queues[batch.partition].needs_new_epoch = true;
+        }
+    }
+
+    /// Sends no new batch of the partition until it is known whether the log has this one
+    /// (`TransactionManager.markSequenceUnresolved`).
+    pub(super) fn mark_unresolved(&mut self, id: BatchId) {
+        let batch = &self.batches[id];
+        let queue = &mut self.queues[batch.partition];
+        let end_sequence = sequence_after(batch.sequence, batch.records);
+        if !queue.is_unresolved() || sequence_precedes(queue.unresolved_sequence, end_sequence) {
+            queue.unresolved_sequence = end_sequence;
         }
     }
 
@@ -295,6 +332,7 @@ impl Producer {
         let queue = &mut self.queues[partition];
         queue.begins_epoch = retries.is_empty();
         queue.acked_sequence = queue.next_sequence;
+        queue.has_ignored_error = false;
 
         for (position, id) in retries.into_iter().enumerate() {
             let batch = &mut self.batches[id];

@@ -56,6 +56,8 @@ pub(super) struct PartitionQueue {
     pub skips_linger: bool,
     /// A new producer epoch begins as soon as nothing is in flight.
     pub needs_new_epoch: bool,
+    /// The error of an expired batch was ignored, and nothing was acknowledged since. Only the diagnosis reads this.
+    pub has_ignored_error: bool,
     /// The next batch begins a producer epoch.
     pub begins_epoch: bool,
 }
@@ -76,6 +78,7 @@ impl PartitionQueue {
         state: QueueState::Empty,
         skips_linger: false,
         needs_new_epoch: false,
+        has_ignored_error: false,
         begins_epoch: false,
     };
 

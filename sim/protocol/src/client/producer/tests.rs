@@ -170,6 +170,8 @@ impl ProducerEffects for World {
 
     fn leader_epoch_fell(&mut self, _: u32) {}
 
+    fn missed_gap(&mut self, _: u32) {}
+
     fn renumbered(&mut self, _: &ProducerBatch) {}
 
     fn accepted(&mut self, _: u32, _: u32, _: bool) {}

@@ -1,0 +1,402 @@
+//! Undoes the user's settings one at a time, for the experiments that explain a failure.
+//!
+//! For example, a file has `min.insync.replicas = 2`, and `--set` makes that 3. This setting has two *reversals*:
+//! to the file's 2, and to Kafka's default of 1.
+//!
+//! A *setting* is a key that Kafka has too. Any other key of a broker, topic or client counts only if an override
+//! has changed it, because it has no default in Kafka.
+
+use isrlab_sim::protocol::Profile;
+use isrlab_sim::spec::ClusterSpec;
+use itertools::Itertools;
+use serde::{Deserialize, Serialize};
+use toml::{Table, Value};
+
+use crate::diagnostic::LoadError;
+use crate::file::{Mirror, ScenarioFile, Settings, property_value};
+use crate::kafka;
+use crate::layer::{LayerKind, TableKey};
+use crate::scenario::Scenario;
+
+const SETTINGS: &str = "settings";
+
+/// The default of `offsets.topic.replication.factor`.
+const INTERNAL_REPLICATION_FACTOR: u32 = 3;
+
+/// The sections with the settings of brokers, topics and clients.
+const SECTIONS: [&str; 7] = [
+    SETTINGS,
+    "broker",
+    "topic",
+    "producer",
+    "consumer",
+    "share-group",
+    "mirror",
+];
+
+/// The value of a setting, and its origin.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SettingValue {
+    /// The value without quotes. It is a plain number of milliseconds if the key ends with `.ms`.
+    pub text: String,
+    /// `FILE:LINE`, or an option such as `--set`. Commas separate several; `None` for a default.
+    pub place: Option<String>,
+}
+
+/// A scenario in which one setting has an earlier value.
+#[derive(Clone, Debug)]
+pub struct Reversal {
+    /// The name of the setting, such as `min.insync.replicas` or `producer.app.acks`. It lacks the name of the table
+    /// if several tables have the same value from the same source, and are changed together.
+    pub key: String,
+    /// The value that the user set.
+    pub from: SettingValue,
+    /// The value in `scenario`; `None` if the key is absent there, and its default is not a single known value.
+    pub to: Option<SettingValue>,
+    /// The changed scenario.
+    pub scenario: Scenario,
+}
+
+/// A key that a scenario sets.
+struct Entry {
+    path: TableKey,
+    value: SettingValue,
+    /// The index of the layer that has the value.
+    layer: usize,
+}
+
+impl Entry {
+    /// Whether the user set both at once, or wrote the same into several tables of one file.
+    fn belongs_with(&self, other: &Entry) -> bool {
+        // A line of a settings file becomes one layer for each client.
+        let has_same_source = self.layer == other.layer || self.value.place == other.value.place;
+        has_same_source
+            && self.path.section == other.path.section
+            && self.path.key == other.path.key
+            && self.value.text == other.value.text
+    }
+}
+
+impl Scenario {
+    /// Returns the reversals of all settings that the user changed, those of the latest layers first.
+    ///
+    /// The reversals of one setting are consecutive, and end with its default. They omit a value that is invalid with
+    /// the other settings, or that does not change the cluster under `profile`. The values in the file of a built-in
+    /// scenario are not the user's. Each step of the iterator loads the scenario again.
+    pub fn reversals<'a>(&'a self, profile: &'a Profile) -> impl Iterator<Item = Reversal> + 'a {
+        let mut groups: Vec<Vec<Entry>> = Vec::new();
+        for entry in self.users_entries() {
+            match groups
+                .iter_mut()
+                .find(|group| group[0].belongs_with(&entry))
+            {
+                Some(group) => group.push(entry),
+                None => groups.push(vec![entry]),
+            }
+        }
+
+        groups.sort_by_key(|group| std::cmp::Reverse(self.layers()[group[0].layer].kind));
+        groups
+            .into_iter()
+            .flat_map(move |group| self.reversals_of(group, profile))
+    }
+
+    /// Removes the values of one setting, layer by layer.
+    fn reversals_of(&self, mut entries: Vec<Entry>, profile: &Profile) -> Vec<Reversal> {
+        let paths = Vec::from_iter(entries.iter().map(|entry| entry.path.clone()));
+        let places = entries
+            .iter()
+            .filter_map(|entry| entry.value.place.as_deref());
+        let from = SettingValue {
+            text: entries[0].value.text.clone(),
+            place: Some(places.unique().join(", ")),
+        };
+        let mut reversals = Vec::new();
+        let mut clusters = Vec::from_iter(self.cluster_spec(profile));
+
+        let mut add = |scenario: &Scenario, known: Option<SettingValue>| {
+            if let Ok(cluster) = scenario.cluster_spec(profile)
+                && !clusters.contains(&cluster)
+            {
+                reversals.push(Reversal {
+                    key: display_key(&paths),
+                    from: from.clone(),
+                    to: known.or_else(|| scenario.common_value(&paths, &cluster)),
+                    scenario: scenario.clone(),
+                });
+                clusters.push(cluster);
+            }
+        };
+
+        let mut current = self.clone();
+        while !entries.is_empty()
+            && let Ok(earlier) = current.without(&entries)
+        {
+            add(&earlier, None);
+            entries = earlier.users_entries();
+            entries.retain(|entry| paths.contains(&entry.path));
+            current = earlier;
+        }
+
+        // Without its own value, a topic still has that of the user's brokers. So its default must be set.
+        if let Some(default) = topic_default(&paths[0], profile).filter(|_| !self.is_built_in()) {
+            let overrides = paths.iter().map(|TableKey { table, key, .. }| {
+                (format!("topic.{table}.{key}"), default.text.clone())
+            });
+            let has_default = |cluster| {
+                let value = current.common_value(&paths, &cluster);
+                value.is_some_and(|value| value.text == default.text)
+            };
+            if !current.cluster_spec(profile).is_ok_and(has_default)
+                && let Ok(scenario) = current.with_overrides(&Vec::from_iter(overrides))
+            {
+                add(&scenario, Some(default));
+            }
+        }
+        reversals
+    }
+
+    /// Loads the scenario without these values.
+    fn without(&self, entries: &[Entry]) -> Result<Scenario, LoadError> {
+        let mut layers = Vec::new();
+        for (index, layer) in self.layers().iter().enumerate() {
+            let own = entries.iter().filter(|entry| entry.layer == index);
+            let paths = Vec::from_iter(own.map(|entry| entry.path.clone()));
+            if !layer.kind.is_override() || paths.is_empty() {
+                layers.push_mut(layer.clone()).omitted.extend(paths);
+            }
+        }
+        self.with_other_layers(layers)
+    }
+
+    /// Returns the settings that the user wrote.
+    fn users_entries(&self) -> Vec<Entry> {
+        let mut entries = self.entries();
+        entries.retain(|entry| match self.layers()[entry.layer].kind {
+            LayerKind::BuiltIn => false,
+            LayerKind::File => is_kafka_setting(&entry.path),
+            _ => true,
+        });
+        entries
+    }
+
+    /// Returns each key of the [`SECTIONS`] with the value that takes effect.
+    fn entries(&self) -> Vec<Entry> {
+        let sources = &self.input.sources;
+        let mut entries = Vec::new();
+        // Values that a program has built have no layers to undo.
+        let values = self.file().to_value().ok();
+        let Some(mut values) = values.filter(|_| !self.input.is_from_values()) else {
+            return entries;
+        };
+
+        for section in SECTIONS {
+            let section_at = self.blueprint.root.entry(section);
+            for (index, (name, table)) in tables(&mut values, section).into_iter().enumerate() {
+                let table_at = section_at.element(index);
+                for key in table_at.keys() {
+                    let Some(value) = table.get(key).filter(|_| !["name", "id"].contains(&key))
+                    else {
+                        continue;
+                    };
+
+                    let span = table_at.entry(key).span;
+                    let origin = sources.layer(span).origin();
+                    let place = match sources.position(span) {
+                        Some(position) => format!("{origin}:{}", position.line),
+                        None => origin.to_owned(),
+                    };
+                    entries.push(Entry {
+                        path: TableKey {
+                            section,
+                            table: name.clone(),
+                            key: key.to_owned(),
+                        },
+                        value: SettingValue {
+                            text: text_of(key, value),
+                            place: Some(place),
+                        },
+                        layer: sources.index_of(span),
+                    });
+                }
+            }
+        }
+        entries
+    }
+
+    /// Returns the value that all these keys have in `cluster`, which is this scenario's; `None` if they differ.
+    fn common_value(&self, paths: &[TableKey], cluster: &ClusterSpec) -> Option<SettingValue> {
+        let entries = self.entries();
+        let mut values = paths
+            .iter()
+            .map(|path| self.value_of(path, &entries, cluster));
+        values.all_equal_value().ok().flatten()
+    }
+
+    /// Returns the value of a key: its own among the `entries`, the brokers', or the default.
+    fn value_of(
+        &self,
+        path: &TableKey,
+        entries: &[Entry],
+        cluster: &ClusterSpec,
+    ) -> Option<SettingValue> {
+        let inherits = ["broker", "topic"].contains(&path.section);
+        let is_inherited = |other: &TableKey| {
+            inherits && other.section == SETTINGS && is_default_of(&other.key, &path.key)
+        };
+        let own = entries.iter().find(|entry| entry.path == *path);
+        let inherited = entries.iter().find(|entry| is_inherited(&entry.path));
+        if let Some(entry) = own.or(inherited) {
+            return Some(entry.value.clone());
+        }
+
+        // An override also replaces the more specific values of a built-in scenario, and those are back now.
+        if self.is_built_in() {
+            return None;
+        }
+
+        let defaults = match path.section {
+            "producer" => {
+                let tables = self.file().producers.iter();
+                let before = tables.take_while(|table| table.name != path.table);
+                let index: usize = before.map(|table| table.count.unwrap_or(1)).sum();
+                Settings::of(&cluster.producers.get(index)?.settings)
+            }
+            "consumer" => {
+                let mut consumers = cluster.consumers.iter();
+                let consumer = consumers.find(|consumer| consumer.name == path.table)?;
+                Settings::of(&consumer.client.consumer)
+            }
+            "settings" | "broker" | "topic" => Settings::of(&cluster.replication),
+            _ => return None,
+        };
+        default_among(&defaults, &path.key)
+    }
+
+    /// Applies a reversal of `base` to this scenario, which the fuzzer has drawn from `base` under `profile`.
+    ///
+    /// # Errors
+    /// If this scenario is invalid with the earlier value.
+    pub fn with_reversal(
+        &self,
+        reversal: &Reversal,
+        base: &Scenario,
+        profile: &Profile,
+    ) -> Result<Scenario, LoadError> {
+        let mut own = self.file().to_value()?;
+        let mut before = base.file_under(profile).to_value()?;
+        let mut after = reversal.scenario.file_under(profile).to_value()?;
+
+        for section in SECTIONS {
+            let new_tables = tables(&mut after, section);
+            let mut own_tables = tables(&mut own, section);
+            for (name, old) in tables(&mut before, section) {
+                let Some((_, own)) = own_tables.iter_mut().find(|(other, _)| *other == name) else {
+                    continue;
+                };
+                let new = new_tables.iter().find(|(other, _)| *other == name);
+                let new = new.map_or(Table::new(), |(_, table)| Table::clone(table));
+
+                own.retain(|key, _| new.contains_key(key) || !old.contains_key(key));
+                let changed = new.into_iter();
+                own.extend(changed.filter(|(key, value)| old.get(key) != Some(value)));
+            }
+        }
+
+        let file = ScenarioFile::from_value(own)
+            .ok_or_else(|| LoadError::in_file(self.name(), "lacks a required key", None))?;
+        self.with_file(file)
+    }
+}
+
+/// Returns the tables of a section with their names or ids. `[settings]` has an empty name.
+fn tables<'a>(file: &'a mut Value, section: &str) -> Vec<(String, &'a mut Table)> {
+    let name_of = |table: &Table| {
+        let label = table.get("name").or(table.get("id"));
+        label.map_or(String::new(), |label| text_of("", label))
+    };
+    match file.get_mut(section) {
+        Some(Value::Table(table)) => vec![(String::new(), table)],
+        Some(Value::Array(array)) => {
+            let tables = array.iter_mut().filter_map(Value::as_table_mut);
+            tables.map(|table| (name_of(table), table)).collect()
+        }
+        _ => Vec::new(),
+    }
+}
+
+/// Returns Kafka's default for a key of a topic; `None` for another key, or if it is not known.
+fn topic_default(path: &TableKey, profile: &Profile) -> Option<SettingValue> {
+    if path.section != "topic" {
+        return None;
+    }
+    // A scenario must give a factor, and Kafka's default of 1 replicates nothing.
+    if path.key == "replication.factor" {
+        return Some(SettingValue {
+            text: INTERNAL_REPLICATION_FACTOR.to_string(),
+            place: Some("Kafka's own topics".to_owned()),
+        });
+    }
+    default_among(&Settings::of(&profile.defaults), &path.key)
+}
+
+/// Returns the one of `defaults` that applies to `key`.
+fn default_among(defaults: &Settings, key: &str) -> Option<SettingValue> {
+    let (_, default) = defaults
+        .0
+        .iter()
+        .find(|(name, _)| is_default_of(name, key))?;
+    Some(SettingValue {
+        text: text_of(key, default),
+        place: None,
+    })
+}
+
+/// Whether a setting of brokers is the default of a table's `key`, in the same unit.
+fn is_default_of(setting: &str, key: &str) -> bool {
+    setting == key
+        || setting.strip_prefix("log.") == Some(key)
+        || (setting, key) == ("message.max.bytes", "max.message.bytes")
+}
+
+/// Whether Kafka has a default for the key.
+fn is_kafka_setting(TableKey { section, key, .. }: &TableKey) -> bool {
+    match *section {
+        // A rack only places a node, and is a part of the cluster's layout.
+        _ if key.ends_with(".rack") => false,
+        // By default a client is Kafka's own, of the brokers' version.
+        _ if key.starts_with("client.") => true,
+        "mirror" => {
+            let mut prefixes = [Mirror::CONSUMER, Mirror::PRODUCER].into_iter();
+            prefixes.any(|prefix| key.starts_with(prefix)) || kafka::is_connect_setting(key)
+        }
+        SETTINGS => true,
+        // Kafka takes it when a topic is created, and not as a setting of the topic.
+        "topic" if key == "replication.factor" => true,
+        _ => kafka::is_setting(key),
+    }
+}
+
+/// Returns the name of a setting that these tables share.
+fn display_key(paths: &[TableKey]) -> String {
+    let TableKey {
+        section,
+        table,
+        key,
+    } = &paths[0];
+    if *section == SETTINGS {
+        key.clone()
+    } else if paths.len() == 1 {
+        format!("{section}.{table}.{key}")
+    } else {
+        format!("{section}.{key}")
+    }
+}
+
+/// Returns a value as [`SettingValue::text`].
+fn text_of(key: &str, value: &Value) -> String {
+    match value {
+        Value::String(text) if !key.ends_with(".ms") => text.clone(),
+        _ => property_value(key, value),
+    }
+}
