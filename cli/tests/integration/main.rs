@@ -19,6 +19,7 @@ mod exit_violated;
 mod explore;
 mod facade;
 mod failover;
+mod fencing;
 mod figures;
 mod folders;
 mod formulas;

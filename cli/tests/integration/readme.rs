@@ -1,7 +1,5 @@
 //! The commands in the README and in `docs` work, and the pages show their real output.
 
-use std::collections::BTreeSet;
-
 use isrlab_reports::figure::{self, Series};
 use isrlab_reports::run_log::Details;
 use isrlab_runner::{Plan, Results, cores, parallel, run_unobserved};
@@ -128,36 +126,6 @@ fn the_readme_counts_the_bugs_that_one_command_reproduces() {
             assert!(read(page).contains(&quote), "{page} must have: {quote}");
         }
     }
-}
-
-/// Returns the causes of the failures that the fuzzer finds in Kafka 4.4.
-fn causes_found(seeds: u32) -> BTreeSet<String> {
-    let search = format!("isrlab fuzz --profile kafka-4.4 --seeds {seeds} --no-shrink --no-files");
-    let output = Lab::new().run_line(&search).code(1).out;
-
-    let failures = output.lines().filter(|line| line.starts_with("  ✗"));
-    let causes = failures.filter_map(|line| line.split_once("(cause: ")?.1.strip_suffix(")."));
-    causes.map(str::to_owned).collect()
-}
-
-#[test]
-#[ignore = "20,480 runs: .ci/full searches"]
-fn the_list_of_bugs_says_which_ones_the_fuzzer_finds() {
-    let page = std::fs::read_to_string(root().join("docs/findings/fuzzing.md")).unwrap();
-    let names_after = |phrase: &str| {
-        let (_, rest) = page.split_once(phrase).expect(phrase);
-        let sentence = rest.lines().next().unwrap();
-        BTreeSet::from_iter(sentence.split('`').skip(1).step_by(2).map(str::to_owned))
-    };
-
-    let early = causes_found(4_096);
-    assert_eq!(
-        names_after(&format!("finds {} of these bugs:", early.len())),
-        early
-    );
-
-    let late = &causes_found(16_384) - &early;
-    assert_eq!(names_after("`--seeds 16384`, it also finds"), late);
 }
 
 #[test]

@@ -71,4 +71,9 @@ pub(crate) const SEARCHES: &[Search] = pairs! {
     "divergence-fixed": "--brokers 3 --records 2 --elections 1 --delays 2", "--fixed all";
     // A leader below `min.insync.replicas` proposes a member, while another replica is eligible.
     "late-proposal-fixed": "--brokers 3 --fencings 2 --delays 2 --late alter-partition --late fetch", "--fixed all";
+    // A fetch from an earlier leader epoch reaches a broker that leads again (KIP-320).
+    "old-fetch-fixed": "--brokers 3 --elections 2 --delays 3", "--fixed all";
+    // A proposal arrives after its new member has lost its disk (KIP-903).
+    "old-member-fixed": "--brokers 3 --fencings 1 --disk-losses 1 --delays 2 --late alter-partition --late fetch",
+        "--fixed all";
 };

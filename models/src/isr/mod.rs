@@ -26,6 +26,7 @@ mod check;
 mod counter;
 mod custom;
 mod hidden;
+mod last_fetch;
 mod model;
 mod position;
 pub mod properties;

@@ -12,6 +12,7 @@
 //! - The **start offset of the epoch** is dropped if the rule never reads it, or once every
 //!   follower has reached it.
 //! - The details of a **partial read** are dropped if the rule only asks whether the read was complete.
+//!   `last_fetch.rs` tests that for the built-in rules.
 //!
 //! For example, the log ends at 60, the high watermark is 52, and a follower is at 42. If only the order is kept,
 //! their distances are 0, 1 and 2.
@@ -21,12 +22,13 @@
 
 use std::hash::{Hash, Hasher};
 
-use isrlab_sim::protocol::membership::{CaughtUpRule, JoinRule, RuleQuantity};
+use isrlab_sim::protocol::membership::{JoinRule, RuleQuantity};
 use isrlab_sim::protocol::{
     FollowerState, FollowerTimers, LogOffsets, Offset, PartitionLeader, ReplicaSet, TimeMs,
     UNKNOWN_OFFSET,
 };
 
+use super::last_fetch::LastFetchUse;
 use super::setting::Setting;
 
 /// A leader with up to two followers.
@@ -195,10 +197,7 @@ impl Expanded {
         offsets[MARK_ENTRY] = self.mark;
 
         let uses_last_fetch = setting.own_rule().is_some()
-            || matches!(
-                setting.isr_profile.rules().caught_up,
-                CaughtUpRule::Proposed4485 | CaughtUpRule::AtPreviousLogEnd
-            );
+            || LastFetchUse::of(setting.isr_profile) != LastFetchUse::Never;
         for index in 0..usize::from(setting.followers) {
             let tracked = self.leader.follower(index + 1);
             let [known_leo, actual_leo, leader_leo_at_fetch] = follower_entries(index);
@@ -216,12 +215,14 @@ impl Expanded {
 
     /// Whether the last fetch of the follower at `index` can no longer make it count as caught up.
     ///
-    /// After a partial read, the next fetch starts below the log end of that time. Kafka's rules then ignore both that
-    /// log end and the time of the read.
+    /// After a partial read, the next fetch starts below the log end of that time. [`LastFetchUse`] tests whether the
+    /// built-in rule then ignores both that log end and the time of the read.
     fn forgets_last_fetch(&self, setting: &Setting, index: usize) -> bool {
         let is_partial =
             self.actual_leo[index] < self.leader.follower(index + 1).last_fetch_leader_leo;
-        is_partial && !setting.abstraction().keeps_partial_reads
+        is_partial
+            && !setting.abstraction().keeps_partial_reads
+            && LastFetchUse::of(setting.isr_profile) != LastFetchUse::Always
     }
 }
 

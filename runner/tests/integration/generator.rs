@@ -119,10 +119,12 @@ fn by_default_every_profile_runs_and_most_runs_test_recovery() {
 }
 
 /// The properties whose premises the simulator reports.
-const WITH_PREMISE: [Property; 23] = {
+const WITH_PREMISE: [Property; 25] = {
     use Property::*;
     [
         LeavesInTime,
+        FencedInTime,
+        IsrNotThrottled,
         ReassignedInSync,
         ReassignedToTarget,
         NewLeaderKeepsIsr,

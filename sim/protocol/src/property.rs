@@ -33,6 +33,8 @@ pub struct Subject {
     pub has_reassignment: bool,
     /// Retention can delete records within the run.
     pub has_retention: bool,
+    /// A leader's replication throttle applies to some replicas.
+    pub has_leader_throttle: bool,
     /// MirrorMaker 2 copies a topic.
     pub has_mirror: bool,
     /// A share group reads a topic.
@@ -171,7 +173,7 @@ properties! {
     Guarantee HighWatermarkAdvances {
         name: "high-watermark-advances",
         sentence: "the high watermark waits only for ISR members, proposed members and recently caught-up followers",
-        premise: "a leader with enough members appends, or a follower advances",
+        premise: "a leader with enough members appends or is elected, or a follower advances",
         concerns_records: true,
         // A custom rule decides which followers the high watermark waits for.
         applies: |subject| !subject.has_custom_rule,
@@ -283,6 +285,20 @@ properties! {
         concerns_records: false,
         // Other rules, and KIP-501, keep such a follower on purpose.
         applies: |subject| !subject.has_custom_rule && subject.removes_late_followers,
+    }
+    Guarantee FencedInTime {
+        name: "fenced-in-time",
+        sentence: "a silent broker is fenced, or loses its ZooKeeper session, within its session timeout and one check period",
+        premise: "a broker sends no heartbeat for its session timeout, and is then fenced or overdue",
+        concerns_records: false,
+        applies: |_| true,
+    }
+    Guarantee IsrNotThrottled {
+        name: "isr-not-throttled",
+        sentence: "a leader never throttles a follower that it knows to be in the ISR",
+        premise: "an ISR member fetches records of a throttled replica while the leader's quota is exceeded",
+        concerns_records: false,
+        applies: |subject| subject.has_leader_throttle,
     }
     Guarantee ReassignedInSync {
         name: "reassigned-in-sync",

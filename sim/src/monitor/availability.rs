@@ -125,6 +125,7 @@ impl Monitor {
 
         self.time_shutdown(broker, kind, out.now);
         if kind == BrokerChangeKind::Registered {
+            self.silences.on_contact(broker);
             self.on_registered(broker, out);
         }
     }

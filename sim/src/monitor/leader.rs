@@ -13,23 +13,27 @@ use crate::event::{
 use crate::properties::Property;
 use crate::protocol::controller::kraft::ControllerError;
 use crate::protocol::controller::{BrokerIndex, PartitionIndex};
-use crate::protocol::node::{NodeEvent, REPLICAS_MAX, Replica, clock_ms};
-use crate::protocol::{LogOffsets, PartitionLeader, ReplicaSet, ReplicaSlot, TimeMs};
+use crate::protocol::node::{NodeEvent, Replica, clock_ms};
+use crate::protocol::{ReplicaSet, TimeMs};
 
 impl Monitor {
-    /// Handles a fetch of the follower in `slot`.
-    /// For one outside the ISR, reports whether it is too far behind to join.
+    /// Handles a [`NodeEvent::FetchRead`].
+    /// For a follower outside the ISR, reports whether it is too far behind to join.
     #[inline(always)]
-    pub(super) fn on_fetch(
-        &mut self,
-        partition: PartitionIndex,
-        state: &PartitionLeader<REPLICAS_MAX>,
-        slot: ReplicaSlot,
-        log: LogOffsets,
-        was_in_isr: bool,
-        out: &mut Reporter<'_>,
-    ) {
-        let offset = state.follower(slot).log_end_offset;
+    pub(super) fn on_fetch(&mut self, event: &NodeEvent<'_>, out: &mut Reporter<'_>) {
+        let NodeEvent::FetchRead {
+            partition,
+            state,
+            slot,
+            offset,
+            log,
+            was_in_isr,
+            ..
+        } = *event
+        else {
+            return;
+        };
+
         let progress = &mut self.partitions[partition].progress;
         progress.on_fetch(state.slot(), slot, offset);
         if was_in_isr {
@@ -119,13 +123,13 @@ impl Monitor {
             if is_latest {
                 let is_reelected = record.latest == slot && !record.has_resigned;
                 record.membership = if is_reelected {
-                    record.membership.reelected(replica.state(), now)
+                    record.membership.reelected(replica, now)
                 } else {
-                    Membership::new(replica.state(), now)
+                    Membership::new(replica, now)
                 };
                 record.latest = slot;
                 record.has_resigned = false;
-                record.progress = Progress::new(replica.state(), now);
+                record.progress = Progress::new(replica, now);
             }
 
             record.epochs[slot] = epoch;
@@ -165,13 +169,13 @@ impl Monitor {
                 partition,
                 state,
                 slot,
+                offset,
                 records,
                 log,
                 before,
                 ..
             } => {
                 let after = *state.follower(slot);
-                let offset = after.log_end_offset;
                 let lag_ms = lag_ms(after, now);
                 let kind = StepKind::Fetched {
                     slot,

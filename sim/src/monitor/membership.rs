@@ -7,7 +7,7 @@
 //!
 //! Roughly, a follower *keeps up* while it often reads to the log end, and the leader is *established* once it has
 //! seen enough of this *streak*. [`super::streak`] has the exact rules and a timeline. The *lag time* is
-//! `replica.lag.time.max.ms`. A `leader_view` is the leader's own state of a follower.
+//! `replica.lag.time.max.ms`. `observed` has the earlier fetches of a follower.
 //!
 //! # Life cycle
 //!
@@ -20,11 +20,11 @@
 //! `g1` needs no streak. If a member is at offset 3, and the high watermark moves from 3 to 7 at time 20, then with
 //! a lag time of 10 the member violates `g1` if it is still there at time 31.
 
-use super::streak::{Fetch, Streak, has_fetched};
+use super::streak::{Fetch, Streak};
 use super::{Monitor, Reporter};
 use crate::engine::SimTime;
 use crate::event::{Cause, Evaluation};
-use crate::properties::{Property, Subject};
+use crate::properties::{ObservedFollower, Property, Subject};
 use crate::protocol::controller::PartitionIndex;
 use crate::protocol::membership::CaughtUpRule;
 use crate::protocol::node::{NodeEvent, REPLICAS_MAX, Replica, clock_ms};
@@ -43,11 +43,11 @@ enum Start {
 }
 
 impl Start {
-    fn of(leader_view: &FollowerState, log_end: Offset, now: TimeMs) -> Self {
-        let lag_counts_from_now = leader_view.last_caught_up == now;
-        if lag_counts_from_now && leader_view.log_end_offset == log_end {
+    fn of(initial: &FollowerState, log_end: Offset, now: TimeMs) -> Self {
+        let lag_counts_from_now = initial.last_caught_up == now;
+        if lag_counts_from_now && initial.log_end_offset == log_end {
             Start::CaughtUp
-        } else if lag_counts_from_now && !has_fetched(leader_view) {
+        } else if lag_counts_from_now && initial.log_end_offset < 0 {
             Start::AfterElection
         } else {
             Start::WithPast
@@ -71,15 +71,15 @@ struct Follower {
 }
 
 impl Follower {
-    /// Records a fetch. `leader_view` is from before the fetch.
+    /// Records a fetch. `observed` is from before the fetch.
     #[inline]
-    fn on_fetch(&mut self, fetch: &Fetch, leader_view: &FollowerState, lag_time: TimeMs) {
+    fn on_fetch(&mut self, fetch: &Fetch, observed: &ObservedFollower, lag_time: TimeMs) {
         if fetch.is_idle() {
             self.last_idle_fetch = fetch.at;
         }
         self.offset = self.offset.max(fetch.offsets.start);
         self.is_offset_valid = true;
-        self.streak = Streak::after_fetch(self.streak, fetch, leader_view, lag_time);
+        self.streak = Streak::after_fetch(self.streak, fetch, observed, lag_time);
     }
 
     #[inline]
@@ -96,24 +96,24 @@ impl Follower {
     /// The premise of `new-leader-keeps-isr`.
     fn keeps_up_since_election(
         &self,
-        leader_view: &FollowerState,
+        observed: &ObservedFollower,
         now: TimeMs,
         lag_time: TimeMs,
     ) -> bool {
         self.streak.is_some_and(|streak| {
-            streak.is_since_election() && streak.lasts(leader_view, now, lag_time)
+            streak.is_since_election() && streak.lasts(observed, now, lag_time)
         })
     }
 
     /// The premise of `stays-in-isr`.
     fn keeps_up_with_established_leader(
         &self,
-        leader_view: &FollowerState,
+        observed: &ObservedFollower,
         now: TimeMs,
         lag_time: TimeMs,
     ) -> bool {
         self.streak.is_some_and(|streak| {
-            streak.is_leader_established(now) && streak.lasts(leader_view, now, lag_time)
+            streak.is_leader_established(now) && streak.lasts(observed, now, lag_time)
         })
     }
 }
@@ -144,7 +144,8 @@ pub(super) struct Membership {
 
 impl Membership {
     /// Starts a leader epoch. As in the model, its members have the committed records.
-    pub(super) fn new(leader: &Leader, now: SimTime) -> Self {
+    pub(super) fn new(replica: &Replica, now: SimTime) -> Self {
+        let leader = replica.state();
         let election = Streak::of_election(leader.high_watermark(), clock_ms(now));
         let follower = |slot| {
             let committed = if leader.isr().contains(slot) {
@@ -153,7 +154,7 @@ impl Membership {
                 0
             };
             Follower {
-                offset: leader.follower(slot).log_end_offset.max(committed),
+                offset: replica.observed()[slot].offset.max(committed),
                 passed_at: clock_ms(now),
                 streak: leader.isr().contains(slot).then_some(election),
                 is_offset_valid: leader.isr().contains(slot),
@@ -170,12 +171,12 @@ impl Membership {
     }
 
     /// Starts another epoch of the same leader. It stays established for its members.
-    pub(super) fn reelected(&self, leader: &Leader, now: SimTime) -> Self {
+    pub(super) fn reelected(&self, replica: &Replica, now: SimTime) -> Self {
         let mut next = Membership {
             leading_since: self.leading_since,
-            ..Membership::new(leader, now)
+            ..Membership::new(replica, now)
         };
-        for slot in leader.isr().iter() {
+        for slot in replica.state().isr().iter() {
             next.followers[slot].streak = self.followers[slot].streak;
             next.followers[slot].last_idle_fetch = self.followers[slot].last_idle_fetch;
         }
@@ -183,13 +184,14 @@ impl Membership {
     }
 
     /// Starts a run. Its first leader is established for each follower that has just fetched at the log end.
-    pub(super) fn initial(leader: &Leader) -> Self {
-        let mut membership = Membership::new(leader, SimTime::ZERO);
+    pub(super) fn initial(replica: &Replica) -> Self {
+        let leader = replica.state();
+        let mut membership = Membership::new(replica, SimTime::ZERO);
         let now = clock_ms(SimTime::ZERO);
         let log_end = leader.log_end_offset();
 
-        for (follower, leader_view) in membership.followers.iter_mut().zip(leader.followers()) {
-            match Start::of(leader_view, log_end, now) {
+        for (follower, initial) in membership.followers.iter_mut().zip(leader.followers()) {
+            match Start::of(initial, log_end, now) {
                 Start::CaughtUp => follower.streak = Some(Streak::of_idle_fetch(log_end, now)),
                 // `Membership::new` has already counted the election.
                 Start::AfterElection => {}
@@ -233,11 +235,13 @@ impl Monitor {
                 partition,
                 state,
                 slot,
+                offset,
                 records,
                 log,
-                ref before,
+                observed,
                 was_in_isr,
                 is_unchanged: false,
+                ..
             } if self.is_latest(partition, state) => {
                 if was_in_isr {
                     self.check_g1(partition, slot, log.high_watermark, out);
@@ -245,7 +249,6 @@ impl Monitor {
                     self.follower_mut(partition, slot).on_outside_isr();
                 }
 
-                let offset = state.follower(slot).log_end_offset;
                 let fetch = Fetch {
                     at: clock_ms(out.now),
                     offsets: offset..offset + records,
@@ -253,7 +256,7 @@ impl Monitor {
                 };
                 let lag_time = out.config.leader.lag.time_max;
                 self.follower_mut(partition, slot)
-                    .on_fetch(&fetch, before, lag_time);
+                    .on_fetch(&fetch, observed, lag_time);
             }
 
             NodeEvent::HighWatermark { replica, from }
@@ -337,14 +340,14 @@ impl Monitor {
         let must_stay = membership.must_stay.get_or_insert_default();
         for slot in staying(leader).iter() {
             let follower = &membership.followers[slot];
-            let leader_view = leader.follower(slot);
+            let observed = &replica.observed()[slot];
             if Property::StaysInIsr.applies(&subject)
-                && follower.keeps_up_with_established_leader(leader_view, now, lag_time)
+                && follower.keeps_up_with_established_leader(observed, now, lag_time)
             {
                 must_stay.stays_in_isr.insert(slot);
             }
             if Property::NewLeaderKeepsIsr.applies(&subject)
-                && follower.keeps_up_since_election(leader_view, now, lag_time)
+                && follower.keeps_up_since_election(observed, now, lag_time)
             {
                 must_stay.new_leader_keeps_isr.insert(slot);
             }
@@ -413,17 +416,17 @@ mod tests {
     /// Each fetch has its time, its first and its end offset, and the log end offset. The lag time is 10.
     fn must_stay(fetches: &[[i64; 4]], now: i64) -> bool {
         let mut follower = Follower::default();
-        let mut leader_view = FollowerState::UNKNOWN;
+        let mut observed = ObservedFollower::default();
         for &[at, start, end, log_end] in fetches {
             let fetch = Fetch {
                 at: TimeMs(at),
                 offsets: start..end,
                 log_end,
             };
-            follower.on_fetch(&fetch, &leader_view, TimeMs(10));
-            leader_view.log_end_offset = start;
+            follower.on_fetch(&fetch, &observed, TimeMs(10));
+            observed.offset = start;
         }
-        follower.keeps_up_with_established_leader(&leader_view, TimeMs(now), TimeMs(10))
+        follower.keeps_up_with_established_leader(&observed, TimeMs(now), TimeMs(10))
     }
 
     #[test]

@@ -15,6 +15,7 @@
 
 mod availability;
 mod catch_up;
+mod fencing;
 mod invariants;
 mod lag;
 mod leader;
@@ -27,6 +28,7 @@ mod state;
 mod streak;
 mod suspects;
 
+use fencing::Silences;
 use invariants::InvariantChecker;
 use lag::Lags;
 pub(crate) use lag::Readers;
@@ -179,6 +181,7 @@ pub(crate) struct Monitor {
     partitions: Vec<PartitionRecord>,
     suspects: Vec<Suspects>,
     retries: Retries,
+    silences: Silences,
     lags: Lags,
     backlog: catch_up::BacklogReadings,
 
@@ -234,6 +237,7 @@ impl Monitor {
             suspects: partitions.iter().map(Suspects::new).collect(),
             partitions,
             retries: Retries::new(spec),
+            silences: Silences::new(brokers.len()),
             lags: Lags::new(spec, config.partitions.len()),
             is_serving: vec![true; brokers.len()],
             is_fenced: vec![false; brokers.len()],
@@ -393,14 +397,7 @@ impl Monitor {
             NodeEvent::HighWatermark { replica, from } => {
                 self.on_high_watermark(id(replica), replica, from, broker, out)
             }
-            NodeEvent::FetchRead {
-                partition,
-                state,
-                slot,
-                log,
-                was_in_isr,
-                ..
-            } => self.on_fetch(partition, state, slot, log, was_in_isr, out),
+            NodeEvent::FetchRead { .. } => self.on_fetch(event, out),
             NodeEvent::Replicated(replica, span) => self.publish(
                 RecordEvent::Replicated {
                     replica: id(replica),
@@ -475,6 +472,8 @@ impl Monitor {
                 self.on_min_isr_changed(partition, value, out)
             }
             NodeEvent::Process(broker, kind) => self.on_process(broker, kind, out),
+            NodeEvent::Heartbeat(broker) => self.silences.on_contact(broker),
+            NodeEvent::FailedOver => self.silences.on_failover(out.config),
             NodeEvent::StoppedUncleanly(broker) => self.on_unclean_stop(broker, out),
             NodeEvent::LogsLoaded(_) => out.emit(Evidence::LogsLoaded { broker: broker_id }),
             NodeEvent::FollowerChanged(partition) => self.changed_partitions.push(partition),

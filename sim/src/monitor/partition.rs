@@ -206,8 +206,8 @@ impl PartitionRecord {
         let min_isr = leader.settings(config).min_insync_replicas;
         let mut record = PartitionRecord {
             behind_since: [NOT_BEHIND; REPLICAS_MAX],
-            progress: Progress::new(state, SimTime::ZERO),
-            membership: Membership::initial(state),
+            progress: Progress::new(leader, SimTime::ZERO),
+            membership: Membership::initial(leader),
             epochs: [NEVER_LED; REPLICAS_MAX],
             leader: Some(FIRST_LEADER),
             leader_epoch: leader.leader_epoch(),

@@ -50,13 +50,11 @@ pub(super) struct Progress {
 
 impl Progress {
     /// Starts a leader epoch, in which every follower gets the full lag time.
-    pub(crate) fn new(leader: &Leader, now: SimTime) -> Self {
+    pub(crate) fn new(leader: &Replica, now: SimTime) -> Self {
         Progress {
             leader: leader.slot(),
             appended_at: now,
-            fetched: leader
-                .followers()
-                .map(|follower| follower.log_end_offset.max(0)),
+            fetched: leader.observed().map(|follower| follower.offset.max(0)),
             ..Progress::default()
         }
     }
@@ -184,7 +182,7 @@ mod tests {
             };
             Leader::restored(2, 0, log, 0, ReplicaSet::first(2))
         };
-        let mut progress = Progress::new(&leader(0), SimTime::ZERO);
+        let mut progress = Progress::default();
         (1..100).find(|&second| {
             let now = SimTime::from_secs(second as u64);
             progress.on_append(0, SimTime::from_millis(now.as_millis() - 500));

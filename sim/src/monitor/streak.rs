@@ -21,20 +21,15 @@
 //! | 13   | a fetch reads 8..9, log end 9    | begins with this fetch    | 23               |
 //! | 19   | no fetch for more than 5         | overdue: no longer counts |                  |
 //!
-//! Times are on the leader's clock. A `leader_view` is the leader's own state of the follower.
+//! Times are on the leader's clock. `observed` has the follower's earlier fetches, also those without an event.
 
 use std::ops::Range;
 
-use crate::protocol::{FollowerState, Offset, TimeMs};
+use crate::properties::ObservedFollower;
+use crate::protocol::{Offset, TimeMs};
 
 /// A follower keeps up only with at least this many fetches per lag time, as in `isrlab check isr`.
 const FETCHES_PER_LAG_TIME: i64 = 2;
-
-/// Whether a follower has fetched from this leader. Until then, the leader has −1 as its log end offset.
-#[inline]
-pub(super) fn has_fetched(leader_view: &FollowerState) -> bool {
-    leader_view.log_end_offset >= 0
-}
 
 /// A follower's fetch that the leader has processed.
 pub(super) struct Fetch {
@@ -89,23 +84,23 @@ impl Streak {
     }
 
     /// Continues the `previous` streak or begins another. Returns `None` if the fetch stops short of the log end.
-    /// `leader_view` is from before the fetch.
+    /// `observed` is from before the fetch.
     #[inline]
     pub(super) fn after_fetch(
         previous: Option<Self>,
         fetch: &Fetch,
-        leader_view: &FollowerState,
+        observed: &ObservedFollower,
         lag_time: TimeMs,
     ) -> Option<Self> {
         if fetch.offsets.end < fetch.log_end {
             return None;
         }
         let continued = previous.filter(|streak| {
-            fetch.offsets.start >= streak.log_end && streak.lasts(leader_view, fetch.at, lag_time)
+            fetch.offsets.start >= streak.log_end && streak.lasts(observed, fetch.at, lag_time)
         });
 
         // A rule may compare a fetch with the previous one, which a new leader lacks.
-        let establishes_at_once = fetch.is_idle() && has_fetched(leader_view);
+        let establishes_at_once = fetch.is_idle() && observed.offset >= 0;
         let established_at = if establishes_at_once {
             fetch.at
         } else if let Some(decided) = continued.and_then(|streak| streak.established_at) {
@@ -130,10 +125,10 @@ impl Streak {
     }
 
     /// Whether the next fetch is not overdue. Otherwise the streak gives no guarantee.
-    pub(super) fn lasts(&self, leader_view: &FollowerState, now: TimeMs, lag_time: TimeMs) -> bool {
-        // Further fetches of an idle partition have no events. They only renew the caught-up time.
+    pub(super) fn lasts(&self, observed: &ObservedFollower, now: TimeMs, lag_time: TimeMs) -> bool {
+        // Further fetches of an idle partition have no events.
         let last_fetch = if self.is_last_fetch_idle {
-            self.last_fetch.max(leader_view.last_caught_up)
+            self.last_fetch.max(observed.fetched_at)
         } else {
             self.last_fetch
         };

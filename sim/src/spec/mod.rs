@@ -222,6 +222,9 @@ impl ClusterSpec {
                 .topics
                 .iter()
                 .any(|topic| topic.retention_within(longest_run).is_some()),
+            has_leader_throttle: (self.brokers.iter())
+                .flat_map(|broker| &broker.throttled_replicas)
+                .any(|replica| replica.side == ThrottleSide::Leader),
             has_mirror: !self.lag.mirrors.is_empty(),
             has_share_group: !self.lag.share_groups.is_empty(),
             has_timestamps: self.topics.iter().any(|topic| topic.timestamps.is_some()),

@@ -145,6 +145,7 @@ impl Cluster {
         self.start_fetchers(spec);
 
         self.schedule_isr_checks_and_faults();
+        self.controller(&mut NoObserver, ControllerNode::set_first_timer);
         self.start_mirrors(spec);
     }
 

@@ -312,6 +312,8 @@ impl Cluster {
         observer: &mut dyn Observer,
         handler: impl FnOnce(&mut ControllerNode, &mut Context<'_>) -> T,
     ) -> T {
+        context!(self, observer)
+            .report(|monitor, out| monitor.check_fencing(&self.controller, out));
         context!(self, observer).call(NodeId::Controller, |cx| handler(&mut self.controller, cx))
     }
 

@@ -7,6 +7,7 @@ use super::operator::Operator;
 use super::{Cluster, view};
 use crate::engine::SimTime;
 use crate::event::{NoObserver, Observer};
+use crate::monitor::Reporter;
 use crate::protocol::controller::{BrokerIndex, PartitionIndex};
 use crate::summary::{DownForGood, RunSummary};
 
@@ -25,6 +26,13 @@ impl Cluster {
         let monitor = &mut self.environment.monitor;
         monitor.summarise_lags(&self.spec, view!(self));
         self.read_backlog(now);
+
+        let out = &mut Reporter {
+            config: &self.config,
+            now,
+            observer,
+        };
+        (self.environment.monitor).check_fencing(&self.controller, out);
 
         // The consumers of mirrors come last. Their delays are reported as backlogs.
         let applications = &self.consumers[..self.consumers.len() - self.mirrors.len()];

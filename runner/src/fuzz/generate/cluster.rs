@@ -153,6 +153,11 @@ pub(crate) fn draw_busy_partition(file: &mut ScenarioFile, random: &mut Random) 
     let latency = Distribution::Constant(SimDuration::from_millis(50));
     file.links.entry("follower".to_owned()).or_default().latency = Some(Delay(latency));
 
+    add_busy_producers(file, Bytes(10));
+}
+
+/// Adds four producers that each send five records per second to the first partition.
+fn add_busy_producers(file: &mut ScenarioFile, record_bytes: Bytes) {
     // The longest timeout decides the length of a run.
     let timeout = file.producers[0]
         .settings
@@ -162,7 +167,7 @@ pub(crate) fn draw_busy_partition(file: &mut ScenarioFile, random: &mut Random) 
             name: format!("busy{index}"),
             topic: Some(MAIN_TOPIC.into()),
             partition: Some(Partitioner::Fixed(0)),
-            record_bytes: Some(Bytes(10)),
+            record_bytes: Some(record_bytes),
             arrivals: Some(poisson(5.0)),
             settings: Settings::default()
                 .with("acks", Acks::All)
@@ -171,6 +176,41 @@ pub(crate) fn draw_busy_partition(file: &mut ScenarioFile, random: &mut Random) 
             ..Producer::default()
         }
     }));
+}
+
+/// Gives a few clusters followers that copy only one batch in each fetch. Returns whether it did.
+///
+/// They keep up with the load on a fast link. During a `link-delay` they keep fetching, but are slower than the load.
+pub(crate) fn draw_slow_followers(file: &mut ScenarioFile, random: &mut Random) -> bool {
+    let settings = file.settings.get_or_insert_default();
+    let has_fetch_limit =
+        settings.has("replica.fetch.max.bytes") || settings.has("replica.fetch.min.bytes");
+    let is_busy = (file.producers.iter()).any(|producer| producer.record_bytes.is_some());
+    if has_fetch_limit || is_busy || !random.one_in(16) {
+        return false;
+    }
+
+    settings.set("replica.fetch.max.bytes", 200);
+    file.links.shift_remove("follower");
+    file.brokers.clear();
+    add_busy_producers(file, Bytes(100));
+    true
+}
+
+/// Gives a few clusters replication throttles, if the version has them. The rates are near that of the load.
+pub(crate) fn draw_throttles(settings: &mut Settings, profile: &Profile, random: &mut Random) {
+    if profile.throttle.is_none() || !random.one_in(24) {
+        return;
+    }
+
+    let leader_rate = random.magnitude(500, 32_000);
+    set(settings, "leader.replication.throttled.rate", leader_rate);
+    let follower_rate = random.maybe(2, &[2_000, 20_000]);
+    set(
+        settings,
+        "follower.replication.throttled.rate",
+        follower_rate,
+    );
 }
 
 /// Gives some clusters threads that are slow, or that take no time.
@@ -475,15 +515,19 @@ pub(crate) fn add_timestamps(file: &mut ScenarioFile, profile: &Profile, random:
         return;
     };
 
-    let limit_ms = random.pick(&[5_000, 20_000]);
     let settings = file.settings.get_or_insert_default();
-    let limit = <Duration>::from_millis(limit_ms);
-    if rules.has(TimestampKey::Before) {
-        set(settings, "log.message.timestamp.before.max.ms", limit);
-        set(settings, "log.message.timestamp.after.max.ms", limit);
+    let mut draw_limit = |key| {
+        let limit_ms = random.pick(&[5_000, 20_000]);
+        set(settings, key, <Duration>::from_millis(limit_ms));
+        limit_ms as i64
+    };
+    let (before_ms, after_ms) = if rules.has(TimestampKey::Before) {
+        let before_ms = draw_limit("log.message.timestamp.before.max.ms");
+        (before_ms, draw_limit("log.message.timestamp.after.max.ms"))
     } else {
-        set(settings, "log.message.timestamp.difference.max.ms", limit);
-    }
+        let both_ms = draw_limit("log.message.timestamp.difference.max.ms");
+        (both_ms, both_ms)
+    };
     set(
         settings,
         "log.message.timestamp.type",
@@ -491,8 +535,8 @@ pub(crate) fn add_timestamps(file: &mut ScenarioFile, profile: &Profile, random:
     );
 
     // The producer's clock is close to the limit in the past or in the future.
-    let direction: i64 = random.pick(&[-1, -1, 1]);
-    let offset_ms = direction * limit_ms as i64 + random.pick(&[500, 1_500, 1_500]);
+    let limit_ms = random.pick(&[-before_ms, -before_ms, after_ms]);
+    let offset_ms = limit_ms + random.pick(&[500, 1_500, 1_500]);
     file.producers.push(Producer {
         name: "skewed".into(),
         topic: Some(MAIN_TOPIC.into()),

@@ -280,6 +280,15 @@ impl Generator {
             &mut stream("races"),
         );
         cluster::draw_busy_partition(file, &mut stream("busy"));
+        cluster::draw_throttles(
+            file.settings.get_or_insert_default(),
+            &self.profile,
+            &mut stream("throttles"),
+        );
+        if self.draws_extras() && cluster::draw_slow_followers(file, &mut stream("slow")) {
+            // Half of the faults then slow a link down.
+            kinds.extend(vec![FaultKind::LinkDelay; kinds.len()]);
+        }
 
         // A cut that holds its messages ends at an exact time, and can block one direction alone.
         // Most known races need that.
@@ -311,7 +320,7 @@ impl Generator {
         }
     }
 
-    /// Whether some clusters get mirrors, share groups and timestamp limits that `fuzz.kinds` does not ask for.
+    /// Whether some clusters get features that `fuzz.kinds` does not ask for, such as mirrors and slow followers.
     fn draws_extras(&self) -> bool {
         self.has_random_cluster() && self.limits.kinds.is_empty()
     }

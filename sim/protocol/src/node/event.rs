@@ -10,6 +10,7 @@ use crate::controller::kraft::{ControllerError, PartitionState};
 use crate::controller::{BrokerIndex, ControllerOperation, PartitionIndex};
 use crate::log::{History, Span};
 use crate::profile::Defect;
+use crate::properties::ObservedFollower;
 use crate::property::{Property, PropertySet};
 use crate::time::SimTime;
 use crate::{FollowerState, LogOffsets, Offset, PartitionLeader, ReplicaSet, ReplicaSlot};
@@ -125,12 +126,16 @@ pub enum NodeEvent<'a> {
         state: &'a PartitionLeader<REPLICAS_MAX>,
         /// The follower.
         slot: ReplicaSlot,
+        /// The fetch offset in the request.
+        offset: Offset,
         /// The number of records that the first read found.
         records: Offset,
         /// The leader's offsets before the fetch.
         log: LogOffsets,
         /// The leader's view of the follower before the fetch.
         before: FollowerState,
+        /// The follower's earlier fetches.
+        observed: &'a ObservedFollower,
         /// The follower was in the committed ISR before the fetch.
         was_in_isr: bool,
         /// The fetch skipped this partition, because nothing had changed. Such events are only
@@ -197,6 +202,10 @@ pub enum NodeEvent<'a> {
         rule: Defect,
     },
 
+    /// The active controller, or ZooKeeper, has accepted a heartbeat of this broker.
+    Heartbeat(BrokerIndex),
+    /// Another controller has become active.
+    FailedOver,
     /// The controller has changed a partition.
     PartitionChanged {
         /// The partition in the metadata record.

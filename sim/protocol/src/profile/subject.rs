@@ -27,6 +27,7 @@ impl Subject {
 
             has_reassignment: false,
             has_retention: false,
+            has_leader_throttle: false,
             has_mirror: false,
             has_share_group: false,
             has_timestamps: false,

@@ -6,11 +6,14 @@
 //! The *maximal ISR* is the committed ISR plus any follower that the leader has proposed to add.
 
 pub mod lag;
+mod observed;
 pub mod partition;
 pub mod timestamps;
 
+pub use observed::ObservedFollower;
+
 pub use crate::property::{Checked, Property, PropertySet, Subject};
-use crate::{LeaderSettings, Offset, PartitionLeader, ReplicaSet, TimeMs};
+use crate::{LeaderSettings, Offset, PartitionLeader, ReplicaSet, ReplicaSlot, TimeMs};
 
 /// The state that [`check_step`] carries from one step to the next under one leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Default)]
@@ -92,17 +95,18 @@ pub fn check_step<const R: usize>(
     checked
 }
 
-/// Checks `high-watermark-advances` after an append, or after a fetch that raised its follower's offset.
+/// Checks `high-watermark-advances` after an append, an election, or a fetch that raised its follower's offset.
 ///
 /// The high watermark must be at least the smallest offset of the maximal ISR and of the followers that were caught
-/// up within the lag time (the comment of `Partition.maybeIncrementLeaderHW`). `now` is the leader's clock. This
-/// function shares no code with the leader's own computation.
+/// up within the lag time (the comment of `Partition.maybeIncrementLeaderHW`). `observed` returns the fetches
+/// of a follower, and `now` is the leader's clock. This function shares no code with the leader's own computation.
 ///
 /// Returns `None` if the log is empty, or the ISR is too small for the version to commit anything (KAFKA-15583).
 #[inline(always)]
 pub fn high_watermark_advances<const R: usize>(
     leader: &PartitionLeader<R>,
     settings: &LeaderSettings<'_>,
+    observed: impl Fn(ReplicaSlot) -> ObservedFollower,
     now: TimeMs,
 ) -> Option<bool> {
     let is_frozen = settings.high_watermark_frozen_below_min_isr
@@ -114,9 +118,9 @@ pub fn high_watermark_advances<const R: usize>(
 
     let members = leader.maximal_isr();
     let holds_back = |slot| {
-        let follower = leader.follower(slot);
-        follower.log_end_offset <= leader.high_watermark()
-            && (members.contains(slot) || now - follower.last_caught_up <= settings.lag.time_max)
+        let follower = observed(slot);
+        follower.offset <= leader.high_watermark()
+            && (members.contains(slot) || now - follower.caught_up_at <= settings.lag.time_max)
     };
     let followers = members
         .union(leader.replicas())
@@ -297,13 +301,17 @@ mod tests {
                 ..LeaderSettings::built_in(&"kafka-4.4".parse().unwrap())
             };
             let now = TimeMs(1_000_000);
+            let mut observed = [ObservedFollower::default(); 3];
+            observed[1].on_fetch(5, 5, now - TimeMs(caught_up_age));
+
+            // The leader wrongly believes that the follower is caught up now.
             let mut leader = leader(9, high_watermark, isr);
             let follower = FollowerState {
-                last_caught_up: now - TimeMs(caught_up_age),
+                last_caught_up: now,
                 ..*leader.follower(1)
             };
             leader.set_follower(1, follower);
-            high_watermark_advances(&leader, &settings, now)
+            high_watermark_advances(&leader, &settings, |slot| observed[slot], now)
         };
         assert_eq!(advances(5, 0b011, 1, 30_001), Some(true));
         assert_eq!(advances(4, 0b011, 1, 0), Some(false));

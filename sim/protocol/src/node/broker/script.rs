@@ -101,6 +101,7 @@ impl Broker {
                     ..*state.follower(slot)
                 },
             );
+            self.replicas[index].leadership.observed[slot].on_forced_timeout();
             cx.emit(NodeEvent::LagTimedOut(&self.replicas[index], slot));
         }
 

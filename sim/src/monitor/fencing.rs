@@ -1,0 +1,135 @@
+//! The property `fenced-in-time`: a silent broker is fenced within its session timeout and one check period.
+//! With ZooKeeper, its session ends within that time.
+//!
+//! The monitor uses only the times at which heartbeats are accepted, not the controller's sessions. It measures them on
+//! a clock that runs only while a KRaft controller is active. A new controller gives each broker the full time again.
+//! ZooKeeper never fails, so its clock always runs.
+//!
+//! For example, the last heartbeat arrives at 5 s, and the limit is 10 s. If the controller pauses for 3 s in between,
+//! the broker must be fenced by 18 s.
+
+use super::{Monitor, Reporter};
+use crate::engine::{SimDuration, SimTime};
+use crate::event::{Cause, Evaluation};
+use crate::properties::Property;
+use crate::protocol::TimeMs;
+use crate::protocol::controller::kraft::SessionRule;
+use crate::protocol::controller::{BrokerIndex, ControllerRules, PartitionIndex};
+use crate::protocol::node::{Config, ControllerNode};
+use crate::protocol::profile::Defect;
+
+/// ZooKeeper ends sessions at multiples of its `tickTime`, which has this default.
+const ZOOKEEPER_TICK: SimDuration = SimDuration::from_secs(3);
+/// From Kafka 4.0 on, the controller checks the sessions this often per session timeout.
+const CHECKS_PER_SESSION: u64 = 8;
+/// Such a check fences one broker, and continues with the next after this time.
+const NEXT_BROKER_DELAY: SimDuration = SimDuration::from_millis(10);
+/// The controller counts whole milliseconds, and a session is still valid in its last one.
+const ROUNDING: SimDuration = SimDuration::from_millis(1);
+
+/// Returns the longest time for which a silent broker may count as alive.
+fn silence_max(config: &Config) -> SimDuration {
+    let timeout = config.session_timeout();
+    let check_period = match config.profile.controller {
+        ControllerRules::ZooKeeper(_) => ZOOKEEPER_TICK,
+        ControllerRules::Kraft(rules) if rules.sessions == SessionRule::Heartbeat => {
+            let other_brokers = config.brokers as u64 - 1;
+            timeout / CHECKS_PER_SESSION + NEXT_BROKER_DELAY * other_brokers
+        }
+        // Up to 3.9, the check runs when the first session ends.
+        ControllerRules::Kraft(_) => SimDuration::ZERO,
+    };
+    timeout + check_period + ROUNDING
+}
+
+/// For how long each broker has been silent.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Silences {
+    /// The time for which sessions could expire, up to `read_at`.
+    clock: SimDuration,
+    read_at: SimTime,
+    /// By broker: the `clock` at its last contact; `None` once its silence has been judged.
+    since: Vec<Option<SimDuration>>,
+    /// No broker is silent for its session timeout before the `clock` has this value.
+    next_check: SimDuration,
+}
+
+impl Silences {
+    /// Returns the state at time 0, when each broker has a session.
+    pub(super) fn new(brokers: usize) -> Self {
+        Silences {
+            since: vec![Some(SimDuration::ZERO); brokers],
+            ..Silences::default()
+        }
+    }
+
+    /// Records a heartbeat or a registration.
+    pub(super) fn on_contact(&mut self, broker: BrokerIndex) {
+        self.since[broker] = Some(self.clock);
+    }
+
+    pub(super) fn on_failover(&mut self, config: &Config) {
+        if !config.profile.controller.has_zookeeper() {
+            self.since.fill(Some(self.clock));
+        }
+    }
+}
+
+impl Monitor {
+    /// Checks `fenced-in-time`. Call it before each handler of the controller, and at the end of a run.
+    /// The controller has then been in its current state ever since the previous call.
+    pub(crate) fn check_fencing(&mut self, controller: &ControllerNode, out: &mut Reporter<'_>) {
+        let config = out.config;
+        let silences = &mut self.silences;
+        if controller.is_active() || config.profile.controller.has_zookeeper() {
+            silences.clock += out.now - silences.read_at;
+        }
+        silences.read_at = out.now;
+        let clock = silences.clock;
+        if clock < silences.next_check {
+            return;
+        }
+
+        let timeout = config.session_timeout();
+        let state = controller.state();
+        let now_ms = TimeMs::from(out.now);
+        let mut earliest = clock;
+        for broker in (0..config.brokers as u16).map(BrokerIndex) {
+            let Some(since) = self.silences.since[broker] else {
+                continue;
+            };
+
+            let silence = clock - since;
+            let is_alive = || state.considers_alive(broker, now_ms, controller.is_active());
+            let evaluation = if silence >= timeout && !is_alive() {
+                Evaluation::Held
+            } else if silence > silence_max(config) {
+                Evaluation::Violated(suspect(config))
+            } else {
+                earliest = earliest.min(since);
+                continue;
+            };
+
+            self.silences.since[broker] = None;
+            let partition = partition_on(broker, config);
+            self.record(partition, Property::FencedInTime, evaluation, out);
+        }
+        self.silences.next_check = earliest + timeout;
+    }
+}
+
+/// Returns the known cause of a violation. A repetition with its fix must still confirm it.
+fn suspect(config: &Config) -> Cause {
+    if config.profile.defects.contains(Defect::Kafka18138) {
+        Cause::Defect(Defect::Kafka18138)
+    } else {
+        Cause::Unknown
+    }
+}
+
+/// Returns the partition under which a broker's result is reported: the first with a replica there, or else the first.
+fn partition_on(broker: BrokerIndex, config: &Config) -> PartitionIndex {
+    let mut partitions = config.partitions.iter();
+    let index = partitions.position(|partition| partition.slot_of(broker).is_some());
+    PartitionIndex(index.unwrap_or(0) as u32)
+}
