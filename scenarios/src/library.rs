@@ -146,6 +146,7 @@ pub fn rule_library() -> &'static [LibraryEntry] {
         "post-4485",
         "epoch-start",
         "equal-leo",
+        "caught-up-join",
         "combined-4485",
         "hybrid",
         "rejoin-wait",

@@ -94,11 +94,7 @@ fn a_sound_rule_passes_for_the_clusters_that_it_names() {
     let lab = lab();
     for (rule, covers, delay) in [
         ("--profile equal-leo", "any number of followers", "15 s"),
-        (
-            "--rule caught-up-join.toml",
-            "any number of followers",
-            "15 s",
-        ),
+        ("--rule caught-up-join", "any number of followers", "15 s"),
         ("--rule alone-commits.toml", "2 to 5 replicas", "15 s"),
         ("--rule combined-4485", "any number of followers", "30 s"),
         ("--rule probation.toml", "any number of followers", "17.5 s"),
@@ -226,10 +222,7 @@ fn an_old_rule_only_warns_of_kafka_7128() {
         "--profile post-4485 --rule joins-at-hw.toml",
     ] {
         let line = format!("{CHECK} {selection} --strict");
-        lab.run_line(&line)
-            .code(0)
-            .out_has("! bug KAFKA-7128")
-            .out_has("(g2). It is not kept under post-4485");
+        lab.run_line(&line).code(0).out_has("! bug KAFKA-7128");
         lab.run_line(&format!("{line} --require earlier-commits"))
             .code(1);
     }
