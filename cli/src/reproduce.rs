@@ -45,7 +45,8 @@ pub(crate) struct ReproduceArgs {
     /// Load these jars or folders of classes before Kafka's own; separated by `:`, or repeated
     #[arg(long, value_name = "PATH")]
     classpath: Vec<PathBuf>,
-    /// Apply our proposed fix for this bug to Kafka 4.4.0 and to the prediction, such as forgotten-proposal; repeatable
+    /// Apply one of our fixes to Kafka 4.4.0 and to the prediction, such as forgotten-proposal or the rule
+    /// caught-up-join; repeatable
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
     fixed: Vec<String>,
     /// Configure and simulate the build like this version, such as kafka-4.4 [default: its own]
@@ -146,8 +147,6 @@ pub(crate) fn reproduce(args: &ReproduceArgs) -> Result<ExitCode, Error> {
     // The plan has one profile and varies no key, so this is its only cell.
     let cell = plan.prepare(0)?.without_excuses();
     // Only the prediction has the fixes. A fixed build must still go through the steps that trigger the bug.
-    let fixed = (!build.fixes.is_empty()).then(|| ("fixed".to_owned(), build.fixes.join(",")));
-    let predicted = plan.scenario.with_overrides(fixed.as_slice())?;
     let trigger = Trigger::new(&cell, interrupt::is_caught)?;
 
     let progress = &progress(&args.output, &plan);
@@ -178,7 +177,7 @@ pub(crate) fn reproduce(args: &ReproduceArgs) -> Result<ExitCode, Error> {
         args.output.note(&format!(
             "simulating {SEEDS} seeds, with this machine's start-up time of {startup_ms} ms"
         ));
-        match Prediction::new(&predicted, &cell.spec.profile, setup, threads, stop) {
+        match Prediction::new(&plan.scenario, &cell.spec.profile, setup, threads, stop) {
             Ok(Some(prediction)) => {
                 reproduction.comparison = prediction.compare(&run.recording.observed)
             }

@@ -12,7 +12,7 @@ const VALIDATION: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../kafka/validati
 /// Runs a scenario of the library, or a file of the harness. A run without a verdict is repeated once.
 /// `kafka` is the build, and any further options.
 fn reproduce(lab: &Lab, scenario: &str, kafka: &str) -> Got {
-    if scenario.ends_with(".toml") {
+    if scenario.ends_with(".toml") && !lab.path(scenario).exists() {
         let file = format!("{VALIDATION}/scenarios/{scenario}");
         std::fs::copy(file, lab.path(scenario)).unwrap();
     }
@@ -101,6 +101,20 @@ fn fixes_remove_their_bugs_from_the_brokers_and_the_prediction() {
     };
     remaining.retain(|(bug, property)| !is_fixed(bug, property));
     assert!(remaining.is_empty(), "not fixed: {remaining:?}");
+}
+
+#[test]
+#[ignore = "needs Java and Maven: .ci/full brokers"]
+fn the_rule_caught_up_join_stops_the_flapping_of_a_slow_follower() {
+    let lab = Lab::new();
+    let scenario = include_str!("../../../kafka/validation/recordings/rule/slow-at-minimum.toml");
+    lab.write("slow.toml", scenario);
+
+    let got = reproduce(&lab, "slow.toml", "4.4.0 --fixed caught-up-join");
+    let results = got.code(0).json();
+    let mut rows = results["comparison"].as_array().unwrap().iter();
+    let removals = rows.find(|row| row["name"] == "isr_shrinks").unwrap();
+    assert_eq!([&removals["real"], &removals["simulated"]], ["1", "1"]);
 }
 
 #[test]

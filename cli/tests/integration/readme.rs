@@ -36,16 +36,59 @@ fn the_readme_and_the_findings_on_the_isr_work() {
     reader.follow("docs/findings/isr.md");
     reader.assert_printed(
         "isrlab check isr",
-        &["A ✓ covers any number of followers", "ticks of 2.5 s"],
+        &[
+            "(proposed-4485) can keep a healthy follower out of the ISR forever",
+            "(post-4485) takes it back within 10 s",
+            "A ✓ covers any number of followers",
+            "ticks of 2.5 s",
+        ],
     );
     reader.assert_printed(
         "isrlab check isr --profile post-4485 --property earlier-commits",
         &["is in the ISR, and lacks record 2, which the previous leader committed"],
     );
+    reader.assert_printed(
+        "isrlab check isr --profile equal-leo --property g2",
+        &["Broker 2 does not fetch for 12.5 s"],
+    );
     assert_fits_screen(&reader.outputs["isrlab replay kafka-4485"], 30);
     assert_fits_screen(&reader.outputs["isrlab check isr"], 56);
     let xml = reader.lab.read("survey.xml");
     assert!(xml.contains("stays-in-isr is violated as expected") && !xml.contains("<failure"));
+}
+
+#[test]
+#[ignore = "65,536 runs and a search with two followers: .ci/full searches"]
+fn the_evidence_for_caught_up_join_holds() {
+    let mut reader = Reader::new(&[]);
+    reader.follow("docs/findings/caught-up-join.md");
+
+    let check = "isrlab check isr --rule caught-up-join --profile equal-leo --profile caught-up-join --strict";
+    reader.assert_printed(
+        &format!("{check} --verbose"),
+        &["a commit for a limited ✓ 15 s ✓ 15 s", "✗ no limit ✗ 15 s"],
+    );
+    reader.assert_printed(
+        &format!("{check} --followers 2 --lag 2"),
+        &["a commit for a limited ✓ 20 s ✓ 15 s", "keeps up. ✗ ✓"],
+    );
+
+    let rule = "--rule caught-up-join --profile kafka-4.4 --profile kafka-4.4+caught-up-join";
+    reader.assert_printed(
+        &format!("isrlab replay kafka-19996 {rule}"),
+        &["up to 152 s under kafka-4.4, 279.2 s under"],
+    );
+    reader.assert_printed(
+        "isrlab fuzz --rule caught-up-join --profile kafka-4.4 --seeds 32768 --strict --no-shrink",
+        &["1 finding", "recovers is violated in 10 runs"],
+    );
+
+    // The page shows the scenarios that ran on real brokers.
+    for name in ["slow-at-minimum.toml", "throttled.toml"] {
+        let recorded = root().join("kafka/validation/recordings/rule").join(name);
+        let text = std::fs::read_to_string(recorded).unwrap();
+        assert_eq!(reader.lab.read(name), text.trim_end());
+    }
 }
 
 #[test]
@@ -319,6 +362,11 @@ fn the_findings_on_lags_work() {
             &format!("docs/findings/{name}.svg"),
         );
     }
+}
+
+#[test]
+fn the_commands_that_trace_the_source_documents_work() {
+    Reader::new(&[]).follow("docs/findings/sources.md");
 }
 
 #[test]

@@ -19,7 +19,7 @@ fn bad_input_and_missing_programs_give_no_verdict() {
         ("4.4.0 --classpath . --out .", "would replace the input"),
         (
             "4.4.0 --fixed cleared-elr",
-            "accepted are expired-first-attempt",
+            "accepted are caught-up-join, expired-first-attempt",
         ),
         (
             "4.3.1 --fixed forgotten-proposal",

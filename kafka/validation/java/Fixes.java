@@ -52,17 +52,25 @@ public class Fixes {
         }
         for (String name : new TreeSet<>(List.of(args).subList(1, args.length))) {
             switch (name) {
+                case "caught-up-join" -> joinOnlyCaughtUp();
                 case "expired-first-attempt" -> resolveFirstAttempts();
                 case "forgotten-proposal" -> keepProposal();
                 case "reassigned-below-min-isr" -> awaitMinIsr();
                 case "removed-replica-elected" -> electOnlyReplicas();
                 case "stale-fetch-offset" -> forgetFetchOffsets();
                 case "stuck-reassignment" -> replaceBothLists();
-                default -> refuse("no fix for " + name + "; accepted are expired-first-attempt, forgotten-proposal, "
-                    + "reassigned-below-min-isr, removed-replica-elected, stale-fetch-offset and stuck-reassignment");
+                default -> refuse("no fix for " + name + "; accepted are caught-up-join, expired-first-attempt, "
+                    + "forgotten-proposal, reassigned-below-min-isr, removed-replica-elected, stale-fetch-offset and stuck-reassignment");
             }
         }
         for (CtClass changed : CHANGED) changed.writeFile(args[0]);
+    }
+
+    /** A follower joins the ISR only if it was caught up within `replica.lag.time.max.ms`. */
+    static void joinOnlyCaughtUp() throws Exception {
+        Target.PARTITION.method("isFollowerInSync").insertAfter("""
+            long sinceCaughtUpMs = time.milliseconds() - $1.stateSnapshot().lastCaughtUpTimeMs();
+            $_ = $_ && sinceCaughtUpMs <= replicaLagTimeMaxMs;""");
     }
 
     /** An expired batch makes its partition unresolved if it has a sequence number, even during its first attempt. */

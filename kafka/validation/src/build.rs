@@ -4,7 +4,7 @@
 //!
 //! - `--kafka` names a release, or a folder of jars.
 //! - `--classpath` names *patches*: the user's classes or jars, which take precedence over Kafka's.
-//! - `--fixed` names *fixes*: our own changes to Kafka's classes, each for one known defect.
+//! - `--fixed` names *fixes*: our own changes to Kafka's classes. Each removes a known defect, or adds an ISR rule.
 
 use std::path::{Path, PathBuf};
 
@@ -14,17 +14,50 @@ use itertools::Itertools;
 
 use crate::{Error, Result};
 
-/// The defects that `java/Fixes.java` can fix.
-const FIXES: [Defect; 6] = [
-    Defect::ExpiredFirstAttempt,
-    Defect::ForgottenProposal,
-    Defect::ReassignedBelowMinIsr,
-    Defect::RemovedReplicaElected,
-    Defect::StaleFetchOffset,
-    Defect::StuckReassignment,
+/// The changes that `java/Fixes.java` can make.
+const FIXES: [Fix; 7] = [
+    Fix::Rule("caught-up-join"),
+    Fix::Defect(Defect::ExpiredFirstAttempt),
+    Fix::Defect(Defect::ForgottenProposal),
+    Fix::Defect(Defect::ReassignedBelowMinIsr),
+    Fix::Defect(Defect::RemovedReplicaElected),
+    Fix::Defect(Defect::StaleFetchOffset),
+    Fix::Defect(Defect::StuckReassignment),
 ];
 /// The release that the [`FIXES`] are written for.
 const FIXED_RELEASE: &str = "4.4.0";
+
+/// One of our own changes to Kafka's classes.
+#[derive(Clone, Copy)]
+pub(crate) enum Fix {
+    /// Removes this defect.
+    Defect(Defect),
+    /// Adds the ISR rule with this name in the library of rules.
+    Rule(&'static str),
+}
+
+impl Fix {
+    /// Finds the fix with this name.
+    ///
+    /// # Errors
+    /// If real brokers have no such fix.
+    pub(crate) fn named(name: &str) -> Result<Fix> {
+        match FIXES.into_iter().find(|fix| fix.name() == name) {
+            Some(fix) => Ok(fix),
+            None => invalid(format!(
+                "--fixed {name}: no such fix for real brokers; accepted are {}",
+                FIXES.map(Fix::name).join(", ")
+            )),
+        }
+    }
+
+    fn name(self) -> &'static str {
+        match self {
+            Fix::Defect(defect) => defect.name(),
+            Fix::Rule(name) => name,
+        }
+    }
+}
 
 /// A version of Kafka, and the profile that simulates it.
 #[derive(Clone)]
@@ -143,21 +176,15 @@ impl Build {
     /// # Errors
     /// If a name has no fix for real brokers, or the fix is for another version.
     pub fn with_fixes(mut self, names: &[String]) -> Result<Build> {
-        let known = FIXES.map(Defect::name);
         for name in names.iter().sorted().dedup() {
-            let Some(fix) = known.iter().find(|fix| *fix == name) else {
-                return invalid(format!(
-                    "--fixed {name}: no such fix for real brokers; accepted are {}",
-                    known.join(", ")
-                ));
-            };
+            let fix = Fix::named(name)?;
             if self.version.name != FIXED_RELEASE {
                 return invalid(format!(
                     "--fixed {name}: the fix does not fit Kafka {}; expected --kafka {FIXED_RELEASE}",
                     self.version.name
                 ));
             }
-            self.fixes.push(fix);
+            self.fixes.push(fix.name());
         }
         Ok(self)
     }

@@ -55,6 +55,8 @@ pub struct Kafka<'a> {
     /// The folder with the compiled clients and the fixed classes.
     clients: TempDir,
     pub(crate) version: Version,
+    /// The names of the fixes in these classes.
+    pub(crate) fixes: Vec<&'static str>,
     pub(crate) monitor: Monitor<'a>,
 }
 
@@ -92,6 +94,7 @@ impl<'a> Kafka<'a> {
             classpath: classpath(&entries)?,
             clients,
             version: build.version.clone(),
+            fixes: build.fixes.clone(),
             monitor,
         };
         kafka.compile(plan.main_class())?;

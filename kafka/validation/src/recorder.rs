@@ -28,10 +28,10 @@ pub(crate) struct RunLogs<'a> {
     pub clients: &'a str,
 }
 
-/// Returns the recording of a run on the version `kafka`.
+/// Returns the recording of a run on the classes of `kafka`.
 pub(crate) fn recording(
     plan: &Plan,
-    kafka: &str,
+    kafka: &crate::Kafka<'_>,
     run: &Observations<'_>,
     findings: &Findings,
     applied: &Applied,
@@ -64,11 +64,12 @@ pub(crate) fn recording(
 
     Recording {
         name: plan.name.clone(),
-        kafka: kafka.to_owned(),
+        kafka: kafka.version.name.clone(),
         setup: Setup {
             faults: Some(plan.fault_starts.clone()),
             warm_up_ms: 0,
             startup: Some(applied.startup),
+            fixes: kafka.fixes.iter().map(ToString::to_string).collect(),
         },
         actions,
         disturbances: disturbance::find(plan, findings, applied, &responses, &events),

@@ -70,6 +70,9 @@ pub struct Setup {
     /// The start-up times of nodes; `None` if they were not measured. The simulation then has its default.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub startup: Option<Startup>,
+    /// The names of the fixes that `--fixed` applied to Kafka's classes.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub fixes: Vec<String>,
 }
 
 /// How long this machine needed to start one node, before the topics were created.

@@ -133,7 +133,6 @@ fn finish(
     };
     let findings = history::check(plan, &observations);
 
-    let version = &cluster.kafka.version.name;
     let client_log = read(&cluster.folder.join("clients.log"))?;
     let run_logs = recorder::RunLogs {
         parsed: &logs,
@@ -143,7 +142,7 @@ fn finish(
     Ok(RealRun {
         recording: recorder::recording(
             plan,
-            version,
+            cluster.kafka,
             &observations,
             &findings,
             &applied,

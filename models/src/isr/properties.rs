@@ -99,7 +99,8 @@ pub const G1: &Counter = &Counter {
     ..DEFAULTS
 };
 
-/// The ticket's second promise. No rule keeps it, because joining depends on where a fetch starts, not where it ends.
+/// A literal reading of the ticket's second promise. No safe rule keeps it, because a leader sees where a fetch starts,
+/// and not what arrives.
 ///
 /// The counter is above 0 while the follower's last read to the log end is within the lag time.
 pub const G2: &Counter = &Counter {

@@ -19,13 +19,14 @@ use std::sync::atomic::AtomicBool;
 pub use events::values;
 pub use isrlab_runner::Row;
 use isrlab_runner::parallel;
-use isrlab_scenarios::Scenario;
+use isrlab_scenarios::{RuleFile, Scenario};
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::protocol::Profile;
 use isrlab_sim::spec::{BrokerSpec, ClusterSpec, Effect, FailoverCause};
 use serde_json::Value;
 
 use crate::Result;
+use crate::build::Fix;
 use crate::faults::{at_fixed_times, start_times};
 use crate::network::adapt_to_harness;
 use crate::recording::{Observed, Setup, Startup, Values};
@@ -50,7 +51,8 @@ impl Prediction {
     /// Simulates the scenario. The result does not depend on `threads`. Returns `None` if `stop` was set.
     ///
     /// # Errors
-    /// If the scenario is invalid under `profile` or lacks a fault of `setup`, or the simulator fails a self-check.
+    /// If the scenario is invalid under `profile` or lacks a fault of `setup`, a fix is unknown, or the simulator
+    /// fails a self-check.
     pub fn new(
         scenario: &Scenario,
         profile: &Profile,
@@ -59,7 +61,7 @@ impl Prediction {
         stop: &AtomicBool,
     ) -> Result<Option<Prediction>> {
         let warm_up_ms = setup.warm_up_ms;
-        let mut spec = scenario.cluster_spec(profile)?;
+        let mut spec = fixed_spec(scenario, profile, &setup.fixes)?;
         adapt_to_harness(&mut spec);
         if let Some(starts) = &setup.faults {
             spec.faults = at_fixed_times(&spec.faults, starts)?;
@@ -115,6 +117,28 @@ impl Prediction {
             .filter(|ms| *ms <= at_ms);
         earlier.fold(self.warm_up_ms as f64, f64::max)
     }
+}
+
+/// Returns the simulated cluster, with the same changes that the `fixes` make to Kafka's classes.
+fn fixed_spec(scenario: &Scenario, profile: &Profile, fixes: &[String]) -> Result<ClusterSpec> {
+    let mut scenario = scenario.clone();
+    let mut profile = profile.clone();
+    let mut defects = Vec::new();
+    for name in fixes {
+        match Fix::named(name)? {
+            Fix::Defect(defect) => defects.push(defect.name()),
+            Fix::Rule(rule) => {
+                scenario = scenario.with_rule(&RuleFile::load(rule)?)?;
+                let added = scenario.rules().last().expect("the rule was just added");
+                profile = added.on(&profile);
+            }
+        }
+    }
+
+    if !defects.is_empty() {
+        scenario = scenario.with_overrides(&[("fixed", &defects.join(","))])?;
+    }
+    Ok(scenario.cluster_spec(&profile)?)
 }
 
 /// Replaces the scenario's start-up times, which real processes ignore, with the measured or else the default ones.

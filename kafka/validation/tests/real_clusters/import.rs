@@ -48,9 +48,8 @@ pub(crate) fn import(name: &str, run: &Value) -> (String, Recording) {
         name: name.to_owned(),
         kafka: kafka.to_owned(),
         setup: Setup {
-            faults: None,
             warm_up_ms,
-            startup: None,
+            ..Setup::default()
         },
         observed,
         ..Recording::default()

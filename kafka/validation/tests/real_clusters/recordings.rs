@@ -197,6 +197,7 @@ fn the_summary_has_the_tally_of_every_table() {
         "twenty",
         "new",
         "misses",
+        "rule",
         "faults",
         "outcomes",
         "capacity",
@@ -250,6 +251,11 @@ fn new_runs_have_their_documented_results() {
 #[test]
 fn misses_have_their_documented_results() {
     assert_is_documented("misses");
+}
+
+#[test]
+fn runs_with_and_without_a_rule_have_their_documented_results() {
+    assert_is_documented("rule");
 }
 
 #[test]

@@ -9,16 +9,16 @@
 use std::time::Duration;
 
 use isrlab_checker::{StopReason, Verdict};
-use isrlab_sim::protocol::IsrProfile::*;
+use isrlab_sim::protocol::IsrProfile::{self, *};
 use isrlab_sim::spec::invariant::StateQuantity;
 use itertools::{Itertools, chain};
 
 use super::plan::Task;
 use super::table::clusters;
-use crate::check::Results;
 use crate::check::summary::{ISR, enforced, passing, profiles_with};
+use crate::check::{ProfileResult, Results};
 use crate::isr::counter::Counter;
-use crate::isr::properties::{self, EARLIER_COMMITS, G1, G2, STAYS_IN_ISR};
+use crate::isr::properties::{self, EARLIER_COMMITS, REJOINS_ISR, STAYS_IN_ISR};
 use crate::isr::setting::{Setting, Start};
 use crate::text::{counted, listed};
 
@@ -35,47 +35,38 @@ pub(super) fn origin(setting: &Setting) -> &'static str {
     }
 }
 
-/// Returns the rules under which a built-in property has this verdict.
-fn rules_with<'a>(results: &'a Results, counter: &Counter, verdict: Verdict) -> Vec<&'a str> {
-    let rows = results
-        .sentences
+/// Returns the result of a built-in property under a built-in rule; `None` if that was not checked.
+fn result_of<'a>(
+    results: &'a Results,
+    counter: &Counter,
+    rule: IsrProfile,
+) -> Option<&'a ProfileResult> {
+    let mut rows = results.sentences.iter();
+    let row = rows.find(|row| row.property == counter.info.name)?;
+    row.results
         .iter()
-        .filter(|row| row.property == counter.info.name);
-    rows.flat_map(|row| row.profiles_with(verdict)).collect()
+        .find(|result| result.profile == rule.name())
 }
 
 /// Puts the main results in front of the summary, the most important first.
 pub(super) fn summarize(results: &mut Results) {
     let mut lines = Vec::new();
     let mut violating = profiles_with(results, Verdict::Violated);
+    // A survey that fails must name each violation.
     if results.survey
-        && rules_with(results, STAYS_IN_ISR, Verdict::Violated).contains(&Pre4485.name())
-        && rules_with(results, STAYS_IN_ISR, Verdict::Holds).contains(&Post4485.name())
+        && !results.fails()
+        && let Some(comparison) = compare_fixes(results)
     {
-        lines.push("Kafka's fix works. In runs without an election, pre-4485 can remove a follower that keeps up, and post-4485 cannot.".to_owned());
-        violating.retain(|rule| *rule != Pre4485.name());
+        lines.extend(comparison);
+        violating.retain(|rule| ![Pre4485.name(), Proposed4485.name()].contains(rule));
     }
     lines.extend(violating.iter().flat_map(|rule| failures(results, rule)));
     if !results.fails() {
         lines.extend(unconfirmed(results));
     }
-
-    if results.survey {
-        lines.extend(promise(
-            results,
-            G1,
-            "first",
-            "ISR members have recently had all committed records",
-        ));
-    } else {
+    if !results.survey {
         lines.extend(passing(results));
     }
-    lines.extend(promise(
-        results,
-        G2,
-        "second",
-        "a follower that has recently read everything is in the ISR",
-    ));
 
     let mut excused = results
         .matrix
@@ -94,28 +85,26 @@ pub(super) fn summarize(results: &mut Results) {
     ];
 }
 
-/// Says which rules keep one of the ticket's promises; `None` if the searches have not decided that.
-fn promise(results: &Results, counter: &Counter, ordinal: &str, text: &str) -> Option<String> {
-    let holding = rules_with(results, counter, Verdict::Holds);
-    let violating = rules_with(results, counter, Verdict::Violated);
-    let profiles = results
-        .matrix
-        .iter()
-        .map(|cell| &cell.profile)
-        .unique()
-        .count();
-
-    let kept = match (holding.len(), violating.len()) {
-        (0, 0) => return None,
-        (_, count @ 2..) if count == profiles => "No profile keeps it".to_owned(),
-        (count @ 2.., _) if count == profiles => "Every profile keeps it".to_owned(),
-        (_, 0) => format!("It is kept under {}", listed(&holding, "and")),
-        _ => format!("It is not kept under {}", listed(&violating, "or")),
+/// Compares the ticket's fix with the released one and the old rule; `None` unless the searches have shown all of that.
+fn compare_fixes(results: &Results) -> Option<[String; 2]> {
+    let has = |counter, rule: IsrProfile, verdict| {
+        result_of(results, counter, rule).filter(|result| result.verdict == verdict)
     };
-    Some(format!(
-        "The ticket's {ordinal} promise is that {text} ({}). {kept}.",
-        counter.info.name
-    ))
+    has(REJOINS_ISR, Proposed4485, Verdict::Violated)?;
+    let rejoin_time = &has(REJOINS_ISR, Post4485, Verdict::Holds)?.detail;
+
+    has(STAYS_IN_ISR, Pre4485, Verdict::Violated)?;
+    has(STAYS_IN_ISR, Proposed4485, Verdict::Holds)?;
+    has(STAYS_IN_ISR, Post4485, Verdict::Holds)?;
+
+    Some([
+        format!(
+            "The ticket's own fix (proposed-4485) can keep a healthy follower out of the ISR forever. The released \
+             fix (post-4485) takes it back within {rejoin_time}."
+        ),
+        "Both fixes end the ticket's bug, in which the leader removes healthy followers (pre-4485)."
+            .to_owned(),
+    ])
 }
 
 /// Says which guarantees have a violation that no run of real followers shows.
@@ -240,6 +229,11 @@ fn unfinished_warning(tasks: &[Task], default_timeout: Option<Duration>) -> Opti
 pub(super) fn describe_settings(settings: &[Setting], results: &mut Results) {
     results.terms = vec![ISR.to_owned()];
     results.terms.extend(for_each_subject(settings, terms_of));
+    if results.survey {
+        let promises = "The ticket makes two promises: g1 is the first, and g2 is a literal reading of the second.";
+        results.terms.push(promises.to_owned());
+    }
+
     let profiles = settings
         .iter()
         .map(|setting| (setting.profile_name(), about(setting)));
