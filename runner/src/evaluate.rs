@@ -302,9 +302,7 @@ fn harms(cell: &Cell, summary: &RunSummary) -> impl Iterator<Item = CheckId> {
     });
 
     // A consumer backfills if it starts late, or if its topic starts with records.
-    // Each task of a mirror has a consumer at the end of the list. Those do not count.
-    let mut consumers = spec.consumers.iter().rev().skip(spec.lag.tasks());
-    let has_backfill = consumers.any(|consumer| {
+    let has_backfill = spec.application_consumers().iter().any(|consumer| {
         consumer.start.as_nanos() > 0 || spec.topics[consumer.topic].storage.records > 0
     });
 

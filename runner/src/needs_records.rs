@@ -44,8 +44,8 @@ pub(crate) fn unused_producers(cell: &Cell, summary: &RunSummary) -> Vec<Check> 
     let tables = &cell.scenario.file().producers;
     let producers = &summary.history.producers;
 
-    // The producers of mirrors come last, and belong to no table.
-    let count = cell.spec.producers.len() - cell.spec.lag.tasks();
+    // The producers of mirrors belong to no table.
+    let count = cell.spec.application_producers().len();
     let mut applications = producers.iter().take(count);
     let has_acknowledged = applications.any(|counts| counts.acknowledged > 0);
     let profile = &cell.spec.profile;

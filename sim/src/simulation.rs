@@ -238,8 +238,7 @@ impl Simulation {
 
 /// Returns the longest period that the load missed in a partition that a consumer of an application reads.
 fn missed_by_consumers(spec: &ClusterSpec, outages: &Outages) -> SimDuration {
-    // The consumers of mirrors come last.
-    let consumers = &spec.consumers[..spec.consumers.len() - spec.lag.tasks()];
+    let consumers = spec.application_consumers();
     let is_read = |partition: u32| {
         let mut selections = consumers
             .iter()

@@ -25,8 +25,6 @@ pub(super) fn apply(
     settings: &ClusterSettings,
     spec: &mut ClusterSpec,
 ) -> Result<(), Problem> {
-    // The producers of mirrors come last.
-    let producers = &spec.producers[..spec.producers.len() - spec.lag.tasks()];
     let tables = blueprint.root.zip("topic", &blueprint.file.topics);
     let mut total_bytes = 0;
     for (index, (table, at)) in tables.enumerate() {
@@ -48,7 +46,8 @@ pub(super) fn apply(
             return at.refuse("size", message, "only one of the two");
         }
 
-        let first_producer = producers.iter().find(|producer| producer.topic == index);
+        let mut producers = spec.application_producers().iter();
+        let first_producer = producers.find(|producer| producer.topic == index);
         let mut record_bytes =
             first_producer.map_or(DEFAULT_RECORD_BYTES, |producer| producer.record_bytes);
         set(&mut record_bytes, table.record_bytes);

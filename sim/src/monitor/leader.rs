@@ -70,13 +70,8 @@ impl Monitor {
     /// Reports an ISR that a leader has written to ZooKeeper. The event has the leader's state, so this need not
     /// wait for [`Self::flush`].
     pub(super) fn on_isr_written(&mut self, replica: &Replica, out: &mut Reporter<'_>) {
-        self.change_isr(
-            replica.partition(),
-            replica.state().isr(),
-            IsrAuthor::Leader,
-        );
-        // `change_isr` queues a change as the last update.
-        if let Some(update) = self.isr_updates.pop() {
+        let isr = replica.state().isr();
+        if let Some(update) = self.change_isr(replica.partition(), isr, IsrAuthor::Leader) {
             let follower_state = |slot| *replica.state().follower(slot);
             self.report_isr_change(update, replica.log(), follower_state, out);
         }

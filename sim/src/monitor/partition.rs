@@ -312,13 +312,14 @@ impl Monitor {
 
         if change.is_reassigning {
             // The leader has added the last new replica, and the controller then removes the old ones.
-            self.change_isr(
-                partition,
-                change.old_isr.union(change.isr),
-                IsrAuthor::Leader,
-            );
+            let both = change.old_isr.union(change.isr);
+            let expansion = self.change_isr(partition, both, IsrAuthor::Leader);
+            self.isr_updates.extend(expansion);
         }
-        self.change_isr(partition, change.isr, change.reported_author());
+
+        // The next `flush` reports the changes, because only it can read the leader's state.
+        let update = self.change_isr(partition, change.isr, change.reported_author());
+        self.isr_updates.extend(update);
     }
 
     /// Reports a completed reassignment if the replicas have changed. Call it while none is under way.
@@ -391,23 +392,23 @@ impl Monitor {
         self.suspect_min_isr(partition, old, out);
     }
 
-    /// Stores an ISR. If it is new, the next [`Self::flush`] reports it.
+    /// Stores an ISR, and returns the change to report; `None` if the ISR is the same.
+    #[must_use]
     pub(super) fn change_isr(
         &mut self,
         partition: PartitionIndex,
         new_isr: ReplicaSet,
         by: IsrAuthor,
-    ) {
+    ) -> Option<IsrUpdate> {
         let old_isr = std::mem::replace(&mut self.partitions[partition].isr, new_isr);
-        if old_isr != new_isr {
-            self.isr_updates.push(IsrUpdate {
-                partition,
-                old_isr,
-                new_isr,
-                by,
-            });
-        }
         self.recheck(partition);
+
+        (old_isr != new_isr).then_some(IsrUpdate {
+            partition,
+            old_isr,
+            new_isr,
+            by,
+        })
     }
 
     /// Counts and reports an ISR change. One that removes any member is a shrink.

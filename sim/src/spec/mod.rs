@@ -322,6 +322,16 @@ impl ClusterSpec {
         })
     }
 
+    /// Returns the producers that belong to no mirror. Each has the same index as in [`Self::producers`].
+    pub fn application_producers(&self) -> &[ProducerSpec] {
+        &self.producers[..self.producers.len() - self.lag.tasks()]
+    }
+
+    /// Returns the consumers that belong to no mirror. Each has the same index as in [`Self::consumers`].
+    pub fn application_consumers(&self) -> &[ConsumerSpec] {
+        &self.consumers[..self.consumers.len() - self.lag.tasks()]
+    }
+
     /// Returns the sources and targets of all mirrors.
     pub(crate) fn copies(&self) -> impl Iterator<Item = (PartitionIndex, Stream)> {
         (0..self.producers.len() as u32).flat_map(|producer| self.copied_by(producer))
@@ -329,8 +339,7 @@ impl ClusterSpec {
 
     /// Returns each producer with each partition that it writes.
     pub(crate) fn streams(&self) -> impl Iterator<Item = Stream> {
-        // The producers of mirror tasks come last.
-        let applications = 0..(self.producers.len() - self.lag.tasks()) as u32;
+        let applications = 0..self.application_producers().len() as u32;
         let streams_of = |producer| {
             self.partitions_written_by(producer)
                 .map(PartitionIndex)

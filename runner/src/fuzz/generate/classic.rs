@@ -381,8 +381,8 @@ fn start_of_faults(index: usize, send: Option<SentRecords>, spec: &ClusterSpec) 
         return usual;
     };
 
-    // The producers of mirrors come last. A fault can block their source, and so prevent any later send.
-    let is_mirror = index >= spec.producers.len() - spec.lag.tasks();
+    // A fault can block the source of a mirror, and so prevent any later send.
+    let is_mirror = index >= spec.application_producers().len();
     let follows_soon = (usual..=usual + SEND_DELAY_MAX).contains(&send.at);
     if follows_soon && !is_mirror {
         usual

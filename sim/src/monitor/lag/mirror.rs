@@ -1,5 +1,4 @@
-//! The true backlog of a mirror's partition, the guarantees of `isrlab check mirror-lag`, and the
-//! conditions in which a formula does not keep them.
+//! The true backlog of a mirror's partition, and the guarantees of `isrlab check mirror-lag`.
 //!
 //! A mirror's task copies records from a *source* to a *target*. A formula estimates its lag from the source's end
 //! offset and the *LRO*, the last replicated offset. A *meter* holds those inputs for one built-in formula.
@@ -11,6 +10,8 @@ use std::ops::Range;
 
 use super::Judge;
 use super::backlog::Backlog;
+use super::excuse::Excuse;
+use super::mirror_excuses::Excuses;
 use super::reports::{Reports, Round};
 use crate::engine::SimTime;
 use crate::event::reader::{ByFormula, MirrorEvent, MirrorSample, MirrorView};
@@ -22,33 +23,6 @@ use crate::protocol::formula::{Formula, MirrorFormula};
 use crate::protocol::{Offset, TimeMs};
 use crate::spec::{Gaps, MirrorSpec};
 use crate::view::View;
-
-/// The events so far after which a lag can be wrong.
-#[derive(Clone, Copy, Debug, Default)]
-struct Conditions {
-    /// The source was recreated or truncated, so its offsets now hold other records.
-    has_replaced: bool,
-    /// A callback has overtaken that of an earlier record.
-    has_reordered: bool,
-    /// The consumer has skipped deleted records.
-    has_skipped: bool,
-}
-
-impl Conditions {
-    /// Returns the excuse for replaced records, if there were any.
-    fn replaced(self) -> Option<&'static str> {
-        self.has_replaced
-            .then_some("not promised for a mirror after replaced records")
-    }
-
-    /// Returns why the LRO of a formula may not be the last of the copied records.
-    fn wrong_lro(self, formula: MirrorFormula) -> Option<&'static str> {
-        // A flush stores an offset only once all earlier records are acknowledged, so their order does not matter.
-        let is_reordered = self.has_reordered && formula != MirrorFormula::Flushed;
-        self.replaced()
-            .or(is_reordered.then_some("not promised for a mirror after reordered callbacks"))
-    }
-}
 
 /// Returns the built-in formula whose meter reads the inputs of `formula`.
 /// A user's formula gets the inputs of `corrected-14112`.
@@ -76,7 +50,7 @@ pub(crate) struct MirrorRecord {
     pub(super) reports: Vec<Reports>,
     /// A stopped task has no metrics. Only `flushed` is computed outside of it.
     is_stopped: bool,
-    conditions: Conditions,
+    excuses: Excuses,
 }
 
 impl MirrorRecord {
@@ -91,6 +65,11 @@ impl MirrorRecord {
         if first > 0 {
             backlog.remove(0..first);
         }
+        let excuses = Excuses {
+            has_gaps: backlog.has_gaps(),
+            ..Excuses::default()
+        };
+
         MirrorRecord {
             source,
             base: 0,
@@ -100,7 +79,7 @@ impl MirrorRecord {
             last_in_order: None,
             reports: formulas.iter().cloned().map(Reports::new).collect(),
             is_stopped: false,
-            conditions: Conditions::default(),
+            excuses,
         }
     }
 
@@ -144,12 +123,12 @@ impl MirrorRecord {
             }
             MirrorEvent::Replaced(offset) => {
                 self.restore_from(offset);
-                self.conditions.has_replaced = true;
+                self.excuses.has_replaced = true;
             }
 
             MirrorEvent::Skipped { offsets, has_sent } => {
                 self.backlog.remove(offsets);
-                self.conditions.has_skipped |= has_sent;
+                self.excuses.has_skipped |= has_sent;
             }
             MirrorEvent::Acknowledged {
                 offset,
@@ -157,7 +136,7 @@ impl MirrorRecord {
                 is_replaced,
             } => {
                 self.acknowledged += 1;
-                self.conditions.has_reordered |= !is_oldest;
+                self.excuses.has_reordered |= !is_oldest;
                 if !is_replaced {
                     self.backlog.remove(offset..offset + 1);
                     if is_oldest {
@@ -220,13 +199,14 @@ impl MirrorRecord {
     fn check_commit(&mut self, state: MirrorView<'_>, judge: &mut Judge<'_>) {
         if let Some(offset) = state.task.committable() {
             let holds = self.backlog.may_commit(offset);
-            judge.check(CommitsAcknowledged, holds, self.conditions.replaced());
+            let excuse = self.excuses.of_commit();
+            judge.check(CommitsAcknowledged, holds, excuse.map(Excuse::clause));
         }
 
         // A new log can grow past the task's position unnoticed. The task will never copy those
         // records, so the history checker counts them as skipped.
         let last_in_order = self.last_in_order.take();
-        if self.conditions.has_replaced
+        if self.excuses.has_replaced
             && let Some(offset) = last_in_order
         {
             self.backlog.remove(0..offset + 1);
@@ -245,11 +225,9 @@ impl MirrorRecord {
         let formula = meter_of(&reports.formula);
         let lag = reports.lag;
         let backlog = round.backlog;
-        // A restart goes back to the flushed offset, so it cannot raise the lag by `flushed`.
-        let has_setback = formula != MirrorFormula::Flushed
-            && reports
-                .previous
-                .is_some_and(|previous| previous.setbacks < self.setbacks);
+        let has_setback = reports
+            .previous
+            .is_some_and(|previous| previous.setbacks < self.setbacks);
         let rise = lag.and_then(|lag| reports.count_rise(LagReport { lag, end }, self.setbacks));
 
         // The lag should be 0 once the task has copied everything. `flushed` also needs a flush for that.
@@ -262,40 +240,29 @@ impl MirrorRecord {
             reports.count_drained();
         }
 
-        let lro_excuse = self.conditions.wrong_lro(formula);
+        let excuse = |property| self.excuses.of(property, formula, has_setback);
+        if let Some(rise) = rise {
+            reports.check_rise(rise, excuse(LagMonotone), round);
+        }
+
+        let promises_all = reports.promises_all();
+        let mut check = |property, holds| reports.check(property, holds, excuse(property), round);
         // A poll can end before the log does. `last-polled` ignores the rest.
         let sees_end = formula != MirrorFormula::LastPolled;
-        if let Some(rise) = rise {
-            let excuse = match lro_excuse {
-                None if has_setback => {
-                    Some("not promised after a restart, because the backlog rises too")
-                }
-                None if !sees_end => Some("not promised by the formula last-polled"),
-                _ => lro_excuse,
-            };
-            reports.check_rise(rise, excuse, round);
-        }
         if sees_end && let Some(lag) = lag {
-            let holds = !self.backlog.is_understated(LagReport { lag, end });
-            reports.check(LagNeverUnderstated, holds, lro_excuse, round);
+            let is_understated = self.backlog.is_understated(LagReport { lag, end });
+            check(LagNeverUnderstated, !is_understated);
         }
 
-        if !reports.promises_all() {
+        if !promises_all {
             return;
         }
-        let too_high_excuse = match lro_excuse {
-            None if self.backlog.has_gaps() => Some("not promised with offset gaps"),
-            None if self.conditions.has_skipped => Some("not promised after records were deleted"),
-            _ => lro_excuse,
-        };
-
         if let Some(lag) = lag {
-            reports.check(LagNeverNegative, lag >= 0, None, round);
-            let holds = lag <= backlog;
-            reports.check(LagNeverOverstated, holds, too_high_excuse, round);
+            check(LagNeverNegative, lag >= 0);
+            check(LagNeverOverstated, lag <= backlog);
         }
         if is_drained {
-            reports.check(LagReachesZero, lag == Some(0), too_high_excuse, round);
+            check(LagReachesZero, lag == Some(0));
         }
     }
 

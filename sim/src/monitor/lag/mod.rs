@@ -10,11 +10,13 @@
 mod backlog;
 mod consumer;
 mod deliveries;
-mod excuses;
+mod excuse;
 mod extremes;
 mod mirror;
+mod mirror_excuses;
 mod reports;
 mod share;
+mod share_excuses;
 mod unprocessed;
 
 use std::collections::BTreeSet;
@@ -103,9 +105,7 @@ impl Lags {
             lags.readers[partition].push(reader);
         };
 
-        // The consumers of mirrors come last.
-        let consumers = &spec.consumers[..spec.consumers.len() - spec.lag.tasks()];
-        for (index, consumer) in consumers.iter().enumerate() {
+        for (index, consumer) in spec.application_consumers().iter().enumerate() {
             let selected = spec.select_partitions(consumer.topic, consumer.partition);
             lags.consumers.push(ConsumerRecord::new(selected.clone()));
             for partition in selected {

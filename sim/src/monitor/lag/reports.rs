@@ -9,6 +9,7 @@
 //! The *backlog* is the true number of unprocessed records. A *setback* raises it without new records.
 
 use super::Judge;
+use super::excuse::Excuse;
 use crate::event::{Cause, Drained, Evaluation, ExcessRises};
 use crate::properties::Property;
 use crate::properties::lag::LagReport;
@@ -43,9 +44,10 @@ impl<'a, 'b> Round<'a, 'b> {
     }
 
     /// Works like [`Judge::check`], but names `suspect` as the cause of a violation.
-    fn check(&mut self, property: Property, holds: bool, excuse: Option<&'static str>) {
+    fn check(&mut self, property: Property, holds: bool, excuse: Option<Excuse>) {
         if holds || excuse.is_some() {
-            self.judge.check(property, holds, excuse);
+            self.judge
+                .check(property, holds, excuse.map(Excuse::clause));
         } else {
             self.judge
                 .record(property, Evaluation::Violated(self.suspect));
@@ -131,7 +133,7 @@ impl Reports {
         &mut self,
         property: Property,
         holds: bool,
-        excuse: Option<&'static str>,
+        excuse: Option<Excuse>,
         round: &mut Round<'_, '_>,
     ) {
         let distance = self.lag.map(|lag| lag.abs_diff(round.backlog));
@@ -143,7 +145,7 @@ impl Reports {
     pub(super) fn check_rise(
         &mut self,
         rise: ExcessRises,
-        excuse: Option<&'static str>,
+        excuse: Option<Excuse>,
         round: &mut Round<'_, '_>,
     ) {
         let size = Some(rise.max.unsigned_abs());
@@ -163,7 +165,7 @@ impl Reports {
         property: Property,
         holds: bool,
         size: Option<u64>,
-        excuse: Option<&'static str>,
+        excuse: Option<Excuse>,
         round: &mut Round<'_, '_>,
     ) {
         if self.formula.is_recommended() {

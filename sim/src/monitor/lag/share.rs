@@ -8,8 +8,9 @@ use std::ops::Range;
 
 use super::Judge;
 use super::deliveries::Deliveries;
-use super::excuses::Excuses;
+use super::excuse::Excuse;
 use super::reports::{Reports, Round};
+use super::share_excuses::Excuses;
 use super::unprocessed::Unprocessed;
 use crate::engine::SimTime;
 use crate::event::reader::{SharePartitionEvent, ShareView};
@@ -26,8 +27,6 @@ use crate::protocol::share::{
 use crate::spec::ShareGroupSpec;
 use crate::view::View;
 
-/// The excuse for a failure that a known bug of the simulated version explains.
-const BY_VERSION: &str = "not promised for a share group by this version";
 const DELETED_IN_FLIGHT: Cause = Cause::Defect(Defect::DeletedInFlight);
 
 /// The group coordinator's last response, and when it read the inputs.
@@ -175,7 +174,7 @@ impl ShareRecord {
             SharePartitionEvent::Moved | SharePartitionEvent::Altered(_) => {}
             SharePartitionEvent::FailedOver { old_start } => {
                 // The old leader may have passed archived records before their write was stored.
-                let excuse = Some("not promised after a fail-over");
+                let excuse = Some(Excuse::FailOver.clause());
                 let start = leader.start_offset().max(state.log_start);
                 if start < old_start {
                     let holds = false;
@@ -281,10 +280,10 @@ impl ShareRecord {
     }
 
     /// Returns an excuse if the leader has a known bug that skips records or moves the start offset back.
-    fn version_excuse(&self) -> Option<&'static str> {
+    fn version_excuse(&self) -> Option<Excuse> {
         let defects = self.settings.defects;
         (defects.loses_acquired_at_failover || defects.start_offset_moves_back)
-            .then_some(BY_VERSION)
+            .then_some(Excuse::KnownBug)
     }
 
     /// Checks that a completed write has moved the start offset neither back nor past an unfinished record.
@@ -298,7 +297,8 @@ impl ShareRecord {
             let defects = self.settings.defects;
             // If all records in flight were deleted, it moves back only until the next fetch.
             let is_harmless = defects.keeps_deleted_records && leader.end_offset() < start;
-            let excuse = (defects.start_offset_moves_back || is_harmless).then_some(BY_VERSION);
+            let excuse =
+                (defects.start_offset_moves_back || is_harmless).then_some(Excuse::KnownBug);
 
             // A new leader searches for offsets without a persisted state. A fall back to exactly the position of that
             // search points to `DeletedInFlight`.
@@ -308,13 +308,17 @@ impl ShareRecord {
                 self.suspect = DELETED_IN_FLIGHT;
                 judge.record(StartOffsetNeverBack, Evaluation::Violated(self.suspect));
             } else {
-                judge.check(StartOffsetNeverBack, new_start > start, excuse);
+                judge.check(
+                    StartOffsetNeverBack,
+                    new_start > start,
+                    excuse.map(Excuse::clause),
+                );
             }
 
             judge.check(
                 NoRecordSkipped,
                 new_start <= finished_end,
-                self.version_excuse(),
+                self.version_excuse().map(Excuse::clause),
             );
         }
     }
@@ -324,7 +328,8 @@ impl ShareRecord {
         let end = leader.end_offset();
         if leader.start_offset() < end {
             let tracked_end = end_of(leader, |_| true);
-            judge.check(NoRecordSkipped, tracked_end >= end, self.version_excuse());
+            let excuse = self.version_excuse().map(Excuse::clause);
+            judge.check(NoRecordSkipped, tracked_end >= end, excuse);
         }
 
         let mut acquired = leader
@@ -337,8 +342,8 @@ impl ShareRecord {
                 .settings
                 .defects
                 .keeps_expired_locks
-                .then_some(BY_VERSION);
-            judge.check(AcquiredUntilExpiry, holds, excuse);
+                .then_some(Excuse::KnownBug);
+            judge.check(AcquiredUntilExpiry, holds, excuse.map(Excuse::clause));
         }
     }
 

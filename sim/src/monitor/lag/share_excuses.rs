@@ -10,6 +10,7 @@
 //! The two excuses of [`Excuses::low_end_offset`] occur only in simulated runs, because the model's log never shrinks,
 //! and its resets stay within that log.
 
+use super::excuse::Excuse;
 use crate::event::reader::{SharePartitionEvent, ShareView};
 use crate::properties::Property::{self, *};
 use crate::protocol::Offset;
@@ -108,11 +109,9 @@ impl Excuses {
     }
 
     /// Returns why the latest lag need not have a property; `None` if it must.
-    pub(super) fn of(&self, property: Property) -> Option<&'static str> {
+    pub(super) fn of(&self, property: Property) -> Option<Excuse> {
         let low_end = self.low_end_offset();
-        let deleted = self
-            .is_start_deleted
-            .then_some("not promised after records were deleted");
+        let deleted = self.is_start_deleted.then_some(Excuse::DeletedRecords);
         let epochs_since_summary = &self.epochs[self.summary_epoch..];
         let wrong_summary = excuse_within(epochs_since_summary);
 
@@ -135,12 +134,12 @@ impl Excuses {
     }
 
     /// Returns an excuse if the latest lag's end offset is below an offset that the group may have reached.
-    fn low_end_offset(&self) -> Option<&'static str> {
+    fn low_end_offset(&self) -> Option<Excuse> {
         if self.lag_end_offset < self.end_max.max(self.log_start_max) {
             // A new leader can have a lower high watermark.
-            Some("not promised while the high watermark is behind")
+            Some(Excuse::LowHighWatermark)
         } else if self.lag_end_offset < self.epochs[self.summary_epoch].first_offset {
-            Some("not promised after a reset beyond the end offset")
+            Some(Excuse::ResetBeyondEnd)
         } else {
             None
         }
@@ -148,12 +147,12 @@ impl Excuses {
 }
 
 /// Returns the excuse for comparing a value from the first of `epochs` with one from the last.
-fn excuse_within(epochs: &[StateEpoch]) -> Option<&'static str> {
+fn excuse_within(epochs: &[StateEpoch]) -> Option<Excuse> {
     // The reset that began the first epoch came before both values, so it does not count.
     if epochs[1..].iter().any(|epoch| epoch.is_rewind) {
-        Some("not promised across an offset reset")
+        Some(Excuse::OffsetReset)
     } else if epochs.iter().any(|epoch| epoch.has_failed_write) {
-        Some("not promised after a failed write")
+        Some(Excuse::FailedWrite)
     } else {
         None
     }
