@@ -65,8 +65,14 @@ def best_trade_offs(passed):
     ranked = passed.assign(probes=probes, changes=changes)
     ranked = ranked.sort_values([X, Y, "probes", "changes"], ascending=[False, True, True, True])
 
-    shortest_so_far = ranked[Y].cummin().shift(fill_value=float("inf"))
-    return ranked[ranked[Y] < shortest_so_far]
+    # A less tolerant rule is only worth having if its delay is shorter.
+    best = []
+    shortest_delay = float("inf")
+    for index, delay in ranked[Y].items():
+        if delay < shortest_delay:
+            best.append(index)
+            shortest_delay = delay
+    return ranked.loc[best]
 
 
 def plot(passed, best, path):
@@ -103,6 +109,8 @@ if __name__ == "__main__":
     rules = pd.DataFrame(
         dict(zip(PARTS, choice, strict=True)) | check(rule=rule(*choice)) for choice in choices
     )
+    # Save the checks now, so that an error in a later step does not lose them.
+    rules.to_csv("best-rules.csv", index=False)
     print(rules["outcome"].value_counts().to_string())
 
     passed = rules[rules["outcome"] == "passed"]

@@ -146,7 +146,7 @@ pub(crate) fn reproduce(args: &ReproduceArgs) -> Result<ExitCode, Error> {
 
     // The plan has one profile and varies no key, so this is its only cell.
     let cell = plan.prepare(0)?.without_excuses();
-    // Only the prediction has the fixes. A fixed build must still go through the steps that trigger the bug.
+    // The trigger is simulated without the fixes, because a fixed build must still take the steps that lead to the bug.
     let trigger = Trigger::new(&cell, interrupt::is_caught)?;
 
     let progress = &progress(&args.output, &plan);

@@ -15,46 +15,46 @@ use itertools::Itertools;
 use crate::{Error, Result};
 
 /// The changes that `java/Fixes.java` can make.
-const FIXES: [Fix; 7] = [
-    Fix::Rule("caught-up-join"),
-    Fix::Defect(Defect::ExpiredFirstAttempt),
-    Fix::Defect(Defect::ForgottenProposal),
-    Fix::Defect(Defect::ReassignedBelowMinIsr),
-    Fix::Defect(Defect::RemovedReplicaElected),
-    Fix::Defect(Defect::StaleFetchOffset),
-    Fix::Defect(Defect::StuckReassignment),
+const FIXES: [RealFix; 7] = [
+    RealFix::Rule("caught-up-join"),
+    RealFix::Defect(Defect::ExpiredFirstAttempt),
+    RealFix::Defect(Defect::ForgottenProposal),
+    RealFix::Defect(Defect::ReassignedBelowMinIsr),
+    RealFix::Defect(Defect::RemovedReplicaElected),
+    RealFix::Defect(Defect::StaleFetchOffset),
+    RealFix::Defect(Defect::StuckReassignment),
 ];
 /// The release that the [`FIXES`] are written for.
 const FIXED_RELEASE: &str = "4.4.0";
 
 /// One of our own changes to Kafka's classes.
 #[derive(Clone, Copy)]
-pub(crate) enum Fix {
+pub(crate) enum RealFix {
     /// Removes this defect.
     Defect(Defect),
     /// Adds the ISR rule with this name in the library of rules.
     Rule(&'static str),
 }
 
-impl Fix {
+impl RealFix {
     /// Finds the fix with this name.
     ///
     /// # Errors
     /// If real brokers have no such fix.
-    pub(crate) fn named(name: &str) -> Result<Fix> {
+    pub(crate) fn named(name: &str) -> Result<RealFix> {
         match FIXES.into_iter().find(|fix| fix.name() == name) {
             Some(fix) => Ok(fix),
             None => invalid(format!(
                 "--fixed {name}: no such fix for real brokers; accepted are {}",
-                FIXES.map(Fix::name).join(", ")
+                FIXES.map(RealFix::name).join(", ")
             )),
         }
     }
 
     fn name(self) -> &'static str {
         match self {
-            Fix::Defect(defect) => defect.name(),
-            Fix::Rule(name) => name,
+            RealFix::Defect(defect) => defect.name(),
+            RealFix::Rule(name) => name,
         }
     }
 }
@@ -177,7 +177,7 @@ impl Build {
     /// If a name has no fix for real brokers, or the fix is for another version.
     pub fn with_fixes(mut self, names: &[String]) -> Result<Build> {
         for name in names.iter().sorted().dedup() {
-            let fix = Fix::named(name)?;
+            let fix = RealFix::named(name)?;
             if self.version.name != FIXED_RELEASE {
                 return invalid(format!(
                     "--fixed {name}: the fix does not fit Kafka {}; expected --kafka {FIXED_RELEASE}",

@@ -34,8 +34,8 @@ impl Cluster {
         };
         (self.environment.monitor).check_fencing(&self.controller, out);
 
-        // The consumers of mirrors come last. Their delays are reported as backlogs.
-        let applications = &self.consumers[..self.consumers.len() - self.mirrors.len()];
+        // The delays of a mirror's consumers are reported as backlogs.
+        let applications = &self.consumers[..self.spec.application_consumers().len()];
         let mut summary = self
             .environment
             .monitor

@@ -26,7 +26,7 @@ use isrlab_sim::spec::{BrokerSpec, ClusterSpec, Effect, FailoverCause};
 use serde_json::Value;
 
 use crate::Result;
-use crate::build::Fix;
+use crate::build::RealFix;
 use crate::faults::{at_fixed_times, start_times};
 use crate::network::adapt_to_harness;
 use crate::recording::{Observed, Setup, Startup, Values};
@@ -125,9 +125,9 @@ fn fixed_spec(scenario: &Scenario, profile: &Profile, fixes: &[String]) -> Resul
     let mut profile = profile.clone();
     let mut defects = Vec::new();
     for name in fixes {
-        match Fix::named(name)? {
-            Fix::Defect(defect) => defects.push(defect.name()),
-            Fix::Rule(rule) => {
+        match RealFix::named(name)? {
+            RealFix::Defect(defect) => defects.push(defect.name()),
+            RealFix::Rule(rule) => {
                 scenario = scenario.with_rule(&RuleFile::load(rule)?)?;
                 let added = scenario.rules().last().expect("the rule was just added");
                 profile = added.on(&profile);
