@@ -21,7 +21,6 @@ use isrlab_sim::event::{
     BrokerChange, Change, IsrCause, IsrChangeKind, PartitionIndex, QuorumState, Resource, Scope,
     Unavailability,
 };
-use isrlab_sim::protocol::quota::ThrottleSide;
 use isrlab_sim::protocol::{Acks, ProduceError};
 use isrlab_sim::spec::{ClusterSpec, Effect, Node, ProducerSpec};
 use isrlab_sim::summary::{EndedWait, RunSummary, WaitEnd};
@@ -45,7 +44,7 @@ const RULES: &[fn(&PartitionFacts<'_>, &mut Episode)] = &[
     other_partition,
     producer_waits,
     round_trips,
-    follower_throttle,
+    unexplained_wait,
     mirror_fault,
     link_faults,
     slow_followers,
@@ -454,21 +453,12 @@ fn full_batches_per_s(producer: &ProducerSpec) -> f64 {
     sends_per_s * f64::from(producer.records_per_arrival) / f64::from(records_per_batch)
 }
 
-/// A new leader epoch makes a follower forget its lag, so its throttle applies even in the ISR.
-/// The summary does not have the times of a throttle, so this is a guess for waits without another reason.
-fn follower_throttle(facts: &PartitionFacts<'_>, episode: &mut Episode) {
+/// Says so if no earlier rule explains a long wait.
+fn unexplained_wait(facts: &PartitionFacts<'_>, episode: &mut Episode) {
     let impact = &mut episode.impact;
-    if !facts.run.has_unexplained_wait(impact) || !impact.reasons.is_empty() {
-        return;
+    if facts.run.has_unexplained_wait(impact) && impact.reasons.is_empty() {
+        impact.add_reason(Reason::Unknown);
     }
-
-    let throttles = facts.run.summary.throttled.iter();
-    let longest = throttles
-        .filter(|usage| {
-            usage.side == ThrottleSide::Follower && facts.brokers().contains(&usage.broker)
-        })
-        .max_by_key(|usage| usage.limited_ns);
-    impact.add_reason(longest.map_or(Reason::Unknown, |usage| Reason::Throttle(usage.broker)));
 }
 
 /// Names the latest fault of a mirror that writes to the partition, if it overlaps the episode or precedes its
@@ -622,12 +612,9 @@ fn producer_cut_off(facts: &PartitionFacts<'_>, episode: &mut Episode) {
         impact.add_wait(Reason::ProducerCutOff(fault.name.clone()), ns);
         let unexplained_ns = impact.unavailable_ns.saturating_sub(impact.explained_ns);
         if ns > unexplained_ns / 2 {
-            impact.reasons.retain(|reason| {
-                !matches!(
-                    reason,
-                    Reason::Timeout(_) | Reason::Throttle(_) | Reason::Unknown
-                )
-            });
+            impact
+                .reasons
+                .retain(|reason| !matches!(reason, Reason::Timeout(_) | Reason::Unknown));
         }
     }
 }

@@ -4,7 +4,6 @@
 //! or to name the cause of a violation. This file passes each event to the part of the checker that stores it.
 
 use super::HistoryChecker;
-use super::diagnosis::still_stalls;
 use super::gauges::Obstacles;
 use super::records::PartitionHistory;
 use crate::engine::SimTime;
@@ -188,12 +187,6 @@ impl HistoryChecker {
         let old = self.recovery.status(partition);
         self.findings.health.update(now, old, status);
         self.recovery.set_status(now, partition, status);
-
-        // A defect that the partition has overcome must not be blamed for a later stall.
-        if !status.only_crosses_min_isr(old) {
-            let stalled_by = &mut self.partitions[partition].stalled_by;
-            *stalled_by = stalled_by.filter(|&cause| still_stalls(cause, status));
-        }
 
         self.findings
             .overview

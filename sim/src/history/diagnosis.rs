@@ -12,6 +12,9 @@
 //! For example, broker 2 truncates committed records because of a defect, and is then elected.
 //! [`removed_by_leader`] finds that removal, and [`blame`] returns its defect.
 //!
+//! A defect that a rule names is only a suspect: `confirm.rs` repeats the run with its fix. That experiment cannot
+//! replace the rules. No fix names a fault, and a run often holds with several fixes, because each moves the timing.
+//!
 //! To recognise another bug of Kafka, add a function to [`RULES`].
 
 use super::loss::{Loss, allowance};
@@ -326,7 +329,7 @@ fn deleted_late(loss: &Loss, election: &Tenure) -> bool {
         })
 }
 
-/// Returns why a partition does not recover. `stalled_by` is the defect that a node has reported.
+/// Returns why a partition does not recover. `stalled_by` is the last defect that a node has reported for it.
 /// `could_complete` says that its reassignment recently had all replicas in the ISR.
 pub(super) fn cause_of_stall(
     status: Status,
@@ -337,16 +340,5 @@ pub(super) fn cause_of_stall(
         Cause::Defect(Defect::StuckReassignment)
     } else {
         stalled_by.unwrap_or(Cause::Unknown)
-    }
-}
-
-/// Whether a reported defect still explains a partition whose status has changed.
-pub(super) fn still_stalls(cause: Cause, status: Status) -> bool {
-    match cause {
-        // A halted broker stays down, although its partitions look healthy until its session ends.
-        Cause::Defect(Defect::Kafka3410) => true,
-        // These only prevent an election.
-        Cause::Defect(Defect::ClearedElr | Defect::RemovedReplicaElected) => status.is_offline,
-        _ => status.is_failing() || status.reassignment_backlog.is_some(),
     }
 }

@@ -53,7 +53,7 @@ fn add_burst(bursts: &mut Vec<Burst>, now: SimTime, records: u64) {
 pub(super) struct PartitionHistory {
     pub replicas: Replicas,
     pub commits: Commits,
-    /// The defect that is blamed if the partition does not recover.
+    /// The last defect that has stalled it. If it does not recover, a repetition with the fix tests that suspect.
     pub stalled_by: Option<Cause>,
     /// The causes for which the partition has violated `candidates-complete`.
     pub incomplete_by: Vec<Cause>,

@@ -30,8 +30,6 @@ pub(crate) enum Reason {
     SlowFollower(i32),
     /// A producer needs more requests per second than the round trip to the follower with this id allows.
     RoundTrips(i32),
-    /// The broker with this id was throttled as a follower. This reason is a guess.
-    Throttle(i32),
     /// The topic has records that no follower can fetch.
     RecordTooLarge,
     /// The producer's timeout with this name expired.
@@ -130,10 +128,6 @@ impl Reason {
             Self::RoundTrips(id) => [
                 &format!("batches queued for round trips to follower {id}"),
                 &format!("the batches queued, because each needs a round trip to follower {id}"),
-            ],
-            Self::Throttle(id) => [
-                &format!("probably the follower throttle of broker {id}"),
-                &format!("the reason was probably the follower throttle of broker {id}"),
             ],
             Self::RecordTooLarge => ["a record exceeds replica.fetch.max.bytes"; 2],
             Self::Timeout(setting) => [
