@@ -28,6 +28,7 @@ mod custom;
 mod hidden;
 mod last_fetch;
 mod model;
+mod observed;
 mod position;
 pub mod properties;
 mod setting;

@@ -336,7 +336,7 @@ const HIGH_WATERMARK_ADVANCES: &Counter = &Counter {
     // Hidden followers hold the high watermark back without a reason.
     applies: |setting| setting.hidden == 0,
     update: |step| {
-        // `advances` in `step.rs` tests the steps that append records or raise a fetch offset.
+        // `step.rs` tests the election, and the steps that append records or raise a fetch offset.
         let is_tested = step.effect.advances.is_some();
         let is_stuck = step.effect.advances == Some(false);
         violated_if(is_stuck).given(is_tested)

@@ -10,7 +10,7 @@ use crate::types::TimeMs;
 
 /// The followers that the high watermark waits for (`Partition.maybeIncrementLeaderHW`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) enum HighWatermarkRule {
+pub enum HighWatermarkRule {
     /// The members of the ISR (Kafka up to 0.10.1).
     Isr,
     /// The members of the ISR, and every follower that was caught up within the lag time. This lets

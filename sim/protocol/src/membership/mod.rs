@@ -1,7 +1,7 @@
 //! The rules for joining and leaving the ISR.
 //!
 //! An ISR profile consists of a check period and four rules: [`CaughtUpRule`], `OutOfSyncRule`,
-//! [`JoinRule`] and `HighWatermarkRule`. To add an ISR profile, add a row to
+//! [`JoinRule`] and [`HighWatermarkRule`]. To add an ISR profile, add a row to
 //! [`IsrProfile::rules`]. An [`IsrRule`] changes the decisions of an ISR profile from outside.
 //!
 //! The "lag time" is `replica.lag.time.max.ms`. In names, 4485 stands for KAFKA-4485.
@@ -17,7 +17,7 @@ mod reset;
 pub use caught_up::{CaughtUp, CaughtUpRule};
 pub use custom::{FollowerView, IsrRule, RuleState};
 pub use expression_rule::{Clause, ClauseRule, ExpressionRule, RuleQuantity};
-pub(crate) use high_watermark::HighWatermarkRule;
+pub use high_watermark::HighWatermarkRule;
 pub use join::JoinRule;
 pub(crate) use join::JoinView;
 pub use out_of_sync::LagLimits;
@@ -57,7 +57,7 @@ pub struct IsrRules<'a> {
     /// When a fetch adds its follower to the ISR.
     pub join: JoinRule,
     /// Which followers the high watermark waits for.
-    pub(crate) high_watermark: HighWatermarkRule,
+    pub high_watermark: HighWatermarkRule,
     /// The check period is `replica.lag.time.max.ms` divided by this.
     pub check_period_divisor: i64,
     /// A rule that gets each decision of the others, and may change it.

@@ -48,6 +48,15 @@ impl Hash for ObservedFollower {
 }
 
 impl ObservedFollower {
+    /// Returns a follower whose latest fetch was at `offset`, and that was last caught up at `time`.
+    pub fn caught_up_at(offset: Offset, time: TimeMs) -> Self {
+        ObservedFollower {
+            offset,
+            caught_up_at: time,
+            ..Self::default()
+        }
+    }
+
     /// Records a fetch at `offset`, while the leader's log ends at `log_end`.
     #[inline(always)]
     pub(crate) fn on_fetch(&mut self, offset: Offset, log_end: Offset, now: TimeMs) {
