@@ -9,7 +9,7 @@
 use std::path::{Path, PathBuf};
 
 use isrlab_sim::protocol::Profile;
-use isrlab_sim::protocol::profile::Defect;
+use isrlab_sim::protocol::profile::{Defect, KafkaVersion};
 use itertools::Itertools;
 
 use crate::{Error, Result};
@@ -66,8 +66,8 @@ pub struct Version {
     pub name: String,
     /// The profile that simulates this version. It also selects KRaft or ZooKeeper.
     pub profile: Profile,
-    /// The parts of the version, such as `[4, 0, 2]`. An unknown version has those of its profile.
-    numbers: Vec<u32>,
+    /// The version that decides how brokers are configured. An unknown one has that of its profile.
+    number: KafkaVersion,
 }
 
 impl std::str::FromStr for Version {
@@ -81,8 +81,8 @@ impl std::str::FromStr for Version {
 impl Version {
     /// Uses the `given` profile, or else the one that covers the version. Fails if the version cannot run with it.
     fn new(name: &str, given: Option<Profile>) -> Result<Version> {
-        let release = name.split('-').next().unwrap_or(name);
-        let known = Profile::covering(&format!("kafka-{release}"));
+        let release = KafkaVersion::parse(name.split('-').next().unwrap_or(name));
+        let known = release.and_then(|release| Profile::covering(release, None));
         let Some(profile) = given.or(known.clone()) else {
             let latest = Profile::latest(None, None).base_name();
             return invalid(format!(
@@ -90,44 +90,32 @@ impl Version {
             ));
         };
 
-        let series_name = profile.name().trim_start_matches("kafka-");
-        let series = numbers(series_name.trim_end_matches("-zk"));
-        let numbers = if known.is_some() {
-            numbers(release)
-        } else {
-            series.clone()
+        let has_controller = |number: &KafkaVersion| {
+            if profile.controller.has_zookeeper() {
+                (KafkaVersion::new(0, 10)..KafkaVersion::new(4, 0)).contains(number)
+            } else {
+                *number >= KafkaVersion::new(3, 3)
+            }
         };
-        let version = Version {
-            name: name.to_owned(),
-            profile,
-            numbers,
-        };
-
-        let has_controller = if version.profile.controller.has_zookeeper() {
-            version.is_at_least(0, 10) && !version.is_at_least(4, 0)
-        } else {
-            version.is_at_least(3, 3)
-        };
-        // The series is empty if the profile is not named after a version.
-        if series.is_empty() || !has_controller {
-            return invalid(format!(
+        let number = known.and(release).or(profile.version);
+        let is_plain_version = profile.is_kafka_version() && profile.custom.is_none();
+        match number.filter(has_controller) {
+            Some(number) if is_plain_version => Ok(Version {
+                name: name.to_owned(),
+                profile,
+                number,
+            }),
+            _ => invalid(format!(
                 "Kafka {name} cannot run with the profile {}; expected that of a version, with ZooKeeper \
                  from 0.10 to 3.9 or with KRaft from 3.3 on",
-                version.profile.name()
-            ));
+                profile.name()
+            )),
         }
-        Ok(version)
     }
 
     pub(crate) fn is_at_least(&self, major: u32, minor: u32) -> bool {
-        self.numbers[..] >= [major, minor][..]
+        self.number >= KafkaVersion::new(major, minor)
     }
-}
-
-/// Returns the parts of a text such as `4.0.2`; none if one is not a number.
-fn numbers(text: &str) -> Vec<u32> {
-    let parts: Result<_, _> = text.split('.').map(str::parse).collect();
-    parts.unwrap_or_default()
 }
 
 /// A release or a folder of jars, with the patches that come before it.
@@ -148,10 +136,11 @@ impl Build {
     /// # Errors
     /// If a path has no usable classes, or the version has no profile.
     pub fn find(kafka: &str, classpath: &[PathBuf], profile: Option<Profile>) -> Result<Build> {
-        // A release has four numbers before Kafka 1.0, and three since. Any other text is a folder.
-        let (name, jars) = match numbers(kafka)[..] {
-            [0, _, _, _] | [1..=u32::MAX, _, _] => (kafka.to_owned(), Vec::new()),
-            _ => distribution(kafka)?,
+        let is_release = KafkaVersion::parse(kafka).is_some_and(KafkaVersion::is_release);
+        let (name, jars) = if is_release {
+            (kafka.to_owned(), Vec::new())
+        } else {
+            distribution(kafka)?
         };
 
         let entries = classpath.iter().flat_map(std::env::split_paths);

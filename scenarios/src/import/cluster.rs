@@ -5,6 +5,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use isrlab_sim::protocol::Profile;
+use isrlab_sim::protocol::controller::ControllerKind;
+use isrlab_sim::protocol::profile::KafkaVersion;
 use isrlab_sim::spec::{BrokerSpec, TopicSpec};
 use itertools::Itertools;
 
@@ -21,7 +23,7 @@ const RELEASE_NAMES: [&str; 3] = ["KAFKA_VERSION", "kafka.version", "kafka_versi
 
 /// A release of Kafka, or a version of the protocol that limits the features of newer brokers.
 #[derive(Clone, Debug)]
-struct Version {
+struct StatedVersion {
     /// `None` if isrlab does not know the version.
     profile: Option<Profile>,
     place: String,
@@ -39,7 +41,7 @@ struct PlacedBroker {
 /// The facts about the cluster, collected from all files.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct StatedCluster {
-    versions: Vec<Version>,
+    versions: Vec<StatedVersion>,
     brokers: Vec<PlacedBroker>,
     /// Each `default.replication.factor` with its place; `None` if it is no number.
     replication_factors: Vec<(Option<usize>, String)>,
@@ -108,8 +110,9 @@ impl StatedCluster {
     /// Records a version such as `3.9.1` or `3.9-IV0`.
     fn add_version(&mut self, text: &str, place: String) {
         let numbers = text.split_once("-IV").map_or(text, |(numbers, _)| numbers);
-        let profile = Profile::covering(numbers);
-        self.versions.push(Version { profile, place });
+        let version = KafkaVersion::from_name(numbers);
+        let profile = version.and_then(|version| Profile::covering(version, None));
+        self.versions.push(StatedVersion { profile, place });
     }
 
     /// Returns the profile of the first known version, with ZooKeeper if the files use it and the version has it.
@@ -129,11 +132,11 @@ impl StatedCluster {
         let is_simulated = |profile: &Profile| {
             simulated
                 .iter()
-                .any(|other| other.base_name().trim_end_matches("-zk") == profile.name())
+                .any(|other| other.version == profile.version)
         };
 
         let mut unused = Vec::new();
-        for Version { profile, place } in &self.versions {
+        for StatedVersion { profile, place } in &self.versions {
             let reason = match profile {
                 None => "it is not a version of Kafka that isrlab knows".to_owned(),
                 Some(profile) if is_simulated(profile) => continue,
@@ -291,8 +294,9 @@ fn group_sizes<'a>(names: impl Iterator<Item = &'a String>) -> Vec<usize> {
 
 /// Returns the profile of the same version with ZooKeeper, if the files use it and there is one.
 fn with_controller(profile: &Profile, has_zookeeper: Option<bool>) -> Profile {
-    let name = format!("{}-zk", profile.name());
-    Profile::all()
-        .find(|other| has_zookeeper == Some(true) && other.name() == name)
-        .unwrap_or_else(|| profile.clone())
+    let with_zookeeper = profile
+        .version
+        .filter(|_| has_zookeeper == Some(true))
+        .and_then(|version| Profile::covering(version, Some(ControllerKind::ZooKeeper)));
+    with_zookeeper.unwrap_or_else(|| profile.clone())
 }

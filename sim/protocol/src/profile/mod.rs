@@ -9,6 +9,7 @@
 
 mod client;
 mod defect;
+mod kafka_version;
 mod subject;
 mod versions;
 
@@ -17,6 +18,7 @@ use std::sync::Arc;
 
 pub use client::{ClientProfile, UnknownClientVersion};
 pub use defect::{Defect, Defects, Fix};
+pub use kafka_version::KafkaVersion;
 
 use super::client::ProducerSettings;
 use super::controller::kraft::{RestartRule, ShrinkRule};
@@ -34,6 +36,7 @@ macro_rules! table {
      $($name:literal, $changes:literal, { $($($field:ident).+ = $value:expr;)* })*) => {
         [$copy, $({
             $entry.name = $name;
+            $entry.version = KafkaVersion::from_name($name);
             $entry.changes = $changes;
             $($entry.$($field).+ = $value;)*
             $copy
@@ -90,6 +93,8 @@ pub enum FetchSizeRule {
 pub struct Profile {
     /// `kafka-0.10.1` and the like, or the name of a bare ISR profile.
     name: &'static str,
+    /// The version in its name; `None` for a bare ISR profile.
+    pub version: Option<KafkaVersion>,
     /// Changes since the version before, in full sentences; empty for a bare ISR profile.
     pub changes: &'static str,
     /// The built-in rules for joining and leaving the ISR.
@@ -204,7 +209,8 @@ impl Profile {
     /// Whether a real broker finishes a change of leaders only when its idle fetchers have ended
     /// their requests (`ReplicaManager.becomeLeaderOrFollower` before 1.1, KAFKA-6051).
     pub fn waits_for_fetchers(&self) -> bool {
-        broker_version(self.name).is_some_and(|version| version < vec![1, 1])
+        self.version
+            .is_some_and(|version| version < KafkaVersion::new(1, 1))
     }
 
     /// Returns the rules of its ISR profile, with the custom one.
@@ -220,6 +226,7 @@ impl Profile {
     pub fn of_isr(isr_profile: IsrProfile) -> Profile {
         Profile {
             name: isr_profile.name(),
+            version: None,
             changes: "",
             isr_profile,
             new_leader_reset: isr_profile.original_leader_reset(),
@@ -231,18 +238,17 @@ impl Profile {
             fetch_size_rule: FetchSizeRule::FirstRecordAlways,
             // These have every released setting, and like 0.11 no limit by default.
             timestamp_rules: Some(TimestampRules::V3_6),
-            ..Profile::version("kafka-0.11.0")
+            ..Profile::named("kafka-0.11.0")
         }
     }
 
     /// Whether the profile is based on a Kafka version, and not on a bare ISR profile.
     pub fn is_kafka_version(&self) -> bool {
-        // Every version describes its changes, and `of_isr` leaves them empty.
-        !self.changes.is_empty()
+        self.version.is_some()
     }
 
     /// Returns the entry of [`Self::VERSIONS`] with this name. Panics if there is none.
-    fn version(name: &str) -> Profile {
+    fn named(name: &str) -> Profile {
         Profile::VERSIONS
             .into_iter()
             .find(|profile| profile.name == name)
@@ -257,39 +263,28 @@ impl Profile {
         versions.chain(IsrProfile::ALL.into_iter().map(Profile::of_isr))
     }
 
-    /// Returns the latest Kafka version up to `limit`, such as `[3, 9, 1]`, with this kind of
+    /// Returns the latest Kafka version up to `limit`, such as 3.9.1, with this kind of
     /// controller. If none is that old, it returns the oldest. `None` allows any value, and prefers KRaft.
-    pub fn latest(limit: Option<&[u32]>, controller: Option<ControllerKind>) -> Profile {
+    pub fn latest(limit: Option<KafkaVersion>, controller: Option<ControllerKind>) -> Profile {
         let mut profiles = [&Profile::ZOOKEEPER_VERSIONS[..], &Profile::VERSIONS].concat();
         if let Some(kind) = controller {
             profiles.retain(|profile| profile.controller.kind() == kind);
         }
 
         // The sort is stable, so a KRaft profile stays after the ZooKeeper profile of the same version.
-        let version_of = |profile: &Profile| broker_version(profile.name).unwrap_or_default();
-        profiles.sort_by_key(version_of);
+        profiles.sort_by_key(|profile| profile.version);
 
-        let is_old_enough =
-            |profile: &&Profile| limit.is_none_or(|limit| version_of(profile)[..] <= *limit);
+        let is_old_enough = |profile: &&Profile| limit.is_none() || profile.version <= limit;
         let latest = profiles.iter().rfind(is_old_enough);
         latest.unwrap_or(&profiles[0]).clone()
     }
 
     /// Returns the last profile of a version's series that is not newer than the version, such as
-    /// `kafka-3.9-zk` for `3.9.1-zk`. The patch release need not exist.
-    pub fn covering(version: &str) -> Option<Profile> {
-        let wanted = broker_version(version)?;
-        let controller = version
-            .ends_with("-zk")
-            .then_some(ControllerKind::ZooKeeper);
-        let profile = Profile::latest(Some(&wanted), controller);
-
-        // Before 1.0 a series had three numbers, as in 0.10.2.1.
-        let series_length = if wanted[0] == 0 { 3 } else { 2 };
-        let series = wanted.get(..series_length)?;
-        let is_in_series = broker_version(profile.name)?.starts_with(series);
-        let has_extra_numbers = wanted.len() > series_length + 1;
-        (is_in_series && !has_extra_numbers).then_some(profile)
+    /// `kafka-3.9` for 3.9.1. The patch release need not exist. `controller` is as for [`Self::latest`].
+    pub fn covering(version: KafkaVersion, controller: Option<ControllerKind>) -> Option<Profile> {
+        let profile = Profile::latest(Some(version), controller);
+        let is_in_series = profile.version?.starts_with(version.series()?);
+        is_in_series.then_some(profile)
     }
 
     /// Returns the profile with the defects `added` and without the defects `fixed`.
@@ -381,7 +376,7 @@ impl Profile {
 
     /// Whether the version can have eligible leader replicas: 4.0 and later, and the preview in 3.9.
     pub fn supports_elr(&self) -> bool {
-        self.base_name() == "kafka-3.9" || version_number(self.base_name()) >= version_number("4.0")
+        self.base_name() == "kafka-3.9" || self.version >= Some(KafkaVersion::new(4, 0))
     }
 
     /// Returns the profile with eligible leader replicas (KIP-966) switched on or off.
@@ -427,46 +422,37 @@ impl FromStr for Profile {
             return Ok(profile);
         }
 
-        let is_release = name.starts_with("kafka-") && last_release_before(name).is_none();
-        match Profile::covering(name) {
-            Some(profile) if is_release => Ok(profile),
-            _ => Err(UnknownProfile { name: name.into() }),
-        }
+        let known_release = split_name(name).filter(|&(version, _)| {
+            name.starts_with("kafka-") && last_release_before(version).is_none()
+        });
+        known_release
+            .and_then(|(version, controller)| Profile::covering(version, controller))
+            .ok_or_else(|| UnknownProfile { name: name.into() })
     }
 }
 
-/// Returns the numbers in a name such as `kafka-2.5` or `2.5.1`; `None` if the name is not a version.
-fn version_number(name: &str) -> Option<Vec<u32>> {
-    let digits = name
-        .strip_prefix("kafka-")
-        .or(name.strip_prefix('v'))
-        .unwrap_or(name);
-    digits.split('.').map(|part| part.parse().ok()).collect()
+/// Returns the version in a name such as `kafka-3.9.1-zk`, and the controller that its suffix demands.
+fn split_name(name: &str) -> Option<(KafkaVersion, Option<ControllerKind>)> {
+    let without_suffix = name.strip_suffix("-zk");
+    let version = KafkaVersion::from_name(without_suffix.unwrap_or(name))?;
+    Some((version, without_suffix.map(|_| ControllerKind::ZooKeeper)))
 }
 
-/// Like [`version_number`], but the name may end with `-zk`.
-fn broker_version(name: &str) -> Option<Vec<u32>> {
-    version_number(name.strip_suffix("-zk").unwrap_or(name))
-}
-
-/// Returns the last known release of a version's series, if the version is newer than that.
-fn last_release_before(name: &str) -> Option<&'static str> {
-    let mut series = broker_version(name)?;
-    let patch = series.pop()?;
-    versions::LAST_RELEASES.iter().copied().find(|last| {
-        let mut last_series = version_number(last).unwrap_or_default();
-        let last_patch = last_series.pop();
-        last_series == series && last_patch < Some(patch)
-    })
+/// Returns the last known release of a version's series, if the version is a newer release.
+fn last_release_before(version: KafkaVersion) -> Option<KafkaVersion> {
+    let mut last_releases = versions::LAST_RELEASES.into_iter();
+    last_releases.find(|last| last.series() == version.series() && *last < version)
 }
 
 /// Says why a version number selects no profile.
 fn version_hint(name: &str) -> Option<String> {
-    let major = broker_version(name)?[0];
-    let has_no_zookeeper = major >= 4 && name.ends_with("-zk");
+    let (version, controller) = split_name(name)?;
+    let has_no_zookeeper = controller.is_some() && version >= KafkaVersion::new(4, 0);
+
     // A series before 1.0 has three numbers, so `0.11` is also tried as `0.11.0`.
-    let profile = Profile::covering(name).or_else(|| Profile::covering(&format!("{name}.0")));
-    Some(match (profile, last_release_before(name)) {
+    let profile = Profile::covering(version, controller)
+        .or_else(|| Profile::covering(version.with_zero(), controller));
+    Some(match (profile, last_release_before(version)) {
         (Some(profile), Some(last)) => format!(
             ": the last known release of that series is {last}, so use {}",
             profile.name
@@ -658,7 +644,7 @@ mod tests {
             ("kafka-3.9", false, RestartRule::KeepsMembership),
             ("kafka-4.0", true, RestartRule::ByPreviousEpoch),
         ] {
-            let controller = Profile::version(name).with_elr(on).unwrap().controller;
+            let controller = Profile::named(name).with_elr(on).unwrap().controller;
             assert!(
                 matches!(controller, ControllerRules::Kraft(rules) if rules.restart == restart),
                 "{name}"

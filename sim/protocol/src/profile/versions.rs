@@ -7,7 +7,9 @@
 //! A *series* is the releases that differ only in their last number, such as 3.9.0 to 3.9.2.
 
 use super::Defect::*;
-use super::{Defects, FetchSizeRule, FollowerTruncation, HighWatermarkOnFetch, Profile, table};
+use super::{
+    Defects, FetchSizeRule, FollowerTruncation, HighWatermarkOnFetch, KafkaVersion, Profile, table,
+};
 use crate::controller::{ControllerRules, kraft, zookeeper};
 use crate::membership::{IsrProfile, NewLeaderReset};
 use crate::quota::{LagWithoutRecords, ThrottleRules};
@@ -17,12 +19,23 @@ use crate::time::{SimDuration, millis};
 use crate::timestamp::TimestampRules;
 
 /// The last known release of each series, from the versions of `kafka-clients` in Maven Central.
-pub(super) const LAST_RELEASES: &[&str] = &[
+pub(super) const LAST_RELEASES: [KafkaVersion; 32] = parse_all([
     "0.8.2.2", "0.9.0.1", "0.10.0.1", "0.10.1.1", "0.10.2.2", "0.11.0.3", "1.0.2", "1.1.1",
     "2.0.1", "2.1.1", "2.2.2", "2.3.1", "2.4.1", "2.5.1", "2.6.3", "2.7.2", "2.8.2", "3.0.2",
     "3.1.2", "3.2.3", "3.3.2", "3.4.1", "3.5.2", "3.6.2", "3.7.2", "3.8.1", "3.9.2", "4.0.2",
     "4.1.2", "4.2.2", "4.3.2", "4.4.0",
-];
+]);
+
+/// Parses the versions of a constant.
+const fn parse_all<const N: usize>(texts: [&str; N]) -> [KafkaVersion; N] {
+    let mut versions = [KafkaVersion::new(0, 0); N];
+    let mut index = 0;
+    while index < N {
+        versions[index] = KafkaVersion::parse(texts[index]).expect("a version");
+        index += 1;
+    }
+    versions
+}
 
 /// Returns the rules of the KRaft controller of a version.
 const fn kraft(major: u8, minor: u8) -> ControllerRules {
@@ -48,6 +61,7 @@ const fn throttle(lag_without_records: LagWithoutRecords) -> Option<ThrottleRule
 /// The first entry of [`Profile::VERSIONS`].
 const OLDEST: Profile = Profile {
     name: "kafka-0.8.2",
+    version: KafkaVersion::parse("0.8.2"),
     changes: "The oldest version that isrlab knows. A follower that is more than replica.lag.max.messages \
               behind leaves the ISR.",
     isr_profile: IsrProfile::MaxMessages,
