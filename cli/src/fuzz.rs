@@ -5,6 +5,7 @@
 use std::time::Duration;
 
 use clap::Args;
+use isrlab_protocol::Profile;
 use isrlab_reports::document;
 use isrlab_reports::run_log::Details;
 use isrlab_reports::table::Identity;
@@ -12,7 +13,6 @@ use isrlab_runner::fuzz::{Fuzzer, Shrinking, heavy_load, random_cluster, with_de
 use isrlab_runner::{Control, ExitCode, Progress, RunError, dask};
 use isrlab_scenarios::ByDefault;
 use isrlab_sim::engine::SimDuration;
-use isrlab_sim::protocol::Profile;
 
 use crate::execute::{Remote, Rerun, RunOptions, parts_path};
 use crate::output::Error;

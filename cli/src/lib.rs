@@ -33,10 +33,10 @@ pub use facade::model_check::{ModelCheck, ModelResults};
 pub use facade::results::{Results, Run};
 pub use facade::scenario::Scenario;
 #[doc(no_inline)]
+pub use isrlab_protocol as protocol;
+#[doc(no_inline)]
 pub use isrlab_scenarios::file;
 pub use isrlab_scenarios::{Diagnostic, Position, Snippet};
-#[doc(no_inline)]
-pub use isrlab_sim::protocol;
 pub use isrlab_sim::summary::MetricValue;
 
 /// The checks of runs and models. `docs/reference/verdicts.md` explains their outcomes.
@@ -57,10 +57,8 @@ pub mod event {
 
 /// An ISR rule in Rust, for [`Scenario::profile_with_rule`].
 pub mod rule {
-    pub use isrlab_sim::protocol::membership::{
-        CaughtUp, FollowerView, IsrRule, LagLimits, RuleState,
-    };
-    pub use isrlab_sim::protocol::{Offset, TimeMs};
+    pub use isrlab_protocol::membership::{CaughtUp, FollowerView, IsrRule, LagLimits, RuleState};
+    pub use isrlab_protocol::{Offset, TimeMs};
 }
 
 /// Your own model: implement stateright's [`Model`](model::Model), and pass it to a

@@ -6,14 +6,14 @@ use std::path::PathBuf;
 
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
+use isrlab_protocol::formula::{Formula, ReaderKind};
+use isrlab_protocol::profile::{Defect, Profile};
 use isrlab_runner::ExitCode;
 use isrlab_scenarios::file::Settings;
 use isrlab_scenarios::{
     FileKind, LibraryEntry, LoadError, OutsideFiles, RuleFile, Scenario, library, library_groups,
     rule_library,
 };
-use isrlab_sim::protocol::formula::{Formula, ReaderKind};
-use isrlab_sim::protocol::profile::{Defect, Profile};
 use itertools::Itertools;
 use serde_json::{Value, json};
 

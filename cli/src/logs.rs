@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use isrlab_kafka::logs::Logs;
+use isrlab_logs::Logs;
 use isrlab_reports::document;
 use isrlab_runner::folder::{CommandKind, Folder, Manifest};
 use isrlab_runner::{ExitCode, quoted};

@@ -5,7 +5,6 @@
 
 use std::io::{self, ErrorKind, Write};
 
-use isrlab_kafka::logs;
 use isrlab_runner::{ExitCode, RunError};
 use isrlab_scenarios::printable;
 use serde_json::{Value, json};
@@ -16,7 +15,7 @@ use serde_json::{Value, json};
 pub(crate) enum Error {
     Runner(#[from] RunError),
     Scenario(#[from] isrlab_scenarios::LoadError),
-    Logs(#[from] logs::Error),
+    Logs(#[from] isrlab_logs::Error),
     /// A run on real brokers failed.
     Real(#[from] isrlab_validation::Error),
     /// The command chose the exit code and the message itself.
@@ -28,7 +27,7 @@ impl Error {
     pub(crate) fn exit_code(&self) -> ExitCode {
         match self {
             Error::Runner(error) => error.exit_code(),
-            Error::Logs(logs::Error::Read { .. }) => ExitCode::Inconclusive,
+            Error::Logs(isrlab_logs::Error::Read { .. }) => ExitCode::Inconclusive,
             Error::Real(error) => error.exit_code(),
             Error::Other(code, _) => *code,
             _ => ExitCode::BadInput,

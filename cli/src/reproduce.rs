@@ -8,7 +8,7 @@ use std::mem::discriminant;
 use std::path::{Path, PathBuf};
 
 use clap::builder::NonEmptyStringValueParser;
-use isrlab_kafka::logs::Period;
+use isrlab_logs::Period;
 use isrlab_reports::table::{Identity, RunTables, logs_tables, write_checks};
 use isrlab_reports::{document, figure};
 use isrlab_runner::folder::{AtomicFile, CommandKind, Folder, Manifest, REPORT_FILE, RUN_PREFIX};

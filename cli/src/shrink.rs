@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
+use isrlab_protocol::Profile;
 use isrlab_reports::document;
 use isrlab_reports::human::listed;
 use isrlab_reports::story::{ShrunkFiles, Violations, write_shrunk};
@@ -13,7 +14,6 @@ use isrlab_runner::folder::OutputKind;
 use isrlab_runner::shrink::{self, checks};
 use isrlab_runner::{CheckKind, ExitCode, Finding, RunError, Status};
 use isrlab_scenarios::{ByDefault, Scenario};
-use isrlab_sim::protocol::Profile;
 
 use crate::args::{Format, Overwrite};
 use crate::output::{self, Error};

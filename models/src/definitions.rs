@@ -6,9 +6,9 @@
 
 use std::sync::Arc;
 
+use isrlab_protocol::formula::{OwnFormula, ReaderKind};
 use isrlab_scenarios::file::{self, Broker, Duration, ScenarioFile, Settings, TimerPhases, Topic};
 use isrlab_scenarios::{InvariantFile, OwnRule, RuleFile, Scenario};
-use isrlab_sim::protocol::formula::{OwnFormula, ReaderKind};
 use isrlab_sim::spec::invariant::Invariant;
 use itertools::Itertools;
 

@@ -1,6 +1,6 @@
 //! Models of Kafka's replication protocol, checked over every run within a stated bound.
 //!
-//! [`CHECKS`] lists the checks. Each [`ModelCheck`](check::ModelCheck) takes [parameters](parameter), builds models
+//! [`CHECKS`] lists the checks. Each [`ModelFamily`](check::ModelFamily) takes [parameters](parameter), builds models
 //! from them, searches these with [`isrlab_checker`], and compares the results with the expected ones. Some models can
 //! convert a counterexample into a scenario for the simulator.
 //!
@@ -28,7 +28,7 @@ pub use error::CheckError;
 pub use replay::ReplayError;
 
 /// All checks. To add one, add its entry here.
-pub static CHECKS: [&check::ModelCheck; 6] = [
+pub static CHECKS: [&check::ModelFamily; 6] = [
     &isr::CHECK,
     &cluster::CHECK,
     &replication::CHECK,
@@ -38,7 +38,7 @@ pub static CHECKS: [&check::ModelCheck; 6] = [
 ];
 
 /// Returns the check with this name or alias.
-pub fn find_check(name: &str) -> Option<&'static check::ModelCheck> {
+pub fn find_check(name: &str) -> Option<&'static check::ModelFamily> {
     CHECKS
         .into_iter()
         .find(|check| check.name == name || check.alias == Some(name))

@@ -27,7 +27,7 @@ macro_rules! describe_properties {
             let results = $of(self).map(|property| {
                 let is_tested = (property.premise)(self, state);
                 let is_violated = !(property.holds)(self, state);
-                isrlab_checker::Evaluation {
+                isrlab_checker::StateEvaluation {
                     is_tested,
                     is_violated,
                 }

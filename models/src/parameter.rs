@@ -8,9 +8,9 @@
 
 use std::ops::RangeInclusive;
 
+use isrlab_protocol::Profile;
 use isrlab_scenarios::{InvariantFile, RuleFile, key_value};
 use isrlab_sim::engine::SimDuration;
-use isrlab_sim::protocol::Profile;
 use itertools::Itertools;
 
 use crate::definitions::Definitions;

@@ -1,7 +1,7 @@
 //! The parts from which models define their properties.
 
 use isrlab_checker::PropertyInfo;
-use isrlab_sim::properties::Property;
+use isrlab_protocol::properties::Property;
 use stateright::Model;
 
 /// Describes a guarantee that simulations check too.

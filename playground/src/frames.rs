@@ -5,13 +5,13 @@
 
 use std::collections::BTreeMap;
 
+use isrlab_protocol::node::Body;
+use isrlab_protocol::{Offset, TimeMs};
 use isrlab_reports::run_log::{RunLog, Window};
 use isrlab_runner::layout::Layout;
 use isrlab_runner::{Control, simulate};
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::event::{ReplicaSample, SentMessage};
-use isrlab_sim::protocol::node::Body;
-use isrlab_sim::protocol::{Offset, TimeMs};
 use isrlab_sim::spec::{ClusterSpec, Node};
 use serde::{Deserialize, Serialize};
 

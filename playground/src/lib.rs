@@ -27,6 +27,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use edit::{Edit, Outline, SETTING_TABLES};
 use frames::Clip;
+use isrlab_protocol::Profile;
 use isrlab_reports::document::{self, Section};
 use isrlab_reports::figure::{self, Drawing, Span};
 use isrlab_reports::human::ms;
@@ -34,7 +35,6 @@ use isrlab_reports::run_log::{Details, RunDetails, RunLog};
 use isrlab_reports::story::SENTENCE_WINDOW;
 use isrlab_runner::{Control, Plan, Progress, Results, RunError, Sampling, parallel};
 use isrlab_scenarios::{Scenario, keys_of, library, library_groups};
-use isrlab_sim::protocol::Profile;
 use isrlab_sim::summary::MetricId;
 use itertools::Itertools;
 pub use page::{Backend, Start, WORKER, page};

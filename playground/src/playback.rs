@@ -6,13 +6,13 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
+use isrlab_protocol::{Acks, IsrProfile};
 use isrlab_reports::figure::Span;
 use isrlab_reports::human::capitalized;
 use isrlab_reports::narrator::{Tone, blocks_only_acks_all, explain};
 use isrlab_reports::run_log::{Occurrence, PartitionHistory, RunDetails, describe_outage};
 use isrlab_runner::Plan;
 use isrlab_sim::event::{BrokerChangeKind, Change, PartitionIndex, Resource, Scope};
-use isrlab_sim::protocol::{Acks, IsrProfile};
 use isrlab_sim::spec::{ClusterSpec, Effect, Impairment, Node};
 use serde::Serialize;
 
@@ -27,7 +27,7 @@ const PARTITIONS_MAX: usize = 256;
 pub(crate) struct Playback {
     profile: String,
     has_zookeeper: bool,
-    /// A copy of [`Profile::counts_added_replicas`](isrlab_sim::protocol::Profile::counts_added_replicas).
+    /// A copy of [`Profile::counts_added_replicas`](isrlab_protocol::Profile::counts_added_replicas).
     counts_added_replicas: bool,
     session_timeout: f64,
     /// `replica.lag.time.max.ms`; `None` if the ISR profile counts records.

@@ -3,12 +3,12 @@
 //! A [`Statistic`] is either a metric of a run, or the *share* of runs in which something happened.
 //! A [`Check`] is one result that can affect the exit code, such as that of a property or an expectation.
 
-use isrlab_runner::stats::Interval;
+use isrlab_protocol::TimeMs;
+use isrlab_protocol::formula::{Formula, MirrorFormula};
+use isrlab_protocol::properties::Property;
+use isrlab_protocol::timestamp::{TimestampPolicy, TimestampType};
+use isrlab_runner::estimates::Interval;
 use isrlab_runner::{Check, CheckKind, Policy, Statistic, Status, Violation};
-use isrlab_sim::properties::Property;
-use isrlab_sim::protocol::TimeMs;
-use isrlab_sim::protocol::formula::{Formula, MirrorFormula};
-use isrlab_sim::protocol::timestamp::{TimestampPolicy, TimestampType};
 use isrlab_sim::summary::metric::{OverSeeds, Unit};
 
 use crate::human;

@@ -1,6 +1,6 @@
 //! Any text can be read and reported as a log.
 
-use isrlab_kafka::logs::Logs;
+use isrlab_logs::Logs;
 use isrlab_reports::document;
 use proptest::prelude::*;
 

@@ -9,9 +9,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use isrlab_protocol::Profile;
 use isrlab_runner::fuzz::{BATCH_SEEDS, Corpus, Coverage, Generator, random_cluster, shorten};
 use isrlab_runner::{CheckKind, Finding, Plan, Sampling, cores, parallel, run};
-use isrlab_sim::protocol::Profile;
 use itertools::Itertools;
 
 const SEARCHES: usize = 8;

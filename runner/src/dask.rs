@@ -13,8 +13,8 @@ use std::time::{Duration, Instant};
 use serde::Deserialize;
 use serde_json::json;
 
-use crate::fuzz::Campaign;
-use crate::parts::Part;
+use crate::execution::parts::Part;
+use crate::search::fuzz::Campaign;
 use crate::{Control, Finished, Parts, Plan, RunError, RunRecord};
 
 /// The number of parts that Dask has at the same time. It bounds the memory.

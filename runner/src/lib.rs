@@ -6,57 +6,34 @@
 //!
 //! Results do not depend on threads, workers or interrupts. Memory does not grow with the number of seeds.
 
-mod check;
-mod check_id;
-mod command_kind;
-mod comparison;
-mod control;
 pub mod dask;
 mod error;
-mod evaluate;
+mod execution;
 mod exit;
-mod experiment;
-mod explanation;
-mod finding;
-pub mod folder;
-pub mod fuzz;
-mod fuzz_results;
-mod gate;
-mod headline;
-pub mod layout;
-mod needs_records;
-mod panic;
-mod parts;
-mod plan;
-mod real;
-mod results;
-mod run;
-mod settling;
-pub mod shrink;
-mod statistic;
-pub mod stats;
-mod sweep;
-mod unvalidated;
+mod search;
+mod verdicts;
 
-pub use check::{
+pub use error::RunError;
+pub use execution::comparison::Comparison;
+pub use execution::control::{ClassicsProgress, Control, Progress, parallel};
+pub use execution::parts::{Finished, PartSizes, Parts};
+pub use execution::plan::{Cell, Plan, Seeds, options, quoted};
+pub use execution::real::{Reproduction, Row};
+pub use execution::results::{CellResult, Results};
+pub use execution::run::{ProducerRecord, Run, RunRecord, Sampling, run, run_unobserved, simulate};
+pub use execution::statistic::{PROPORTIONS, Proportion, Statistic};
+pub use execution::{estimates, folder, layout};
+pub use exit::ExitCode;
+pub use search::{fuzz, shrink};
+pub use verdicts::check::{
     Check, CheckKey, CheckTotal, FailedRun, InvariantFacts, Margin, Outcome, Policy, Status,
     Strictness, Violation,
 };
-pub use check_id::{CheckId, CheckKind, Fact};
-pub use comparison::Comparison;
-pub use control::{ClassicsProgress, Control, Progress, parallel};
-pub use error::RunError;
-pub use exit::ExitCode;
-pub use explanation::{Change, Explanation, Remedy, page_of};
-pub use finding::Finding;
-pub use gate::Gate;
-pub use headline::{HEADLINES, Harm, Headline};
-pub use parts::{Finished, PartSizes, Parts};
-pub use plan::{Cell, Plan, Seeds, options, quoted};
-pub use real::{Reproduction, Row};
-pub use results::{CellResult, Results};
-pub use run::{ProducerRecord, Run, RunRecord, Sampling, run, run_unobserved, simulate};
-pub use statistic::{PROPORTIONS, Proportion, Statistic};
+pub use verdicts::check_id::{CheckId, CheckKind, Fact};
+pub use verdicts::explanation::{Change, Explanation, Remedy, page_of};
+pub use verdicts::finding::Finding;
+pub use verdicts::gate::Gate;
+pub use verdicts::headline::{HEADLINES, Harm, Headline};
 
 /// The version of isrlab, as manifests record it.
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");

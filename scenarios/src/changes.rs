@@ -18,9 +18,9 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use isrlab_sim::protocol::Profile;
-use isrlab_sim::protocol::formula::ReaderKind;
-use isrlab_sim::protocol::membership::IsrRule;
+use isrlab_protocol::Profile;
+use isrlab_protocol::formula::ReaderKind;
+use isrlab_protocol::membership::IsrRule;
 use itertools::Itertools;
 
 use crate::build::rules::OwnRule;

@@ -5,8 +5,8 @@
 
 use std::iter::successors;
 
+use isrlab_protocol::properties::Property;
 use isrlab_sim::event::Cause;
-use isrlab_sim::properties::Property;
 use itertools::Itertools;
 
 use crate::file::ScenarioFile;

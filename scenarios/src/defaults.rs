@@ -4,9 +4,9 @@
 
 use std::collections::BTreeMap;
 
-use isrlab_sim::protocol::Profile;
-use isrlab_sim::protocol::profile::ClientProfile;
-use isrlab_sim::protocol::value::MILLIS_MAX;
+use isrlab_protocol::Profile;
+use isrlab_protocol::profile::ClientProfile;
+use isrlab_protocol::value::MILLIS_MAX;
 
 use crate::file::{Mirror, Settings};
 

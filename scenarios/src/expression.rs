@@ -9,8 +9,8 @@
 use std::cell::RefCell;
 use std::ops::{Range, RangeInclusive};
 
+use isrlab_protocol::expression::{Expression, Operator, Quantity, Unit};
 use isrlab_sim::engine::SimDuration;
-use isrlab_sim::protocol::expression::{Expression, Operator, Quantity, Unit};
 use itertools::Itertools;
 use proc_macro2::{TokenStream, TokenTree};
 use syn::spanned::Spanned;

@@ -3,8 +3,8 @@
 //! The page has a section for each table of the format, and one about expressions. The descriptions of the keys come
 //! from the schema, and so from the doc comments in [`crate::file`].
 
-use isrlab_sim::protocol::formula::LagInput;
-use isrlab_sim::protocol::membership::{Clause, RuleQuantity};
+use isrlab_protocol::formula::LagInput;
+use isrlab_protocol::membership::{Clause, RuleQuantity};
 use isrlab_sim::spec::invariant::StateQuantity;
 use itertools::Itertools;
 

@@ -6,7 +6,7 @@
 //! A *setting* is a key that Kafka has too. Any other key of a broker, topic or client counts only if an override
 //! has changed it, because it has no default in Kafka.
 
-use isrlab_sim::protocol::Profile;
+use isrlab_protocol::Profile;
 use isrlab_sim::spec::ClusterSpec;
 use itertools::Itertools;
 use serde::{Deserialize, Serialize};

@@ -6,8 +6,8 @@
 //!
 //! Loading does none of this work, so the cells of a sweep do not pay for it.
 
-use isrlab_sim::protocol::Profile;
-use isrlab_sim::protocol::timestamp::Compression;
+use isrlab_protocol::Profile;
+use isrlab_protocol::timestamp::Compression;
 use itertools::Itertools;
 
 use crate::build::supported::{has_effect, has_setting};

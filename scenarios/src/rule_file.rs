@@ -5,7 +5,7 @@
 
 use std::path::Path;
 
-use isrlab_sim::protocol::formula::{Formula, LagInput};
+use isrlab_protocol::formula::{Formula, LagInput};
 use isrlab_sim::spec::FaultSpec;
 use isrlab_sim::spec::invariant::Invariant;
 use itertools::Itertools;

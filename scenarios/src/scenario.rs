@@ -11,12 +11,12 @@
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
+use isrlab_protocol::Profile;
+use isrlab_protocol::formula::OwnFormula;
+use isrlab_protocol::properties::Property;
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::event::Cause;
 use isrlab_sim::history::Violation;
-use isrlab_sim::properties::Property;
-use isrlab_sim::protocol::Profile;
-use isrlab_sim::protocol::formula::OwnFormula;
 use isrlab_sim::spec::ClusterSpec;
 use isrlab_sim::spec::invariant::Invariant;
 use isrlab_sim::summary::{MetricId, RunSummary, Subset};

@@ -1,6 +1,6 @@
 //! Generates the reference page about Kafka versions, from the protocol's tables of profiles, defects and clients.
 
-use isrlab_sim::protocol::profile::{ClientProfile, Defect, Profile};
+use isrlab_protocol::profile::{ClientProfile, Defect, Profile};
 
 use crate::markdown::{code, table};
 

@@ -5,8 +5,8 @@
 
 use crate::event::Cause;
 use crate::history::{Findings, Violation};
-use crate::protocol::membership::{IsrProfile, JoinRule};
-use crate::protocol::profile::{Defect, Profile};
+use isrlab_protocol::membership::{IsrProfile, JoinRule};
+use isrlab_protocol::profile::{Defect, Profile};
 
 /// The result of repeating the run under a profile with fixes.
 struct Repetition {
@@ -166,7 +166,7 @@ mod tests {
     use super::*;
     use crate::engine::SimTime;
     use crate::event::Cause::{DiskLoss, Unknown};
-    use crate::properties::Property;
+    use isrlab_protocol::properties::Property;
 
     const FIRST: Cause = Cause::Defect(Defect::ForgottenProposal);
     const SECOND: Cause = Cause::Defect(Defect::StaleMinIsr);

@@ -14,16 +14,16 @@ use crate::hardware::machine::Machine;
 use crate::hardware::network::{Envelope, MessageId, Network, Peer};
 use crate::hardware::scheduled::{NodeId, Scheduled, ShareEvent};
 use crate::monitor::{Monitor, Reporter};
-use crate::protocol::controller::kraft::ControllerError;
-use crate::protocol::controller::{BrokerIndex, PartitionIndex};
-use crate::protocol::node::{
-    self, AlteredPartition, Body, BrokerChangeKind, Config, ConnectionId, ControllerNode, Delay,
-    Effects, Generation, LargestTimestamp, Message, NodeEvent, ProduceBatch, Proposal, Timer,
-};
-use crate::protocol::{Offset, ProduceError, TimeMs};
 use crate::summary::TimestampStats;
 use crate::timestamps::Timestamps;
 use crate::view::LatestLeader;
+use isrlab_protocol::controller::kraft::ControllerError;
+use isrlab_protocol::controller::{BrokerIndex, PartitionIndex};
+use isrlab_protocol::node::{
+    self, AlteredPartition, Body, BrokerChangeKind, Config, ConnectionId, ControllerNode, Delay,
+    Effects, Generation, LargestTimestamp, Message, NodeEvent, ProduceBatch, Proposal, Timer,
+};
+use isrlab_protocol::{Offset, ProduceError, TimeMs};
 
 /// The id in events of a message that bypasses the network, and so has no [`MessageId`].
 const DIRECT_MESSAGE_ID: u32 = u32::MAX;

@@ -3,7 +3,7 @@
 //! A condition has the value 0 for false and 1 for true. For example, if `lag` is from 2 to 5, then `lag + 1`
 //! is from 3 to 6. `lag < 9` is from 1 to 1, and so certainly true. `lag < 4` is from 0 to 1, and so unknown.
 
-use crate::protocol::expression::{Expression, Operator};
+use isrlab_protocol::expression::{Expression, Operator};
 
 /// The lowest and the highest possible value. In nanoseconds, the error of a timestamp can exceed 64 bits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -48,7 +48,6 @@ mod view;
 mod world;
 
 pub use confirm::{known_bugs, with_fixes};
-pub use isrlab_protocol::{self as protocol, properties};
 pub use simulation::{SelfCheckFailure, Simulation};
 pub use world::{Overload, RunEnd, RunOptions, WORK_PER_CHECK};
 

@@ -7,9 +7,9 @@ use std::ops::Range;
 
 use crate::hardware::machine::Machine;
 use crate::hardware::network::Network;
-use crate::protocol::controller::PartitionIndex;
-use crate::protocol::node::{Broker, Config, Host, Replica};
-use crate::protocol::{FollowerState, History, LogOffsets, Offset, ReplicaSlot, TermId};
+use isrlab_protocol::controller::PartitionIndex;
+use isrlab_protocol::node::{Broker, Config, Host, Replica};
+use isrlab_protocol::{FollowerState, History, LogOffsets, Offset, ReplicaSlot, TermId};
 
 /// The replica of a partition that began to lead in the highest epoch. A broker forgets its role
 /// when it stops, so its state alone cannot tell.

@@ -10,7 +10,7 @@ use clap::builder::PossibleValuesParser;
 use clap::error::ErrorKind;
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches, Subcommand, ValueEnum};
 use isrlab_checker::Limits;
-use isrlab_models::check::{ModelCheck, Request};
+use isrlab_models::check::{ModelFamily, Request};
 use isrlab_models::parameter::{Parameter, ParameterKind, Values};
 use isrlab_models::{CHECKS, find_check};
 use isrlab_runner::RunError;
@@ -114,7 +114,7 @@ pub(crate) struct Listen {
 /// Each check is a subcommand.
 #[derive(Clone, Debug)]
 pub(crate) struct ModelArgs<T> {
-    pub check: &'static ModelCheck,
+    pub check: &'static ModelFamily,
     pub values: Values,
     pub options: T,
 }
@@ -211,7 +211,7 @@ impl<T: Args> FromArgMatches for ModelArgs<T> {
 
 impl<T: Args> Subcommand for ModelArgs<T> {
     fn augment_subcommands(command: Command) -> Command {
-        let subcommand = |check: &ModelCheck| {
+        let subcommand = |check: &ModelFamily| {
             let command = Command::new(check.name)
                 .visible_aliases(check.alias)
                 .about(check.about)

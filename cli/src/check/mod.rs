@@ -17,6 +17,7 @@ use isrlab_checker::Verdict;
 use isrlab_models::CheckError;
 use isrlab_models::check::{Cell, Progress, Request, Results};
 use isrlab_models::parameter::{Argument, Values};
+use isrlab_protocol::Profile;
 use isrlab_reports::document::check::{
     CheckView, Detail, counterexample_text, document, page, results_csv,
 };
@@ -25,7 +26,6 @@ use isrlab_runner::folder::{
     AtomicFile, CommandKind, Comment, Folder, Manifest, REPORT_FILE, stamped,
 };
 use isrlab_runner::{Check, CheckTotal, ExitCode, Fact, Outcome, RunError, Status, quoted};
-use isrlab_sim::protocol::Profile;
 use itertools::Itertools;
 use serde_json::json;
 

@@ -4,12 +4,12 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use isrlab_protocol::membership::IsrRule;
 use isrlab_runner::{Control, Gate, Plan, Sampling, cores, parallel, run, run_unobserved};
 use isrlab_scenarios::file::ScenarioFile;
 use isrlab_scenarios::{ByDefault, Changes, OutsideFiles};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::Observer;
-use isrlab_sim::protocol::membership::IsrRule;
 
 use super::error::Error;
 use super::results::Results;

@@ -1,8 +1,8 @@
 //! The `DescribeShareGroupOffsets` response, byte for byte: against hand-worked examples, and in
 //! version 0 against the `kafka-protocol` crate, whose release 0.18 has no version 1.
 
-use isrlab_sim::protocol::share::ShareOffset;
-use isrlab_sim::protocol::share::wire::{
+use isrlab_protocol::share::ShareOffset;
+use isrlab_protocol::share::wire::{
     DescribeShareGroupOffsets, DescribedGroup, DescribedPartition, DescribedTopic, WireError,
 };
 use kafka_protocol::messages::describe_share_group_offsets_response::*;

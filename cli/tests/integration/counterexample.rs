@@ -1,8 +1,8 @@
 //! Replays scenarios that a model check saved.
 
+use isrlab_protocol::Profile;
 use isrlab_scenarios::Scenario;
 use isrlab_sim::event::Observer;
-use isrlab_sim::protocol::Profile;
 use isrlab_sim::summary::RunSummary;
 use isrlab_sim::{RunOptions, Simulation};
 

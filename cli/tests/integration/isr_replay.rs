@@ -4,10 +4,10 @@ use isrlab_models::isr::{
     Action, Behaviour, Budget, Focus, Graph, Schedule, Setting, Snapshot, Start, TimedEvent,
     Witness, exact_bound, properties, scenario, verify,
 };
+use isrlab_protocol::IsrProfile;
 use isrlab_scenarios::{ExpectationObserver, Status};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{Event, Interest, Observer, Step, StepKind};
-use isrlab_sim::protocol::IsrProfile;
 
 use crate::common::Lab;
 use crate::counterexample::{parse, run};

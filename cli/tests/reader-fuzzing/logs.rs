@@ -1,7 +1,7 @@
 //! Broker logs, plain or compressed, and their summary.
 #![no_main]
 
-use isrlab_kafka::logs::{Logs, Summary};
+use isrlab_logs::{Logs, Summary};
 
 libfuzzer_sys::fuzz_target!(|bytes: &[u8]| {
     reader_fuzzing::with_file(bytes, |files| {

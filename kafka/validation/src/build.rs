@@ -8,8 +8,8 @@
 
 use std::path::{Path, PathBuf};
 
-use isrlab_sim::protocol::Profile;
-use isrlab_sim::protocol::profile::{Defect, KafkaVersion};
+use isrlab_protocol::Profile;
+use isrlab_protocol::profile::{Defect, KafkaVersion};
 use itertools::Itertools;
 
 use crate::{Error, Result};

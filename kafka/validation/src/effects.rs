@@ -4,7 +4,7 @@
 //! harness does not wait: it starts the fault at the time that a simulation gave. So this module checks afterwards that
 //! the real cluster had the same event by then.
 
-use isrlab_kafka::logs::{Author, Logs, number_after, parse_time};
+use isrlab_logs::{Author, Logs, number_after, parse_time};
 use isrlab_sim::spec::FaultTrigger;
 
 use crate::Plan;

@@ -49,7 +49,7 @@ pub enum Error {
     Scenario(#[from] LoadError),
     /// The logs of the nodes cannot be read.
     #[error(transparent)]
-    Logs(#[from] isrlab_kafka::logs::Error),
+    Logs(#[from] isrlab_logs::Error),
     /// The simulator refuses the cluster.
     #[error(transparent)]
     Spec(#[from] SpecError),

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
-use isrlab_kafka::logs::number_after;
+use isrlab_logs::number_after;
 use sha2::{Digest, Sha256};
 use tempfile::TempDir;
 

@@ -6,8 +6,8 @@
 
 use std::collections::BTreeMap;
 
-use isrlab_kafka::logs::{Logs, NO_LEADER, number_after, parse_time};
-use isrlab_sim::protocol::Offset;
+use isrlab_logs::{Logs, NO_LEADER, number_after, parse_time};
+use isrlab_protocol::Offset;
 use itertools::Itertools;
 
 use crate::Plan;

@@ -8,12 +8,12 @@
 
 use std::collections::BTreeMap;
 
+use isrlab_protocol::client::OffsetReset;
 use isrlab_scenarios::Scenario;
 use isrlab_scenarios::file::{ClientLibrary, Settings};
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::event::{Change, Event, Interest, Observer, RecordEvent};
 use isrlab_sim::history::{CheckerConfig, Findings};
-use isrlab_sim::protocol::client::OffsetReset;
 use isrlab_sim::spec::clock::TimestampUnit;
 use isrlab_sim::spec::{
     BrokerFault, BrokerRef, BrokerSpec, ClusterSpec, Effect, FaultSpec, FaultTrigger, LinkSet,

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeSet;
 
-use isrlab_kafka::logs::{Author, Direction, Logs, NO_LEADER, number_after, parse_time};
+use isrlab_logs::{Author, Direction, Logs, NO_LEADER, number_after, parse_time};
 use isrlab_sim::history::Findings;
 use itertools::Itertools;
 

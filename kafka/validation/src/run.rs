@@ -8,7 +8,7 @@ use std::path::Path;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant, UNIX_EPOCH};
 
-use isrlab_kafka::logs::Logs;
+use isrlab_logs::Logs;
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::history::Findings;
 

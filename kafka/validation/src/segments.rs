@@ -6,7 +6,7 @@
 
 use std::path::Path;
 
-use isrlab_sim::protocol::Offset;
+use isrlab_protocol::Offset;
 
 use crate::build::files;
 use crate::{Error, Result, read};

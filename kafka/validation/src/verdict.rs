@@ -8,11 +8,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use isrlab_protocol::properties::Property;
 use isrlab_runner::{Cell, Check, CheckKind, Fact, RunError, RunRecord, Status, simulate};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{Cause, Change, Event, Observer, PartitionIndex};
 use isrlab_sim::history::{Recovery, Violation};
-use isrlab_sim::properties::Property;
 use isrlab_sim::spec::{ClusterSpec, TimerPhases};
 use isrlab_sim::summary::RunSummary;
 
@@ -454,7 +454,7 @@ fn times_applied(run: &RealRun, fault: &str) -> u64 {
 
 #[cfg(test)]
 mod tests {
-    use isrlab_kafka::logs::Logs;
+    use isrlab_logs::Logs;
     use isrlab_runner::Plan;
     use isrlab_runner::Strictness;
     use isrlab_scenarios::Scenario;

@@ -30,7 +30,7 @@ pub use error::Error;
 pub use explore::ExplorerModel;
 pub use limits::{Limits, StopReason};
 pub use memory::{free_memory, release_memory};
-pub use property::{Evaluation, PropertyInfo, PropertyKind, PropertyResults};
+pub use property::{PropertyInfo, PropertyKind, PropertyResults, StateEvaluation};
 pub use report::{ActionCount, PropertyReport, Report, Verdict};
 pub use search::{OnProgress, Paths, check, check_with_paths};
 

@@ -9,7 +9,9 @@ use std::sync::{Arc, Mutex};
 use stateright::{Expectation, Model, Property};
 
 use crate::property::{Condition, conditions};
-use crate::{Describe, Evaluation, MAX_ACTION_KINDS, PropertyInfo, PropertyResults, Searchable};
+use crate::{
+    Describe, MAX_ACTION_KINDS, PropertyInfo, PropertyResults, Searchable, StateEvaluation,
+};
 
 /// Wraps a model, and forwards [`Model`] to it. Clones share the model, so it need not implement [`Clone`].
 pub(super) struct Plain<M: Model> {
@@ -104,7 +106,7 @@ impl<M: Searchable> Describe for Plain<M> {
         PropertyResults::of(self.inner.properties.iter().map(|property| {
             let is_true = (property.condition)(&self.inner.model, state);
             let is_sometimes = property.expectation == Expectation::Sometimes;
-            Evaluation {
+            StateEvaluation {
                 is_tested: !is_sometimes || is_true,
                 is_violated: !is_sometimes && !is_true,
             }

@@ -89,7 +89,7 @@ pub(crate) use conditions;
 
 /// The result for one property in one state.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Evaluation {
+pub struct StateEvaluation {
     /// The property's premise is true.
     pub is_tested: bool,
     /// The property is false.
@@ -107,7 +107,7 @@ pub struct PropertyResults {
 
 impl PropertyResults {
     /// Packs the evaluation of each property.
-    pub fn of(properties: impl IntoIterator<Item = Evaluation>) -> Self {
+    pub fn of(properties: impl IntoIterator<Item = StateEvaluation>) -> Self {
         let mut results = Self::default();
         for (bit, evaluation) in properties.into_iter().enumerate() {
             results.premises |= u32::from(evaluation.is_tested) << bit;

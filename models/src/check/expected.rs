@@ -56,7 +56,7 @@ impl Comparison {
     }
 }
 
-isrlab_sim::protocol::serialize_as! { Comparison: |comparison| comparison.to_string(); }
+isrlab_protocol::serialize_as! { Comparison: |comparison| comparison.to_string(); }
 
 /// Returns the rows of all tables.
 pub fn table() -> Vec<ExpectedResult> {

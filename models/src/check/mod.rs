@@ -1,6 +1,6 @@
 //! The pipeline that all checks share.
 //!
-//! A *check* is one subcommand of `isrlab check`. [`ModelCheck::run`] builds the models that a [`Request`] describes,
+//! A *check* is one subcommand of `isrlab check`. [`ModelFamily::run`] builds the models that a [`Request`] describes,
 //! searches each, compares the results with the tables in `models/expected`, and returns [`Results`].
 //!
 //! A *profile* is a version of the protocol, and a *condition* is a named set of faults. A violated *guarantee* fails
@@ -32,7 +32,7 @@ use crate::replay::{Replay, ReplayError};
 
 /// A family of models with common parameters: one entry of [`CHECKS`](crate::CHECKS).
 #[derive(Debug)]
-pub struct ModelCheck {
+pub struct ModelFamily {
     /// The subcommand of `isrlab check`.
     pub name: &'static str,
     /// Whether its counterexamples can become scenarios for the simulator.
@@ -57,10 +57,10 @@ pub(crate) enum Models {
     Derived(fn(&mut Search<'_>, &mut Results) -> Result<(), CheckError>),
 }
 
-/// The input of [`ModelCheck::run`].
+/// The input of [`ModelFamily::run`].
 #[derive(Clone, Debug, Default)]
 pub struct Request {
-    /// The values of [`ModelCheck::parameters`].
+    /// The values of [`ModelFamily::parameters`].
     pub values: Values,
     /// The maximum number of parallel searches; `None` uses all cores. No result depends on it.
     pub threads: Option<usize>,
@@ -175,7 +175,7 @@ impl Request {
     }
 }
 
-impl ModelCheck {
+impl ModelFamily {
     /// Runs the check. A search that reaches a limit is not an error: see [`isrlab_checker::Report::stopped`].
     ///
     /// # Errors

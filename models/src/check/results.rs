@@ -24,7 +24,7 @@
 //!
 //! # Life cycle
 //!
-//! [`ModelCheck::run`](super::ModelCheck::run) builds the results in three steps:
+//! [`ModelFamily::run`](super::ModelFamily::run) builds the results in three steps:
 //!
 //! 1. The check searches its models, adds their reports and cells, and groups the cells into sentences.
 //! 2. [`Results::finish`] judges them by the user's request. Until then, each `kind` is the model's own, and
@@ -70,7 +70,7 @@ impl ProfileNoun {
     }
 }
 
-/// The output of [`ModelCheck::run`](super::ModelCheck::run). It contains nothing that depends on the clock.
+/// The output of [`ModelFamily::run`](super::ModelFamily::run). It contains nothing that depends on the clock.
 #[derive(Default, Serialize)]
 pub struct Results {
     /// The name of the check.

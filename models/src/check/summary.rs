@@ -5,7 +5,7 @@
 //! violated under …". The first line of a summary is its *headline*.
 
 use isrlab_checker::{PropertyKind, Verdict};
-use isrlab_sim::properties::Property;
+use isrlab_protocol::properties::Property;
 use itertools::Itertools;
 
 use super::results::{Cell, ProfileResult, Results, Sentence, limits};

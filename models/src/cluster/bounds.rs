@@ -8,8 +8,8 @@
 
 use std::fmt;
 
-use isrlab_sim::protocol::Profile;
-use isrlab_sim::protocol::profile::{Defect, Fix};
+use isrlab_protocol::Profile;
+use isrlab_protocol::profile::{Defect, Fix};
 use itertools::Itertools;
 
 use crate::error::CheckError;

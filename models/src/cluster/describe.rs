@@ -4,10 +4,10 @@
 //! The *conclusion* follows the last step. It says what is wrong, and gives the command that repeats the steps.
 
 use isrlab_checker::trace::{COMMAND_MARK, PathStep, Value, Variable};
-use isrlab_checker::{Describe, Evaluation, PropertyInfo, PropertyResults, variant_names};
-use isrlab_sim::protocol::controller::BrokerIndex;
-use isrlab_sim::protocol::node::broker::BrokerTimer::{Fetch, FetchExpires};
-use isrlab_sim::protocol::properties::Property::CandidatesComplete;
+use isrlab_checker::{Describe, PropertyInfo, PropertyResults, StateEvaluation, variant_names};
+use isrlab_protocol::controller::BrokerIndex;
+use isrlab_protocol::node::broker::BrokerTimer::{Fetch, FetchExpires};
+use isrlab_protocol::properties::Property::CandidatesComplete;
 use itertools::Itertools;
 use strum::IntoDiscriminant;
 
@@ -59,7 +59,7 @@ impl Describe for Cluster {
                 Violation::Stuck => premise && self.failed_recovery(state, None).is_some(),
                 _ => state.violates(bit),
             };
-            Evaluation {
+            StateEvaluation {
                 is_tested: premise,
                 is_violated,
             }

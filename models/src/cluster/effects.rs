@@ -5,18 +5,18 @@
 
 use std::collections::VecDeque;
 
-use isrlab_sim::protocol::controller::BrokerIndex;
-use isrlab_sim::protocol::controller::kraft::ControllerError;
-use isrlab_sim::protocol::node::broker::BrokerTimer;
-use isrlab_sim::protocol::node::{
+use isrlab_protocol::controller::BrokerIndex;
+use isrlab_protocol::controller::kraft::ControllerError;
+use isrlab_protocol::node::broker::BrokerTimer;
+use isrlab_protocol::node::{
     AlteredPartition, Arena, Body, BrokerChangeKind, Config, ConnectionId, Context, ControllerNode,
     Delay, Effects, Generation, LargestTimestamp, Message, NodeEvent, ProduceBatch, Proposal,
     Timer,
 };
-use isrlab_sim::protocol::properties::partition::RecordId;
-use isrlab_sim::protocol::properties::{Property, PropertySet};
-use isrlab_sim::protocol::time::{SimDuration, SimTime};
-use isrlab_sim::protocol::{Offset, ProduceError, TimeMs};
+use isrlab_protocol::properties::partition::RecordId;
+use isrlab_protocol::properties::{Property, PropertySet};
+use isrlab_protocol::time::{SimDuration, SimTime};
+use isrlab_protocol::{Offset, ProduceError, TimeMs};
 
 use super::choices::Choices;
 use super::shared::Shared;

@@ -3,8 +3,8 @@
 //! A record is *guaranteed* while Kafka's settings promise to keep it. With `min.insync.replicas` 2, it is still
 //! guaranteed after one disk has lost it. After a second disk has lost it, its loss is *allowed*.
 
-use isrlab_sim::protocol::ReplicaSet;
-use isrlab_sim::protocol::properties::partition::{PartitionView, RecordId};
+use isrlab_protocol::ReplicaSet;
+use isrlab_protocol::properties::partition::{PartitionView, RecordId};
 use smallvec::SmallVec;
 
 use super::bounds::Fault;

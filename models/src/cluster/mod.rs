@@ -1,7 +1,7 @@
 //! Searches the simulator's own brokers and controller.
 //!
 //! This model has no rules for ISRs, elections or truncation. It is only the environment of the
-//! [nodes](isrlab_sim::protocol::node): a network, faults, and a clock that stands still.
+//! [nodes](isrlab_protocol::node): a network, faults, and a clock that stands still.
 //!
 //! A *step* is a record, a fault, a timer or a late message. The messages that it causes arrive
 //! within the same step, except for those that the search *delays*. Those arrive in any later step.
@@ -31,12 +31,12 @@ mod tests;
 use std::sync::Arc;
 
 use isrlab_checker::{StopReason, Verdict};
-use isrlab_sim::protocol::Profile;
-use isrlab_sim::protocol::controller::ControllerKind;
-use isrlab_sim::protocol::profile::{Defect, Fix};
+use isrlab_protocol::Profile;
+use isrlab_protocol::controller::ControllerKind;
+use isrlab_protocol::profile::{Defect, Fix};
 use itertools::Itertools;
 
-use crate::check::{Glossary, ModelCheck, Models, ProfileNoun, Results, StateSpace, summary};
+use crate::check::{Glossary, ModelFamily, Models, ProfileNoun, Results, StateSpace, summary};
 use crate::error::CheckError;
 use crate::parameter::{Parameter, Values};
 use bounds::{Bounds, LaneKind};
@@ -58,7 +58,7 @@ const STOPPED_AT_BUG: &str = "A search stops once it has shown its known bug, so
 const ALLOWED_LOSS: &str =
     "A committed record is lost after min.insync.replicas disks lose it. The settings allow that.";
 
-pub(crate) static CHECK: ModelCheck = ModelCheck {
+pub(crate) static CHECK: ModelFamily = ModelFamily {
     name: "cluster",
     has_scenarios: true,
     alias: None,

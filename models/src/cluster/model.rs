@@ -11,11 +11,11 @@ use std::fmt;
 use std::sync::{Arc, Mutex};
 
 use ahash::HashMap;
-use isrlab_sim::protocol::ReplicaSet;
-use isrlab_sim::protocol::controller::BrokerIndex;
-use isrlab_sim::protocol::node::broker::BrokerTimer;
-use isrlab_sim::protocol::node::{Body, Broker};
-use isrlab_sim::protocol::properties::PropertySet;
+use isrlab_protocol::ReplicaSet;
+use isrlab_protocol::controller::BrokerIndex;
+use isrlab_protocol::node::broker::BrokerTimer;
+use isrlab_protocol::node::{Body, Broker};
+use isrlab_protocol::properties::PropertySet;
 use itertools::Itertools;
 use stateright::Model;
 

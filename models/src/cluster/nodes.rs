@@ -11,20 +11,20 @@ use std::hash::{Hash, Hasher};
 use std::rc::Rc;
 
 use ahash::HashMap;
-use isrlab_sim::protocol::client::{Leader, RequestKind, VersionedLeaders};
-use isrlab_sim::protocol::controller::kraft::PartitionState;
-use isrlab_sim::protocol::controller::{BrokerIndex, Controller, PartitionIndex};
-use isrlab_sim::protocol::node::broker::{BrokerTimer, Disk};
-use isrlab_sim::protocol::node::{
+use isrlab_protocol::client::{Leader, RequestKind, VersionedLeaders};
+use isrlab_protocol::controller::kraft::PartitionState;
+use isrlab_protocol::controller::{BrokerIndex, Controller, PartitionIndex};
+use isrlab_protocol::node::broker::{BrokerTimer, Disk};
+use isrlab_protocol::node::{
     Arena, Body, Broker, CLOCK_AT_START_MS, Config, ConnectionId, Context, ControllerNode,
     Generation, Host, Message, PartitionConfig, ProduceBatch, ProduceRequest, Replica,
     ReplicaIndex, setup,
 };
-use isrlab_sim::protocol::partition::Epochs;
-use isrlab_sim::protocol::properties::partition::PartitionView;
-use isrlab_sim::protocol::records::Records;
-use isrlab_sim::protocol::settings::ReplicationSettings;
-use isrlab_sim::protocol::{Acks, LeaderSettings, TermId, TimeMs};
+use isrlab_protocol::partition::Epochs;
+use isrlab_protocol::properties::partition::PartitionView;
+use isrlab_protocol::records::Records;
+use isrlab_protocol::settings::ReplicationSettings;
+use isrlab_protocol::{Acks, LeaderSettings, TermId, TimeMs};
 use smallvec::SmallVec;
 
 use super::bounds::{BROKERS_MAX, Bounds};

@@ -10,14 +10,14 @@ use std::error::Error;
 
 use isrlab_checker::retrace;
 use isrlab_checker::trace::{COMMAND_MARK, PathStep, Trace};
+use isrlab_protocol::controller::BrokerIndex;
+use isrlab_protocol::node::Body;
+use isrlab_protocol::node::broker::BrokerTimer;
+use isrlab_protocol::properties::Property;
 use isrlab_scenarios::file::{BrokerRef, Duration, Expect, Fault, FaultKind, ScenarioFile};
 use isrlab_scenarios::{COUNTEREXAMPLE_MARK, Scenario};
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::event::NoObserver;
-use isrlab_sim::protocol::controller::BrokerIndex;
-use isrlab_sim::protocol::node::Body;
-use isrlab_sim::protocol::node::broker::BrokerTimer;
-use isrlab_sim::protocol::properties::Property;
 use isrlab_sim::spec::MessageKind;
 use isrlab_sim::summary::PropertyHistory;
 use isrlab_sim::{RunOptions, Simulation};

@@ -8,10 +8,10 @@
 
 use std::fmt;
 
-use isrlab_sim::protocol::ReplicaSet;
-use isrlab_sim::protocol::controller::BrokerIndex;
-use isrlab_sim::protocol::node::broker::BrokerTimer;
-use isrlab_sim::protocol::node::{Body, ConnectionId, Generation};
+use isrlab_protocol::ReplicaSet;
+use isrlab_protocol::controller::BrokerIndex;
+use isrlab_protocol::node::broker::BrokerTimer;
+use isrlab_protocol::node::{Body, ConnectionId, Generation};
 
 use super::bounds::{BROKERS_MAX, Fault, LaneKind};
 

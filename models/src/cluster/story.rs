@@ -4,11 +4,11 @@
 //! "a producer sends record 1; broker 1 appends record 1; the fetch response from broker 1 to broker 2 is delayed".
 //! Most clauses come from comparing the states before and after a handler.
 
-use isrlab_sim::protocol::ReplicaSet;
-use isrlab_sim::protocol::controller::BrokerIndex;
-use isrlab_sim::protocol::controller::kraft::{LastKnownLeader, LeaderRecovery, PartitionState};
-use isrlab_sim::protocol::node::Body;
-use isrlab_sim::protocol::node::broker::BrokerTimer;
+use isrlab_protocol::ReplicaSet;
+use isrlab_protocol::controller::BrokerIndex;
+use isrlab_protocol::controller::kraft::{LastKnownLeader, LeaderRecovery, PartitionState};
+use isrlab_protocol::node::Body;
+use isrlab_protocol::node::broker::BrokerTimer;
 use itertools::Itertools;
 
 use super::effects::Effect;

@@ -4,8 +4,8 @@
 //! take the same steps with and without that, and compare the results. The others show that checks can fail.
 
 use isrlab_checker::Describe;
-use isrlab_sim::protocol::node::{Body, Message};
-use isrlab_sim::protocol::properties::Property;
+use isrlab_protocol::node::{Body, Message};
+use isrlab_protocol::properties::Property;
 use proptest::prelude::*;
 use proptest::sample::{Index, select};
 

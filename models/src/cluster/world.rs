@@ -7,11 +7,11 @@
 //! message in the same step can end a violation. In a set of guarantees, bit N stands for the guarantee at index N.
 
 use isrlab_checker::PropertyInfo;
-use isrlab_sim::protocol::ReplicaSet;
-use isrlab_sim::protocol::controller::BrokerIndex;
-use isrlab_sim::protocol::node::{Body, Message};
-use isrlab_sim::protocol::properties::partition::PartitionView;
-use isrlab_sim::protocol::properties::{Property, PropertySet};
+use isrlab_protocol::ReplicaSet;
+use isrlab_protocol::controller::BrokerIndex;
+use isrlab_protocol::node::{Body, Message};
+use isrlab_protocol::properties::partition::PartitionView;
+use isrlab_protocol::properties::{Property, PropertySet};
 use smallvec::SmallVec;
 
 use super::bounds::{Bounds, Budget, LaneKind};

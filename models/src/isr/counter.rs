@@ -6,7 +6,7 @@
 //! Broker 1 is the leader. The built-in properties are about its first follower, broker 2.
 
 use isrlab_checker::PropertyInfo;
-use isrlab_sim::protocol::Offset;
+use isrlab_protocol::Offset;
 
 use super::setting::{Focus, OwnInvariant, Setting};
 use super::state::{BROKER_2_INDEX, Follower, State};

@@ -14,11 +14,9 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use isrlab_sim::protocol::LeaderSettings;
-use isrlab_sim::protocol::expression::{Expression, Unit};
-use isrlab_sim::protocol::membership::{
-    Clause, ClauseRule, ExpressionRule, FollowerView, RuleQuantity,
-};
+use isrlab_protocol::LeaderSettings;
+use isrlab_protocol::expression::{Expression, Unit};
+use isrlab_protocol::membership::{Clause, ClauseRule, ExpressionRule, FollowerView, RuleQuantity};
 
 use super::setting::Setting;
 

@@ -5,8 +5,8 @@
 
 use std::sync::LazyLock;
 
-use isrlab_sim::protocol::membership::IsrProfile;
-use isrlab_sim::protocol::{
+use isrlab_protocol::membership::IsrProfile;
+use isrlab_protocol::{
     Acks, FollowerState, LeaderSettings, LogOffsets, Offset, PartitionLeader, Profile, ReplicaSet,
     TimeMs, UNKNOWN_OFFSET,
 };

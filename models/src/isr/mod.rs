@@ -3,7 +3,7 @@
 //! Start with [`properties`] and `model.rs`. A check has these stages:
 //!
 //! 1. A [`Setting`] describes one leader with its followers. Its [`State`] is finite. Each [`step`](step()) expands it
-//!    into the protocol's own [`PartitionLeader`](isrlab_sim::protocol::PartitionLeader), and compresses it again.
+//!    into the protocol's own [`PartitionLeader`](isrlab_protocol::PartitionLeader), and compresses it again.
 //! 2. A [`Graph`] holds all reachable states.
 //! 3. A [`Counter`] tracks a property along a run. [`exact_bound`] finds its maximum in the graph, or a cycle that
 //!    makes it grow forever.

@@ -4,8 +4,8 @@
 //! caught up. The leader stores such a time too, but a wrong one would excuse its own effect. So only the actions of
 //! the model change this record. It follows the rule of [`ObservedFollower`], in ticks.
 
-use isrlab_sim::properties::ObservedFollower;
-use isrlab_sim::protocol::{Offset, TimeMs};
+use isrlab_protocol::properties::ObservedFollower;
+use isrlab_protocol::{Offset, TimeMs};
 
 use super::setting::Setting;
 
@@ -73,7 +73,7 @@ fn recent_ticks(setting: &Setting) -> u8 {
 
 #[cfg(test)]
 mod tests {
-    use isrlab_sim::protocol::IsrProfile;
+    use isrlab_protocol::IsrProfile;
 
     use super::*;
 

@@ -7,7 +7,7 @@
 //! so the distances 0 and 1 can be any number of records apart. A read can end at either offset, or between them.
 //! The position between them has `distance: 1` and `room: 1`: it takes the distance 1, and the old offset moves to 2.
 
-use isrlab_sim::protocol::Offset;
+use isrlab_protocol::Offset;
 
 use super::setting::Setting;
 use super::state::{Expanded, State, UNKNOWN, expand_with, offset_at};

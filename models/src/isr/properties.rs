@@ -28,8 +28,8 @@
 //!   guarantee too, so its name and sentence are in [`Property`].
 
 use isrlab_checker::PropertyInfo;
-use isrlab_sim::properties::{Property, Subject};
-use isrlab_sim::protocol::IsrProfile;
+use isrlab_protocol::IsrProfile;
+use isrlab_protocol::properties::{Property, Subject};
 
 use super::counter::{Counter, DEFAULTS, End, Limit, NOT_STARTED, Step, Update, violated_if};
 use super::setting::{Focus, Setting};

@@ -22,8 +22,8 @@
 
 use std::hash::{Hash, Hasher};
 
-use isrlab_sim::protocol::membership::{JoinRule, RuleQuantity};
-use isrlab_sim::protocol::{
+use isrlab_protocol::membership::{JoinRule, RuleQuantity};
+use isrlab_protocol::{
     FollowerState, FollowerTimers, LogOffsets, Offset, PartitionLeader, ReplicaSet, TimeMs,
     UNKNOWN_OFFSET,
 };

@@ -9,8 +9,8 @@ use std::collections::VecDeque;
 
 use ahash::{AHashSet, RandomState};
 use isrlab_checker::StopReason;
-use isrlab_sim::protocol::expression::{Expression, Operator};
-use isrlab_sim::protocol::formula::{LagInput, LagInputs, OwnFormula, ReaderKind};
+use isrlab_protocol::expression::{Expression, Operator};
+use isrlab_protocol::formula::{LagInput, LagInputs, OwnFormula, ReaderKind};
 use itertools::{Itertools, iproduct};
 
 use super::LagModel;

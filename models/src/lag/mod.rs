@@ -15,7 +15,7 @@ mod summary;
 use std::sync::Arc;
 
 use isrlab_checker::Describe;
-use isrlab_sim::protocol::formula::{LagInputs, OwnFormula, ReaderKind};
+use isrlab_protocol::formula::{LagInputs, OwnFormula, ReaderKind};
 pub(crate) use rises::{MONOTONE, RISE_IS_REAL, Rises};
 pub(crate) use search::search_all;
 pub(crate) use selection::{SET, condition_parameter, rule_parameter};

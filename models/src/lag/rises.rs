@@ -4,8 +4,8 @@
 //! mirror that restarts must copy some records again. A lag that rises *alone* is an error of its formula.
 
 use isrlab_checker::PropertyInfo;
-use isrlab_sim::properties::Property;
-use isrlab_sim::properties::lag::LagReport;
+use isrlab_protocol::properties::Property;
+use isrlab_protocol::properties::lag::LagReport;
 
 use crate::property::shared;
 use crate::text::counted;

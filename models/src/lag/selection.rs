@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use isrlab_sim::protocol::formula::OwnFormula;
+use isrlab_protocol::formula::OwnFormula;
 use itertools::Itertools;
 
 use super::{Fault, LagModel, NO_FAULT};

@@ -8,8 +8,8 @@
 //! which conditions its lag rises or is wrong.
 
 use isrlab_checker::{PropertyKind, Verdict};
-use isrlab_sim::properties::{Property, lag};
-use isrlab_sim::protocol::formula::Formula;
+use isrlab_protocol::formula::Formula;
+use isrlab_protocol::properties::{Property, lag};
 use itertools::Itertools;
 
 use super::LagModel;

@@ -3,8 +3,8 @@
 //! A formula needs the source's end offset and the last replicated offset (LRO). The end offset comes with each *poll*
 //! for records, or from a separate periodic request, a *sample*. Time passes in *ticks*, which have no real unit.
 
-use isrlab_sim::protocol::formula::Formula;
-use isrlab_sim::protocol::mirror::MirrorFormula;
+use isrlab_protocol::formula::Formula;
+use isrlab_protocol::mirror::MirrorFormula;
 
 /// Maximum ticks from a poll's response to the next poll.
 pub(super) const POLL_PERIOD: u8 = 1;

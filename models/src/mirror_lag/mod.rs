@@ -4,14 +4,14 @@
 //! callback for each. The *meter* calculates the lag from the source's end offset and the last replicated offset (LRO),
 //! by the formula of a profile. It gets the end offset from each poll, or for `end-offsets` from a periodic *sample*.
 //! The condition `timed` counts ticks, to bound the age of an end offset. The task and the meter are those of
-//! [`isrlab_sim::protocol::mirror`].
+//! [`isrlab_protocol::mirror`].
 
 use std::sync::Arc;
 
-use isrlab_sim::protocol::formula::{LagInputs, OwnFormula, ReaderKind};
-use isrlab_sim::protocol::mirror::MirrorFormula;
+use isrlab_protocol::formula::{LagInputs, OwnFormula, ReaderKind};
+use isrlab_protocol::mirror::MirrorFormula;
 
-use crate::check::{ModelCheck, Models};
+use crate::check::{ModelFamily, Models};
 use crate::error::CheckError;
 use crate::lag::{self, Fault, LagModel};
 use crate::parameter::{Parameter, Values};
@@ -25,7 +25,7 @@ pub use constants::{MirrorConstants, MirrorProfile};
 use model::MirrorAction;
 pub use model::MirrorLag;
 
-pub(crate) static CHECK: ModelCheck = ModelCheck {
+pub(crate) static CHECK: ModelFamily = ModelFamily {
     name: "mirror-lag",
     has_scenarios: false,
     alias: Some("kafka-14112"),

@@ -8,9 +8,9 @@
 
 use std::ops::Range;
 
-use isrlab_sim::properties::lag::ReaderProgress;
-use isrlab_sim::protocol::mirror::{LagMeter, MeterState, Reading, SourceTask};
-use isrlab_sim::protocol::{Offset, TimeMs};
+use isrlab_protocol::mirror::{LagMeter, MeterState, Reading, SourceTask};
+use isrlab_protocol::properties::lag::ReaderProgress;
+use isrlab_protocol::{Offset, TimeMs};
 use smallvec::SmallVec;
 
 use super::constants::{MirrorProfile, TIME_TO_LIVE};

@@ -2,7 +2,7 @@
 //!
 //! It has one partition and no time. The controller elects leaders and shrinks the ISR. Each decision is a
 //! LeaderAndIsr request, which a replica may receive late or never. The generations differ in where a new follower
-//! truncates ([`isrlab_sim::protocol::truncation`]), and in what a leader requires of a follower ([`Fencing`]).
+//! truncates ([`isrlab_protocol::truncation`]), and in what a leader requires of a follower ([`Fencing`]).
 //!
 //! The model follows the TLA+ specification by Kafka's committers, and the tests compare its state counts with TLC's.
 //! Three terms come from there:
@@ -13,7 +13,7 @@
 //!
 //! We add an optional [`History`]: the records that a true leader ever committed.
 
-use crate::check::{ModelCheck, Models, StateSpace, summary};
+use crate::check::{ModelFamily, Models, StateSpace, summary};
 use crate::error::CheckError;
 use crate::parameter::{Parameter, Values};
 
@@ -36,7 +36,7 @@ const ELECTIONS: &str = "The controller elects leaders from its own copy of the 
     their terms (leader epochs). \
     Its messages (LeaderAndIsr) can be late, so a replaced leader may still act.";
 
-pub(crate) static CHECK: ModelCheck = ModelCheck {
+pub(crate) static CHECK: ModelFamily = ModelFamily {
     name: "replication",
     has_scenarios: false,
     alias: None,

@@ -4,9 +4,9 @@
 //! how a leader ignores followers whose state is from another leader epoch. "The specification" is the TLA+
 //! specification by Kafka's committers.
 
-use isrlab_sim::protocol::FollowerTruncation;
-use isrlab_sim::protocol::Profile;
-use isrlab_sim::protocol::named_enum;
+use isrlab_protocol::FollowerTruncation;
+use isrlab_protocol::Profile;
+use isrlab_protocol::named_enum;
 
 /// The condition under which a leader trusts a follower's fetch offset.
 #[derive(Clone, Copy, Debug, PartialEq)]

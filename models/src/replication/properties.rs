@@ -3,7 +3,7 @@
 //! A *presumed leader* believes that it leads. The *true leader* is the presumed leader in the current epoch of the
 //! *quorum* (ZooKeeper). A replica considers the records below its high watermark *committed*.
 
-use isrlab_checker::{Evaluation, PropertyInfo};
+use isrlab_checker::{PropertyInfo, StateEvaluation};
 
 use super::story::{IsrOwner, explain_divergence, explain_lost_record, explain_missing_record};
 use super::view::{ReplicaView, View};
@@ -12,7 +12,7 @@ use crate::bit_set::indexes;
 /// A property of single states.
 pub(super) struct Property {
     pub info: PropertyInfo,
-    pub evaluate: fn(&View<'_>) -> Evaluation,
+    pub evaluate: fn(&View<'_>) -> StateEvaluation,
     /// Concludes a counterexample, given all of its states.
     pub explain: fn(&[View<'_>]) -> Option<Vec<String>>,
 }
@@ -59,8 +59,8 @@ pub(super) const PROPERTIES: [Property; 4] = [
 ];
 
 /// Checks for each presumed leader that every member of `isr` has its records below its high watermark.
-fn check_isrs(view: &View<'_>, isr: impl Fn(&ReplicaView) -> u32) -> Evaluation {
-    let mut evaluation = Evaluation::default();
+fn check_isrs(view: &View<'_>, isr: impl Fn(&ReplicaView) -> u32) -> StateEvaluation {
+    let mut evaluation = StateEvaluation::default();
     for (index, leader) in view.replicas().iter().enumerate() {
         if leader.high_watermark > 0 && view.presumes_leadership(index) {
             let committed = |log| view.layout.first_records(log, leader.high_watermark);
@@ -77,9 +77,9 @@ fn check_isrs(view: &View<'_>, isr: impl Fn(&ReplicaView) -> u32) -> Evaluation 
 
 /// Checks that each pair of replicas has the same records below both high watermarks.
 #[inline]
-fn check_divergence(view: &View<'_>) -> Evaluation {
+fn check_divergence(view: &View<'_>) -> StateEvaluation {
     let replicas = view.replicas();
-    let mut evaluation = Evaluation::default();
+    let mut evaluation = StateEvaluation::default();
     for (index, second) in replicas.iter().enumerate() {
         for first in &replicas[..index] {
             let end = first.high_watermark.min(second.high_watermark);
@@ -92,18 +92,18 @@ fn check_divergence(view: &View<'_>) -> Evaluation {
 
 /// Checks that the true leader has every record that a true leader ever committed.
 #[inline]
-fn check_committed(view: &View<'_>) -> Evaluation {
+fn check_committed(view: &View<'_>) -> StateEvaluation {
     if view.committed == 0 {
-        return Evaluation::default();
+        return StateEvaluation::default();
     }
     let Some(leader) = view.true_leader() else {
-        return Evaluation::default();
+        return StateEvaluation::default();
     };
 
     // The leader has the records below its own high watermark anyway, so only other records test the property.
     let lacks_below = |offset| view.committed & !view.records_below(leader, offset) != 0;
     let log = view.replica(leader);
-    Evaluation {
+    StateEvaluation {
         is_tested: lacks_below(log.high_watermark),
         is_violated: lacks_below(log.end_offset),
     }

@@ -6,9 +6,9 @@
 //! Leaders, epochs and records are stored as their index plus 1, so that 0 means none. An ISR is a bit set.
 //! [The parent module](super) defines the quorum, presumed leaders and the true leader.
 
-use isrlab_sim::protocol::FollowerTruncation;
-use isrlab_sim::protocol::log::NO_EPOCH;
-use isrlab_sim::protocol::truncation::{EpochLog, divergence, truncation_offset};
+use isrlab_protocol::FollowerTruncation;
+use isrlab_protocol::log::NO_EPOCH;
+use isrlab_protocol::truncation::{EpochLog, divergence, truncation_offset};
 
 use super::action::Action;
 use super::model::{Replication, State};

@@ -4,10 +4,10 @@
 //! LeaderAndIsr *request*, which can be late. So several replicas can *presume* that they lead, but at most one is
 //! the *true leader*. Epochs, leaders and records keep their packed form: the value plus 1, or 0 for none.
 
-use isrlab_sim::protocol::FollowerTruncation;
-use isrlab_sim::protocol::log::EndOfEpoch;
-use isrlab_sim::protocol::log::NO_EPOCH;
-use isrlab_sim::protocol::truncation::EpochLog;
+use isrlab_protocol::FollowerTruncation;
+use isrlab_protocol::log::EndOfEpoch;
+use isrlab_protocol::log::NO_EPOCH;
+use isrlab_protocol::truncation::EpochLog;
 
 use super::constants::Constants;
 use super::layout::Layout;

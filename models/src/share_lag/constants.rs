@@ -5,9 +5,9 @@
 
 use std::fmt;
 
-use isrlab_sim::protocol::formula::{Formula, ShareFormula};
-use isrlab_sim::protocol::share::{ShareDefects, ShareRules, ShareSettings};
-use isrlab_sim::protocol::{Profile, TimeMs};
+use isrlab_protocol::formula::{Formula, ShareFormula};
+use isrlab_protocol::share::{ShareDefects, ShareRules, ShareSettings};
+use isrlab_protocol::{Profile, TimeMs};
 use strum::IntoStaticStr;
 
 use crate::text::list_counts;

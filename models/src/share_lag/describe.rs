@@ -5,8 +5,8 @@
 
 use isrlab_checker::Describe;
 use isrlab_checker::trace::{Value, Variable};
-use isrlab_sim::protocol::formula::LagInput;
-use isrlab_sim::protocol::share::RecordState;
+use isrlab_protocol::formula::LagInput;
+use isrlab_protocol::share::RecordState;
 use stateright::Model;
 
 use super::constants::{ShareConstants, ShareProfile};

@@ -6,13 +6,13 @@
 //!
 //! A member acquires records. It accepts, releases or rejects them, or lets their locks expire. Writes to the share
 //! coordinator can be late or lost, and so can their responses. Leaders fail, the log start moves, and an operator
-//! resets (*alters*) the group's offset. The rules are those of [`isrlab_sim::protocol::share`].
+//! resets (*alters*) the group's offset. The rules are those of [`isrlab_protocol::share`].
 
 use std::sync::Arc;
 
-use isrlab_sim::protocol::formula::{LagInputs, OwnFormula, ReaderKind};
+use isrlab_protocol::formula::{LagInputs, OwnFormula, ReaderKind};
 
-use crate::check::{ModelCheck, Models};
+use crate::check::{ModelFamily, Models};
 use crate::error::CheckError;
 use crate::lag::{self, Fault, LagModel};
 use crate::parameter::{Parameter, Values};
@@ -33,7 +33,7 @@ const DELETION: &str = "deletion";
 /// subtract a finished and deleted record twice. With a floor of 1, that shows only if two more records are left.
 const RECORDS_UNDER_DELETION: u32 = 3;
 
-pub(crate) static CHECK: ModelCheck = ModelCheck {
+pub(crate) static CHECK: ModelFamily = ModelFamily {
     name: "share-lag",
     has_scenarios: false,
     alias: Some("kip-1226"),

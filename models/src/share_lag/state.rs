@@ -8,9 +8,9 @@
 
 use std::ops::Range;
 
-use isrlab_sim::properties::lag::ReaderProgress;
-use isrlab_sim::protocol::Offset;
-use isrlab_sim::protocol::share::{Bookkeeping, OffsetRange, RecordState, StateBatch};
+use isrlab_protocol::Offset;
+use isrlab_protocol::properties::lag::ReaderProgress;
+use isrlab_protocol::share::{Bookkeeping, OffsetRange, RecordState, StateBatch};
 use smallvec::SmallVec;
 
 use crate::lag::Rises;

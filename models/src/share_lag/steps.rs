@@ -4,11 +4,11 @@
 //! one small entry for each record, without times or counters of writes, so that equivalent states are equal.
 //! A *write* sends a record's new state from the leader to the share coordinator.
 
-use isrlab_sim::protocol::share::{
+use isrlab_protocol::share::{
     Lock, MemberId, NO_MEMBER, PendingWrite, Record, RecordState, Resolution, SharePartition,
     ShareSettings, ShareState, StateWrite, UNKNOWN_COUNT,
 };
-use isrlab_sim::protocol::{Offset, TimeMs};
+use isrlab_protocol::{Offset, TimeMs};
 
 use super::state::{InFlightWrite, RecordSlot, SavedRecord, ShareLagState, WriteKind, batch};
 

@@ -2,7 +2,7 @@
 
 use isrlab_checker::Describe;
 use isrlab_checker::trace::{Value, Variable};
-use isrlab_sim::protocol::TimeMs;
+use isrlab_protocol::TimeMs;
 use itertools::Itertools;
 use stateright::Model;
 

@@ -4,11 +4,11 @@
 //! records, compressed or not, with any timestamps. Leadership can move to the other broker, which has all records.
 //! Each stored record keeps its original timestamp and the leader's clock, so that the properties can compare them.
 //!
-//! [`append`]: isrlab_sim::protocol::timestamp::append
+//! [`append`]: isrlab_protocol::timestamp::append
 
-use isrlab_sim::protocol::timestamp::TimestampRules;
+use isrlab_protocol::timestamp::TimestampRules;
 
-use crate::check::{ModelCheck, Models, StateSpace};
+use crate::check::{ModelFamily, Models, StateSpace};
 use crate::error::CheckError;
 use crate::parameter::{Parameter, Values};
 
@@ -22,7 +22,7 @@ use model::{TimestampConstants, Timestamps};
 use profile::{CONDITIONS, DEFAULT_RULES};
 use summary::summarize;
 
-pub(crate) static CHECK: ModelCheck = ModelCheck {
+pub(crate) static CHECK: ModelFamily = ModelFamily {
     name: "timestamps",
     has_scenarios: false,
     alias: Some("kafka-3026"),

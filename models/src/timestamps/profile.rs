@@ -1,6 +1,6 @@
 //! The versions of the timestamp rules that `check timestamps` compares, and the conditions that it tries.
 
-use isrlab_sim::protocol::timestamp::{TimestampRules, TimestampType};
+use isrlab_protocol::timestamp::{TimestampRules, TimestampType};
 
 use crate::check::Condition;
 

@@ -1,7 +1,7 @@
 //! The state of the timestamp model: two brokers with their own clocks, and one log. Times are in *ticks* of 1 ms.
 
-use isrlab_sim::properties::Checked;
-use isrlab_sim::protocol::TimeMs;
+use isrlab_protocol::TimeMs;
+use isrlab_protocol::properties::Checked;
 
 /// The capacity of the log. A fixed size lets the search copy a state without allocating.
 pub(crate) const RECORDS_MAX: usize = 4;

@@ -4,8 +4,8 @@
 //! A *cell* is the verdict on one property, for one profile under one condition.
 
 use isrlab_checker::Verdict;
-use isrlab_sim::properties::Property::{self, *};
-use isrlab_sim::protocol::timestamp::TimestampType::{self, CreateTime, LogAppendTime};
+use isrlab_protocol::properties::Property::{self, *};
+use isrlab_protocol::timestamp::TimestampType::{self, CreateTime, LogAppendTime};
 use itertools::Itertools;
 
 use super::profile::CONDITIONS;

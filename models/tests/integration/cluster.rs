@@ -2,7 +2,7 @@
 
 use isrlab_checker::{StopReason, Verdict};
 use isrlab_models::check::{Cell, Comparison, Results, table};
-use isrlab_sim::protocol::Profile;
+use isrlab_protocol::Profile;
 
 use crate::command::results;
 

@@ -7,7 +7,7 @@ use isrlab_models::isr::{
     Action, Behaviour, Effect, Expanded, Focus, Setting, Start, State, compress, expand,
     for_each_step, initial_states, settings,
 };
-use isrlab_sim::protocol::{Acks, IsrProfile, NewLeaderReset, ReplicaSet, TimeMs};
+use isrlab_protocol::{Acks, IsrProfile, NewLeaderReset, ReplicaSet, TimeMs};
 use proptest::prelude::*;
 
 use crate::isr_own_rules::values;

@@ -5,8 +5,8 @@ use isrlab_models::isr::properties::{self, G1, LEAVES_ISR, NO_FLAPPING, REJOINS_
 use isrlab_models::isr::{
     Behaviour, Bound, Budget, Focus, Graph, Mismatch, Setting, Start, exact_bound, verify,
 };
-use isrlab_sim::protocol::IsrProfile::{self, *};
-use isrlab_sim::protocol::NewLeaderReset;
+use isrlab_protocol::IsrProfile::{self, *};
+use isrlab_protocol::NewLeaderReset;
 use itertools::{Itertools, iproduct};
 use proptest::prelude::*;
 use snapbox::assert_data_eq;

@@ -4,9 +4,9 @@ use isrlab_models::isr::{
     Action, Behaviour, Expanded, Focus, Leader, Setting, Start, State, compress, initial_states,
     is_enabled, profile_of, step,
 };
+use isrlab_protocol::IsrProfile;
 use isrlab_sim::engine::{Distribution, SimDuration, SimTime};
 use isrlab_sim::event::{Event, Interest, Observer, Step, StepKind};
-use isrlab_sim::protocol::IsrProfile;
 use isrlab_sim::spec::{
     Arrivals, BrokerFault, BrokerSpec, ClusterSpec, Effect, FaultSpec, LagSpec, LinkSpec,
     LinksSpec, PartitionSpec, PartitionStart, ProducerSpec, Schedule, TimerPhases, TopicSpec,
@@ -202,7 +202,7 @@ impl Conformance {
 /// The caught-up age of a member at an election, in the simulator's clusters: its broker has just
 /// been told of the partition.
 fn forgotten(setting: &Setting) -> u8 {
-    use isrlab_sim::protocol::NewLeaderReset::ForgetAll;
+    use isrlab_protocol::NewLeaderReset::ForgetAll;
     if setting.reset == ForgetAll {
         setting.caught_up_cap()
     } else {

@@ -11,9 +11,9 @@ use isrlab_models::isr::{
     Behaviour, Budget, CHECK, Counter, Focus, Graph, OWN, Setting, Start, exact_bound, settings,
 };
 use isrlab_models::parameter::{Argument, Values};
+use isrlab_protocol::IsrProfile;
+use isrlab_protocol::expression::Expression;
 use isrlab_scenarios::{InvariantFile, RuleFile, rule_library};
-use isrlab_sim::protocol::IsrProfile;
-use isrlab_sim::protocol::expression::Expression;
 use isrlab_sim::spec::invariant::Observed;
 
 use crate::isr_bounds::UNBOUNDED;

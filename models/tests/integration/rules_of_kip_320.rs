@@ -4,7 +4,7 @@ use isrlab_checker::{Limits, check};
 use isrlab_models::replication::{
     Constants, Fencing, History, Replication, ReplicationProfile, Rules, TruncateWhen,
 };
-use isrlab_sim::protocol::FollowerTruncation;
+use isrlab_protocol::FollowerTruncation;
 
 /// Lengths of the shortest counterexamples, in the order of the properties: weak ISR, strong ISR, no
 /// divergence, committed is forever.

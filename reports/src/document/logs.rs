@@ -1,6 +1,6 @@
 //! The document of `isrlab logs`: the facts in the logs of real brokers. It names no cause, and has no mark.
 //!
-//! `isrlab_kafka::logs` reads the facts, and this file only presents them. The terms are:
+//! `isrlab_logs` reads the facts, and this file only presents them. The terms are:
 //!
 //! - A *controller gap* is a time in which a voter of the controller quorum knew no active controller.
 //! - A *bulk change* is one step of the controller, for which it logged the number of changed partitions.
@@ -10,9 +10,9 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::fmt::Display;
 
-use isrlab_kafka::logs::{
-    self, Author, BrokerChange, Burst, Counts, History, Ids, Logs, Message, NO_LEADER, Name,
-    Partition, Period, Summary, Truncation, format_time,
+use isrlab_logs::{
+    Author, BrokerChange, Burst, Counts, History, Ids, Logs, Message, NO_LEADER, Name, Partition,
+    Period, Summary, Truncation, format_time,
 };
 use itertools::{Itertools, chain};
 use serde_json::{Value, json};
@@ -817,8 +817,8 @@ fn kind_of_burst(burst: &Burst) -> String {
         "removal"
     };
     match burst.status {
-        logs::Status::Proposed => format!("proposed {change}"),
-        logs::Status::Refused => format!("refused {change}"),
+        isrlab_logs::Status::Proposed => format!("proposed {change}"),
+        isrlab_logs::Status::Refused => format!("refused {change}"),
         _ => change.to_owned(),
     }
 }

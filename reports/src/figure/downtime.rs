@@ -2,11 +2,11 @@
 //!
 //! The times of changes are nanoseconds. Periods and `end` are milliseconds, as in figures.
 
-use isrlab_kafka::logs::Logs;
-use isrlab_sim::event::Change;
-use isrlab_sim::protocol::node::BrokerChangeKind::{
+use isrlab_logs::Logs;
+use isrlab_protocol::node::BrokerChangeKind::{
     self, Fenced, Paused, Registered, Resumed, Started, Stopped, Unfenced,
 };
+use isrlab_sim::event::Change;
 use itertools::{Itertools, chain};
 
 use super::model::{Span, spans_where};

@@ -5,8 +5,8 @@
 
 use std::cmp::Reverse;
 
-use isrlab_sim::properties::lag::BACKLOG;
-use isrlab_sim::protocol::formula::Formula;
+use isrlab_protocol::formula::Formula;
+use isrlab_protocol::properties::lag::BACKLOG;
 use isrlab_sim::summary::{LagCounts, ReaderSummary};
 use itertools::{Itertools, chain};
 

@@ -8,9 +8,9 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::fmt::Display;
 
-use isrlab_kafka::logs::{Logs, NO_LEADER, format_time};
+use isrlab_logs::{Logs, NO_LEADER, format_time};
+use isrlab_protocol::{IsrProfile, TimeMs};
 use isrlab_sim::event::ReplicaSample;
-use isrlab_sim::protocol::{IsrProfile, TimeMs};
 use itertools::Itertools;
 
 use super::downtime::{self, PAUSED, STOPPED, without};

@@ -3,9 +3,9 @@
 //! Each marker is the timestamp of a record, as sent or as stored, minus the true time at which the record reached
 //! the leader. These differences are milliseconds. Above 0, the timestamp lies in the future.
 
+use isrlab_protocol::TimeMs;
+use isrlab_protocol::timestamp::{TimestampPolicy, TimestampType};
 use isrlab_sim::event::PartitionIndex;
-use isrlab_sim::protocol::TimeMs;
-use isrlab_sim::protocol::timestamp::{TimestampPolicy, TimestampType};
 use itertools::Itertools;
 
 use super::model::{

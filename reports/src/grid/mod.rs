@@ -9,7 +9,7 @@ mod region;
 
 use std::collections::BTreeMap;
 
-use isrlab_runner::stats::Interval;
+use isrlab_runner::estimates::Interval;
 use isrlab_runner::{CellResult, CheckId, HEADLINES, Results, Statistic};
 use isrlab_sim::summary::MetricId;
 use itertools::Itertools;

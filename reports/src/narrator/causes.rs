@@ -9,14 +9,14 @@
 
 use std::collections::BTreeMap;
 
+use isrlab_protocol::controller::ControllerOperation;
+use isrlab_protocol::{IsrProfile, ProduceError};
 use isrlab_scenarios::file::Fault;
 use isrlab_sim::event::BrokerChangeKind::{self, *};
 use isrlab_sim::event::{
     Allowance, Change, IsrAuthor, IsrCause, IsrChange, IsrChangeReplica, LeaderChange,
     PartitionIndex, Removal, Unavailability,
 };
-use isrlab_sim::protocol::controller::ControllerOperation;
-use isrlab_sim::protocol::{IsrProfile, ProduceError};
 use isrlab_sim::spec::{BrokerFault, ClusterSpec, Effect, Stop};
 use isrlab_sim::summary::RunSummary;
 

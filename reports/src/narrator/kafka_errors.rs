@@ -1,7 +1,7 @@
 //! One-sentence explanations of Kafka's error codes.
 
-use isrlab_sim::protocol::ProduceError;
-use isrlab_sim::protocol::controller::kraft::ControllerError;
+use isrlab_protocol::ProduceError;
+use isrlab_protocol::controller::kraft::ControllerError;
 
 /// Explains why a batch failed. `name` is Kafka's name of the error, or `None` if the producer gave the batch up.
 pub(crate) fn explain_produce_error(name: Option<&str>) -> &'static str {

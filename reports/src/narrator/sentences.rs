@@ -11,6 +11,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use isrlab_protocol::Acks;
+use isrlab_protocol::controller::kraft::ControllerError;
+use isrlab_protocol::profile::Defect;
+use isrlab_protocol::properties::Property;
 use isrlab_scenarios::file::FaultKind;
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::event::{
@@ -18,10 +22,6 @@ use isrlab_sim::event::{
     IsrChangeKind, LeaderChange, LocalRoleChange, PartitionIndex, QuorumState, Removal, Truncation,
 };
 use isrlab_sim::history::Violation;
-use isrlab_sim::properties::Property;
-use isrlab_sim::protocol::Acks;
-use isrlab_sim::protocol::controller::kraft::ControllerError;
-use isrlab_sim::protocol::profile::Defect;
 use itertools::Itertools;
 
 use super::causes::{Causes, LoggedRun, because, blocks_only_acks_all};

@@ -10,9 +10,9 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
+use isrlab_protocol::client::Shortage;
 use isrlab_sim::event::BrokerChangeKind::{Paused, Resumed, Stopped, Unfenced};
 use isrlab_sim::event::PartitionIndex;
-use isrlab_sim::protocol::client::Shortage;
 use isrlab_sim::spec::ClusterSpec;
 use isrlab_sim::summary::RunSummary;
 use itertools::{Itertools, izip};

@@ -8,13 +8,13 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
+use isrlab_protocol::{Offset, TimeMs};
 use isrlab_runner::layout::Layout;
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::event::{
     Change, Event, Interest, Observer, PartitionIndex, RecordEvent, ReplicaSample, Sample,
     SentMessage,
 };
-use isrlab_sim::protocol::{Offset, TimeMs};
 use isrlab_sim::spec::Node;
 
 use super::downsampler::Downsampler;

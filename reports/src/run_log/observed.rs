@@ -3,7 +3,7 @@
 //! A line may lack its time, its broker or its offsets, all of which a `Change` requires.
 //! So changes have their serialised form, in which an unknown field is null.
 
-use isrlab_kafka::logs::{Direction, Election, IsrChange, Logs, NO_LEADER, Name, Partition};
+use isrlab_logs::{Direction, Election, IsrChange, Logs, NO_LEADER, Name, Partition};
 use isrlab_sim::event::IsrChangeKind;
 use itertools::Itertools;
 use serde_json::{Value, json};

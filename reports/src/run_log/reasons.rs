@@ -14,6 +14,7 @@
 use std::collections::{BTreeSet, HashMap};
 use std::ops::Range;
 
+use isrlab_protocol::{Acks, ProduceError};
 use isrlab_sim::event::BrokerChangeKind::{
     Fenced, Paused, Resumed, ShutdownTimedOut, ShuttingDown, Stopped, Unfenced,
 };
@@ -21,7 +22,6 @@ use isrlab_sim::event::{
     BrokerChange, Change, IsrCause, IsrChangeKind, PartitionIndex, QuorumState, Resource, Scope,
     Unavailability,
 };
-use isrlab_sim::protocol::{Acks, ProduceError};
 use isrlab_sim::spec::{ClusterSpec, Effect, Node, ProducerSpec};
 use isrlab_sim::summary::{EndedWait, RunSummary, WaitEnd};
 use itertools::{Itertools, izip};

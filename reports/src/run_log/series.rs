@@ -6,11 +6,11 @@
 
 use std::collections::BTreeMap;
 
+use isrlab_protocol::TimeMs;
+use isrlab_protocol::node::clock_ms;
+use isrlab_protocol::timestamp::NO_TIMESTAMP;
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{FULL, LagSample, PartitionIndex, Resource, TimestampCheck, Utilisation};
-use isrlab_sim::protocol::TimeMs;
-use isrlab_sim::protocol::node::clock_ms;
-use isrlab_sim::protocol::timestamp::NO_TIMESTAMP;
 use itertools::Itertools;
 
 use super::downsampler::Downsampler;

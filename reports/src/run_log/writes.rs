@@ -6,12 +6,12 @@
 
 use std::collections::BTreeMap;
 
+use isrlab_protocol::profile::Defect;
+use isrlab_protocol::{Offset, ProduceError};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{
     Batch, Cause, Change, Event, Evidence, PartitionIndex, RecordEvent, Replica, Span,
 };
-use isrlab_sim::protocol::profile::Defect;
-use isrlab_sim::protocol::{Offset, ProduceError};
 
 /// Limits the unacknowledged appends of one producer and partition. With acks=0 no acknowledgement follows.
 const PENDING_MAX: usize = 32;

@@ -10,14 +10,14 @@ mod write;
 
 use std::cmp::Reverse;
 
+use isrlab_protocol::Profile;
+use isrlab_protocol::properties::Property;
 use isrlab_runner::layout::Layout;
 use isrlab_runner::shrink::Shrunk;
 use isrlab_runner::{Check, CheckId, Finding, RunError, Violation, simulate};
 use isrlab_scenarios::Scenario;
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::event::{Cause, Change, PartitionIndex};
-use isrlab_sim::properties::Property;
-use isrlab_sim::protocol::Profile;
 use itertools::Itertools;
 pub use write::{ShrunkFiles, Violations, write_shrunk};
 

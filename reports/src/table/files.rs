@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use isrlab_kafka::logs::Logs;
+use isrlab_logs::Logs;
 use isrlab_runner::folder::{AtomicFile, Folder, checksum, open_member};
 use isrlab_runner::{Cell, CellResult, Parts, Results, RunError, RunRecord, Statistic};
 use isrlab_sim::engine::SimTime;

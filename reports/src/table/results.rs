@@ -3,7 +3,7 @@
 //! Each struct is one row of the CSV file that its `rename` names. The doc comments of these structs and their fields
 //! become `docs/reference/output.md`. Related fields repeat a comment to share one entry there.
 
-use isrlab_runner::stats::{Moments, Quantiles};
+use isrlab_runner::estimates::{Moments, Quantiles};
 use isrlab_runner::{
     CheckKind, CheckTotal, Comparison, Outcome, ProducerRecord, RunRecord, Statistic, Status,
 };

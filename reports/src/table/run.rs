@@ -5,12 +5,12 @@
 //!
 //! [`write_event`] writes rows during the run, and [`write_end`] adds those that need the whole run.
 
+use isrlab_protocol::TimeMs;
+use isrlab_protocol::timestamp::{NO_TIMESTAMP, RecordFault};
 use isrlab_runner::{Cell, RunError};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{Change, Event, PartitionIndex, TimestampCheck};
 use isrlab_sim::history::LatencyDistribution;
-use isrlab_sim::protocol::TimeMs;
-use isrlab_sim::protocol::timestamp::{NO_TIMESTAMP, RecordFault};
 use isrlab_sim::spec::ClusterSpec;
 use itertools::Itertools;
 use schemars::JsonSchema;

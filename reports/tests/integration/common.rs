@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Mutex;
 use std::sync::atomic::AtomicBool;
 
+use isrlab_protocol::TimeMs;
+use isrlab_protocol::properties::Property;
 use isrlab_reports::document::{self, Document};
 use isrlab_reports::figure;
 use isrlab_reports::run_log::{Details, RunDetails, RunLog};
@@ -21,8 +23,6 @@ use isrlab_sim::event::{
     NoObserver, Observer, PartitionIndex, ReplicaSample, Sample, Tee,
 };
 use isrlab_sim::history::{Findings, LatencyQuantiles, Violation};
-use isrlab_sim::properties::Property;
-use isrlab_sim::protocol::TimeMs;
 use isrlab_sim::spec::ClusterSpec;
 use isrlab_sim::summary::{Exercised, RunSummary};
 

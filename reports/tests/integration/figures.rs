@@ -447,7 +447,7 @@ fn the_differences_in_table_text_and_figure_are_those_of_scipy() {
 
 #[test]
 fn the_lanes_of_logs_equal_their_table() {
-    let logs = isrlab_kafka::logs::Logs::read(&["tests/logs/recorded.log.gz".into()]).unwrap();
+    let logs = isrlab_logs::Logs::read(&["tests/logs/recorded.log.gz".into()]).unwrap();
     let files = BTreeMap::from_iter(isrlab_reports::document::logs_files(&logs));
     let table: Vec<Record> = csv::Reader::from_reader(&files["isr_changes.csv"][..])
         .deserialize()
@@ -477,7 +477,7 @@ fn the_lanes_of_logs_equal_their_table() {
 #[test]
 fn a_fenced_leader_does_not_lead_in_the_timeline_of_logs() {
     let folder = "../kafka/validation/logs/4.4.0/unclean-election";
-    let logs = isrlab_kafka::logs::Logs::read(&[folder.into()]).unwrap();
+    let logs = isrlab_logs::Logs::read(&[folder.into()]).unwrap();
     let row = &isrlab_reports::figure::observed(&logs).unwrap().panels[0].rows[0];
     assert_eq!(bars(row, "leader", 0.0).last().unwrap().1, 18_721.0);
     assert_eq!(bars(row, "down or fenced", 1.0), [(9_843.0, 27_366.0)]);

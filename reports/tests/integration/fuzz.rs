@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
+use isrlab_protocol::properties::Property;
 use isrlab_reports::document;
 use isrlab_runner::fuzz::{Fuzzer, Shrinking};
 use isrlab_runner::{Parts, Plan, Results, Seeds, Status};
 use isrlab_scenarios::Scenario;
-use isrlab_sim::properties::Property;
 use serde_json::json;
 
 use crate::common::control;

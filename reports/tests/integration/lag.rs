@@ -1,7 +1,7 @@
 //! The verdict and the tables of scenarios with mirrors and share groups.
 
+use isrlab_protocol::properties::lag::{BACKLOG, ERROR, MONOTONE};
 use isrlab_reports::document::{Document, Mark};
-use isrlab_sim::properties::lag::{BACKLOG, ERROR, MONOTONE};
 use itertools::Itertools;
 
 use crate::common::{assert_has, library, plan_of, run, varied};

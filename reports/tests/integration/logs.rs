@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use isrlab_kafka::logs::{Direction, Logs, Status};
+use isrlab_logs::{Direction, Logs, Status};
 use isrlab_reports::document;
 use itertools::Itertools;
 

@@ -3,9 +3,9 @@
 use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
 
+use isrlab_protocol::properties::Property;
 use isrlab_runner::{CheckKind, ExitCode, Plan, Status};
 use isrlab_sim::engine::SimTime;
-use isrlab_sim::properties::Property;
 use isrlab_sim::summary::RunSummary;
 
 use crate::common::{DEMO, assert_has, plan, plan_of, sample, scripted, summary, violating};
@@ -83,8 +83,8 @@ fn a_failed_self_check_has_its_own_exit_code() {
 
 #[test]
 fn a_self_check_that_fails_in_a_repetition_names_the_fix() {
+    use isrlab_protocol::profile::Defect;
     use isrlab_sim::event::Cause;
-    use isrlab_sim::protocol::profile::Defect;
     let report = scripted(&plan(&["kafka-0.10.1"], 1), |_, _, _| {
         let mut summary = violating(Property::HistoryIsConsistent);
         summary.history.fixes = vec![Cause::Defect(Defect::Kafka1211)];

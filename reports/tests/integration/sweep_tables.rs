@@ -1,8 +1,8 @@
 //! The tables and the text of a sweep.
 
+use isrlab_protocol::properties::Property;
 use isrlab_runner::{CheckKind, ExitCode, Plan, Seeds, Status};
 use isrlab_scenarios::Scenario;
-use isrlab_sim::properties::Property;
 use isrlab_sim::summary::RunSummary;
 
 use crate::common::{assert_has, run, scripted, summary, varied, violating};

@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use isrlab_protocol::profile::{Defect, Fix};
+use isrlab_protocol::{IsrProfile, Offset, Profile};
 use isrlab_runner::fuzz::{Corpus, Generator, random_cluster};
 use isrlab_scenarios::Scenario;
 use isrlab_scenarios::file::*;
@@ -9,8 +11,6 @@ use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::event::{
     Cause, Change, Event, Evidence, Interest, IsrChange, Observer, RecordEvent, ReplicaSample,
 };
-use isrlab_sim::protocol::profile::{Defect, Fix};
-use isrlab_sim::protocol::{IsrProfile, Offset, Profile};
 use isrlab_sim::spec::ClusterSpec;
 use isrlab_sim::summary::RunSummary;
 use isrlab_sim::{RunEnd, RunOptions, Simulation};

@@ -2,15 +2,15 @@
 
 use std::collections::BTreeSet;
 
+use isrlab_protocol::profile::{Defect, Fix};
+use isrlab_protocol::properties::Property;
+use isrlab_protocol::{Acks, Profile};
 use isrlab_runner::fuzz::{Corpus, Coverage, Generator, random_cluster};
 use isrlab_scenarios::file::{FaultKind, ScenarioFile};
 use isrlab_scenarios::{Scenario, library};
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::event::{Cause, Change, Event, NoObserver, Observer};
 use isrlab_sim::history::Recovery;
-use isrlab_sim::properties::Property;
-use isrlab_sim::protocol::profile::{Defect, Fix};
-use isrlab_sim::protocol::{Acks, Profile};
 use proptest::prelude::*;
 use proptest::sample::{Index, select, subsequence};
 

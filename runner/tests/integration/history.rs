@@ -1,13 +1,13 @@
 //! The history checker: against a naive checker that keeps every record, and with rules of the
 //! protocol broken on purpose.
 
+use isrlab_protocol::Acks;
+use isrlab_protocol::profile::Defect;
+use isrlab_protocol::properties::Property;
 use isrlab_scenarios::Scenario;
 use isrlab_scenarios::file::FaultKind;
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::event::NoObserver;
-use isrlab_sim::properties::Property;
-use isrlab_sim::protocol::Acks;
-use isrlab_sim::protocol::profile::Defect;
 use isrlab_sim::summary::{MetricId, Subset};
 use proptest::prelude::*;
 

@@ -1,11 +1,11 @@
 //! Liveness: when the faults and the load have ended, every replica and consumer catches up.
 
+use isrlab_protocol::profile::{Defect, Fix};
+use isrlab_protocol::{Acks, IsrProfile};
 use isrlab_scenarios::Scenario;
 use isrlab_scenarios::file::*;
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::history::Recovery;
-use isrlab_sim::protocol::profile::{Defect, Fix};
-use isrlab_sim::protocol::{Acks, IsrProfile};
 use isrlab_sim::summary::RunSummary;
 use proptest::prelude::*;
 

@@ -7,14 +7,14 @@ use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::path::Path;
 
+use isrlab_protocol::Profile;
+use isrlab_protocol::profile::ClientProfile;
 use isrlab_runner::fuzz::{Fuzzer, Shrinking};
 use isrlab_runner::{CheckKind, Control, Outcome, Parts, Plan, Results, Run, Sampling, Status};
 use isrlab_scenarios::Scenario;
 use isrlab_scenarios::file::*;
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::event::{NoObserver, Tee};
-use isrlab_sim::protocol::Profile;
-use isrlab_sim::protocol::profile::ClientProfile;
 use isrlab_sim::spec::{FaultTrigger, MessageKind};
 use isrlab_sim::summary::metric::Component;
 use isrlab_sim::summary::{METRICS, MetricId, ReadAt};

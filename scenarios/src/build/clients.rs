@@ -8,10 +8,10 @@
 
 use std::collections::HashSet;
 
+use isrlab_protocol::client::{ProducerSettings, Stickiness};
+use isrlab_protocol::profile::ClientProfile;
+use isrlab_protocol::{Acks, Profile};
 use isrlab_sim::engine::SimDuration;
-use isrlab_sim::protocol::client::{ProducerSettings, Stickiness};
-use isrlab_sim::protocol::profile::ClientProfile;
-use isrlab_sim::protocol::{Acks, Profile};
 use isrlab_sim::spec::{self, ClientHost, ConsumerSpec, ProducerSpec};
 
 use super::recorded::Load;

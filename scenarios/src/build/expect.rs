@@ -13,12 +13,12 @@
 //! The key `of` names the *subject*, such as a partition or a *reader* (a mirror or a share group).
 //! An expectation is *dropped* if overrides have changed its built-in scenario. It then applies to no run.
 
+use isrlab_protocol::Profile;
+use isrlab_protocol::expression::{Expression, Quantity, Unit};
+use isrlab_protocol::formula::{Formula, ReaderKind};
+use isrlab_protocol::properties::Property;
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::Cause;
-use isrlab_sim::properties::Property;
-use isrlab_sim::protocol::Profile;
-use isrlab_sim::protocol::expression::{Expression, Quantity, Unit};
-use isrlab_sim::protocol::formula::{Formula, ReaderKind};
 use isrlab_sim::spec::PartitionRef;
 use isrlab_sim::summary::metric::Component;
 use isrlab_sim::summary::{METRICS, Metric, PropertyHistory, Subset};

@@ -6,9 +6,9 @@
 
 use std::collections::BTreeSet;
 
+use isrlab_protocol::Profile;
+use isrlab_protocol::profile::ClientProfile;
 use isrlab_sim::engine::SimDuration;
-use isrlab_sim::protocol::Profile;
-use isrlab_sim::protocol::profile::ClientProfile;
 use isrlab_sim::spec::{
     Arrivals, ConsumerSpec, LinkOverride, LinkSpec, MirrorSpec, Node, PartitionRef, Partitioner,
     ProducerSpec,

@@ -53,11 +53,11 @@ mod topics;
 use std::collections::{BTreeSet, HashSet};
 
 pub(crate) use expect::Origin;
+use isrlab_protocol::Profile;
+use isrlab_protocol::profile::{Defect, Fix};
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::event::PartitionIndex;
 use isrlab_sim::history::OUTAGE_THRESHOLD;
-use isrlab_sim::protocol::Profile;
-use isrlab_sim::protocol::profile::{Defect, Fix};
 use isrlab_sim::spec::clock::ClockSpec;
 use isrlab_sim::spec::invariant::Invariant;
 use isrlab_sim::spec::{

@@ -9,13 +9,13 @@
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 
+use isrlab_protocol::expression::{Expression, Unit};
+use isrlab_protocol::formula::{Formula, LagInput, OwnFormula, ReaderKind};
+use isrlab_protocol::membership::{Clause, ExpressionRule, IsrRule, RuleQuantity};
+use isrlab_protocol::properties::Property;
+use isrlab_protocol::{IsrProfile, Profile};
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::event::Cause;
-use isrlab_sim::properties::Property;
-use isrlab_sim::protocol::expression::{Expression, Unit};
-use isrlab_sim::protocol::formula::{Formula, LagInput, OwnFormula, ReaderKind};
-use isrlab_sim::protocol::membership::{Clause, ExpressionRule, IsrRule, RuleQuantity};
-use isrlab_sim::protocol::{IsrProfile, Profile};
 use isrlab_sim::spec::FaultSpec;
 use isrlab_sim::spec::invariant::{Invariant, Observed, StateQuantity};
 use itertools::Itertools;
@@ -329,7 +329,7 @@ pub(super) fn check_invariant_names(
 pub enum ProfileError {
     /// The name, or its part before `+`, is not a built-in profile.
     #[error(transparent)]
-    NoSuchProfile(#[from] isrlab_sim::protocol::profile::UnknownProfile),
+    NoSuchProfile(#[from] isrlab_protocol::profile::UnknownProfile),
     /// No rule has this name, which is the part after `+`.
     #[error("the scenario has no rule \"{}\"; --rule FILE or a [[rule]] table adds one", excerpt(.0))]
     NoSuchRule(String),

@@ -3,7 +3,7 @@
 //! The defaults are a struct whose fields have Kafka's names in serde. [`apply`] converts it to a TOML table,
 //! overwrites the keys that the file gives, and converts it back. So a new setting needs no code here.
 
-use isrlab_sim::protocol::Profile;
+use isrlab_protocol::Profile;
 use isrlab_sim::spec::ReplicationSettings;
 use serde::Serialize;
 use serde::de::DeserializeOwned;

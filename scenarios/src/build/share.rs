@@ -6,9 +6,9 @@
 
 use std::ops::RangeInclusive;
 
-use isrlab_sim::protocol::Profile;
-use isrlab_sim::protocol::client::OffsetReset;
-use isrlab_sim::protocol::share::{ShareRules, ShareSettings};
+use isrlab_protocol::Profile;
+use isrlab_protocol::client::OffsetReset;
+use isrlab_protocol::share::{ShareRules, ShareSettings};
 use isrlab_sim::spec::{ClusterSpec, ShareGroupSpec};
 
 use super::{Blueprint, set, settings};

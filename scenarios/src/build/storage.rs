@@ -3,8 +3,8 @@
 //! The *stored records* are in the logs at time 0, and the key `size` gives their bytes. *Retention* deletes
 //! old segments of a log. A topic's own setting takes precedence over the brokers' `log.*` setting.
 
-use isrlab_sim::protocol::TimeMs;
-use isrlab_sim::protocol::node::CLOCK_AT_START_MS;
+use isrlab_protocol::TimeMs;
+use isrlab_protocol::node::CLOCK_AT_START_MS;
 use isrlab_sim::spec::{ClusterSpec, Retention, StorageSpec};
 
 use super::{Blueprint, set};

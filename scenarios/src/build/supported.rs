@@ -4,7 +4,7 @@
 //! `server.properties` file. A profile may also accept a setting and ignore it, as KRaft does with
 //! `zookeeper.session.timeout.ms`.
 
-use isrlab_sim::protocol::{IsrProfile, Profile};
+use isrlab_protocol::{IsrProfile, Profile};
 
 use super::settings::apply;
 use super::{Blueprint, share, throttle, timestamps};

@@ -4,7 +4,7 @@
 //! lists its throttled replicas as `"*"` for all, `""` for none, or pairs of a partition and a broker such as
 //! `"0:1,1:2"`. If a side has a rate and no topic has a list for it, all replicas are throttled.
 
-use isrlab_sim::protocol::Profile;
+use isrlab_protocol::Profile;
 use isrlab_sim::spec::{BrokerFault, ClusterSpec, Effect, ThrottleSide, ThrottledReplica};
 
 use super::Blueprint;

@@ -4,10 +4,8 @@
 //! a Kafka version, which also decide which settings exist. Topics get a policy only if timestamps can matter
 //! in the scenario.
 
-use isrlab_sim::protocol::timestamp::{
-    TimestampConfig, TimestampKey, TimestampPolicy, TimestampRules,
-};
-use isrlab_sim::protocol::{Profile, TimeMs};
+use isrlab_protocol::timestamp::{TimestampConfig, TimestampKey, TimestampPolicy, TimestampRules};
+use isrlab_protocol::{Profile, TimeMs};
 use isrlab_sim::spec::clock::ClockSpec;
 use isrlab_sim::spec::{SETTLING_MAX, TopicSpec};
 use isrlab_sim::summary::metric::{Component, Metric};

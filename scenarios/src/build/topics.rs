@@ -6,7 +6,7 @@
 
 use std::collections::HashSet;
 
-use isrlab_sim::protocol::ReplicaSet;
+use isrlab_protocol::ReplicaSet;
 use isrlab_sim::spec::{
     EarlierFollower, EarlierTerms, PartitionSpec, PartitionStart, REPLICAS_MAX, TopicSpec,
 };

@@ -6,8 +6,8 @@
 use std::ops::Range;
 use std::path::Path;
 
-use isrlab_sim::protocol::Profile;
-use isrlab_sim::protocol::formula::Formula;
+use isrlab_protocol::Profile;
+use isrlab_protocol::formula::Formula;
 use toml::Spanned;
 use toml::de::{DeArray, DeTable, DeValue};
 

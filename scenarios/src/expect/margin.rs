@@ -3,8 +3,8 @@
 //! For example, `recovery_ms <= 10s` with a value of 8 s has a *margin* of 20 % of its limit.
 //! A condition with `&&` or `||` has the margins of the comparisons that decide its result.
 
+use isrlab_protocol::expression::{Expression, Operator, Quantity, Unit};
 use isrlab_sim::interval::{INFINITY, Interval};
-use isrlab_sim::protocol::expression::{Expression, Operator, Quantity, Unit};
 use serde::{Deserialize, Serialize};
 
 const PARTS_PER_BILLION: f64 = 1e9;

@@ -13,9 +13,9 @@
 //!
 //! Failing and holding both need evidence, so neither `!` nor arithmetic can turn a missing value into a pass.
 
+use isrlab_protocol::expression::{Expression, Operator, Quantity, Unit};
 use isrlab_sim::history::Outages;
 use isrlab_sim::interval::{INFINITY, Interval};
-use isrlab_sim::protocol::expression::{Expression, Operator, Quantity, Unit};
 use isrlab_sim::summary::RunSummary;
 use isrlab_sim::summary::metric::{self, Metric, MetricId, MetricValue, Reading};
 use itertools::Itertools;

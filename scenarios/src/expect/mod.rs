@@ -26,12 +26,12 @@ mod observer;
 mod sample;
 
 pub(crate) use events::{EventCheck, Series};
+use isrlab_protocol::Profile;
+use isrlab_protocol::expression::{Expression, Operator};
+use isrlab_protocol::properties::Property;
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{Cause, PartitionIndex};
 use isrlab_sim::history::Violation;
-use isrlab_sim::properties::Property;
-use isrlab_sim::protocol::Profile;
-use isrlab_sim::protocol::expression::{Expression, Operator};
 use isrlab_sim::summary::metric::{Metric, MetricId, Premise};
 use isrlab_sim::summary::{ReadAt, RunSummary, Subset};
 pub use margin::Margin;

@@ -5,9 +5,9 @@
 
 use std::collections::BTreeMap;
 
+use isrlab_protocol::Profile;
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{Event, Observer};
-use isrlab_sim::protocol::Profile;
 
 use super::sample::SampleResult;
 use super::{Check, EventCheck, Expectation, SampleCheck};

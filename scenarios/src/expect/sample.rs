@@ -6,18 +6,18 @@
 
 use std::fmt;
 
+use isrlab_protocol::expression::{Quantity, Unit};
+use isrlab_protocol::formula::{Formula, ReaderKind};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{Event, LagParts, LagSample, PartitionIndex, Sample};
 use isrlab_sim::interval::Interval;
-use isrlab_sim::protocol::expression::{Quantity, Unit};
-use isrlab_sim::protocol::formula::{Formula, ReaderKind};
 use itertools::Itertools;
 
 use self::SampleQuantity::*;
 use super::margin::{Margin, margins};
 use super::{Condition, Status, failure};
 
-isrlab_sim::protocol::quantities! {
+isrlab_protocol::quantities! {
     /// A name in `holds` with `at`.
     pub enum SampleQuantity {
         HighWatermark, "hw", Offset, "Partition: the leader's high watermark; unknown while no broker acts as the leader.";

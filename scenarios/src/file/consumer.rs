@@ -2,7 +2,7 @@
 //!
 //! `build/clients.rs` fills in the defaults. The doc comments below are the text of the scenario reference.
 
-use isrlab_sim::protocol::client::ConsumerSettings;
+use isrlab_protocol::client::ConsumerSettings;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

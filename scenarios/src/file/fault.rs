@@ -3,8 +3,8 @@
 //! One struct has the keys of all kinds, and [`FaultKind`] says which of them each kind takes.
 //! `build/faults.rs` fills in the defaults. The doc comments of the keys are the text of the scenario reference.
 
+use isrlab_protocol::named_enum;
 use isrlab_sim::engine::SimDuration;
-use isrlab_sim::protocol::named_enum;
 use isrlab_sim::spec::REPLICAS_MAX;
 pub use isrlab_sim::spec::{FailoverCause, FaultTrigger, MessageKind};
 use schemars::JsonSchema;

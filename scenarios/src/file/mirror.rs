@@ -5,7 +5,7 @@
 //!
 //! `build/mirror.rs` fills in the defaults. The doc comments of the keys are the text of the scenario reference.
 
-use isrlab_sim::protocol::client::{ConsumerSettings, ProducerSettings};
+use isrlab_protocol::client::{ConsumerSettings, ProducerSettings};
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
 

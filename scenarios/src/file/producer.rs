@@ -5,8 +5,8 @@
 //!
 //! `build/clients.rs` fills in the defaults. The doc comments of the keys are the text of the scenario reference.
 
-use isrlab_sim::protocol::client::ProducerSettings;
-use isrlab_sim::protocol::named_enum;
+use isrlab_protocol::client::ProducerSettings;
+use isrlab_protocol::named_enum;
 use isrlab_sim::spec::clock::ClockSpec;
 pub use isrlab_sim::spec::clock::TimestampUnit;
 use schemars::JsonSchema;

@@ -5,8 +5,8 @@
 
 use std::collections::BTreeMap;
 
-use isrlab_sim::protocol::IsrProfile;
-use isrlab_sim::protocol::membership::Clause;
+use isrlab_protocol::IsrProfile;
+use isrlab_protocol::membership::Clause;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

@@ -9,11 +9,11 @@
 
 use std::collections::BTreeMap;
 
+use isrlab_protocol::client::OffsetReset;
+use isrlab_protocol::settings::ReplicationSettings;
+use isrlab_protocol::share::ShareSettings;
+use isrlab_protocol::timestamp::TimestampType;
 use isrlab_sim::engine::SimDuration;
-use isrlab_sim::protocol::client::OffsetReset;
-use isrlab_sim::protocol::settings::ReplicationSettings;
-use isrlab_sim::protocol::share::ShareSettings;
-use isrlab_sim::protocol::timestamp::TimestampType;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use toml::{Table, Value};

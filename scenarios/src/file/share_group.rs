@@ -4,8 +4,8 @@
 //! A "write" is a `WriteShareGroupState` request from the share-partition leader to the share
 //! coordinator. The "summary" is the persisted start offset and delivery complete count.
 
-use isrlab_sim::protocol::client::ConsumerSettings;
-use isrlab_sim::protocol::named_enum;
+use isrlab_protocol::client::ConsumerSettings;
+use isrlab_protocol::named_enum;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
 

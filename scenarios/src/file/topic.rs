@@ -4,8 +4,8 @@
 //! The `earlier.` keys describe the state before time 0. An "earlier term" is an earlier leader
 //! epoch in which the same broker was the leader.
 
-use isrlab_sim::protocol::named_enum;
-use isrlab_sim::protocol::timestamp::{TimestampRules, TimestampType};
+use isrlab_protocol::named_enum;
+use isrlab_protocol::timestamp::{TimestampRules, TimestampType};
 use isrlab_sim::spec::REPLICAS_MAX;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

@@ -1,21 +1,21 @@
 //! Values with their own syntax: rates, names and references. Those of settings are in
-//! [`isrlab_sim::protocol::value`].
+//! [`isrlab_protocol::value`].
 //!
 //! The macro `scalar!` implements serde's traits and the JSON Schema for each type. Its part `read` matches
 //! the value in a file, `write` converts back to such a value, and `schema` describes the accepted values.
 
-use isrlab_sim::engine::SimDuration;
-use isrlab_sim::protocol::profile::ClientProfile;
-use isrlab_sim::protocol::timestamp::Compression;
-pub(crate) use isrlab_sim::protocol::value::INT_MAX;
-pub use isrlab_sim::protocol::value::{
+use isrlab_protocol::profile::ClientProfile;
+use isrlab_protocol::timestamp::Compression;
+pub(crate) use isrlab_protocol::value::INT_MAX;
+pub use isrlab_protocol::value::{
     Bytes, Duration, Millis, NonZeroDuration, ThrottleRate, parse_size,
 };
-use isrlab_sim::protocol::value::{
+use isrlab_protocol::value::{
     DURATION_PATTERN, SIZE_PATTERN, Value, ValueError, in_range, invalid, parse_bandwidth,
     parse_duration,
 };
-use isrlab_sim::protocol::{Profile, scalar};
+use isrlab_protocol::{Profile, scalar};
+use isrlab_sim::engine::SimDuration;
 pub use isrlab_sim::spec::Wait;
 
 /// Kafka's rule for topic names. It applies to all names in a scenario.

@@ -4,9 +4,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use isrlab_sim::protocol::Profile;
-use isrlab_sim::protocol::controller::ControllerKind;
-use isrlab_sim::protocol::profile::KafkaVersion;
+use isrlab_protocol::Profile;
+use isrlab_protocol::controller::ControllerKind;
+use isrlab_protocol::profile::KafkaVersion;
 use isrlab_sim::spec::{BrokerSpec, TopicSpec};
 use itertools::Itertools;
 

@@ -25,9 +25,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 pub(crate) use cluster::VERSION;
+use isrlab_protocol::Profile;
+use isrlab_protocol::controller::ControllerKind;
 use isrlab_sim::engine::SimDuration;
-use isrlab_sim::protocol::Profile;
-use isrlab_sim::protocol::controller::ControllerKind;
 use isrlab_sim::spec::ClusterSpec;
 use itertools::Itertools;
 use java::Entry;

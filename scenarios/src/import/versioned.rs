@@ -3,8 +3,8 @@
 //! There are two: the message format of brokers, and the recovery strategy of clients. The version is not yet
 //! known when a file is read. So a [`VersionedSetting`] is stored then, and is later compared with each cluster.
 
-use isrlab_sim::protocol::client::ClientRules;
-use isrlab_sim::protocol::timestamp::TimestampRules;
+use isrlab_protocol::client::ClientRules;
+use isrlab_protocol::timestamp::TimestampRules;
 use isrlab_sim::spec::ClusterSpec;
 
 use super::{DIFFERS, UnusedSetting, is_default};

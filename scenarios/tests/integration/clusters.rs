@@ -1,9 +1,9 @@
 //! The cluster specification that a scenario produces.
 
+use isrlab_protocol::profile::ClientProfile;
+use isrlab_protocol::{Acks, Profile};
 use isrlab_scenarios::Scenario;
 use isrlab_sim::engine::{Distribution, SimDuration, SimTime};
-use isrlab_sim::protocol::profile::ClientProfile;
-use isrlab_sim::protocol::{Acks, Profile};
 use isrlab_sim::spec::{
     Arrivals, BrokerSpec, ClusterSpec, Effect, Impairment, LinkSet, LinkSpec, Node, PartitionStart,
     Partitioner, ProducerSpec,
@@ -281,7 +281,7 @@ fn every_kind_of_arrivals_is_read() {
 
 #[test]
 fn a_scenario_adds_and_fixes_defects() {
-    use isrlab_sim::protocol::profile::Defect;
+    use isrlab_protocol::profile::Defect;
     let text = "title = \"t\"\nduration = \"1s\"\ncompare = \"kafka-3.5\"\nbrokers = 1\n\
                 defects = \"KAFKA-13141\"\nfixed = [\"KAFKA-15021\"]\n[[topic]]\nname = \"t\"\nreplicas = [1]\n";
     let scenario = Scenario::parse(text, "t.toml").unwrap();

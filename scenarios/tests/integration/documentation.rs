@@ -20,8 +20,8 @@ fn the_page_about_versions_is_up_to_date() {
 
 #[test]
 fn every_property_and_cause_is_documented() {
+    use isrlab_protocol::properties::Property;
     use isrlab_sim::event::Cause;
-    use isrlab_sim::properties::Property;
     let page = include_str!("../../../docs/reference/guarantees.md");
     let mut text = page[..page.find("-->").unwrap()].to_owned()
         + "-->\n\n| guarantee | statement | tested if |\n|---|---|---|\n";

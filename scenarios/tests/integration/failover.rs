@@ -1,9 +1,9 @@
 //! Broker failures: their settings and faults, and expectations about leaders.
 
+use isrlab_protocol::controller::ControllerRules;
 use isrlab_scenarios::Status::{Held, Violated};
 use isrlab_scenarios::{Scenario, Verdict};
 use isrlab_sim::engine::SimDuration;
-use isrlab_sim::protocol::controller::ControllerRules;
 use isrlab_sim::spec::{
     BrokerFault, BrokerRef, Effect, FailoverCause, FaultSpec, Impairment, LinkSet, LinkSpec, Node,
     Stop, Target,
@@ -149,8 +149,8 @@ fn defects_are_added_and_fixed() {
     let scenario = Scenario::parse(&changed, "s.toml").unwrap();
     let plain = scenario.profiles()[0].clone();
     let spec = scenario.cluster_spec(&plain).unwrap();
-    let names = |profile: &isrlab_sim::protocol::Profile| -> Vec<&str> {
-        let all = isrlab_sim::protocol::profile::Defect::ALL.into_iter();
+    let names = |profile: &isrlab_protocol::Profile| -> Vec<&str> {
+        let all = isrlab_protocol::profile::Defect::ALL.into_iter();
         all.filter(|defect| profile.defects.contains(*defect))
             .map(|defect| defect.name())
             .collect()

@@ -1,9 +1,9 @@
 //! Which guarantees a run evaluates, and the premises of those of KAFKA-4485.
 
+use isrlab_protocol::properties::Property::{self, *};
 use isrlab_scenarios::Scenario;
 use isrlab_sim::event::Evaluation::{self, Held, Violated};
 use isrlab_sim::event::{Cause, NoObserver};
-use isrlab_sim::properties::Property::{self, *};
 use isrlab_sim::summary::RunSummary;
 
 use crate::outcome::{simulate, spec};

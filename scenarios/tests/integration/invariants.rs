@@ -3,10 +3,10 @@
 //! Followers have no latency, so an idle one fetches at each multiple of 500 ms. The leader checks
 //! the ISR every 5 s, and reaches the controller in 1 ms.
 
+use isrlab_protocol::TimeMs;
 use isrlab_scenarios::Scenario;
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::event::{Event, NoObserver, Observer, Sample};
-use isrlab_sim::protocol::TimeMs;
 use isrlab_sim::summary::{InvariantResult, InvariantViolation, RunSummary};
 use isrlab_sim::{RunOptions, Simulation};
 

@@ -1,10 +1,10 @@
 //! Runs scenarios and collects the expectations that do not hold.
 
+use isrlab_protocol::Profile;
+use isrlab_protocol::properties::Property;
 use isrlab_scenarios::Status::Held;
 use isrlab_scenarios::{ExpectationObserver, Scenario, Verdict};
 use isrlab_sim::event::{NoObserver, Observer};
-use isrlab_sim::properties::Property;
-use isrlab_sim::protocol::Profile;
 use isrlab_sim::spec::ClusterSpec;
 use isrlab_sim::summary::RunSummary;
 use isrlab_sim::{RunOptions, Simulation};

@@ -1,8 +1,8 @@
 //! `--set KEY=VALUE`.
 
+use isrlab_protocol::Profile;
 use isrlab_scenarios::{Axis, Scenario, Selection, library};
 use isrlab_sim::engine::{Distribution, SimDuration};
-use isrlab_sim::protocol::Profile;
 use isrlab_sim::spec::{Arrivals, ClusterSpec, Effect, Impairment};
 
 fn set(scenario: &Scenario, edits: &[(&str, &str)]) -> Result<Scenario, String> {

@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
+use isrlab_protocol::expression::{Expression, Unit};
+use isrlab_protocol::membership::{Clause, IsrRule};
+use isrlab_protocol::properties::{Property, Subject};
+use isrlab_protocol::{IsrProfile, Profile};
 use isrlab_scenarios::{OwnRule, RuleFile, Scenario, rule_library};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{Change, Event, IsrChangeKind, Observer};
-use isrlab_sim::properties::{Property, Subject};
-use isrlab_sim::protocol::expression::{Expression, Unit};
-use isrlab_sim::protocol::membership::{Clause, IsrRule};
-use isrlab_sim::protocol::{IsrProfile, Profile};
 use isrlab_sim::summary::{ReadAt, RunSummary};
 use isrlab_sim::{RunOptions, Simulation};
 use snapbox::IntoData;

@@ -1,8 +1,8 @@
 //! The fields of the protocol's settings are keys of scenario files.
 
+use isrlab_protocol::Profile;
 use isrlab_scenarios::file::Settings;
 use isrlab_scenarios::{LoadError, Scenario, schema};
-use isrlab_sim::protocol::Profile;
 
 /// The name in the schema, and the text.
 const TABLES: [(&str, &str); 4] = [

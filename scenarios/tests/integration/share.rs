@@ -1,10 +1,10 @@
 //! Share groups under the rules of each Kafka version.
 
+use isrlab_protocol::properties::Property;
+use isrlab_protocol::share::{RecordState, ShareSettings};
 use isrlab_scenarios::Scenario;
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{Evaluation, Event, LagParts, NoObserver, Observer};
-use isrlab_sim::properties::Property;
-use isrlab_sim::protocol::share::{RecordState, ShareSettings};
 use isrlab_sim::summary::{LagSummary, METRICS, MetricId, Progress, ReadAt, RunSummary};
 
 use crate::outcome::{simulate, spec};

@@ -1,12 +1,12 @@
 //! Stored records, retention, and consumers that start later.
 
+use isrlab_protocol::Profile;
 use isrlab_scenarios::Scenario;
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::event::{
     Allowance, Cause, Change, Event, Interest, IsrChangeKind, Observer, RecordEvent, Span,
 };
 use isrlab_sim::history::Recovery;
-use isrlab_sim::protocol::Profile;
 use isrlab_sim::summary::{ReadAt, RunSummary};
 
 use crate::outcome::simulate;

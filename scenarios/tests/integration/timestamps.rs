@@ -1,8 +1,8 @@
 //! Timestamp settings under each Kafka version.
 
+use isrlab_protocol::Profile;
+use isrlab_protocol::timestamp::TimestampPolicy;
 use isrlab_scenarios::{LoadError, Scenario};
-use isrlab_sim::protocol::Profile;
-use isrlab_sim::protocol::timestamp::TimestampPolicy;
 
 const NONE: i64 = i64::MAX;
 const HOUR: i64 = 3_600_000;

@@ -2,13 +2,13 @@
 
 use IsrChangeKind::{Expand, Shrink};
 use Status::{Held, NotTested, Violated};
+use isrlab_protocol::TimeMs;
 use isrlab_scenarios::{ExpectationObserver, Scenario, Status, Verdict};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{
     Change, Event, IsrAuthor, IsrCause, IsrChange, IsrChangeKind, IsrChangeReplica, Observer,
     PartitionIndex,
 };
-use isrlab_sim::protocol::TimeMs;
 use isrlab_sim::summary::{MetricId, RunSummary};
 
 use crate::cases::{load, set};

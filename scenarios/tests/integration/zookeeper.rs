@@ -1,7 +1,7 @@
 //! Findings of `isrlab fuzz` in versions with ZooKeeper.
 
+use isrlab_protocol::properties::Property;
 use isrlab_sim::history::{Recovery, Violation};
-use isrlab_sim::properties::Property;
 
 use crate::fault_runs::{Run, run, run_text, text};
 

@@ -29,7 +29,6 @@ pub mod partition;
 mod produce;
 pub mod profile;
 pub mod properties;
-mod property;
 pub mod quota;
 pub mod records;
 mod replica_set;
@@ -43,6 +42,7 @@ mod types;
 pub mod value;
 
 pub use follower_state::{FollowerState, FollowerTimers};
+pub use leader::checks::{InvariantState, check_step, high_watermark_advances};
 pub use leader::{FetchEffect, LeaderSettings, PartitionLeader};
 pub use log::{History, TermId};
 pub use log_offsets::LogOffsets;

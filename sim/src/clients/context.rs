@@ -5,8 +5,8 @@ use crate::environment::Environment;
 use crate::event::{Event, Observer};
 use crate::hardware::scheduled::{NodeId, Scheduled};
 use crate::monitor::{Monitor, Reporter};
-use crate::protocol::node::{Arena, Broker, Config, Context};
 use crate::view::View;
+use isrlab_protocol::node::{Arena, Broker, Config, Context};
 
 /// Lets a producer, mirror or share group read the cluster, schedule its next steps and emit events.
 pub(crate) struct ClientContext<'a> {

@@ -1,6 +1,6 @@
 //! The applications that use the cluster: producers, MirrorMaker 2 tasks and share groups.
 //!
-//! Their rules are in [`crate::protocol`]. This module adds their load, timing and connections.
+//! Their rules are in [`isrlab_protocol`]. This module adds their load, timing and connections.
 //! A plain consumer needs nothing here, because it is a node of the protocol.
 
 mod arrivals;

@@ -14,18 +14,18 @@ use crate::engine::{self, SimTime, Streams};
 use crate::event::{Batch, Cause, Evidence, RecordEvent, Stream};
 use crate::hardware::network::Envelope;
 use crate::hardware::scheduled::Scheduled;
-use crate::protocol::client::{
+use crate::spec::{ClusterSpec, Partitioner, TimerPhases};
+use crate::summary::{RunSummary, WaitEnd};
+use isrlab_protocol::client::{
     self, Leader, ProducerBatch, ProducerEffects, ProducerTimeout, RequestKind, Shortage,
     SizeLimit, StickyPartitioner, Timer,
 };
-use crate::protocol::controller::{BrokerIndex, PartitionIndex};
-use crate::protocol::node::{
+use isrlab_protocol::controller::{BrokerIndex, PartitionIndex};
+use isrlab_protocol::node::{
     Body, ConnectionId, Generation, Message, ProduceBatch, ProduceRequest,
 };
-use crate::protocol::profile::Defect;
-use crate::protocol::{Acks, ProduceError};
-use crate::spec::{ClusterSpec, Partitioner, TimerPhases};
-use crate::summary::{RunSummary, WaitEnd};
+use isrlab_protocol::profile::Defect;
+use isrlab_protocol::{Acks, ProduceError};
 
 /// A producer's client, with the load that its application offers.
 #[derive(Clone, Debug)]

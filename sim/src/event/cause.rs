@@ -3,7 +3,7 @@
 //! A [`Cause`] says why a property was violated, and [`Cause::describe`] explains it to the user.
 //! An [`Allowance`] names the setting under which Kafka permits that violation.
 
-use crate::protocol::profile::Defect;
+use isrlab_protocol::profile::Defect;
 
 /// The reason for a violation. The events suggest it, and [`crate::Simulation::run`] confirms a defect with its fix.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

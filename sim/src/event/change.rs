@@ -11,10 +11,10 @@ use serde::Serialize;
 
 use super::{Allowance, PartitionIndex, Scope};
 use crate::engine::SimTime;
-use crate::protocol::controller::kraft::ControllerError;
-use crate::protocol::node::{BrokerChangeKind, IsrAuthor, Removal};
-use crate::protocol::profile::Defect;
-use crate::protocol::{Offset, TimeMs};
+use isrlab_protocol::controller::kraft::ControllerError;
+use isrlab_protocol::node::{BrokerChangeKind, IsrAuthor, Removal};
+use isrlab_protocol::profile::Defect;
+use isrlab_protocol::{Offset, TimeMs};
 
 /// Values of `broker.id`. A list of up to four needs no allocation.
 pub type BrokerIds = smallvec::SmallVec<[i32; 4]>;

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 
 use super::Cause;
-use crate::properties::{Property, PropertySet};
+use isrlab_protocol::properties::{Property, PropertySet};
 
 /// The result of one check of a property. A check whose premise is false needs no result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]

@@ -6,10 +6,10 @@
 
 use serde::Serialize;
 
-use crate::protocol::controller::PartitionIndex;
-use crate::protocol::formula::{Formula, LagInputs};
-use crate::protocol::share::{ShareOffset, SharePartition, StateSummary};
-use crate::protocol::{Offset, ProduceError, TimeMs};
+use isrlab_protocol::controller::PartitionIndex;
+use isrlab_protocol::formula::{Formula, LagInputs};
+use isrlab_protocol::share::{ShareOffset, SharePartition, StateSummary};
+use isrlab_protocol::{Offset, ProduceError, TimeMs};
 
 /// The lag of a mirror or share group at a sampling time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]

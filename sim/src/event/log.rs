@@ -3,8 +3,8 @@
 //! A *term* is the records that one leader appended in one epoch. A [`Span`] is a range of offsets within one
 //! term. Two logs have the same record at an offset if their spans there have the same term.
 
-use crate::protocol::Offset;
-pub use crate::protocol::log::Span;
+use isrlab_protocol::Offset;
+pub use isrlab_protocol::log::Span;
 
 /// The content of one replica, from offset 0 and without gaps.
 #[derive(Clone, Debug, Default)]

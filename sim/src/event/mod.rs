@@ -37,13 +37,13 @@ pub use state::{AbstractState, Condition};
 use serde::Serialize;
 
 use crate::engine::SimTime;
-pub use crate::protocol::controller::PartitionIndex;
-use crate::protocol::node::Body;
-pub use crate::protocol::node::{BrokerChangeKind, IsrAuthor};
-use crate::protocol::timestamp::{SentBatch, StoredBatch, TimestampError, TimestampPolicy};
-use crate::protocol::{Offset, PartitionLeader, ReplicaSlot, TimeMs};
 pub use crate::spec::Stream;
 use crate::spec::{Node, REPLICAS_MAX};
+pub use isrlab_protocol::controller::PartitionIndex;
+use isrlab_protocol::node::Body;
+pub use isrlab_protocol::node::{BrokerChangeKind, IsrAuthor};
+use isrlab_protocol::timestamp::{SentBatch, StoredBatch, TimestampError, TimestampPolicy};
+use isrlab_protocol::{Offset, PartitionLeader, ReplicaSlot, TimeMs};
 
 /// Receives the events of a run in order. The state at time 0 is not reported.
 pub trait Observer {

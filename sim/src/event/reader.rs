@@ -6,9 +6,9 @@
 use std::ops::Range;
 
 use super::TaskState;
-use crate::protocol::Offset;
-use crate::protocol::mirror::{LagMeter, MirrorFormula, SourceTask};
-use crate::protocol::share::{ShareOffset, SharePartition, StateSummary};
+use isrlab_protocol::Offset;
+use isrlab_protocol::mirror::{LagMeter, MirrorFormula, SourceTask};
+use isrlab_protocol::share::{ShareOffset, SharePartition, StateSummary};
 
 /// One partition of a mirror or share group.
 #[derive(Clone, Copy, Debug)]

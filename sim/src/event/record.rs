@@ -7,12 +7,12 @@
 use serde::Serialize;
 
 use super::{Cause, Evaluation, LeaderChange, PartitionIndex, Span};
-use crate::properties::Property;
-use crate::protocol::client::Shortage;
-pub use crate::protocol::node::Removal;
-use crate::protocol::profile::Defect;
-use crate::protocol::{Offset, ProduceError, ReplicaSet};
 use crate::spec::Stream;
+use isrlab_protocol::client::Shortage;
+pub use isrlab_protocol::node::Removal;
+use isrlab_protocol::profile::Defect;
+use isrlab_protocol::properties::Property;
+use isrlab_protocol::{Offset, ProduceError, ReplicaSet};
 
 /// A step in the life of records. It holds only data that the emitting node has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]

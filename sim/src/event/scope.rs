@@ -3,8 +3,8 @@
 //! A scenario can name a broker by a *role*, such as the leader of a partition. A scope has the broker that had
 //! the role when the fault started.
 
-use crate::protocol::controller::PartitionIndex;
 use crate::spec::Node;
+use isrlab_protocol::controller::PartitionIndex;
 
 /// The part of the cluster that one occurrence of a fault affects directly. Roles are resolved.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -5,7 +5,7 @@
 
 use serde::Serialize;
 
-crate::protocol::described_enum! {
+isrlab_protocol::described_enum! {
     /// A yes-or-no statement about one replica, or about its partition.
     pub enum Condition: "condition";
 

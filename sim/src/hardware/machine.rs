@@ -10,8 +10,8 @@ use super::network::Network;
 use super::scheduled::Scheduled;
 use crate::engine::sampler::Sampler;
 use crate::engine::{Distribution, SimDuration, SimTime, Stream, Streams};
-use crate::protocol::node::{ConnectionId, Delay, Message};
 use crate::spec::{BrokerSpec, ReplicationSettings, TimerPhases};
+use isrlab_protocol::node::{ConnectionId, Delay, Message};
 
 /// The time to reconnect to ZooKeeper. Recorded brokers took 1 to 2 s.
 const ZOOKEEPER_RECONNECT: Distribution = Distribution::Uniform {
@@ -220,7 +220,7 @@ mod tests {
             io_threads: 2,
             ..BrokerSpec::new(1)
         };
-        let profile: crate::protocol::Profile = "kafka-4.4".parse().unwrap();
+        let profile: isrlab_protocol::Profile = "kafka-4.4".parse().unwrap();
         Machine::new(
             &spec,
             &profile.defaults,

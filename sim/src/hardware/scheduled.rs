@@ -3,10 +3,10 @@
 //! A `u32` in an event is the index of a producer, consumer, fault or mirror.
 
 use super::network::{Channel, MessageId, Network, Peer};
-use crate::protocol::client;
-use crate::protocol::controller::{BrokerIndex, PartitionIndex};
-use crate::protocol::node::broker::BrokerTimer;
-use crate::protocol::node::{Body, ConnectionId, Timer};
+use isrlab_protocol::client;
+use isrlab_protocol::controller::{BrokerIndex, PartitionIndex};
+use isrlab_protocol::node::broker::BrokerTimer;
+use isrlab_protocol::node::{Body, ConnectionId, Timer};
 
 /// Something that is due at a virtual time.
 // A tag of its own is quicker to match than one that hides in a field.
@@ -65,7 +65,7 @@ pub(crate) enum ShareEvent {
     Step(PartitionIndex),
 }
 
-/// A node that uses [`Effects`](crate::protocol::node::Effects).
+/// A node that uses [`Effects`](isrlab_protocol::node::Effects).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum NodeId {
     Broker(BrokerIndex),

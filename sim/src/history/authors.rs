@@ -16,7 +16,7 @@ use smallvec::SmallVec;
 
 use super::acks_log::RECENT_RANGES;
 use crate::event::{Log, Span};
-use crate::protocol::Offset;
+use isrlab_protocol::Offset;
 
 /// The number of turns that all partitions share. More turns need more memory, and attribute older losses exactly.
 const CLUSTER_TURNS: usize = 32_768;

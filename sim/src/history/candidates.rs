@@ -13,9 +13,9 @@ use super::replicas::Removed;
 use super::{HistoryChecker, IncompleteCandidate};
 use crate::engine::SimTime;
 use crate::event::{Allowance, Cause, Evaluation, LeaderChange, PartitionIndex, Span};
-use crate::properties::Property;
-use crate::protocol::profile::Defect;
-use crate::protocol::{Acks, ReplicaSlot};
+use isrlab_protocol::profile::Defect;
+use isrlab_protocol::properties::Property;
+use isrlab_protocol::{Acks, ReplicaSlot};
 
 impl HistoryChecker {
     /// Checks the partitions in which a candidate may have become incomplete.

@@ -8,7 +8,7 @@ use super::gauges::Obstacles;
 use super::records::PartitionHistory;
 use crate::engine::SimTime;
 use crate::event::{BrokerChangeKind, Change, Evidence, PartitionIndex, Removal, Status, Stream};
-use crate::protocol::Offset;
+use isrlab_protocol::Offset;
 
 impl HistoryChecker {
     #[inline(never)]

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use super::waits::Fate;
 use crate::engine::{SimDuration, SimTime};
 use crate::event::Batch;
-use crate::protocol::ProduceError;
+use isrlab_protocol::ProduceError;
 
 /// The records that a partition has not committed when a run ends.
 #[derive(Clone, Copy, Debug)]

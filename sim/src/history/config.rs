@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use crate::engine::SimDuration;
 use crate::event::PartitionIndex;
-use crate::protocol::Acks;
+use isrlab_protocol::Acks;
 
 /// The settings that decide which guarantees Kafka gives.
 #[derive(Clone, Debug, Default)]

@@ -20,8 +20,8 @@
 use super::loss::{Loss, allowance};
 use super::replicas::{Affected, Removed, Step, Tenure};
 use crate::event::{Cause, Removal, Status};
-use crate::protocol::profile::Defect;
-use crate::protocol::{Acks, Offset, TermId};
+use isrlab_protocol::profile::Defect;
+use isrlab_protocol::{Acks, Offset, TermId};
 
 /// The first rule that applies names the cause. Direct evidence comes first.
 const RULES: &[fn(&Loss) -> Option<Cause>] = &[

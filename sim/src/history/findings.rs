@@ -11,8 +11,8 @@ use super::{
 };
 use crate::engine::{SimDuration, SimTime};
 use crate::event::{Allowance, Cause, Evaluation, Evaluations, PartitionIndex};
-use crate::properties::Property;
-use crate::protocol::{Acks, Offset};
+use isrlab_protocol::properties::Property;
+use isrlab_protocol::{Acks, Offset};
 
 /// The result of checking one history. Every report takes its numbers from here.
 #[derive(Clone, Debug, Default, PartialEq)]

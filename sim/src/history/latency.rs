@@ -8,7 +8,7 @@
 //! every bucket up to the longest latency, which slows down the short runs of `isrlab fuzz`.
 
 use crate::engine::SimDuration;
-use crate::protocol::Acks;
+use isrlab_protocol::Acks;
 
 /// Each power of two is divided into 2^10 buckets, as in an HdrHistogram with three digits.
 const PRECISION_BITS: u32 = 10;

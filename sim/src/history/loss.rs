@@ -14,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::replicas::{Removed, Replicas, Step, Tenure};
 use crate::engine::SimTime;
 use crate::event::{Allowance, Removal, Span};
-use crate::protocol::Acks;
+use isrlab_protocol::Acks;
 
 /// Returns the setting that allows a loss, or `None` if the loss violates a guarantee.
 ///

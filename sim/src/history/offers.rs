@@ -7,7 +7,7 @@ use std::collections::VecDeque;
 use std::ops::Range;
 
 use crate::engine::{SimDuration, SimTime};
-use crate::protocol::client::Shortage;
+use isrlab_protocol::client::Shortage;
 
 /// The error for an event that contradicts earlier events.
 #[derive(Clone, Copy, Debug)]

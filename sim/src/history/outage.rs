@@ -6,7 +6,7 @@
 
 use crate::engine::{SimDuration, SimTime};
 use crate::event::PartitionIndex;
-use crate::protocol::client::Shortage;
+use isrlab_protocol::client::Shortage;
 
 /// The default of [`CheckerConfig::outage_threshold`](super::CheckerConfig::outage_threshold).
 pub const OUTAGE_THRESHOLD: SimDuration = SimDuration::from_secs(1);

@@ -7,7 +7,7 @@ use std::ops::Range;
 use super::{Outage, RecordCounts, Timeline};
 use crate::engine::SimDuration;
 use crate::event::PartitionIndex;
-use crate::protocol::Acks;
+use isrlab_protocol::Acks;
 
 /// What became of the records of one producer.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

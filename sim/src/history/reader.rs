@@ -4,7 +4,7 @@
 //! 8..15 leave the single span 0..15, and show that two records were read twice.
 
 use crate::event::Span;
-use crate::protocol::Offset;
+use isrlab_protocol::Offset;
 
 /// A set of records that were read, and the reader's position.
 #[derive(Clone, Debug, Default)]

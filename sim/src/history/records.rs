@@ -25,8 +25,8 @@ use super::waits::{Batching, Fate, Records};
 use super::{HistoryChecker, PartitionInfo, ProducerInfo, Violation};
 use crate::engine::{SimDuration, SimTime};
 use crate::event::{Batch, Cause, Evaluation, PartitionIndex, RecordEvent, Replica, Span, Stream};
-use crate::properties::Property;
-use crate::protocol::{Acks, Offset, ProduceError};
+use isrlab_protocol::properties::Property;
+use isrlab_protocol::{Acks, Offset, ProduceError};
 
 /// Discarded batches of one partition are reported as one entry if they come within this time of
 /// the first. So are duplicates.

@@ -13,7 +13,7 @@ use smallvec::SmallVec;
 
 use super::offers::{Offer, Offers};
 use crate::event::{Batch, Log, Span};
-use crate::protocol::profile::Defect;
+use isrlab_protocol::profile::Defect;
 
 /// The result of a batch, as its producer reported it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -17,11 +17,11 @@ use crate::engine::SimTime;
 use crate::event::{
     BrokerChange, BrokerChangeKind, Change, Evidence, Status, Unavailability, Unavailable,
 };
-use crate::protocol::controller::{BrokerIndex, PartitionIndex};
-use crate::protocol::node::{Host, ProduceBatch, Replica, clock_ms};
-use crate::protocol::profile::Defect;
-use crate::protocol::{ReplicaSlot, TimeMs};
 use crate::spec::Impairment;
+use isrlab_protocol::controller::{BrokerIndex, PartitionIndex};
+use isrlab_protocol::node::{Host, ProduceBatch, Replica, clock_ms};
+use isrlab_protocol::profile::Defect;
+use isrlab_protocol::{ReplicaSlot, TimeMs};
 
 /// [`time_until_false`] tries this many powers of two. The last one, 2²⁹ ms, is about six days.
 const DOUBLINGS_MAX: i32 = 30;

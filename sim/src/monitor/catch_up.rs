@@ -7,9 +7,9 @@ use std::collections::BTreeMap;
 
 use super::{Monitor, View};
 use crate::engine::{SimDuration, SimTime};
-use crate::protocol::controller::{BrokerIndex, PartitionIndex};
-use crate::protocol::records::Records;
 use crate::summary::Growth;
+use isrlab_protocol::controller::{BrokerIndex, PartitionIndex};
+use isrlab_protocol::records::Records;
 
 /// The number of regular readings in a whole run. More would be more exact, but each visits every partition.
 const READINGS: u64 = 128;

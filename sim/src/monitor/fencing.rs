@@ -11,12 +11,12 @@
 use super::{Monitor, Reporter};
 use crate::engine::{SimDuration, SimTime};
 use crate::event::{Cause, Evaluation};
-use crate::properties::Property;
-use crate::protocol::TimeMs;
-use crate::protocol::controller::kraft::SessionRule;
-use crate::protocol::controller::{BrokerIndex, ControllerRules, PartitionIndex};
-use crate::protocol::node::{Config, ControllerNode};
-use crate::protocol::profile::Defect;
+use isrlab_protocol::TimeMs;
+use isrlab_protocol::controller::kraft::SessionRule;
+use isrlab_protocol::controller::{BrokerIndex, ControllerRules, PartitionIndex};
+use isrlab_protocol::node::{Config, ControllerNode};
+use isrlab_protocol::profile::Defect;
+use isrlab_protocol::properties::Property;
 
 /// ZooKeeper ends sessions at multiples of its `tickTime`, which has this default.
 const ZOOKEEPER_TICK: SimDuration = SimDuration::from_secs(3);

@@ -25,13 +25,13 @@ use crate::engine::{SimDuration, SimTime};
 use crate::event::BrokerChangeKind;
 use crate::history::{Outages, Timeline};
 use crate::interval::Interval;
-use crate::protocol::controller::{BrokerIndex, PartitionIndex};
-use crate::protocol::expression::{Expression, Quantity, Unit};
-use crate::protocol::node::{Config, Host, NodeEvent, REPLICAS_MAX, Replica, clock_ms};
-use crate::protocol::{ReplicaSet, ReplicaSlot, UNKNOWN_OFFSET};
 use crate::spec::ClusterSpec;
 use crate::spec::invariant::{Invariant, Observed, StateQuantity};
 use crate::summary::{InvariantResult, InvariantViolation};
+use isrlab_protocol::controller::{BrokerIndex, PartitionIndex};
+use isrlab_protocol::expression::{Expression, Quantity, Unit};
+use isrlab_protocol::node::{Config, Host, NodeEvent, REPLICAS_MAX, Replica, clock_ms};
+use isrlab_protocol::{ReplicaSet, ReplicaSlot, UNKNOWN_OFFSET};
 
 /// The value of the quantity `leader` while a partition has none.
 const NO_LEADER: i64 = -1;

@@ -10,11 +10,11 @@ use super::{Monitor, Reporter};
 use crate::event::{
     self, Change, Event, Evidence, IsrAuthor, LocalRoleChange, Step, StepKind, Unavailability,
 };
-use crate::properties::Property;
-use crate::protocol::controller::kraft::ControllerError;
-use crate::protocol::controller::{BrokerIndex, PartitionIndex};
-use crate::protocol::node::{NodeEvent, Replica, clock_ms};
-use crate::protocol::{ReplicaSet, TimeMs};
+use isrlab_protocol::controller::kraft::ControllerError;
+use isrlab_protocol::controller::{BrokerIndex, PartitionIndex};
+use isrlab_protocol::node::{NodeEvent, Replica, clock_ms};
+use isrlab_protocol::properties::Property;
+use isrlab_protocol::{ReplicaSet, TimeMs};
 
 impl Monitor {
     /// Handles a [`NodeEvent::FetchRead`].

@@ -24,11 +24,11 @@ use super::streak::{Fetch, Streak};
 use super::{Monitor, Reporter};
 use crate::engine::SimTime;
 use crate::event::{Cause, Evaluation};
-use crate::properties::{ObservedFollower, Property, Subject};
-use crate::protocol::controller::PartitionIndex;
-use crate::protocol::membership::CaughtUpRule;
-use crate::protocol::node::{NodeEvent, REPLICAS_MAX, Replica, clock_ms};
-use crate::protocol::{FollowerState, Offset, PartitionLeader, ReplicaSet, ReplicaSlot, TimeMs};
+use isrlab_protocol::controller::PartitionIndex;
+use isrlab_protocol::membership::CaughtUpRule;
+use isrlab_protocol::node::{NodeEvent, REPLICAS_MAX, Replica, clock_ms};
+use isrlab_protocol::properties::{ObservedFollower, Property, Subject};
+use isrlab_protocol::{FollowerState, Offset, PartitionLeader, ReplicaSet, ReplicaSlot, TimeMs};
 
 type Leader = PartitionLeader<REPLICAS_MAX>;
 

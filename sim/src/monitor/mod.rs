@@ -43,13 +43,13 @@ use crate::event::{
     LeaderChange, Observer, RecordEvent, Span,
 };
 use crate::hardware::network::{Envelope, Network, Peer};
-use crate::properties::Property;
-use crate::protocol::controller::{BrokerIndex, PartitionIndex};
-use crate::protocol::node::{Body, Broker, Config, Consumer, KnownCause, NodeEvent, Replica};
-use crate::protocol::{LogOffsets, Offset, ReplicaSet, ReplicaSlot};
 use crate::spec::ClusterSpec;
 use crate::summary::{ConsumerStats, RunSummary};
 use crate::view::View;
+use isrlab_protocol::controller::{BrokerIndex, PartitionIndex};
+use isrlab_protocol::node::{Body, Broker, Config, Consumer, KnownCause, NodeEvent, Replica};
+use isrlab_protocol::properties::Property;
+use isrlab_protocol::{LogOffsets, Offset, ReplicaSet, ReplicaSlot};
 
 /// A replica that leaves an ISR less than this long before the end has no chance to rejoin. It is
 /// the default of `replica.fetch.backoff.ms`.

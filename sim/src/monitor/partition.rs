@@ -17,13 +17,13 @@ use crate::event::{
     Allowance, Candidates, Change, Event, Evidence, IsrAuthor, IsrCause, IsrChange, IsrChangeKind,
     IsrChangeReplica, LeaderChange, Observer, ReplicaSample, Sample, Status,
 };
-use crate::properties::partition::PartitionView;
-use crate::protocol::controller::PartitionIndex;
-use crate::protocol::controller::kraft::{LeaderRecovery, PartitionState};
-use crate::protocol::node::{Config, PartitionConfig, REPLICAS_MAX, Replica, clock_ms};
-use crate::protocol::profile::Defect;
-use crate::protocol::{FollowerState, LogOffsets, Offset, ReplicaSet, ReplicaSlot, TimeMs};
 use crate::summary::RunSummary;
+use isrlab_protocol::controller::PartitionIndex;
+use isrlab_protocol::controller::kraft::{LeaderRecovery, PartitionState};
+use isrlab_protocol::node::{Config, PartitionConfig, REPLICAS_MAX, Replica, clock_ms};
+use isrlab_protocol::profile::Defect;
+use isrlab_protocol::properties::partition::PartitionView;
+use isrlab_protocol::{FollowerState, LogOffsets, Offset, ReplicaSet, ReplicaSlot, TimeMs};
 
 /// A high watermark has stalled if it stays below the log end offset for longer than this.
 const HW_STALL_THRESHOLD: SimDuration = SimDuration::from_secs(1);

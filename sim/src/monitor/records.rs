@@ -5,10 +5,10 @@
 
 use super::{Monitor, ReplicaRole, Reporter};
 use crate::event::{self, Batch, Change, RecordEvent, Removal, Span, Stream, Truncation};
-use crate::properties::Property;
-use crate::protocol::controller::BrokerIndex;
-use crate::protocol::node::{ProduceBatch, Replica};
-use crate::protocol::{Acks, History, LogOffsets, Offset, ProduceError};
+use isrlab_protocol::controller::BrokerIndex;
+use isrlab_protocol::node::{ProduceBatch, Replica};
+use isrlab_protocol::properties::Property;
+use isrlab_protocol::{Acks, History, LogOffsets, Offset, ProduceError};
 
 /// What a leader has done with a batch.
 #[derive(Clone, Copy)]

@@ -8,11 +8,11 @@
 
 use super::{Monitor, Reporter};
 use crate::engine::SimTime;
-use crate::properties::{Property, Subject};
-use crate::protocol::controller::PartitionIndex;
-use crate::protocol::node::{Broker, Config, REPLICAS_MAX, Replica, clock_ms};
-use crate::protocol::profile::Defect;
-use crate::protocol::{Offset, PartitionLeader, ReplicaSet, ReplicaSlot, TimeMs};
+use isrlab_protocol::controller::PartitionIndex;
+use isrlab_protocol::node::{Broker, Config, REPLICAS_MAX, Replica, clock_ms};
+use isrlab_protocol::profile::Defect;
+use isrlab_protocol::properties::{Property, Subject};
+use isrlab_protocol::{Offset, PartitionLeader, ReplicaSet, ReplicaSlot, TimeMs};
 
 type Leader = PartitionLeader<REPLICAS_MAX>;
 
@@ -170,7 +170,7 @@ impl Monitor {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::protocol::LogOffsets;
+    use isrlab_protocol::LogOffsets;
 
     /// The leader appends a record in the middle of each second, and checks every 5 s. Returns the second at
     /// which the follower is overdue with a lag time of 10 s.

@@ -3,11 +3,11 @@
 //!
 //! The monitor keeps its own list of appends, and does not read the leader's sequence numbers.
 
-use crate::properties::{Property, Subject};
-use crate::protocol::controller::PartitionIndex;
-use crate::protocol::node::ProduceBatch;
-use crate::protocol::{Offset, TermId};
 use crate::spec::ClusterSpec;
+use isrlab_protocol::controller::PartitionIndex;
+use isrlab_protocol::node::ProduceBatch;
+use isrlab_protocol::properties::{Property, Subject};
+use isrlab_protocol::{Offset, TermId};
 
 /// The number of a producer's batches that a leader remembers (`ProducerStateEntry.NUM_BATCHES_TO_RETAIN`).
 const BATCHES_KEPT: usize = 5;
@@ -134,7 +134,7 @@ impl Retries {
 mod tests {
     use super::*;
     use crate::engine::SimTime;
-    use crate::protocol::Acks;
+    use isrlab_protocol::Acks;
 
     /// Appends seven batches of one record. Returns those that a log with this end offset must recognise.
     fn duplicates(end: Offset, first_of_epoch: u32) -> Vec<u32> {

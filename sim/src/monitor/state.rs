@@ -8,9 +8,9 @@ use smallvec::SmallVec;
 use super::{Monitor, Reporter, View};
 use crate::engine::{SimDuration, SimTime};
 use crate::event::{AbstractState, Change, Condition, Event};
-use crate::protocol::controller::PartitionIndex;
-use crate::protocol::node::{Host, NodeEvent, REPLICAS_MAX};
-use crate::protocol::{Offset, ReplicaSet, ReplicaSlot};
+use isrlab_protocol::controller::PartitionIndex;
+use isrlab_protocol::node::{Host, NodeEvent, REPLICAS_MAX};
+use isrlab_protocol::{Offset, ReplicaSet, ReplicaSlot};
 
 /// Metadata and responses that take less time than this are not late.
 const DELAY_MIN: SimDuration = SimDuration::from_millis(200);

@@ -25,8 +25,8 @@
 
 use std::ops::Range;
 
-use crate::properties::ObservedFollower;
-use crate::protocol::{Offset, TimeMs};
+use isrlab_protocol::properties::ObservedFollower;
+use isrlab_protocol::{Offset, TimeMs};
 
 /// A follower keeps up only with at least this many fetches per lag time, as in `isrlab check isr`.
 const FETCHES_PER_LAG_TIME: i64 = 2;

@@ -12,11 +12,11 @@ use std::ops::Range;
 use super::partition::{PartitionRecord, Transition};
 use super::{Monitor, Reporter};
 use crate::event::{Cause, Evidence, Span};
-use crate::protocol::controller::kraft::{PartitionState, RestartRule};
-use crate::protocol::controller::{BrokerIndex, ControllerRules, PartitionIndex};
-use crate::protocol::node::{REPLICAS_MAX, Replica};
-use crate::protocol::profile::Defect;
-use crate::protocol::{Offset, ReplicaSet, ReplicaSlot};
+use isrlab_protocol::controller::kraft::{PartitionState, RestartRule};
+use isrlab_protocol::controller::{BrokerIndex, ControllerRules, PartitionIndex};
+use isrlab_protocol::node::{REPLICAS_MAX, Replica};
+use isrlab_protocol::profile::Defect;
+use isrlab_protocol::{Offset, ReplicaSet, ReplicaSlot};
 
 /// The state of one partition that only serves to name a cause.
 #[derive(Clone, Debug, Default)]

@@ -4,9 +4,9 @@
 //! With a drift of 200 parts per million (ppm), it gains 2 ms in 10 s.
 
 use crate::engine::SimTime;
-use crate::protocol::TimeMs;
-use crate::protocol::node::CLOCK_AT_START_MS;
-use crate::protocol::timestamp::NO_TIMESTAMP;
+use isrlab_protocol::TimeMs;
+use isrlab_protocol::node::CLOCK_AT_START_MS;
+use isrlab_protocol::timestamp::NO_TIMESTAMP;
 
 const NANOS_PER_MILLI: i128 = 1_000_000;
 const PARTS_PER_MILLION: i128 = 1_000_000;
@@ -40,7 +40,7 @@ impl ClockSpec {
     }
 }
 
-crate::protocol::named_enum! {
+isrlab_protocol::named_enum! {
     /// The unit in which a producer writes timestamps. Kafka expects milliseconds.
     #[derive(Default)]
     pub enum TimestampUnit: "timestamp unit" {

@@ -10,9 +10,9 @@ use std::collections::BTreeMap;
 
 use super::{Node, PartitionRef, ThrottleSide};
 use crate::engine::{SimDuration, SimTime};
-pub use crate::protocol::controller::kraft::ManualElection;
-use crate::protocol::value::{DURATION_PATTERN, Value, ValueError, parse_duration};
-use crate::protocol::{named_enum, scalar};
+pub use isrlab_protocol::controller::kraft::ManualElection;
+use isrlab_protocol::value::{DURATION_PATTERN, Value, ValueError, parse_duration};
+use isrlab_protocol::{named_enum, scalar};
 
 /// A `[[fault]]` table with its names resolved and its defaults filled in.
 #[derive(Clone, Debug, PartialEq)]

@@ -5,8 +5,8 @@
 //! and a limit of 30 s, every ISR must be complete again 30 s after the faults.
 
 use crate::engine::SimDuration;
-use crate::protocol::TimeMs;
-use crate::protocol::expression::{Expression, Operator, Quantity, Unit};
+use isrlab_protocol::TimeMs;
+use isrlab_protocol::expression::{Expression, Operator, Quantity, Unit};
 
 isrlab_protocol::quantities! {
     /// A quantity that an invariant can read.

@@ -9,11 +9,11 @@
 use std::sync::Arc;
 
 use crate::engine::{SimDuration, SimTime};
-use crate::protocol::Offset;
-use crate::protocol::client::OffsetReset;
-use crate::protocol::formula::{Formula, OwnFormula, ReaderKind};
-use crate::protocol::profile::ClientProfile;
-use crate::protocol::share::ShareSettings;
+use isrlab_protocol::Offset;
+use isrlab_protocol::client::OffsetReset;
+use isrlab_protocol::formula::{Formula, OwnFormula, ReaderKind};
+use isrlab_protocol::profile::ClientProfile;
+use isrlab_protocol::share::ShareSettings;
 
 /// The mirrors and share groups of a cluster.
 #[derive(Clone, Debug, PartialEq, Default)]

@@ -34,16 +34,16 @@ pub use storage::{BatchLimits, Retention, StorageSpec};
 pub use validate::SpecError;
 
 use crate::engine::{Distribution, SimDuration, SimTime};
-use crate::properties::Subject;
-use crate::protocol::client::{ProducerSettings, Stickiness};
-use crate::protocol::controller::{BrokerIndex, ControllerRules, PartitionIndex};
-use crate::protocol::profile::ClientProfile;
-pub use crate::protocol::quota::ThrottleSide;
-pub use crate::protocol::settings::ReplicationSettings;
-use crate::protocol::timestamp::TimestampPolicy;
-use crate::protocol::{Acks, Offset, Profile, ReplicaSet, TimeMs};
 use crate::spec::clock::{ClockSpec, TimestampUnit};
 use crate::spec::invariant::Invariant;
+use isrlab_protocol::client::{ProducerSettings, Stickiness};
+use isrlab_protocol::controller::{BrokerIndex, ControllerRules, PartitionIndex};
+use isrlab_protocol::profile::ClientProfile;
+use isrlab_protocol::properties::Subject;
+pub use isrlab_protocol::quota::ThrottleSide;
+pub use isrlab_protocol::settings::ReplicationSettings;
+use isrlab_protocol::timestamp::TimestampPolicy;
+use isrlab_protocol::{Acks, Offset, Profile, ReplicaSet, TimeMs};
 
 /// The longest wait for a broker's next SYN with default setup timeouts, including a fetcher's backoff.
 const SYN_WAIT_MAX: SimDuration = SimDuration::from_secs(14);
@@ -538,7 +538,7 @@ impl PartitionSpec {
     }
 }
 
-pub use crate::protocol::node::REPLICAS_MAX;
+pub use isrlab_protocol::node::REPLICAS_MAX;
 
 /// The state of a partition before its first event.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -6,7 +6,7 @@
 use super::ClusterSpec;
 use crate::engine::{SimDuration, SimTime, Streams};
 
-crate::protocol::named_enum! {
+isrlab_protocol::named_enum! {
     /// The phases of the periodic timers, except those of heartbeats and sessions.
     pub enum TimerPhases: "kind of phases" {
         /// The cluster has been running for an unknown time, so the seed decides each phase.

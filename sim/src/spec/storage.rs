@@ -2,8 +2,8 @@
 
 use super::{ReplicationSettings, TopicSpec};
 use crate::engine::SimDuration;
-use crate::protocol::Offset;
-pub use crate::protocol::node::Retention;
+use isrlab_protocol::Offset;
+pub use isrlab_protocol::node::Retention;
 
 /// The initial records and the size limits of a topic. The default is an empty topic that keeps every record.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

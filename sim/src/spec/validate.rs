@@ -7,7 +7,7 @@ use super::{
     BrokerFault, BrokerRef, ClusterSpec, Command, Effect, FaultSpec, Impairment, LinkSet, LinkSpec,
     Node, REPLICAS_MAX, Target,
 };
-use crate::protocol::profile::FetchSizeRule;
+use isrlab_protocol::profile::FetchSizeRule;
 
 /// A specification that the simulator cannot run.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

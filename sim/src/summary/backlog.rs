@@ -23,7 +23,7 @@ use std::ops::Range;
 use super::Growth;
 use crate::engine::{SimDuration, SimTime};
 use crate::event::{LagParts, LagSample, TaskState};
-use crate::protocol::Offset;
+use isrlab_protocol::Offset;
 
 /// A record is overdue after this time, plus twice `Backlog::cycle`.
 /// A shorter time would detect a slow reader sooner, but could mistake records in flight for a backlog.

@@ -9,9 +9,9 @@ use std::collections::BTreeMap;
 use super::Backlog;
 use crate::engine::{SimDuration, SimTime};
 use crate::event::{Drained, ExcessRises, LagParts, LagSample, PartitionIndex};
-use crate::properties::Property;
-use crate::protocol::formula::{Formula, LagInputs, ReaderKind};
-use crate::protocol::share::ShareOffset;
+use isrlab_protocol::formula::{Formula, LagInputs, ReaderKind};
+use isrlab_protocol::properties::Property;
+use isrlab_protocol::share::ShareOffset;
 
 /// The lags that one formula reported, in records. Lags and errors are about the total of a mirror
 /// or share group.

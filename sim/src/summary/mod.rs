@@ -33,10 +33,10 @@ use std::ops::Range;
 use crate::engine::{SimDuration, SimTime};
 use crate::event::{PartitionIndex, ResourceUsage};
 use crate::history::Findings;
-use crate::protocol::client::ProducerTimeout;
-use crate::protocol::quota::ThrottleSide;
-use crate::protocol::timestamp::{NO_TIMESTAMP, SentRecord};
-use crate::protocol::{ProduceError, TimeMs};
+use isrlab_protocol::client::ProducerTimeout;
+use isrlab_protocol::quota::ThrottleSide;
+use isrlab_protocol::timestamp::{NO_TIMESTAMP, SentRecord};
+use isrlab_protocol::{ProduceError, TimeMs};
 
 /// The two times at which the totals of a run are read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

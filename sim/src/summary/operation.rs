@@ -1,7 +1,7 @@
 //! The progress of operations. An *operation* is a fault with several steps, such as a rolling restart.
 
 use crate::engine::{SimDuration, SimTime};
-use crate::protocol::named_enum;
+use isrlab_protocol::named_enum;
 
 named_enum! {
     /// What one step of an operation handles.

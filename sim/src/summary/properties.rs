@@ -4,8 +4,8 @@
 //! time. A *term* is the records that one leader appended in one epoch.
 
 use crate::engine::SimTime;
-use crate::properties::Property;
-use crate::properties::partition::{PartitionView, RecordId};
+use isrlab_protocol::properties::Property;
+use isrlab_protocol::properties::partition::{PartitionView, RecordId};
 
 /// The properties that a partition violated at each sampling time.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -10,10 +10,10 @@ use std::ops::Range;
 
 use crate::engine::SimTime;
 use crate::event::PartitionIndex;
-use crate::protocol::node::clock_ms;
-use crate::protocol::timestamp::NO_TIMESTAMP;
-use crate::protocol::{Offset, TimeMs};
 use crate::spec::{ClusterSpec, Retention};
+use isrlab_protocol::node::clock_ms;
+use isrlab_protocol::timestamp::NO_TIMESTAMP;
+use isrlab_protocol::{Offset, TimeMs};
 
 /// The timestamp of a record, and the true time at which the record was created.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -16,18 +16,18 @@ use self::mirror::Timestamp;
 use crate::engine::{SimDuration, SimTime};
 use crate::event::{BatchOutcome, Cause, Evaluation, Event, Stream, TimestampCheck};
 use crate::monitor::{Monitor, Reporter};
-use crate::properties::Property;
-use crate::properties::timestamps::{Append, log_append_time_is_monotonic};
-use crate::protocol::controller::{BrokerIndex, PartitionIndex};
-use crate::protocol::node::{LargestTimestamp, ProduceBatch, Replica, clock_ms};
-use crate::protocol::timestamp::{
-    Compression, NO_TIMESTAMP, SentBatch, SentRecord, StoredBatch, StoredRecord, TimestampPolicy,
-    TimestampType, append,
-};
-use crate::protocol::{Offset, ProduceError, TimeMs};
 use crate::spec::clock::ClockSpec;
 use crate::spec::{ClusterSpec, ProducerTimestamps};
 use crate::summary::TimestampStats;
+use isrlab_protocol::controller::{BrokerIndex, PartitionIndex};
+use isrlab_protocol::node::{LargestTimestamp, ProduceBatch, Replica, clock_ms};
+use isrlab_protocol::properties::Property;
+use isrlab_protocol::properties::timestamps::{Append, log_append_time_is_monotonic};
+use isrlab_protocol::timestamp::{
+    Compression, NO_TIMESTAMP, SentBatch, SentRecord, StoredBatch, StoredRecord, TimestampPolicy,
+    TimestampType, append,
+};
+use isrlab_protocol::{Offset, ProduceError, TimeMs};
 
 /// A summary of the timestamps in the log, up to the end of one batch.
 #[derive(Clone, Copy, Debug)]

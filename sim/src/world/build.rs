@@ -20,27 +20,27 @@ use crate::hardware::network::{Network, Peer};
 use crate::hardware::scheduled::{NodeId, Scheduled};
 use crate::history::{CheckerConfig, FaultInfo, Outages, PartitionInfo, ProducerInfo};
 use crate::monitor::Monitor;
-use crate::protocol::client::{Leader, VersionedLeaders};
-use crate::protocol::controller::kraft::BrokerEpoch;
-use crate::protocol::controller::{BrokerIndex, Controller, PartitionIndex};
-use crate::protocol::membership::LagLimits;
-use crate::protocol::node::{
-    Arena, Broker, CLOCK_AT_START_MS, Config, Consumer, ControllerNode, Host, InitialLog, Pace,
-    PartitionConfig, PartitionSegments, Proposal, ReadLimit, Replica, ReplicaIndex, fetcher_number,
-    setup,
-};
-use crate::protocol::partition::Epochs;
-use crate::protocol::profile::Defect;
-use crate::protocol::records::Records;
-use crate::protocol::{
-    FollowerState, LeaderSettings, LogOffsets, Offset, PartitionLeader, ReplicaSet, TermId, TimeMs,
-    UNKNOWN_OFFSET,
-};
 use crate::spec::{
     BatchLimits, ClusterSpec, ConsumerSpec, EarlierTerms, FaultSpec, Node, PartitionSpec,
     PartitionStart, REPLICAS_MAX, SpecError, Target, TimerPhases,
 };
 use crate::timestamps::Timestamps;
+use isrlab_protocol::client::{Leader, VersionedLeaders};
+use isrlab_protocol::controller::kraft::BrokerEpoch;
+use isrlab_protocol::controller::{BrokerIndex, Controller, PartitionIndex};
+use isrlab_protocol::membership::LagLimits;
+use isrlab_protocol::node::{
+    Arena, Broker, CLOCK_AT_START_MS, Config, Consumer, ControllerNode, Host, InitialLog, Pace,
+    PartitionConfig, PartitionSegments, Proposal, ReadLimit, Replica, ReplicaIndex, fetcher_number,
+    setup,
+};
+use isrlab_protocol::partition::Epochs;
+use isrlab_protocol::profile::Defect;
+use isrlab_protocol::records::Records;
+use isrlab_protocol::{
+    FollowerState, LeaderSettings, LogOffsets, Offset, PartitionLeader, ReplicaSet, TermId, TimeMs,
+    UNKNOWN_OFFSET,
+};
 
 /// A KRaft controller checks the sessions this many times per session timeout.
 const KRAFT_CHECKS_PER_SESSION: u64 = 8;

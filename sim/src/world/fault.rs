@@ -17,14 +17,14 @@ use crate::event::{
 };
 use crate::hardware::network::{Envelope, Peer};
 use crate::hardware::scheduled::Scheduled;
-use crate::protocol::Offset;
-use crate::protocol::controller::{BrokerIndex, PartitionIndex};
-use crate::protocol::node::broker::Disk;
-use crate::protocol::node::{Broker, ConnectionId, ControllerStop, Host, NodeEvent};
 use crate::spec::{
     BrokerFault, BrokerRef, Command, Effect, FailoverCause, FaultSpec, FaultTrigger, Impairment,
     LinkSet, Node, PartitionAction, Stop, Target,
 };
+use isrlab_protocol::Offset;
+use isrlab_protocol::controller::{BrokerIndex, PartitionIndex};
+use isrlab_protocol::node::broker::Disk;
+use isrlab_protocol::node::{Broker, ConnectionId, ControllerStop, Host, NodeEvent};
 
 // The lengths of a race after a pause, in steps of `wake.time`. They are fitted; see `kafka/validation/races`.
 /// The random steps until a waking broker reads from a client's link.

@@ -10,7 +10,7 @@ use crate::engine::SimDuration;
 use crate::event::{LagSample, Observer};
 use crate::hardware::scheduled::Scheduled;
 use crate::monitor::{Monitor, Readers};
-use crate::protocol::formula::ReaderKind;
+use isrlab_protocol::formula::ReaderKind;
 
 /// A reader's poll cycle is capped, so that the load lasts at least this many cycles. Otherwise a reader that
 /// polls once an hour would count as keeping up throughout a short run.

@@ -10,9 +10,9 @@ use super::{Cluster, RunEnd, RunOptions, view};
 use crate::engine::{SimDuration, SimTime};
 use crate::event::{Observer, Tee};
 use crate::history::HistoryChecker;
-use crate::protocol::Offset;
-use crate::protocol::node::clock_ms;
 use crate::summary::metric::Component;
+use isrlab_protocol::Offset;
+use isrlab_protocol::node::clock_ms;
 
 /// A cluster has recovered only if nothing has changed or failed for this long.
 const CALM_TIME: SimDuration = SimDuration::from_secs(5);

@@ -45,9 +45,9 @@ use crate::environment::Environment;
 use crate::event::{Event, Observer};
 use crate::hardware::network::HoldOutcome;
 use crate::hardware::scheduled::Scheduled;
-use crate::protocol::controller::BrokerIndex;
-use crate::protocol::node::{Arena, Broker, Config, Consumer, ControllerNode};
 use crate::spec::ClusterSpec;
+use isrlab_protocol::controller::BrokerIndex;
+use isrlab_protocol::node::{Arena, Broker, Config, Consumer, ControllerNode};
 
 /// The number of events and partition samples between two checks for cancellation and overload.
 /// A lower number stops a run sooner, but each check visits all brokers and producers.

@@ -20,11 +20,11 @@ use super::Cluster;
 use crate::engine::SimDuration;
 use crate::event::{Evidence, Observer};
 use crate::hardware::scheduled::Scheduled;
-use crate::protocol::controller::{BrokerIndex, Controller, ControllerOperation, PartitionIndex};
-use crate::protocol::node::broker::Disk;
-use crate::protocol::node::{Broker, Delay, IsrAuthor};
 use crate::spec::{Command, ManualElection, Reassignment, Restart, Wait};
 use crate::summary::{OperationSummary, StepUnit};
+use isrlab_protocol::controller::{BrokerIndex, Controller, ControllerOperation, PartitionIndex};
+use isrlab_protocol::node::broker::Disk;
+use isrlab_protocol::node::{Broker, Delay, IsrAuthor};
 
 /// The time between two polls of the cluster. A shorter one starts the next step sooner, but costs more events.
 const POLL_INTERVAL: SimDuration = SimDuration::from_millis(100);

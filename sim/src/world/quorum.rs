@@ -13,8 +13,8 @@ use crate::engine::{SimDuration, SimTime, Stream, Streams};
 use crate::event::{Change, Evidence, Observer, QuorumState};
 use crate::hardware::network::Envelope;
 use crate::hardware::scheduled::Scheduled;
-use crate::protocol::node::{ConnectionId, ControllerStop};
 use crate::spec::{BrokerFault, Effect, FaultSpec, Node, QuorumSpec, Stop};
+use isrlab_protocol::node::{ConnectionId, ControllerStop};
 
 /// The longest time between two responses to a voter (`KafkaRaftClient.MAX_FETCH_WAIT_MS`).
 const FETCH_WAIT: SimDuration = SimDuration::from_millis(500);

@@ -24,8 +24,8 @@ use crate::clients::{ClientContext, MirrorClients, MirrorTask, ShareGroup};
 use crate::event::{Event, Observer};
 use crate::hardware::network::{Channel, Envelope, Link, MessageId, Peer};
 use crate::hardware::scheduled::{NodeId, Scheduled};
-use crate::protocol::controller::BrokerIndex;
-use crate::protocol::node::{Body, Broker, ConnectionId, Consumer, Context, ControllerNode, Timer};
+use isrlab_protocol::controller::BrokerIndex;
+use isrlab_protocol::node::{Body, Broker, ConnectionId, Consumer, Context, ControllerNode, Timer};
 
 /// Borrows the fields of a [`ClientContext`], so that the clients stay mutable.
 macro_rules! context {

@@ -6,8 +6,8 @@
 use super::{Cluster, view};
 use crate::engine::{SimDuration, SimTime};
 use crate::event::{Event, Observer};
-use crate::protocol::TimeMs;
-use crate::protocol::controller::BrokerIndex;
+use isrlab_protocol::TimeMs;
+use isrlab_protocol::controller::BrokerIndex;
 
 /// A run that takes samples has at least this many of each resource, or one every second.
 const UTILISATION_SAMPLES: u64 = 300;

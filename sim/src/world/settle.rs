@@ -15,10 +15,10 @@ use crate::engine::{SimDuration, SimTime};
 use crate::event::{Change, Event, IsrChangeKind, Observer, Tee};
 use crate::hardware::scheduled::Scheduled;
 use crate::history::HistoryChecker;
-use crate::protocol::TimeMs;
-use crate::protocol::controller::{BrokerIndex, PartitionIndex};
-use crate::protocol::node::{Host, clock_ms};
 use crate::summary::CutShort;
+use isrlab_protocol::TimeMs;
+use isrlab_protocol::controller::{BrokerIndex, PartitionIndex};
+use isrlab_protocol::node::{Host, clock_ms};
 
 /// The time between two checks whether the cluster has settled. It doubles up to the maximum.
 const POLL_MIN: SimDuration = SimDuration::from_millis(1);

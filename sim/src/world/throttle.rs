@@ -6,9 +6,9 @@
 use super::Cluster;
 use crate::engine::SimTime;
 use crate::event::{Evidence, Observer};
-use crate::protocol::controller::BrokerIndex;
 use crate::spec::ThrottleSide;
 use crate::summary::ThrottleUsage;
+use isrlab_protocol::controller::BrokerIndex;
 
 impl Cluster {
     /// Gives each broker its initial rates and its throttled replicas.

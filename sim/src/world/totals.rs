@@ -8,8 +8,8 @@ use super::{Cluster, view};
 use crate::engine::SimTime;
 use crate::event::{NoObserver, Observer};
 use crate::monitor::Reporter;
-use crate::protocol::controller::{BrokerIndex, PartitionIndex};
 use crate::summary::{DownForGood, RunSummary};
+use isrlab_protocol::controller::{BrokerIndex, PartitionIndex};
 
 impl Cluster {
     /// Returns the totals so far, without the history. The run can continue.

@@ -5,11 +5,11 @@
 //! of allocations more.
 
 use allocation_counter::{AllocationInfo, measure};
+use isrlab_protocol::Acks;
+use isrlab_protocol::profile::ClientProfile;
+use isrlab_protocol::timestamp::{TimestampPolicy, TimestampRules};
 use isrlab_sim::engine::{Distribution, SimDuration, SimTime};
 use isrlab_sim::event::{Change, Event, Interest, Observer, RecordEvent};
-use isrlab_sim::protocol::Acks;
-use isrlab_sim::protocol::profile::ClientProfile;
-use isrlab_sim::protocol::timestamp::{TimestampPolicy, TimestampRules};
 use isrlab_sim::spec::{ClusterSpec, *};
 use isrlab_sim::{RunOptions, Simulation};
 

@@ -1,8 +1,8 @@
 //! Producers that batch as Kafka's do, on healthy and on failing clusters.
 
+use isrlab_protocol::{Acks, ProduceError};
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::event::Cause;
-use isrlab_sim::protocol::{Acks, ProduceError};
 use isrlab_sim::spec::{ClusterSpec, *};
 use isrlab_sim::summary::RunSummary;
 

@@ -1,10 +1,10 @@
 //! Consumers on healthy and on failing clusters.
 
+use isrlab_protocol::Acks;
+use isrlab_protocol::client::OffsetReset;
+use isrlab_protocol::profile::ClientProfile;
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::event::{Event, Interest, Observer, RecordEvent};
-use isrlab_sim::protocol::Acks;
-use isrlab_sim::protocol::client::OffsetReset;
-use isrlab_sim::protocol::profile::ClientProfile;
 use isrlab_sim::spec::{ClusterSpec, *};
 use isrlab_sim::summary::RunSummary;
 

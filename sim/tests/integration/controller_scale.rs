@@ -1,9 +1,9 @@
 //! A KRaft controller with 100 brokers and 10,000 partitions does no more work than it has to.
 
 use allocation_counter::measure;
-use isrlab_sim::protocol::TimeMs;
-use isrlab_sim::protocol::controller::BrokerIndex;
-use isrlab_sim::protocol::controller::kraft::*;
+use isrlab_protocol::TimeMs;
+use isrlab_protocol::controller::BrokerIndex;
+use isrlab_protocol::controller::kraft::*;
 
 const BROKERS: u16 = 100;
 const PARTITIONS: u16 = 10_000;

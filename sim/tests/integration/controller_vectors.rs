@@ -8,9 +8,9 @@ use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::path::Path;
 
-use isrlab_sim::protocol::TimeMs;
-use isrlab_sim::protocol::controller::kraft::*;
-use isrlab_sim::protocol::controller::{BrokerIndex, PartitionIndex, TopicIndex};
+use isrlab_protocol::TimeMs;
+use isrlab_protocol::controller::kraft::*;
+use isrlab_protocol::controller::{BrokerIndex, PartitionIndex, TopicIndex};
 use serde::Deserialize;
 use serde_json::{Value, json};
 

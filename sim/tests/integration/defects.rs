@@ -1,9 +1,9 @@
 //! Each defect of Kafka that scenarios can switch on or off changes a run.
 
+use isrlab_protocol::Profile;
+use isrlab_protocol::profile::Defect;
 use isrlab_sim::engine::{Distribution, SimTime};
 use isrlab_sim::event::{Change, Event, Interest, Observer, RecordEvent};
-use isrlab_sim::protocol::Profile;
-use isrlab_sim::protocol::profile::Defect;
 use isrlab_sim::spec::*;
 
 use crate::common::*;

@@ -1,12 +1,12 @@
 //! Brokers that pause, die, stop and come back under a controller.
 
+use isrlab_protocol::Acks;
+use isrlab_protocol::controller::kraft::ControllerError;
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::event::{
     BrokerChangeKind, Change, Event, Interest, IsrAuthor, IsrChange, LeaderChange, NoObserver,
     Observer, PartitionIndex, RecordEvent, Truncation, Unavailability, Unavailable,
 };
-use isrlab_sim::protocol::Acks;
-use isrlab_sim::protocol::controller::kraft::ControllerError;
 use isrlab_sim::spec::{ClusterSpec, *};
 use isrlab_sim::summary::RunSummary;
 use isrlab_sim::{RunEnd, RunOptions, Simulation};

@@ -1,8 +1,8 @@
 //! Faults: pauses, slow and silent links, elections.
 
+use isrlab_protocol::Acks;
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::event::{Event, Interest, Observer, StepKind};
-use isrlab_sim::protocol::Acks;
 use isrlab_sim::spec::*;
 
 use crate::common::*;

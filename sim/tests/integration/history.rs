@@ -1,15 +1,15 @@
 //! The history checker on hand-written histories. `runner/tests/integration/history.rs` tests it on random runs.
 
+use isrlab_protocol::client::Shortage;
+use isrlab_protocol::profile::Defect;
+use isrlab_protocol::properties::Property;
+use isrlab_protocol::{Acks, History, Offset, ProduceError, TermId};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{
     Allowance, Batch, Cause, Change, Event, Evidence, LeaderChange, LocalRoleChange, Observer,
     PartitionIndex, RecordEvent, Removal, Replica, Span, Status, Stream,
 };
 use isrlab_sim::history::*;
-use isrlab_sim::properties::Property;
-use isrlab_sim::protocol::client::Shortage;
-use isrlab_sim::protocol::profile::Defect;
-use isrlab_sim::protocol::{Acks, History, Offset, ProduceError, TermId};
 
 use crate::common::*;
 

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use isrlab_sim::protocol::{
+use isrlab_protocol::{
     Acks, IsrProfile, LeaderSettings, LogOffsets, PartitionLeader, Profile, ReplicaSet, TimeMs,
 };
 use serde::Deserialize;

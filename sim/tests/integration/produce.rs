@@ -1,7 +1,7 @@
 //! The produce path: acknowledgements, refusals, timeouts and retries.
 
+use isrlab_protocol::Acks;
 use isrlab_sim::engine::{Distribution, SimDuration, SimTime};
-use isrlab_sim::protocol::Acks;
 use isrlab_sim::spec::*;
 
 use crate::common::*;

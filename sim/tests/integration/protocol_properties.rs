@@ -1,10 +1,10 @@
 //! Properties of a leader under any sequence of inputs that a cluster could produce.
 
-use isrlab_sim::properties::{InvariantState, check_step};
-use isrlab_sim::protocol::{
+use isrlab_protocol::{
     Acks, IsrProfile, LeaderSettings, LogOffsets, PartitionLeader, ProduceError, Profile,
     ReplicaSet, TimeMs,
 };
+use isrlab_protocol::{InvariantState, check_step};
 use proptest::prelude::*;
 
 const REPLICAS: usize = 4;

@@ -1,9 +1,9 @@
 //! An operator moves partitions to other brokers.
 
+use isrlab_protocol::profile::Defect;
+use isrlab_protocol::{Acks, Profile};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{Change, Event, Observer};
-use isrlab_sim::protocol::profile::Defect;
-use isrlab_sim::protocol::{Acks, Profile};
 use isrlab_sim::spec::{ClusterSpec, *};
 use isrlab_sim::summary::RunSummary;
 

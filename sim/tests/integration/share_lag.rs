@@ -1,8 +1,8 @@
 //! The lag of a share partition, with expected values that were calculated by hand.
 
-use isrlab_sim::properties::lag::ReaderProgress;
-use isrlab_sim::protocol::TimeMs;
-use isrlab_sim::protocol::share::{
+use isrlab_protocol::TimeMs;
+use isrlab_protocol::properties::lag::ReaderProgress;
+use isrlab_protocol::share::{
     AcknowledgeBatch, OffsetRange, PersisterError, Record, RecordState, Resolution, ShareDefects,
     SharePartition, ShareRules, ShareSettings, ShareState, StateBatch, StateWrite,
     UNINITIALIZED_OFFSET, UNKNOWN_COUNT, UNKNOWN_LAG, share_offset,

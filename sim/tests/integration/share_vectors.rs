@@ -3,12 +3,12 @@
 
 use std::path::Path;
 
-use isrlab_sim::protocol::share::{
+use isrlab_protocol::share::{
     AcknowledgeBatch, AcquireMode, MemberId, OffsetRange, PersisterError, RecordState, Resolution,
     ShareDefects, ShareError, SharePartition, ShareRules, ShareSettings, ShareState, StateBatch,
     StateWrite, UNKNOWN_COUNT,
 };
-use isrlab_sim::protocol::{Offset, TimeMs};
+use isrlab_protocol::{Offset, TimeMs};
 use serde::Deserialize;
 
 use crate::common::vectors;

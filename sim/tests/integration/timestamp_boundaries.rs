@@ -1,7 +1,7 @@
 //! Timestamps at and next to the broker's limits, with results that were calculated by hand.
 
-use isrlab_sim::protocol::TimeMs;
-use isrlab_sim::protocol::timestamp::{
+use isrlab_protocol::TimeMs;
+use isrlab_protocol::timestamp::{
     AllowedTimes, Compression, SentBatch, SentRecord, TimestampLimits, TimestampPolicy,
     TimestampRules, TimestampType, validate,
 };

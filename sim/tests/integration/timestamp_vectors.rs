@@ -2,11 +2,11 @@
 
 use std::path::Path;
 
-use isrlab_sim::protocol::timestamp::{
+use isrlab_protocol::timestamp::{
     BatchHeader, Compression, RecordFault, SentBatch, SentRecord, StoredBatch, TimestampError,
     TimestampLimits, TimestampPolicy, TimestampRules, TimestampType, validate,
 };
-use isrlab_sim::protocol::{Profile, TimeMs};
+use isrlab_protocol::{Profile, TimeMs};
 use serde::Deserialize;
 
 use crate::common::vectors;

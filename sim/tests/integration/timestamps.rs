@@ -1,11 +1,9 @@
 //! Broker timestamps in a simulated cluster. The expected values were calculated by hand.
 
+use isrlab_protocol::TimeMs;
+use isrlab_protocol::timestamp::{TimestampLimits, TimestampPolicy, TimestampRules, TimestampType};
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::event::{Event, Observer};
-use isrlab_sim::protocol::TimeMs;
-use isrlab_sim::protocol::timestamp::{
-    TimestampLimits, TimestampPolicy, TimestampRules, TimestampType,
-};
 use isrlab_sim::spec::clock::{ClockSpec, TimestampUnit};
 use isrlab_sim::spec::{ClusterSpec, Effect, Impairment, LinkSet, LinkSpec, Node};
 use isrlab_sim::summary::RunSummary;

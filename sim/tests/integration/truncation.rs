@@ -1,10 +1,10 @@
 //! How followers truncate in each version, and which records that loses. These versions used
 //! ZooKeeper. Here their rules run under KRaft, as defects of a later version.
 
+use isrlab_protocol::Acks;
+use isrlab_protocol::profile::Defect::{self, *};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{BrokerChangeKind, Cause, Change, Event, Observer};
-use isrlab_sim::protocol::Acks;
-use isrlab_sim::protocol::profile::Defect::{self, *};
 use isrlab_sim::spec::*;
 use isrlab_sim::summary::RunSummary;
 

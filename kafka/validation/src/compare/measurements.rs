@@ -5,10 +5,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use isrlab_protocol::Acks;
+use isrlab_protocol::properties::Property;
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::history::{Findings, Timelines};
-use isrlab_sim::properties::Property;
-use isrlab_sim::protocol::Acks;
 use isrlab_sim::spec::ClusterSpec;
 use itertools::Itertools;
 use serde_json::{Value, json};

@@ -17,11 +17,11 @@ use std::collections::BTreeSet;
 use std::sync::atomic::AtomicBool;
 
 pub use events::values;
+use isrlab_protocol::Profile;
 pub use isrlab_runner::Row;
 use isrlab_runner::parallel;
 use isrlab_scenarios::{RuleFile, Scenario};
 use isrlab_sim::engine::SimDuration;
-use isrlab_sim::protocol::Profile;
 use isrlab_sim::spec::{BrokerSpec, ClusterSpec, Effect, FailoverCause};
 use serde_json::Value;
 

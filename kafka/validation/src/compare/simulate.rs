@@ -6,14 +6,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use isrlab_kafka::logs::NO_LEADER;
+use isrlab_logs::NO_LEADER;
+use isrlab_protocol::TimeMs;
+use isrlab_protocol::mirror::MirrorFormula;
 use isrlab_sim::engine::{SimDuration, SimTime, Streams};
 use isrlab_sim::event::{
     BrokerChangeKind, Change, Event, Interest, IsrAuthor, LagParts, LagSample, Observer,
     PartitionIndex, RecordEvent, TimestampCheck,
 };
-use isrlab_sim::protocol::TimeMs;
-use isrlab_sim::protocol::mirror::MirrorFormula;
 use isrlab_sim::spec::{BrokerSpec, ClusterSpec, TimerPhases};
 use isrlab_sim::summary::ReadAt;
 use isrlab_sim::{RunOptions, Simulation};

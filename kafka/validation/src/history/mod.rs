@@ -18,15 +18,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
+use isrlab_protocol::log::History;
+use isrlab_protocol::profile::Defect;
+use isrlab_protocol::{Acks, Offset, ProduceError, TermId};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{
     Allowance, Batch, Change, Event, Evidence, LeaderChange, LocalRoleChange, Observer,
     PartitionIndex, RecordEvent, Removal, Replica, Span, Status, Stream, Truncation,
 };
 use isrlab_sim::history::{CheckerConfig, Findings, HistoryChecker, Recovery};
-use isrlab_sim::protocol::log::History;
-use isrlab_sim::protocol::profile::Defect;
-use isrlab_sim::protocol::{Acks, Offset, ProduceError, TermId};
 use isrlab_sim::spec::{Command, Effect, ManualElection};
 use itertools::{Itertools, chain};
 

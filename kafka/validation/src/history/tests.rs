@@ -3,9 +3,9 @@
 //! Times are seconds, and broker 1 leads first. Most tests change a few fields of [`second_record_lost`].
 //! Negative keys belong to the warm-up.
 
+use isrlab_protocol::properties::Property;
 use isrlab_scenarios::Scenario;
 use isrlab_sim::event::{Allowance, Cause};
-use isrlab_sim::properties::Property;
 
 use super::*;
 

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use flate2::Compression;
 use flate2::write::GzEncoder;
-use isrlab_kafka::logs::{Author, Direction, Logs, NO_LEADER};
+use isrlab_logs::{Author, Direction, Logs, NO_LEADER};
 use isrlab_runner::folder::AtomicFile;
 use isrlab_scenarios::Scenario;
 use isrlab_validation::recording::RecordedEvent;

@@ -5,7 +5,7 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
 
-use isrlab_kafka::logs::{Author, Direction};
+use isrlab_logs::{Author, Direction};
 use isrlab_scenarios::{OutsideFiles, Scenario};
 use isrlab_validation::compare::{Prediction, Row};
 use isrlab_validation::recording::{RecordedEvent, Recording, Startup};

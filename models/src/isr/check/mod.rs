@@ -19,7 +19,7 @@ mod table;
 use std::sync::Arc;
 use std::time::Duration;
 
-use isrlab_sim::protocol::IsrProfile;
+use isrlab_protocol::IsrProfile;
 use itertools::{Itertools, chain};
 
 use self::finding::Finding;
@@ -31,7 +31,7 @@ use super::custom::coverage::RuleCoverage;
 use super::custom::invariant::OWN_FOR_BROKER_2;
 use super::properties;
 use super::setting::{Behaviour, Setting, Start};
-use crate::check::{ModelCheck, Models, Request, Results, Search};
+use crate::check::{ModelFamily, Models, Request, Results, Search};
 use crate::error::CheckError;
 use crate::parameter::Parameter;
 
@@ -60,7 +60,7 @@ How broker 2 fetches; repeatable. diligent: it keeps up. any: it may stop or be 
 The other followers may always stop or be slow [default: diligent and returning]";
 
 /// The parameters and the searches of `isrlab check isr`.
-pub static CHECK: ModelCheck = ModelCheck {
+pub static CHECK: ModelFamily = ModelFamily {
     name: "isr",
     has_scenarios: true,
     alias: Some("kafka-4485"),

@@ -11,9 +11,9 @@
 
 use std::sync::Arc;
 
+use isrlab_protocol::IsrProfile::{self, EqualLeo, Post4485, Pre4485, Proposed4485};
+use isrlab_protocol::{NewLeaderReset, Profile};
 use isrlab_scenarios::{ALLOW_ALL, OwnRule, file};
-use isrlab_sim::protocol::IsrProfile::{self, EqualLeo, Post4485, Pre4485, Proposed4485};
-use isrlab_sim::protocol::{NewLeaderReset, Profile};
 use isrlab_sim::spec::invariant::{Invariant, StateQuantity};
 use itertools::{Itertools, iproduct};
 

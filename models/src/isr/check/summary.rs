@@ -9,7 +9,7 @@
 use std::time::Duration;
 
 use isrlab_checker::{StopReason, Verdict};
-use isrlab_sim::protocol::IsrProfile::{self, *};
+use isrlab_protocol::IsrProfile::{self, *};
 use isrlab_sim::spec::invariant::StateQuantity;
 use itertools::{Itertools, chain};
 

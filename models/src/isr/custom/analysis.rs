@@ -21,10 +21,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use isrlab_protocol::IsrProfile;
+use isrlab_protocol::expression::{Expression, Operator, Quantity, Unit};
+use isrlab_protocol::membership::{Clause, ExpressionRule, LagLimits, RuleQuantity};
 use isrlab_sim::engine::SimDuration;
-use isrlab_sim::protocol::IsrProfile;
-use isrlab_sim::protocol::expression::{Expression, Operator, Quantity, Unit};
-use isrlab_sim::protocol::membership::{Clause, ExpressionRule, LagLimits, RuleQuantity};
 use isrlab_sim::spec::invariant::{Invariant, Observed, StateQuantity};
 use itertools::{Itertools, iproduct};
 

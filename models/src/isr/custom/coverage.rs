@@ -8,8 +8,8 @@ use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
 
 use isrlab_checker::StopReason;
+use isrlab_protocol::membership::{Clause, ClauseRule, ExpressionRule, FollowerView, IsrRule};
 use isrlab_scenarios::OwnRule;
-use isrlab_sim::protocol::membership::{Clause, ClauseRule, ExpressionRule, FollowerView, IsrRule};
 use itertools::Itertools;
 
 use crate::check::budget::Budget;

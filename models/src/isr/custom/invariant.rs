@@ -5,7 +5,7 @@
 //!
 //! In the model there is always a leader. `faults` is the number of followers that may stop or be slow.
 
-use isrlab_sim::protocol::{LeaderSettings, TimeMs};
+use isrlab_protocol::{LeaderSettings, TimeMs};
 use isrlab_sim::spec::invariant::{Invariant, Observed, StateQuantity};
 
 use crate::isr::counter::{Counter, DEFAULTS, Limit, Measurement, Step, Update, violated_if};

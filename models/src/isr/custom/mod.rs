@@ -11,11 +11,11 @@ pub(super) mod coverage;
 pub(super) mod invariant;
 pub(super) mod shorter_log;
 
+use isrlab_protocol::expression::{Expression, Unit};
+use isrlab_protocol::membership::{Clause, ExpressionRule, LagLimits, RuleQuantity};
+use isrlab_protocol::{IsrProfile, Profile, TimeMs};
 use isrlab_scenarios::{OwnRule, file};
 use isrlab_sim::engine::SimDuration;
-use isrlab_sim::protocol::expression::{Expression, Unit};
-use isrlab_sim::protocol::membership::{Clause, ExpressionRule, LagLimits, RuleQuantity};
-use isrlab_sim::protocol::{IsrProfile, Profile, TimeMs};
 use isrlab_sim::spec::invariant::Invariant;
 use itertools::Itertools;
 

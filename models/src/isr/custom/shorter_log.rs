@@ -7,9 +7,9 @@
 //! - The rule *trusts the past*: it can add a follower that Kafka would refuse, or commit without a member. Whether that
 //!   is safe can depend on what the follower once had.
 
-use isrlab_sim::protocol::IsrProfile;
-use isrlab_sim::protocol::expression::{Expression, Operator};
-use isrlab_sim::protocol::membership::{Clause, ExpressionRule, JoinRule, RuleQuantity};
+use isrlab_protocol::IsrProfile;
+use isrlab_protocol::expression::{Expression, Operator};
+use isrlab_protocol::membership::{Clause, ExpressionRule, JoinRule, RuleQuantity};
 
 use crate::isr::setting::{Focus, Setting};
 

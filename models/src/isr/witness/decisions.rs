@@ -4,11 +4,11 @@
 
 use std::sync::{Arc, Mutex};
 
-use isrlab_sim::protocol::expression::{Quantity, Unit};
-use isrlab_sim::protocol::membership::{
+use isrlab_protocol::expression::{Quantity, Unit};
+use isrlab_protocol::membership::{
     CaughtUp, Clause, ClauseRule, ExpressionRule, FollowerView, RuleQuantity,
 };
-use isrlab_sim::protocol::{Offset, UNKNOWN_OFFSET};
+use isrlab_protocol::{Offset, UNKNOWN_OFFSET};
 use itertools::Itertools;
 
 use crate::isr::setting::Setting;

@@ -16,8 +16,8 @@ pub(super) mod schedule;
 use std::ops::Range;
 
 use isrlab_checker::trace::{Change, Message, Step, Trace, Value, Variable, ViolatedProperty};
-use isrlab_sim::protocol::membership::CaughtUp;
-use isrlab_sim::protocol::{IsrProfile, ReplicaSet};
+use isrlab_protocol::membership::CaughtUp;
+use isrlab_protocol::{IsrProfile, ReplicaSet};
 use itertools::Itertools;
 use strum::VariantNames;
 

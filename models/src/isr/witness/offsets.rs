@@ -9,7 +9,7 @@
 
 use std::collections::BTreeMap;
 
-use isrlab_sim::protocol::{Offset, UNKNOWN_OFFSET};
+use isrlab_protocol::{Offset, UNKNOWN_OFFSET};
 use itertools::{Itertools, chain, izip};
 
 use crate::isr::setting::Setting;

@@ -7,13 +7,13 @@
 //! Links take no time, and fetches return immediately.
 
 use isrlab_checker::trace::Trace;
+use isrlab_protocol::{Acks, LeaderSettings, Offset, Profile, ReplicaSet, UNKNOWN_OFFSET};
 use isrlab_scenarios::COUNTEREXAMPLE_MARK;
 use isrlab_scenarios::file::{
     ArrivalKind, Arrivals, Broker, Bytes, Duration, Expect, ExpectedEvents, Fault, FaultKind, Link,
     PartitionChange, Producer, ScenarioFile, Settings, TimerPhases, Topic, TopicStart,
 };
 use isrlab_sim::engine::SimDuration;
-use isrlab_sim::protocol::{Acks, LeaderSettings, Offset, Profile, ReplicaSet, UNKNOWN_OFFSET};
 use isrlab_sim::spec::invariant::StateQuantity;
 use itertools::Itertools;
 

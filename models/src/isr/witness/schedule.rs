@@ -6,7 +6,7 @@
 //! A *slot* numbers a replica: 0 is the leader, and 1 and 2 are the followers. Lists of followers
 //! start with slot 1.
 
-use isrlab_sim::protocol::{Offset, ReplicaSet};
+use isrlab_protocol::{Offset, ReplicaSet};
 
 use super::decisions::Decisions;
 use super::offsets::concrete_run;

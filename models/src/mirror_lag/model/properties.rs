@@ -8,8 +8,8 @@
 //! moment, or compare two moments. The step then leaves a flag in the state, and a comment below says where.
 
 use isrlab_checker::PropertyInfo;
-use isrlab_sim::properties::Property;
-use isrlab_sim::properties::lag::{LagReport, ReaderProgress};
+use isrlab_protocol::properties::Property;
+use isrlab_protocol::properties::lag::{LagReport, ReaderProgress};
 
 use super::MirrorLag;
 use crate::lag::{MONOTONE, RISE_IS_REAL};

@@ -5,10 +5,10 @@
 //! `explain` writes the last sentence of a counterexample.
 
 use isrlab_checker::{Describe, PropertyInfo};
-use isrlab_sim::properties::Property;
-use isrlab_sim::properties::lag::ReaderProgress;
-use isrlab_sim::protocol::Offset;
-use isrlab_sim::protocol::share::RecordState;
+use isrlab_protocol::Offset;
+use isrlab_protocol::properties::Property;
+use isrlab_protocol::properties::lag::ReaderProgress;
+use isrlab_protocol::share::RecordState;
 
 use super::{ShareAction, ShareLag};
 use crate::lag::{MONOTONE, RISE_IS_REAL};

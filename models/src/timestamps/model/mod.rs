@@ -5,10 +5,10 @@
 
 pub(super) mod properties;
 
-use isrlab_sim::properties::Checked;
-use isrlab_sim::properties::timestamps::Append;
-use isrlab_sim::protocol::TimeMs;
-use isrlab_sim::protocol::timestamp::{
+use isrlab_protocol::TimeMs;
+use isrlab_protocol::properties::Checked;
+use isrlab_protocol::properties::timestamps::Append;
+use isrlab_protocol::timestamp::{
     Compression, NO_TIMESTAMP, SentBatch, SentRecord, TimestampLimits, TimestampPolicy,
     TimestampRules, TimestampType, append,
 };

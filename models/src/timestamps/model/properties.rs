@@ -5,12 +5,12 @@
 //! whether a state tests the property, and `explain` writes the last sentence of a counterexample.
 
 use isrlab_checker::PropertyInfo;
-use isrlab_sim::properties::timestamps::{
+use isrlab_protocol::TimeMs;
+use isrlab_protocol::properties::timestamps::{
     batch_times, create_time_within_limits, log_append_time_is_monotonic,
 };
-use isrlab_sim::properties::{Checked, Property};
-use isrlab_sim::protocol::TimeMs;
-use isrlab_sim::protocol::timestamp::TimeIndex;
+use isrlab_protocol::properties::{Checked, Property};
+use isrlab_protocol::timestamp::TimeIndex;
 use itertools::Itertools;
 
 use super::Timestamps;

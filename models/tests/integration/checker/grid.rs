@@ -1,7 +1,7 @@
 //! A toy model whose counts are easy to derive: walks on a square grid.
 
 use isrlab_checker::trace::{PathStep, Variable};
-use isrlab_checker::{Describe, Evaluation, PropertyInfo, PropertyResults};
+use isrlab_checker::{Describe, PropertyInfo, PropertyResults, StateEvaluation};
 use stateright::{Model, Property};
 use strum::VariantNames;
 
@@ -82,15 +82,15 @@ impl Describe for Grid {
     fn evaluate(&self, &(x, y): &(u32, u32)) -> PropertyResults {
         let has_begun = x + y > 0;
         PropertyResults::of([
-            Evaluation {
+            StateEvaluation {
                 is_tested: has_begun,
                 is_violated: x + y >= self.near,
             },
-            Evaluation {
+            StateEvaluation {
                 is_tested: has_begun,
                 is_violated: false,
             },
-            Evaluation {
+            StateEvaluation {
                 is_tested: false,
                 is_violated: false,
             },

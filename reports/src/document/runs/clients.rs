@@ -1,7 +1,7 @@
 //! Differences between the clients of compared profiles. They can explain a result that would
 //! otherwise be attributed to the brokers.
 
-use isrlab_sim::protocol::client::Stickiness;
+use isrlab_protocol::client::Stickiness;
 use isrlab_sim::spec::{ClusterSpec, ConsumerSpec, Partitioner, ProducerSpec};
 use itertools::Itertools;
 

@@ -11,9 +11,9 @@
 //!
 //! This file also words the sentences about the cells for the verdict.
 
-use isrlab_runner::stats::wilson_interval;
+use isrlab_protocol::properties::Property;
+use isrlab_runner::estimates::wilson_interval;
 use isrlab_runner::{CellResult, CheckId, HEADLINES, Outcome, Results, Statistic, Status};
-use isrlab_sim::properties::Property;
 use isrlab_sim::summary::MetricId;
 use itertools::{Itertools, chain};
 

@@ -8,10 +8,10 @@
 //!
 //! Harms that do not fit become a remark below the headline. A *cell* is one profile with one value of each varied key.
 
+use isrlab_protocol::properties::Property;
 use isrlab_runner::{
     CellResult, CheckId, CheckKind, CheckTotal, Fact, HEADLINES, Outcome, Results, Statistic,
 };
-use isrlab_sim::properties::Property;
 use isrlab_sim::summary::MetricId::{self, *};
 use itertools::Itertools;
 

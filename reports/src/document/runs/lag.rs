@@ -6,11 +6,11 @@
 
 use std::cmp::Reverse;
 
+use isrlab_protocol::formula::{Formula, MirrorFormula, ReaderKind};
+use isrlab_protocol::properties::lag::{BACKLOG, ERROR, MONOTONE};
 use isrlab_runner::Results;
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{Drained, ExcessRises, TaskState};
-use isrlab_sim::properties::lag::{BACKLOG, ERROR, MONOTONE};
-use isrlab_sim::protocol::formula::{Formula, MirrorFormula, ReaderKind};
 use isrlab_sim::spec::{Effect, PartitionAction};
 use isrlab_sim::summary::{Backlog, LagCounts, LagSummary, PartitionLag, Progress, ReaderSummary};
 use itertools::{Itertools, chain};

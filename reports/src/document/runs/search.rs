@@ -3,6 +3,8 @@
 //! A *finding* is one way to fail: a violated property with its cause. An *example* is a scenario that shows a finding.
 //! Besides random faults, a search tries the *classics*, which are fixed sequences of faults such as "kill the leader".
 
+use isrlab_protocol::profile::Fix;
+use isrlab_protocol::properties::Property;
 use isrlab_runner::folder::Folder;
 use isrlab_runner::fuzz::{ClassicResult, Example};
 use isrlab_runner::{
@@ -10,8 +12,6 @@ use isrlab_runner::{
 };
 use isrlab_scenarios::ALLOW_ALL;
 use isrlab_sim::event::Cause;
-use isrlab_sim::properties::Property;
-use isrlab_sim::protocol::profile::Fix;
 use itertools::{Itertools, chain};
 use maud::html;
 

@@ -6,9 +6,9 @@
 use std::cmp::Reverse;
 use std::ops::Range;
 
+use isrlab_protocol::node::CLOCK_AT_START_MS;
 use isrlab_runner::Results;
 use isrlab_sim::engine::{SimTime, Streams};
-use isrlab_sim::protocol::node::CLOCK_AT_START_MS;
 use isrlab_sim::spec::clock::ClockSpec;
 use isrlab_sim::summary::TimestampStats;
 use itertools::Itertools;

@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use isrlab_protocol::{Offset, TermId};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{Change, Event, Evidence, Interest, Observer, PartitionIndex, RecordEvent};
-use isrlab_sim::protocol::{Offset, TermId};
 use isrlab_sim::spec::{ClusterSpec, Effect, PartitionAction};
 use isrlab_sim::summary::RunSummary;
 use proptest::prelude::*;

@@ -2,13 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
+use isrlab_protocol::{Acks, Offset, ProduceError, TermId};
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::event::{
     Batch, Change, Event, Evidence, Interest, LeaderChange, Observer, PartitionIndex, RecordEvent,
     Replica, Span, Stream,
 };
 use isrlab_sim::history::*;
-use isrlab_sim::protocol::{Acks, Offset, ProduceError, TermId};
 use isrlab_sim::spec::ClusterSpec;
 use isrlab_sim::summary::RunSummary;
 use proptest::prelude::*;

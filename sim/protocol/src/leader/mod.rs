@@ -20,6 +20,7 @@
 //! A *custom rule* is a user's [`IsrRule`](crate::membership::IsrRule). It gets each decision of the built-in
 //! rules, and may change it.
 
+pub(crate) mod checks;
 mod custom_rule;
 mod proposal;
 mod settings;

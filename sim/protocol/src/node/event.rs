@@ -10,8 +10,7 @@ use crate::controller::kraft::{ControllerError, PartitionState};
 use crate::controller::{BrokerIndex, ControllerOperation, PartitionIndex};
 use crate::log::{History, Span};
 use crate::profile::Defect;
-use crate::properties::ObservedFollower;
-use crate::property::{Property, PropertySet};
+use crate::properties::{ObservedFollower, Property, PropertySet};
 use crate::time::SimTime;
 use crate::{FollowerState, LogOffsets, Offset, PartitionLeader, ReplicaSet, ReplicaSlot};
 

@@ -3,7 +3,7 @@
 use super::{Defect, FollowerTruncation, Profile};
 use crate::controller::ControllerRules;
 use crate::membership::IsrProfile;
-use crate::property::Subject;
+use crate::properties::Subject;
 
 impl Subject {
     /// Returns a cluster of this version that only replicates records.

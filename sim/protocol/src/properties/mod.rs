@@ -1,9 +1,10 @@
-//! The named properties of a run, and the checks of a leader's state.
+//! The list of named properties, which runs and models share.
 //!
-//! The simulator calls [`check_step`] after every event on the partition that it touched, and the models use the same
-//! function. The history checker checks the properties that are about whole runs.
+//! A property *applies* to a cluster if its version promises it, and if the cluster has what it is about, such as a
+//! mirror. It is *tested* only if its check runs while its *premise* is true.
 //!
-//! The *maximal ISR* is the committed ISR plus any follower that the leader has proposed to add.
+//! This file only names and describes the properties. Its submodules, [`check_step`](crate::check_step), the nodes and
+//! the simulator check them.
 
 pub mod lag;
 mod observed;
@@ -12,325 +13,572 @@ pub mod timestamps;
 
 pub use observed::ObservedFollower;
 
-pub use crate::property::{Checked, Property, PropertySet, Subject};
-use crate::{LeaderSettings, Offset, PartitionLeader, ReplicaSet, ReplicaSlot, TimeMs};
-
-/// The state that [`check_step`] carries from one step to the next under one leader.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Default)]
-pub struct InvariantState {
-    /// The log end offset after the previous step.
-    pub log_end_offset: Offset,
-    /// The high watermark after the previous step.
-    pub high_watermark: Offset,
-    /// One above the highest offset acknowledged with acks=all under this leader.
-    pub acknowledged_end: Offset,
-    /// The maximal ISR after the previous step.
-    ///
-    /// It shows which replicas have just joined. A member is checked only when it joins or when the
-    /// high watermark rises, because Kafka guarantees nothing in between: a member can lose its
-    /// disk, or leave the assignment before it leaves the ISR.
-    pub members: ReplicaSet,
-}
-
-impl InvariantState {
-    /// Records an acknowledgement with acks=all of the offsets below `end`.
-    #[inline]
-    pub(crate) fn acknowledge(&mut self, end: Offset) {
-        self.acknowledged_end = self.acknowledged_end.max(end);
-    }
-}
-
-/// Checks a leader's offsets after a step, and updates `previous` for the next one.
+/// The facts about a cluster that decide which properties apply.
 ///
-/// Each `if` is the premise of a property. A property whose premise is false counts as not tested by this step.
-#[inline(always)]
-pub fn check_step<const R: usize>(
-    leader: &PartitionLeader<R>,
-    previous: &mut InvariantState,
-) -> Checked {
-    use Property::*;
+/// [`Subject::of`] fills in those that follow from the Kafka version.
+#[derive(Clone, Copy, Debug)]
+pub struct Subject {
+    /// A user's rule can change the decisions of the built-in ISR rules.
+    pub has_custom_rule: bool,
+    /// The controller uses ZooKeeper instead of KRaft.
+    pub has_zookeeper: bool,
+    /// The controller keeps eligible leader replicas (KIP-966).
+    pub has_elr: bool,
+    /// Followers truncate by the rules of KIP-320, or later ones.
+    pub has_fenced_truncation: bool,
+    /// Retention deletes only records below the high watermark.
+    pub retention_keeps_uncommitted: bool,
+    /// The built-in rule removes a follower that lags by too many records (before KIP-16).
+    pub limits_lag_in_messages: bool,
+    /// The built-in rule removes every follower that lacks a record for longer than the lag time.
+    pub removes_late_followers: bool,
+    /// A new leader counts the ISR members as caught up (the fix for KAFKA-4441).
+    pub new_leader_trusts_isr: bool,
+    /// A leader remembers the last five batches of each idempotent producer.
+    pub keeps_five_batches: bool,
 
-    let log_end_offset = leader.log_end_offset();
-    let high_watermark = leader.high_watermark();
-    let joined = leader.maximal_isr().without(previous.members);
-
-    let mut checked = Checked::default();
-    checked.record(IsrContainsLeader, leader.isr().contains(leader.slot()));
-    if previous.high_watermark > 0 {
-        checked.record(
-            HighWatermarkMonotonic,
-            high_watermark >= previous.high_watermark,
-        );
-    }
-
-    // A rise must not pass any member. Without a rise, only new members are checked; see `InvariantState::members`.
-    if high_watermark > previous.high_watermark {
-        checked.record(
-            HighWatermarkWithinIsr,
-            high_watermark_within(leader, leader.isr()),
-        );
-    } else if !joined.is_empty() && high_watermark > 0 {
-        checked.record(
-            HighWatermarkWithinIsr,
-            high_watermark_within(leader, joined),
-        );
-    }
-
-    if !joined.is_empty() {
-        checked.record(IsrWithinReplicas, joined.is_subset_of(leader.replicas()));
-    }
-    if previous.log_end_offset > 0 {
-        checked.record(LogEndMonotonic, log_end_offset >= previous.log_end_offset);
-    }
-    if previous.acknowledged_end > 0 {
-        checked.record(
-            AcknowledgedIsCommitted,
-            previous.acknowledged_end <= high_watermark,
-        );
-    }
-
-    previous.log_end_offset = log_end_offset;
-    previous.high_watermark = high_watermark;
-    previous.members = leader.maximal_isr();
-    checked
+    /// An operator may reassign a partition.
+    pub has_reassignment: bool,
+    /// Retention can delete records within the run.
+    pub has_retention: bool,
+    /// A leader's replication throttle applies to some replicas.
+    pub has_leader_throttle: bool,
+    /// MirrorMaker 2 copies a topic.
+    pub has_mirror: bool,
+    /// A share group reads a topic.
+    pub has_share_group: bool,
+    /// The timestamps of a topic are simulated.
+    pub has_timestamps: bool,
 }
 
-/// Checks `high-watermark-advances` after an append, an election, or a fetch that raised its follower's offset.
-///
-/// The high watermark must be at least the smallest offset of the maximal ISR and of the followers that were caught
-/// up within the lag time (the comment of `Partition.maybeIncrementLeaderHW`). `observed` returns the fetches
-/// of a follower, and `now` is the leader's clock. This function shares no code with the leader's own computation.
-///
-/// Returns `None` if the log is empty, or the ISR is too small for the version to commit anything (KAFKA-15583).
-#[inline(always)]
-pub fn high_watermark_advances<const R: usize>(
-    leader: &PartitionLeader<R>,
-    settings: &LeaderSettings<'_>,
-    observed: impl Fn(ReplicaSlot) -> ObservedFollower,
-    now: TimeMs,
-) -> Option<bool> {
-    let is_frozen = settings.high_watermark_frozen_below_min_isr
-        && leader.isr() != leader.replicas()
-        && leader.isr().len() < settings.min_insync_replicas as usize;
-    if is_frozen || leader.log_end_offset() == 0 {
-        return None;
-    }
-
-    let members = leader.maximal_isr();
-    let holds_back = |slot| {
-        let follower = observed(slot);
-        follower.offset <= leader.high_watermark()
-            && (members.contains(slot) || now - follower.caught_up_at <= settings.lag.time_max)
-    };
-    let followers = members
-        .union(leader.replicas())
-        .without(ReplicaSet::only(leader.slot()));
-
-    // A high watermark below the log end needs a follower that justifies it.
-    let is_all_committed = leader.high_watermark() >= leader.log_end_offset();
-    Some(is_all_committed || followers.iter().any(holds_back))
+/// The first word of a row in the table of properties.
+enum Kind {
+    /// Kafka promises the property.
+    Guarantee,
+    /// A violation is a bug in isrlab.
+    SelfCheck,
 }
 
-/// Checks `append-needs-min-isr` for an append with acks=all (`Partition.appendRecordsToLeader`).
-///
-/// A proposed member does not count. From 3.7 on, the minimum is at most the number of replicas
-/// (`Partition.effectiveMinIsr`). This function shares no code with the leader's own test.
-#[inline(always)]
-pub(crate) fn has_min_isr<const R: usize>(
-    leader: &PartitionLeader<R>,
-    settings: &LeaderSettings<'_>,
-) -> bool {
-    let members = leader.isr().len();
-    members >= settings.min_insync_replicas as usize
-        || (settings.min_isr_capped_by_replicas && members >= leader.replicas().len())
-}
-
-/// Whether the high watermark is at most the log end offsets of the leader and of `members`.
-/// Members that have not fetched from this leader are skipped.
-#[inline(always)]
-fn high_watermark_within<const R: usize>(leader: &PartitionLeader<R>, members: ReplicaSet) -> bool {
-    let high_watermark = leader.high_watermark();
-    let followers = members
-        .intersection(leader.replicas())
-        .without(ReplicaSet::only(leader.slot()));
-    // An unknown offset is −1, which is outside this range.
-    let is_behind = |slot| (0..high_watermark).contains(&leader.follower(slot).log_end_offset);
-    high_watermark <= leader.log_end_offset() && !followers.iter().any(is_behind)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::{FollowerState, LogOffsets, ReplicaSet};
-
-    /// Returns a leader in slot 0. Follower 1 is at offset 5, and follower 2 has not fetched. `isr` is a bit mask.
-    fn leader(log_end_offset: i64, high_watermark: i64, isr: u32) -> PartitionLeader<3> {
-        let log = LogOffsets {
-            log_end_offset,
-            high_watermark,
-        };
-        let mut leader = PartitionLeader::restored(3, 0, log, 0, ReplicaSet::from_bits(isr));
-        leader.set_follower(
-            1,
-            FollowerState {
-                log_end_offset: 5,
-                ..FollowerState::UNKNOWN
-            },
-        );
-        leader.set_follower(2, FollowerState::UNKNOWN);
-        leader
-    }
-
-    fn previous(log_end_offset: i64, high_watermark: i64, acknowledged_end: i64) -> InvariantState {
-        InvariantState {
-            log_end_offset,
-            high_watermark,
-            acknowledged_end,
-            ..InvariantState::default()
+/// Declares [`Property`] from one row for each variant. Each key of a row becomes the method of the same name.
+macro_rules! properties {
+    ($($kind:ident $variant:ident {
+        name: $name:literal,
+        sentence: $sentence:literal,
+        premise: $premise:literal,
+        concerns_records: $concerns_records:literal,
+        applies: $applies:expr,
+    })*) => {
+        /// A guarantee of Kafka, or a self-check of isrlab. A model that checks the same uses the same name.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
+        pub enum Property {
+            $(#[doc = $sentence] #[serde(rename = $name)] $variant,)*
         }
-    }
 
-    #[test]
-    fn each_invariant_can_fail_and_is_named() {
-        let cases = [
-            (leader(9, 5, 0b111), previous(9, 5, 5), None),
-            (
-                leader(9, 4, 0b111),
-                previous(9, 5, 0),
-                Some(Property::HighWatermarkMonotonic),
-            ),
-            (
-                leader(9, 6, 0b111),
-                previous(9, 5, 0),
-                Some(Property::HighWatermarkWithinIsr),
-            ),
-            (
-                leader(9, 10, 0b001),
-                previous(9, 5, 0),
-                Some(Property::HighWatermarkWithinIsr),
-            ),
-            (leader(9, 6, 0b101), previous(9, 5, 0), None),
-            (
-                leader(8, 5, 0b111),
-                previous(9, 5, 0),
-                Some(Property::LogEndMonotonic),
-            ),
-            (
-                leader(9, 5, 0b110),
-                previous(9, 5, 0),
-                Some(Property::IsrContainsLeader),
-            ),
-            (
-                leader(9, 5, 0b1001),
-                previous(9, 5, 0),
-                Some(Property::IsrWithinReplicas),
-            ),
-            (
-                leader(9, 5, 0b111),
-                previous(9, 5, 6),
-                Some(Property::AcknowledgedIsCommitted),
-            ),
-        ];
-        for (leader, mut previous, expected) in cases {
-            assert_eq!(
-                check_step(&leader, &mut previous).first_violation(),
-                expected
-            );
-        }
-    }
+        impl Property {
+            /// Kafka's guarantees, followed by the self-checks.
+            pub const ALL: &[Property] = &[$(Property::$variant),*];
 
-    #[test]
-    fn a_member_with_an_empty_log_counts() {
-        let mut leader = leader(9, 1, 0b111);
-        leader.set_follower(
-            2,
-            FollowerState {
-                log_end_offset: 0,
-                ..FollowerState::UNKNOWN
-            },
-        );
-        assert!(!high_watermark_within(&leader, leader.isr()));
-        leader.set_follower(
-            2,
-            FollowerState {
-                log_end_offset: 1,
-                ..FollowerState::UNKNOWN
-            },
-        );
-        assert!(high_watermark_within(&leader, leader.isr()));
-    }
-
-    #[test]
-    fn a_member_may_fall_behind_but_the_high_watermark_may_not_pass_it() {
-        let mut seen = InvariantState {
-            members: ReplicaSet::first(3),
-            ..previous(9, 6, 0)
-        };
-        assert_eq!(
-            check_step(&leader(9, 6, 0b111), &mut seen).first_violation(),
-            None
-        );
-        assert_eq!(
-            check_step(&leader(9, 7, 0b111), &mut seen).first_violation(),
-            Some(Property::HighWatermarkWithinIsr)
-        );
-        assert_eq!(
-            check_step(&leader(9, 7, 0b101), &mut seen).first_violation(),
-            None
-        );
-        assert_eq!(
-            check_step(&leader(9, 7, 0b111), &mut seen).first_violation(),
-            Some(Property::HighWatermarkWithinIsr)
-        );
-    }
-
-    #[test]
-    fn a_leader_without_records_tests_no_offset() {
-        let held = check_step(&leader(0, 0, 0b111), &mut previous(0, 0, 0)).held;
-        assert!(
-            held.iter()
-                .eq([Property::IsrContainsLeader, Property::IsrWithinReplicas])
-        );
-    }
-
-    #[test]
-    fn only_members_and_recently_caught_up_followers_may_hold_the_high_watermark_back() {
-        let advances = |high_watermark, isr, min_insync_replicas, caught_up_age: i64| {
-            let settings = LeaderSettings {
-                min_insync_replicas,
-                ..LeaderSettings::built_in(&"kafka-4.4".parse().unwrap())
-            };
-            let now = TimeMs(1_000_000);
-            let mut observed = [ObservedFollower::default(); 3];
-            observed[1].on_fetch(5, 5, now - TimeMs(caught_up_age));
-
-            // The leader wrongly believes that the follower is caught up now.
-            let mut leader = leader(9, high_watermark, isr);
-            let follower = FollowerState {
-                last_caught_up: now,
-                ..*leader.follower(1)
-            };
-            leader.set_follower(1, follower);
-            high_watermark_advances(&leader, &settings, |slot| observed[slot], now)
-        };
-        assert_eq!(advances(5, 0b011, 1, 30_001), Some(true));
-        assert_eq!(advances(4, 0b011, 1, 0), Some(false));
-        assert_eq!(advances(5, 0b001, 1, 30_000), Some(true));
-        assert_eq!(advances(5, 0b001, 1, 30_001), Some(false));
-        assert_eq!(advances(9, 0b001, 1, 30_001), Some(true));
-        assert_eq!(advances(5, 0b001, 2, 30_001), None);
-    }
-
-    #[test]
-    fn each_step_updates_the_state() {
-        let mut seen = previous(0, 0, 0);
-        check_step(&leader(9, 5, 0b111), &mut seen).first_violation();
-        assert_eq!(
-            seen,
-            InvariantState {
-                members: ReplicaSet::first(3),
-                ..previous(9, 5, 0)
+            /// Returns its name in scenarios and reports.
+            pub const fn name(self) -> &'static str {
+                match self { $(Property::$variant => $name,)* }
             }
-        );
+
+            /// Returns the statement, in lower case and without a full stop.
+            pub const fn sentence(self) -> &'static str {
+                match self { $(Property::$variant => $sentence,)* }
+            }
+
+            /// Returns the condition under which it is tested, as a clause that can follow "if".
+            pub const fn premise(self) -> &'static str {
+                match self { $(Property::$variant => $premise,)* }
+            }
+
+            /// Whether the appends and retries of single records can help to explain a violation.
+            pub const fn concerns_records(self) -> bool {
+                match self { $(Property::$variant => $concerns_records,)* }
+            }
+
+            /// Whether the cluster promises it. Results list it as "not tested" only in that case.
+            #[inline(always)]
+            pub fn applies(self, subject: &Subject) -> bool {
+                let applies: fn(&Subject) -> bool = match self { $(Property::$variant => $applies,)* };
+                applies(subject)
+            }
+
+            /// Whether a violation is a bug in isrlab. No change of the protocol can cause one.
+            pub const fn is_self_check(self) -> bool {
+                let kind = match self { $(Property::$variant => Kind::$kind,)* };
+                matches!(kind, Kind::SelfCheck)
+            }
+        }
+    };
+}
+
+properties! {
+    Guarantee AcknowledgedIsKept {
+        name: "committed-is-kept",
+        sentence: "no acknowledged record is lost",
+        premise: "a record is acknowledged",
+        concerns_records: true,
+        applies: |_| true,
+    }
+    Guarantee ReadIsKept {
+        name: "read-consistent",
+        sentence: "no record that a consumer has read is lost",
+        premise: "a record is read",
+        concerns_records: true,
+        applies: |_| true,
+    }
+    Guarantee NoDuplicates {
+        name: "no-duplicates",
+        sentence: "no record of an idempotent producer is in a log twice",
+        premise: "an idempotent producer writes",
+        concerns_records: true,
+        applies: |_| true,
+    }
+    Guarantee NoReordering {
+        name: "no-reordering",
+        sentence: "the records of an idempotent producer are appended in order",
+        premise: "an idempotent producer writes",
+        concerns_records: true,
+        applies: |_| true,
+    }
+    Guarantee LogsAgree {
+        name: "no-divergence",
+        sentence: "two replicas have the same records below the high watermarks of both",
+        premise: "two replicas have committed records",
+        concerns_records: true,
+        applies: |_| true,
+    }
+    Guarantee Recovers {
+        name: "recovers",
+        sentence: "after the last fault, every partition commits records, with a full ISR and no open reassignment",
+        premise: "a fault has ended",
+        concerns_records: true,
+        applies: |_| true,
+    }
+    Guarantee CandidatesComplete {
+        name: "candidates-complete",
+        sentence: "each serving broker in the ISR or the ELR has every committed record",
+        premise: "a record with acks=all is committed",
+        concerns_records: true,
+        applies: |_| true,
+    }
+    Guarantee HighWatermarkMonotonic {
+        name: "high-watermark-holds",
+        sentence: "the high watermark never falls under one leader",
+        premise: "a leader has committed a record",
+        concerns_records: true,
+        applies: |_| true,
+    }
+    Guarantee HighWatermarkWithinIsr {
+        name: "high-watermark-within-isr",
+        sentence: "the high watermark does not pass an ISR member, and no replica joins below it, as far as the leader knows",
+        premise: "the high watermark rises, or a replica joins the ISR",
+        concerns_records: true,
+        applies: |_| true,
+    }
+    Guarantee HighWatermarkAdvances {
+        name: "high-watermark-advances",
+        sentence: "the high watermark waits only for ISR members, proposed members and recently caught-up followers",
+        premise: "a leader with enough members appends or is elected, or a follower advances",
+        concerns_records: true,
+        // A custom rule decides which followers the high watermark waits for.
+        applies: |subject| !subject.has_custom_rule,
+    }
+    Guarantee TruncationKeepsPrefix {
+        name: "truncation-keeps-prefix",
+        sentence: "a follower that truncates keeps the records that it shares with its leader",
+        premise: "a follower truncates its log",
+        concerns_records: true,
+        // Before KIP-320 a follower can fall back to its own high watermark.
+        applies: |subject| subject.has_fenced_truncation,
+    }
+    Guarantee CurrentPartitionEpoch {
+        name: "current-partition-epoch",
+        sentence: "the controller accepts an ISR change only at its current partition epoch",
+        premise: "a leader changes its ISR",
+        concerns_records: false,
+        applies: |_| true,
+    }
+    Guarantee LogEndMonotonic {
+        name: "log-end-holds",
+        sentence: "the log end offset never falls under one leader",
+        premise: "a leader has a record",
+        concerns_records: true,
+        applies: |_| true,
+    }
+    Guarantee AcknowledgedIsCommitted {
+        name: "acked-by-isr",
+        sentence: "a record with acks=all is acknowledged only after it is committed",
+        premise: "a record is acknowledged with acks=all",
+        concerns_records: true,
+        applies: |_| true,
+    }
+    Guarantee AppendNeedsMinIsr {
+        name: "append-needs-min-isr",
+        sentence: "a leader appends nothing with acks=all while its ISR is below min.insync.replicas, as far as it knows",
+        premise: "a leader appends with acks=all",
+        concerns_records: true,
+        applies: |_| true,
+    }
+    Guarantee RetentionKeepsUncommitted {
+        name: "retention-keeps-uncommitted",
+        sentence: "retention never moves a leader's log start offset past its high watermark",
+        premise: "retention deletes records of a leader",
+        concerns_records: true,
+        applies: |subject| subject.has_retention && subject.retention_keeps_uncommitted,
+    }
+    Guarantee IsrContainsLeader {
+        name: "isr-contains-leader",
+        sentence: "the ISR contains the leader",
+        premise: "the partition has a leader",
+        concerns_records: false,
+        applies: |_| true,
+    }
+    Guarantee IsrWithinReplicas {
+        name: "isr-within-replicas",
+        sentence: "only replicas of the partition join its ISR",
+        premise: "a leader or the controller sets the ISR",
+        concerns_records: false,
+        applies: |_| true,
+    }
+    Guarantee OneLeaderPerEpoch {
+        name: "one-leader-per-epoch",
+        sentence: "only one broker leads a partition in each leader epoch",
+        premise: "a broker begins a leader epoch",
+        concerns_records: false,
+        applies: |_| true,
+    }
+    Guarantee FencedNotInIsr {
+        name: "fenced-not-in-isr",
+        sentence: "no fenced broker is in the ISR, unless it is the last member",
+        premise: "the controller changes a partition",
+        concerns_records: false,
+        applies: |subject| !subject.has_zookeeper,
+    }
+    Guarantee IsrAndElrDisjoint {
+        name: "isr-and-elr-apart",
+        sentence: "no broker is both in the ISR and among the eligible leader replicas",
+        premise: "a partition has eligible leader replicas",
+        concerns_records: false,
+        applies: |subject| subject.has_elr,
+    }
+    Guarantee StaysInIsr {
+        name: "stays-in-isr",
+        sentence: "a leader never removes a follower that keeps up, except just after an election",
+        premise: "the leader looks for slow followers while one keeps up",
+        concerns_records: false,
+        // Before KIP-16 a burst of records removes a follower on purpose.
+        applies: |subject| !subject.limits_lag_in_messages || subject.has_custom_rule,
+    }
+    Guarantee NewLeaderKeepsIsr {
+        name: "new-leader-keeps-isr",
+        sentence: "a new leader keeps a follower that was in the ISR at the election and keeps up",
+        premise: "the leader looks for slow followers while a member has kept up since the election",
+        concerns_records: false,
+        applies: |subject| subject.new_leader_trusts_isr,
+    }
+    Guarantee G1 {
+        name: "g1",
+        sentence: "each ISR member had all committed records at some time in the last replica.lag.time.max.ms",
+        premise: "a follower is in the ISR, and a record is committed",
+        concerns_records: true,
+        applies: |_| true,
+    }
+    Guarantee LeavesInTime {
+        name: "leaves-in-time",
+        sentence: "when the leader looks for slow followers, it removes each that has lacked a record for longer than replica.lag.time.max.ms",
+        premise: "an ISR member lacks a record for longer than replica.lag.time.max.ms",
+        concerns_records: false,
+        // Other rules, and KIP-501, keep such a follower on purpose.
+        applies: |subject| !subject.has_custom_rule && subject.removes_late_followers,
+    }
+    Guarantee FencedInTime {
+        name: "fenced-in-time",
+        sentence: "a silent broker is fenced, or loses its ZooKeeper session, within its session timeout and one check period",
+        premise: "a broker sends no heartbeat for its session timeout, and is then fenced or overdue",
+        concerns_records: false,
+        applies: |_| true,
+    }
+    Guarantee IsrNotThrottled {
+        name: "isr-not-throttled",
+        sentence: "a leader never throttles a follower that it knows to be in the ISR",
+        premise: "an ISR member fetches records of a throttled replica while the leader's quota is exceeded",
+        concerns_records: false,
+        applies: |subject| subject.has_leader_throttle,
+    }
+    Guarantee ReassignedInSync {
+        name: "reassigned-in-sync",
+        sentence: "a reassignment completes only with its added replicas in the ISR",
+        premise: "a reassignment adds a replica and completes",
+        concerns_records: false,
+        applies: |subject| subject.has_reassignment,
+    }
+    Guarantee ReassignedToTarget {
+        name: "reassigned-to-target",
+        sentence: "a reassignment ends with its latest target, and a cancellation restores the original replicas",
+        premise: "a reassignment completes or is cancelled",
+        concerns_records: false,
+        applies: |subject| subject.has_reassignment,
+    }
+    Guarantee RetryIsRecognised {
+        name: "retry-is-recognised",
+        sentence: "a leader recognises a retry of one of the last five batches of an idempotent producer",
+        premise: "a leader gets a batch that it already has",
+        concerns_records: true,
+        applies: |subject| subject.keeps_five_batches,
+    }
+
+    // Mirrors and share groups.
+    Guarantee LagNeverUnderstated {
+        name: "never-understated",
+        sentence: "when it is computed, the lag (0 if negative) is at least the backlog, apart from records that have just arrived",
+        premise: "a lag is reported",
+        concerns_records: false,
+        applies: |subject| subject.has_mirror || subject.has_share_group,
+    }
+    Guarantee LagNeverOverstated {
+        name: "never-overstated",
+        sentence: "a mirror's lag is at most the backlog when its inputs were read",
+        premise: "a lag is reported",
+        concerns_records: false,
+        applies: |subject| subject.has_mirror,
+    }
+    Guarantee LagNeverNegative {
+        name: "never-negative",
+        sentence: "the lag is at least 0",
+        premise: "a lag is reported",
+        concerns_records: false,
+        applies: |subject| subject.has_mirror || subject.has_share_group,
+    }
+    Guarantee LagMonotone {
+        name: "monotone",
+        sentence: "the lag rises by no more than the new records",
+        premise: "there is an earlier lag to compare with",
+        concerns_records: false,
+        applies: |subject| subject.has_mirror || subject.has_share_group,
+    }
+    Guarantee LagRiseIsReal {
+        name: "rise-is-real",
+        sentence: "the lag rises by more than the new records only if the backlog does",
+        premise: "there is an earlier lag to compare with",
+        concerns_records: false,
+        applies: |subject| subject.has_mirror || subject.has_share_group,
+    }
+    Guarantee LagReachesZero {
+        name: "reaches-zero",
+        sentence: "the lag becomes 0 when the backlog is gone",
+        premise: "the backlog is gone",
+        concerns_records: false,
+        applies: |subject| subject.has_mirror || subject.has_share_group,
+    }
+    Guarantee CommitsAcknowledged {
+        name: "commits-acknowledged",
+        sentence: "a mirror saves an offset only after the target has acknowledged all records up to it",
+        premise: "a task has an offset to commit",
+        concerns_records: true,
+        applies: |subject| subject.has_mirror,
+    }
+    Guarantee LagExact {
+        name: "exact",
+        sentence: "with no write in flight, a share group's new lag equals its backlog",
+        premise: "a lag is reported with no write in flight",
+        concerns_records: false,
+        applies: |subject| subject.has_share_group,
+    }
+    Guarantee StartOffsetNeverBack {
+        name: "start-offset-never-back",
+        sentence: "only an offset reset lowers the start offset of a share group's leader",
+        premise: "the start offset moves",
+        concerns_records: false,
+        applies: |subject| subject.has_share_group,
+    }
+    Guarantee NoRecordSkipped {
+        name: "no-record-lost",
+        sentence: "the leader of a share group skips no unfinished record",
+        premise: "a record is in flight",
+        concerns_records: true,
+        applies: |subject| subject.has_share_group,
+    }
+    Guarantee AcquiredUntilExpiry {
+        name: "acquired-until-expiry",
+        sentence: "every acquired record of a share group has a running lock",
+        premise: "a record is acquired",
+        concerns_records: true,
+        applies: |subject| subject.has_share_group,
+    }
+    Guarantee WithinDeliveryLimit {
+        name: "within-delivery-limit",
+        sentence: "no record of a share group is delivered more often than the limit, apart from forgotten deliveries",
+        premise: "a record is delivered",
+        concerns_records: true,
+        applies: |subject| subject.has_share_group,
+    }
+    Guarantee SkipsDeleted {
+        name: "skips-deleted",
+        sentence: "the leader of a share group never waits for a record that it knows is deleted",
+        premise: "records were deleted",
+        concerns_records: true,
+        applies: |subject| subject.has_share_group,
+    }
+
+    // Record timestamps.
+    Guarantee CreateTimeWithinLimits {
+        name: "create-time-within-limits",
+        sentence: "a stored CreateTime was within the limits, or the record has none (from 0.11 on)",
+        premise: "a CreateTime is stored",
+        concerns_records: true,
+        applies: |subject| subject.has_timestamps,
+    }
+    Guarantee ValidIsAccepted {
+        name: "valid-is-accepted",
+        sentence: "a batch with valid timestamps is never rejected for them",
+        premise: "a batch has only valid timestamps",
+        concerns_records: true,
+        applies: |subject| subject.has_timestamps,
+    }
+    Guarantee RejectedLeavesLog {
+        name: "rejected-leaves-log",
+        sentence: "a rejected batch leaves the log as it was",
+        premise: "a batch is rejected for its timestamps",
+        concerns_records: true,
+        applies: |subject| subject.has_timestamps,
+    }
+    Guarantee WholeBatch {
+        name: "whole-batch-or-nothing",
+        sentence: "a batch is stored whole and in order, or not at all",
+        premise: "a batch's timestamps are accepted",
+        concerns_records: true,
+        applies: |subject| subject.has_timestamps,
+    }
+    Guarantee RecordTime {
+        name: "record-time",
+        sentence: "a record has its producer's CreateTime, or its leader's LogAppendTime",
+        premise: "a batch's timestamps are accepted",
+        concerns_records: true,
+        applies: |subject| subject.has_timestamps,
+    }
+    Guarantee BatchTime {
+        name: "batch-time",
+        sentence: "a batch has its largest time (proposed-3026's CreateTime wrapper: −1)",
+        premise: "a batch's timestamps are accepted",
+        concerns_records: true,
+        applies: |subject| subject.has_timestamps,
+    }
+    Guarantee LogAppendTimeMonotonic {
+        name: "log-append-time-holds",
+        sentence: "LogAppendTime never falls under one leader",
+        premise: "one leader stores two LogAppendTimes",
+        concerns_records: true,
+        applies: |subject| subject.has_timestamps,
+    }
+
+    SelfCheck TimeMonotonic {
+        name: "time-moves-forward",
+        sentence: "events happen in the order of their times",
+        premise: "an event happens",
+        concerns_records: true,
+        applies: |_| true,
+    }
+    SelfCheck HistoryIsConsistent {
+        name: "history-adds-up",
+        sentence: "every record has exactly one outcome, and the final logs match the events",
+        premise: "the run ends",
+        concerns_records: true,
+        applies: |_| true,
+    }
+}
+
+impl std::fmt::Display for Property {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(self.sentence())
+    }
+}
+
+/// A set of properties, stored as a bit mask with one bit for each variant.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub struct PropertySet(u64);
+
+const _: () = assert!(Property::ALL.len() <= u64::BITS as usize);
+
+impl PropertySet {
+    /// Adds a property. Returns whether it was new.
+    #[inline]
+    pub fn insert(&mut self, property: Property) -> bool {
+        let is_new = !self.contains(property);
+        self.0 |= 1 << property as u32;
+        is_new
+    }
+
+    /// Removes a property, if the set has it.
+    pub fn remove(&mut self, property: Property) {
+        self.0 &= !(1 << property as u32);
+    }
+
+    /// Whether the property was inserted.
+    #[inline]
+    pub fn contains(self, property: Property) -> bool {
+        self.0 & (1 << property as u32) != 0
+    }
+
+    /// Returns the properties that are in either set.
+    #[must_use]
+    pub fn union(self, other: PropertySet) -> PropertySet {
+        PropertySet(self.0 | other.0)
+    }
+
+    /// Whether `other` has all of its properties.
+    #[inline]
+    pub fn is_subset_of(self, other: PropertySet) -> bool {
+        self.0 & !other.0 == 0
+    }
+
+    /// Iterates in the order of [`Property::ALL`].
+    #[inline]
+    pub fn iter(mut self) -> impl Iterator<Item = Property> {
+        std::iter::from_fn(move || {
+            if self.0 == 0 {
+                return None;
+            }
+            let first = self.0.trailing_zeros();
+            self.0 ^= 1 << first;
+            Some(Property::ALL[first as usize])
+        })
+    }
+}
+
+/// The results of a node's checks after one step. A property whose premise was false is in neither set.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+#[must_use]
+pub struct Checked {
+    /// The properties whose premises and statements were true.
+    pub held: PropertySet,
+    /// The properties whose premises were true, and whose statements were false.
+    pub violated: PropertySet,
+}
+
+impl Checked {
+    /// Returns the result of a single check whose premise is true.
+    pub fn of(property: Property, holds: bool) -> Self {
+        let mut checked = Checked::default();
+        checked.record(property, holds);
+        checked
+    }
+
+    /// Adds the result of a check whose premise is true.
+    #[inline(always)]
+    pub fn record(&mut self, property: Property, holds: bool) {
+        if holds {
+            self.held.insert(property);
+        } else {
+            std::hint::cold_path();
+            self.violated.insert(property);
+        }
+    }
+
+    /// Returns the violated property that comes first in [`Property::ALL`].
+    pub fn first_violation(self) -> Option<Property> {
+        self.violated.iter().next()
     }
 }

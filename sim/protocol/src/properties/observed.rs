@@ -15,7 +15,7 @@ pub struct ObservedFollower {
     /// The time of its latest fetch.
     pub fetched_at: TimeMs,
     /// The follower has fetched all records that the leader had at this time.
-    pub(super) caught_up_at: TimeMs,
+    pub(crate) caught_up_at: TimeMs,
     /// The time of its latest fetch, or of a later election.
     sampled_at: TimeMs,
     /// The leader's log end offset at `sampled_at`.

@@ -4,7 +4,7 @@
 //! time (*CreateTime*), which must be close enough to the leader's clock, or the leader's time (*LogAppendTime*).
 //! [`crate::timestamp`] has the code under test.
 
-use crate::property::{Checked, Property};
+use crate::properties::{Checked, Property};
 use crate::timestamp::{
     NO_TIMESTAMP, SentBatch, StoredBatch, StoredRecord, TimestampPolicy, TimestampRules,
     TimestampType,

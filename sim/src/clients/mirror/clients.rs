@@ -3,8 +3,8 @@
 use crate::clients::ClientContext;
 use crate::clients::producer::Producer;
 use crate::event::Stream;
-use crate::protocol::node::Consumer;
 use crate::timestamps::MirrorTimestamps;
+use isrlab_protocol::node::Consumer;
 
 /// The clients that a mirror's handler drives, and the context that they need.
 pub(crate) struct MirrorClients<'a> {

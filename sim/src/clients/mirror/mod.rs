@@ -30,11 +30,11 @@ use crate::event::reader::{MirrorSample, ReaderPartition};
 use crate::event::{Event, TaskState};
 use crate::hardware::network::Network;
 use crate::hardware::scheduled::{NodeId, Scheduled};
-use crate::protocol::controller::BrokerIndex;
-use crate::protocol::mirror::{MirrorFormula, Reading};
-use crate::protocol::node::PollResult;
-use crate::protocol::{Offset, ProduceError};
 use crate::spec::{ClusterSpec, Effect, MirrorSpec, MirrorStop, Node};
+use isrlab_protocol::controller::BrokerIndex;
+use isrlab_protocol::mirror::{MirrorFormula, Reading};
+use isrlab_protocol::node::PollResult;
+use isrlab_protocol::{Offset, ProduceError};
 
 /// The longest wait for a stopping task: `task.shutdown.graceful.timeout.ms`.
 const STOP_TIMEOUT: SimDuration = SimDuration::from_secs(5);

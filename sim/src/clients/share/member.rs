@@ -15,15 +15,15 @@ use crate::engine::{SimDuration, SimTime, Stream};
 use crate::event::Event;
 use crate::hardware::network::Peer;
 use crate::hardware::scheduled::{NodeId, Scheduled, ShareEvent};
-use crate::protocol::Offset;
-use crate::protocol::controller::{BrokerIndex, PartitionIndex};
-use crate::protocol::node::{
+use crate::spec::ShareGroupSpec;
+use isrlab_protocol::Offset;
+use isrlab_protocol::controller::{BrokerIndex, PartitionIndex};
+use isrlab_protocol::node::{
     Body, ConnectionId, ConnectionState, Consumer, ConsumerTimer, Context, Generation, Message,
     Pace, ShareRecords, ShareRequest,
 };
-use crate::protocol::records::Records;
-use crate::protocol::share::AcquireMode;
-use crate::spec::ShareGroupSpec;
+use isrlab_protocol::records::Records;
+use isrlab_protocol::share::AcquireMode;
 
 /// The bound on the random epoch of a resumed session. Any value far above the number of partitions would do.
 const RESUMED_EPOCH_LIMIT: u64 = 1 << 30;

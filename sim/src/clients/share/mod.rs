@@ -22,10 +22,10 @@ use super::ClientContext;
 use crate::engine::{SimDuration, SimTime, Stream, Streams};
 use crate::event::reader::{ReaderPartition, ShareView};
 use crate::hardware::scheduled::{NodeId, ShareEvent};
-use crate::protocol::Offset;
-use crate::protocol::controller::PartitionIndex;
 use crate::spec::{ClusterSpec, ShareGroupSpec, WriteFault};
 use crate::summary::ShareCounts;
+use isrlab_protocol::Offset;
+use isrlab_protocol::controller::PartitionIndex;
 
 /// The one-way latencies to the share coordinator that count towards a cycle; see [`ShareGroup::cycle`].
 /// A record may take two cycles, and waits for up to three writes with their responses.
@@ -219,7 +219,7 @@ fn shuffle<T>(items: &mut [T], random: &mut Stream) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::protocol::share::ShareRules;
+    use isrlab_protocol::share::ShareRules;
 
     /// Returns the sorted numbers of partitions of each member, and of members of each partition.
     fn counts(rules: ShareRules, members: u32, partitions: u32, seed: u64) -> [Vec<usize>; 2] {

@@ -8,9 +8,9 @@ use super::{ClientContext, ShareGroup};
 use crate::engine::{SimDuration, SimTime};
 use crate::hardware::network::Envelope;
 use crate::hardware::scheduled::{Scheduled, ShareEvent};
-use crate::protocol::controller::{BrokerIndex, PartitionIndex};
-use crate::protocol::node::{Body, ConnectionId, Generation, Message, ShareResponse};
-use crate::protocol::share::MemberId;
+use isrlab_protocol::controller::{BrokerIndex, PartitionIndex};
+use isrlab_protocol::node::{Body, ConnectionId, Generation, Message, ShareResponse};
+use isrlab_protocol::share::MemberId;
 
 /// The wait of a fetch at a broker that leads none of its partitions. It stands for the requests
 /// that a real member repeats without a pause.

@@ -5,9 +5,9 @@
 
 use super::{Envelope, Link, MessageId, Network, Peer};
 use crate::engine::SimTime;
-use crate::protocol::controller::BrokerIndex;
-use crate::protocol::node::Body;
 use crate::spec::MessageKind;
+use isrlab_protocol::controller::BrokerIndex;
+use isrlab_protocol::node::Body;
 
 /// One `hold` fault, from when it begins to wait for its message until it releases it.
 #[derive(Clone, Debug)]

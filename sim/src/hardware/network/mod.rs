@@ -30,12 +30,12 @@ use transfer::{Host, Route, Transfers};
 use crate::engine::sampler::Sampler;
 use crate::engine::{Distribution, SimDuration, SimTime, Stream, Streams};
 use crate::event::SentMessage;
-use crate::protocol::controller::BrokerIndex;
-use crate::protocol::node::{Body, ConnectionId, Generation, Message};
 use crate::spec::{
     BrokerSpec, ClientHost, ClusterSpec, Impairment, LinkSet, LinkSpec, LinksSpec, Node, RackLink,
     ReplicationSettings, ShareGroupSpec, Target, Voter,
 };
+use isrlab_protocol::controller::BrokerIndex;
+use isrlab_protocol::node::{Body, ConnectionId, Generation, Message};
 
 /// The index of a link's direction from the client to the server.
 const REQUESTS: usize = 0;

@@ -11,9 +11,9 @@ use std::iter::successors;
 
 use super::{Envelope, FetcherKey, Link, MessageId, Network, Peer};
 use crate::engine::{SimDuration, SimTime};
-use crate::protocol::controller::BrokerIndex;
-use crate::protocol::node::{Body, ConnectionId, Generation};
 use crate::spec::ClusterSpec;
+use isrlab_protocol::controller::BrokerIndex;
+use isrlab_protocol::node::{Body, ConnectionId, Generation};
 
 /// The first retransmission timeout without the round trip: Linux's minimum of 200 ms, and 9 ms
 /// that we fitted to its late timers.

@@ -14,10 +14,10 @@ use super::flows::{Flows, ResourceId, Transfer};
 use super::{Envelope, MessageId, Network, Peer, UNUSED};
 use crate::engine::{SimDuration, SimTime};
 use crate::event::{Event, Observer, Resource, ResourceUsage};
-use crate::protocol::Acks;
-use crate::protocol::controller::BrokerIndex;
-use crate::protocol::node::{Body, ConnectionId, Generation};
 use crate::spec::{ClusterSpec, Device, Node};
+use isrlab_protocol::Acks;
+use isrlab_protocol::controller::BrokerIndex;
+use isrlab_protocol::node::{Body, ConnectionId, Generation};
 
 /// The longest time until the next wake-up. One that an earlier flow supersedes stays in the event
 /// queue until its time, so this bounds their number.

@@ -6,9 +6,9 @@
 
 use std::ops::Range;
 
-use crate::properties::lag::ReaderProgress;
-use crate::protocol::Offset;
 use crate::spec::Gaps;
+use isrlab_protocol::Offset;
+use isrlab_protocol::properties::lag::ReaderProgress;
 
 /// Tracks which records are processed. For a mirror, offsets are the source's.
 #[derive(Clone, Debug)]

@@ -5,11 +5,11 @@
 use std::ops::Range;
 
 use crate::engine::{SimDuration, SimTime};
-use crate::protocol::Offset;
-use crate::protocol::controller::PartitionIndex;
-use crate::protocol::node::{Consumer, ReadProgress};
 use crate::summary::Backlog;
 use crate::view::View;
+use isrlab_protocol::Offset;
+use isrlab_protocol::controller::PartitionIndex;
+use isrlab_protocol::node::{Consumer, ReadProgress};
 
 /// Samples the backlog of one consumer.
 ///

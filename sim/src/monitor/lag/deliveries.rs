@@ -5,8 +5,8 @@
 
 use std::collections::VecDeque;
 
-use crate::protocol::Offset;
-use crate::protocol::share::{OffsetRange, StateBatch};
+use isrlab_protocol::Offset;
+use isrlab_protocol::share::{OffsetRange, StateBatch};
 
 /// The number of deliveries of each record from the leader's start offset on.
 #[derive(Clone, Debug, Default)]
@@ -61,7 +61,7 @@ impl Deliveries {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::protocol::share::RecordState;
+    use isrlab_protocol::share::RecordState;
 
     #[test]
     fn a_count_continues_from_the_saved_one_until_the_start_offset_passes_it() {

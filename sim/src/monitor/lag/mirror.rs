@@ -16,13 +16,13 @@ use super::reports::{Reports, Round};
 use crate::engine::SimTime;
 use crate::event::reader::{ByFormula, MirrorEvent, MirrorSample, MirrorView};
 use crate::event::{LagParts, LagSample};
-use crate::properties::Property::*;
-use crate::properties::lag::{LagReport, ReaderProgress};
-use crate::protocol::controller::PartitionIndex;
-use crate::protocol::formula::{Formula, MirrorFormula};
-use crate::protocol::{Offset, TimeMs};
 use crate::spec::{Gaps, MirrorSpec};
 use crate::view::View;
+use isrlab_protocol::controller::PartitionIndex;
+use isrlab_protocol::formula::{Formula, MirrorFormula};
+use isrlab_protocol::properties::Property::*;
+use isrlab_protocol::properties::lag::{LagReport, ReaderProgress};
+use isrlab_protocol::{Offset, TimeMs};
 
 /// Returns the built-in formula whose meter reads the inputs of `formula`.
 /// A user's formula gets the inputs of `corrected-14112`.

@@ -4,8 +4,8 @@
 //! To see how a situation breaks a guarantee, run the model: `isrlab check mirror-lag`.
 
 use super::excuse::Excuse;
-use crate::properties::Property::{self, *};
-use crate::protocol::formula::MirrorFormula;
+use isrlab_protocol::formula::MirrorFormula;
+use isrlab_protocol::properties::Property::{self, *};
 
 /// The facts about a run that decide which guarantees its latest lag must keep.
 #[derive(Clone, Copy, Debug, Default)]

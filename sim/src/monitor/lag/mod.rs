@@ -31,12 +31,12 @@ use crate::event::reader::{
     MirrorEvent, MirrorView, ReaderPartition, SharePartitionEvent, ShareView,
 };
 use crate::event::{Event, LagSample, Observer};
-use crate::protocol::controller::PartitionIndex;
-use crate::protocol::formula::{Formula, ReaderKind};
-use crate::protocol::node::{Consumer, NodeEvent};
-use crate::protocol::share::{OffsetRange, SharePartition, ShareState};
 use crate::spec::ClusterSpec;
 use crate::summary::FormulaViolation;
+use isrlab_protocol::controller::PartitionIndex;
+use isrlab_protocol::formula::{Formula, ReaderKind};
+use isrlab_protocol::node::{Consumer, NodeEvent};
+use isrlab_protocol::share::{OffsetRange, SharePartition, ShareState};
 
 /// Read access to the consumers and share groups.
 pub(crate) struct Readers<'a, 'b> {

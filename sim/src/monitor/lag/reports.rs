@@ -11,10 +11,10 @@
 use super::Judge;
 use super::excuse::Excuse;
 use crate::event::{Cause, Drained, Evaluation, ExcessRises};
-use crate::properties::Property;
-use crate::properties::lag::LagReport;
-use crate::protocol::formula::{Formula, LagInputs};
 use crate::summary::FormulaViolation;
+use isrlab_protocol::formula::{Formula, LagInputs};
+use isrlab_protocol::properties::Property;
+use isrlab_protocol::properties::lag::LagReport;
 
 /// A guarantee that the recommended formula has not kept.
 struct Failure {

@@ -15,17 +15,17 @@ use super::unprocessed::Unprocessed;
 use crate::engine::SimTime;
 use crate::event::reader::{SharePartitionEvent, ShareView};
 use crate::event::{Cause, Evaluation, LagParts, LagSample};
-use crate::properties::Property::*;
-use crate::properties::lag::{LagReport, ReaderProgress};
-use crate::protocol::Offset;
-use crate::protocol::controller::PartitionIndex;
-use crate::protocol::formula::{Formula, LagInputs};
-use crate::protocol::profile::Defect;
-use crate::protocol::share::{
-    OffsetRange, RecordState, ShareOffset, SharePartition, ShareSettings, ShareState, StateSummary,
-};
 use crate::spec::ShareGroupSpec;
 use crate::view::View;
+use isrlab_protocol::Offset;
+use isrlab_protocol::controller::PartitionIndex;
+use isrlab_protocol::formula::{Formula, LagInputs};
+use isrlab_protocol::profile::Defect;
+use isrlab_protocol::properties::Property::*;
+use isrlab_protocol::properties::lag::{LagReport, ReaderProgress};
+use isrlab_protocol::share::{
+    OffsetRange, RecordState, ShareOffset, SharePartition, ShareSettings, ShareState, StateSummary,
+};
 
 const DELETED_IN_FLIGHT: Cause = Cause::Defect(Defect::DeletedInFlight);
 

@@ -12,8 +12,8 @@
 
 use super::excuse::Excuse;
 use crate::event::reader::{SharePartitionEvent, ShareView};
-use crate::properties::Property::{self, *};
-use crate::protocol::Offset;
+use isrlab_protocol::Offset;
+use isrlab_protocol::properties::Property::{self, *};
 
 /// The time from one offset reset to the next. A reset replaces the whole persisted state, and
 /// fences the writes in flight. So nothing from an earlier epoch can excuse a lag.
@@ -162,7 +162,7 @@ fn excuse_within(epochs: &[StateEpoch]) -> Option<Excuse> {
 mod tests {
     use super::SharePartitionEvent::*;
     use super::*;
-    use crate::protocol::share::{SharePartition, ShareSettings, ShareState, share_offset};
+    use isrlab_protocol::share::{SharePartition, ShareSettings, ShareState, share_offset};
 
     const FAILED_WRITE: SharePartitionEvent = WriteSent { will_fail: true };
 

@@ -9,9 +9,9 @@ use std::ops::Range;
 
 use super::backlog::Backlog;
 use crate::event::reader::ShareView;
-use crate::properties::lag::ReaderProgress;
-use crate::protocol::Offset;
 use crate::spec::{Gaps, ShareGroupSpec};
+use isrlab_protocol::Offset;
+use isrlab_protocol::properties::lag::ReaderProgress;
 
 /// The records of one share partition that no member has accepted or rejected.
 #[derive(Clone, Debug)]

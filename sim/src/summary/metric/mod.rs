@@ -449,8 +449,8 @@ impl Metric {
 mod tests {
     use super::*;
     use crate::engine::SimTime;
-    use crate::protocol::expression::{self, Expression};
-    use crate::protocol::formula::{Formula, OwnFormula, ReaderKind};
+    use isrlab_protocol::expression::{self, Expression};
+    use isrlab_protocol::formula::{Formula, OwnFormula, ReaderKind};
 
     #[test]
     fn names_are_unique_and_end_in_their_unit() {

@@ -9,11 +9,11 @@ use super::{MetricValue, Reading};
 use crate::engine::{SimDuration, SimTime};
 use crate::event::TaskState;
 use crate::history::{LatencyQuantiles, Recovery, TimeInState, Timelines};
-use crate::protocol::TimeMs;
 use crate::summary::{
     Backlog, DownForGood, LagCounts, LimitKind, OperationSummary, Progress, ReadAt, ReaderSummary,
     RunSummary,
 };
+use isrlab_protocol::TimeMs;
 
 /// Returns an exact count, limited to `i64::MAX`.
 pub(super) fn count(value: u64) -> Option<Reading> {

@@ -20,10 +20,10 @@ use super::read::*;
 use super::{Component, Metric, OnRealBrokers, OverSeeds, Premise, Unit};
 use crate::engine::SimTime;
 use crate::history::Timelines;
-use crate::protocol::ProduceError;
-use crate::protocol::formula::{MirrorFormula, ShareFormula};
 use crate::summary::LimitKind::{Disk, Network, SocketBuffer, Throttle};
 use crate::summary::{Progress, ReadAt, ReaderSummary};
+use isrlab_protocol::ProduceError;
+use isrlab_protocol::formula::{MirrorFormula, ShareFormula};
 
 /// Defines [`MetricId`] and [`METRICS`] from the same rows, so that both have the same order.
 macro_rules! metrics {

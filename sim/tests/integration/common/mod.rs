@@ -2,11 +2,11 @@
 
 pub(crate) mod vectors;
 
+use isrlab_protocol::Profile;
 use isrlab_sim::engine::{Distribution, SimDuration, SimTime};
 use isrlab_sim::event::{
     Cause, Change, Event, Interest, IsrChangeKind, Observer, RecordEvent, Sample,
 };
-use isrlab_sim::protocol::Profile;
 use isrlab_sim::spec::{ClusterSpec, *};
 use isrlab_sim::summary::RunSummary;
 use isrlab_sim::{RunEnd, RunOptions, Simulation};

@@ -44,7 +44,7 @@ pub use topic::TopicSettings;
 
 use super::{BrokerIndex, PartitionIndex, TopicIndex};
 use crate::Offset;
-use crate::property::{Checked, Property};
+use crate::properties::{Checked, Property};
 
 /// The active controller and its metadata.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]

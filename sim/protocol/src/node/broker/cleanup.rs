@@ -9,7 +9,7 @@
 use super::{Broker, BrokerTimer, Replica};
 use crate::Offset;
 use crate::node::{Context, LargestTimestamp, NodeEvent, ProduceBatch, clock_ms};
-use crate::property::{Checked, Property};
+use crate::properties::{Checked, Property};
 use crate::time::{SimDuration, SimTime};
 use crate::timestamp::NO_TIMESTAMP;
 

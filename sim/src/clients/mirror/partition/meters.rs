@@ -8,9 +8,9 @@ use super::MirrorPartition;
 use crate::clients::mirror::MirrorClients;
 use crate::engine::SimTime;
 use crate::event::reader::MirrorEvent;
-use crate::protocol::Offset;
-use crate::protocol::mirror::{MirrorFormula, Reading};
 use crate::spec::Node;
+use isrlab_protocol::Offset;
+use isrlab_protocol::mirror::{MirrorFormula, Reading};
 
 /// Returns an end offset together with the time at which it was read.
 pub(super) fn reading(offset: Offset, at: SimTime) -> Reading {

@@ -17,11 +17,11 @@ use super::MirrorClients;
 use crate::engine::SimTime;
 use crate::event::reader::{ByFormula, MirrorEvent, MirrorView, ReaderPartition};
 use crate::event::{RecordEvent, Span, Stream};
-use crate::protocol::controller::PartitionIndex;
-use crate::protocol::mirror::{LagMeter, MirrorFormula, SourceTask};
-use crate::protocol::node::PollResult;
-use crate::protocol::{Offset, TermId, TimeMs, UNKNOWN_OFFSET};
 use crate::spec::{Gaps, MirrorSpec};
+use isrlab_protocol::controller::PartitionIndex;
+use isrlab_protocol::mirror::{LagMeter, MirrorFormula, SourceTask};
+use isrlab_protocol::node::PollResult;
+use isrlab_protocol::{Offset, TermId, TimeMs, UNKNOWN_OFFSET};
 
 /// The state of copying one source partition to its target.
 #[derive(Clone, Debug)]

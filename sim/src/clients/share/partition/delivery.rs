@@ -8,11 +8,11 @@ use std::ops::Range;
 use super::{ClientContext, Partition, TracedRecords};
 use crate::engine::SimTime;
 use crate::event::reader::SharePartitionEvent;
-use crate::protocol::Offset;
-use crate::protocol::controller::BrokerIndex;
-use crate::protocol::node::{ShareRecords, ShareResponse};
-use crate::protocol::share::{AcknowledgeBatch, MemberId, OffsetRange};
 use crate::spec::{ShareGroupSpec, is_every_nth};
+use isrlab_protocol::Offset;
+use isrlab_protocol::controller::BrokerIndex;
+use isrlab_protocol::node::{ShareRecords, ShareResponse};
+use isrlab_protocol::share::{AcknowledgeBatch, MemberId, OffsetRange};
 
 // Kafka's ids of the acknowledgement types (KIP-932).
 const ACCEPT: i8 = 1;

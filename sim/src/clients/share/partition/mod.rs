@@ -19,17 +19,17 @@ use crate::engine::SimTime;
 use crate::event::Event;
 use crate::event::reader::{ReaderPartition, SharePartitionEvent, ShareView};
 use crate::hardware::scheduled::{Scheduled, ShareEvent};
-use crate::protocol::client::OffsetReset;
-use crate::protocol::controller::{BrokerIndex, PartitionIndex};
-use crate::protocol::node::{Generation, Replica};
-use crate::protocol::profile::Defect;
-use crate::protocol::share::{
+use crate::spec::{ShareGroupSpec, WriteFault};
+use crate::summary::ShareCounts;
+use isrlab_protocol::client::OffsetReset;
+use isrlab_protocol::controller::{BrokerIndex, PartitionIndex};
+use isrlab_protocol::node::{Generation, Replica};
+use isrlab_protocol::profile::Defect;
+use isrlab_protocol::share::{
     MemberId, PersisterError, Resolution, SharePartition, ShareState, StateSummary, StateWrite,
     UNINITIALIZED_OFFSET, UNKNOWN_COUNT, share_offset,
 };
-use crate::protocol::{Offset, TermId};
-use crate::spec::{ShareGroupSpec, WriteFault};
-use crate::summary::ShareCounts;
+use isrlab_protocol::{Offset, TermId};
 
 /// A pending step of a partition.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,0 +1,85 @@
+//! Reads the logs of Kafka 0.8 to 4.x, and reports what they state. It infers no causes.
+//!
+//! [`Logs::read`] is the entry point. The data passes through these modules:
+//!
+//! 1. `source` finds and decompresses the files, and `input` reads their lines.
+//! 2. `pattern` recognises a line, and `line` parses its *events*, which are facts such as a new ISR.
+//!    Warnings and errors are grouped into [`Message`]s.
+//! 3. `history` and `truncation` join the events of all nodes into a [`History`] and [`Truncation`]s.
+//!
+//! A [`Summary`] counts the changes of a history.
+//!
+//! All times are milliseconds since 1970. A timestamp without a zone offset is read as UTC.
+//! The crate knows neither Kafka's wire protocol nor how results are shown.
+
+mod controller;
+mod history;
+mod input;
+mod line;
+mod message;
+mod pattern;
+mod scan;
+mod source;
+mod summary;
+mod truncation;
+
+use std::path::PathBuf;
+
+pub use controller::{BulkChange, ControllerGap};
+pub use history::{BrokerChange, Direction, Election, History, IsrChange, Partition, Status};
+pub use input::{EventLine, Input};
+pub use line::{Author, NO_LEADER, Offsets};
+pub use message::Message;
+pub use scan::{Ids, Name, Period, format_time, number_after, parse_time};
+pub use summary::{Burst, Counts, ElectionGroup, FollowerCounts, LeaderCounts, Repeated, Summary};
+pub use truncation::Truncation;
+
+/// A log file cannot be read.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    /// Opening, listing or decompressing failed, or the input exceeds a limit.
+    #[error("failed to read {}: {source}", path.display())]
+    Read {
+        /// The file or folder.
+        path: PathBuf,
+        /// The reason.
+        source: std::io::Error,
+    },
+    /// Neither this folder nor its subfolders have a log.
+    #[error("{}: is a folder without logs; accepted are names such as server.log and controller.log.1.gz", .0.display())]
+    Folder(PathBuf),
+    /// This file is in the format of xz, bzip2 or zip.
+    #[error("{}: is compressed in a way that cannot be read (accepted: gzip, zstd); decompress it first", .0.display())]
+    UnknownCompression(PathBuf),
+}
+
+/// The content of a set of log files.
+pub struct Logs {
+    /// The files, the counts of their lines, and their warnings.
+    pub input: Input,
+    /// The ISR changes, elections and broker events.
+    pub history: History,
+    /// The truncations of replicas, in order of time.
+    pub truncations: Vec<Truncation>,
+}
+
+impl Logs {
+    /// Reads log files, plain or compressed, and the logs in folders. The path `-` is standard input.
+    ///
+    /// # Errors
+    /// If a file cannot be read or exceeds a limit. A line that cannot be parsed is no error.
+    pub fn read(paths: &[PathBuf]) -> Result<Self, Error> {
+        let mut input = Input::read(paths)?;
+        history::correct_skew(&mut input.entries);
+        Ok(Logs {
+            history: History::of(&input.entries),
+            truncations: truncation::truncations(&input),
+            input,
+        })
+    }
+
+    /// Whether the logs have no event, no warning and no error.
+    pub fn is_empty(&self) -> bool {
+        self.input.entries.is_empty() && self.input.messages.is_empty()
+    }
+}

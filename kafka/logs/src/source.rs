@@ -1,0 +1,248 @@
+//! Finds log files in folders, and decompresses them.
+//!
+//! A small compressed file can expand to an enormous size. So a decoder has an *allowance* of bytes: its input raises
+//! the allowance, its output lowers it, and reading fails when none is left.
+
+use std::cell::Cell;
+use std::fs::File;
+use std::io::{self, BufRead, BufReader, Read};
+use std::path::{Path, PathBuf};
+use std::rc::Rc;
+
+use flate2::read::MultiGzDecoder;
+
+use super::Error;
+
+const BUFFER_BYTES: usize = 256 * 1024;
+/// A compressed file may expand to this multiple of its size, plus [`EXPANSION_BYTES_FREE`].
+const EXPANSION_MAX: u64 = 200;
+/// Any compressed file may expand to this size, so a small and repetitive log is not refused.
+const EXPANSION_BYTES_FREE: u64 = 64 * 1024 * 1024;
+/// The levels of subfolders that are searched.
+const DEPTH_MAX: usize = 8;
+/// Parts of the names of logs that lie beside a broker's, and say nothing about replication.
+const OTHER_LOGS: [&str; 7] = [
+    "gc.log",
+    "kafka-request.log",
+    "kafka-authorizer.log",
+    "log-cleaner.log",
+    "zookeeper.log",
+    "connect.log",
+    "mirror-maker.log",
+];
+
+/// Replaces each folder in `paths` by the logs in it and in its subfolders, in order of name.
+///
+/// # Errors
+/// If a folder cannot be listed, or has no log.
+pub(crate) fn log_files(paths: &[PathBuf]) -> Result<Vec<PathBuf>, Error> {
+    let mut files = Vec::new();
+    for path in paths {
+        if path == Path::new("-") || !path.is_dir() {
+            files.push(path.clone());
+            continue;
+        }
+        let mut found = logs_in(path, DEPTH_MAX)?;
+        if found.is_empty() {
+            return Err(Error::Folder(path.clone()));
+        }
+        found.sort();
+        files.append(&mut found);
+    }
+    Ok(files)
+}
+
+/// Returns the logs in a folder and in `depth` levels of subfolders.
+///
+/// Skips pipes, which would block, and links to folders, which can form a cycle.
+fn logs_in(folder: &Path, depth: usize) -> Result<Vec<PathBuf>, Error> {
+    let failed = |source| Error::Read {
+        path: folder.to_owned(),
+        source,
+    };
+
+    let mut files = Vec::new();
+    for entry in folder.read_dir().map_err(failed)? {
+        let entry = entry.map_err(failed)?;
+        let path = entry.path();
+        let name = entry.file_name();
+        if entry.file_type().map_err(failed)?.is_dir() {
+            // The root of a volume has this folder, and only the superuser may list it.
+            if depth > 0 && name != "lost+found" {
+                files.extend(logs_in(&path, depth - 1)?);
+            }
+        } else if is_log_name(&name.to_string_lossy()) && path.is_file() {
+            files.push(path);
+        }
+    }
+    Ok(files)
+}
+
+/// Accepts names such as `server.log`, `kafka-0.log` and `controller.log.2026-03-01-10.gz`.
+fn is_log_name(name: &str) -> bool {
+    let Some((stem, _)) = name.split_once(".log") else {
+        return false;
+    };
+    // A data segment is named by its first offset, with 20 digits.
+    let is_segment = stem.len() == 20 && stem.bytes().all(|byte| byte.is_ascii_digit());
+    !is_segment && !OTHER_LOGS.iter().any(|other| name.contains(other))
+}
+
+/// Opens a file, or standard input for `-`; compressed files are recognised by their magic bytes.
+pub(super) fn open(path: &Path) -> Result<Box<dyn BufRead>, Error> {
+    let failed = |source| Error::Read {
+        path: path.to_owned(),
+        source,
+    };
+    let file: Box<dyn Read> = if path == Path::new("-") {
+        Box::new(io::stdin().lock())
+    } else {
+        Box::new(File::open(path).map_err(failed)?)
+    };
+
+    let allowance = Rc::new(Cell::new(EXPANSION_BYTES_FREE));
+    let mut file = BufReader::with_capacity(BUFFER_BYTES, file);
+    let compressed = |file| Compressed {
+        file,
+        allowance: allowance.clone(),
+    };
+    let decoder: Box<dyn Read> = match file.fill_buf().map_err(failed)? {
+        [0x1f, 0x8b, ..] => Box::new(MultiGzDecoder::new(compressed(file))),
+        // The second pattern is a skippable frame, with which `pzstd` starts a file.
+        [0x28, 0xb5, 0x2f, 0xfd, ..] | [0x50..=0x5f, 0x2a, 0x4d, 0x18, ..] => {
+            Box::new(zstd::Frames::new(BufReader::new(compressed(file))))
+        }
+        // These are xz, bzip2 and zip.
+        [0xfd, b'7', b'z', b'X', b'Z', ..] | [b'B', b'Z', b'h', ..] | [b'P', b'K', 3, 4, ..] => {
+            return Err(Error::UnknownCompression(path.to_owned()));
+        }
+        _ => return Ok(Box::new(file)),
+    };
+
+    Ok(Box::new(BufReader::with_capacity(
+        BUFFER_BYTES,
+        Expanded { decoder, allowance },
+    )))
+}
+
+/// The number of bytes that a decoder may still produce.
+type Allowance = Rc<Cell<u64>>;
+
+/// The input of a decoder. Each byte raises the allowance.
+struct Compressed<R> {
+    file: R,
+    allowance: Allowance,
+}
+
+impl<R: Read> Read for Compressed<R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let count = self.file.read(buffer)?;
+        self.allowance
+            .update(|bytes| bytes + count as u64 * EXPANSION_MAX);
+        Ok(count)
+    }
+}
+
+/// The output of a decoder. It fails when the allowance is used up.
+struct Expanded<R> {
+    decoder: R,
+    allowance: Allowance,
+}
+
+impl<R: Read> Read for Expanded<R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let count = self.decoder.read(buffer)?;
+        let left = self.allowance.get().checked_sub(count as u64).ok_or_else(|| {
+            io::Error::other(format!(
+                "it expands to more than {EXPANSION_MAX} times its size; if you trust it, decompress it first"
+            ))
+        })?;
+        self.allowance.set(left);
+        Ok(count)
+    }
+}
+
+mod zstd {
+    use std::io::{self, BufRead, Read};
+
+    use ruzstd::decoding::errors::{FrameDecoderError, ReadFrameHeaderError};
+    use ruzstd::decoding::{BlockDecodingStrategy, FrameDecoder};
+
+    /// A header, and a last block without content.
+    const EMPTY_FRAME: [u8; 9] = [0x28, 0xb5, 0x2f, 0xfd, 0, 0, 1, 0, 0];
+
+    /// Decodes all frames of a file. The streaming decoder of `ruzstd` stops after the first.
+    pub(crate) struct Frames<R> {
+        source: io::Chain<&'static [u8], R>,
+        decoder: FrameDecoder,
+    }
+
+    impl<R: BufRead> Frames<R> {
+        pub(crate) fn new(source: R) -> Self {
+            Frames {
+                // `ruzstd` limits the window, and so its memory, only from the second frame on.
+                source: EMPTY_FRAME.as_slice().chain(source),
+                decoder: FrameDecoder::new(),
+            }
+        }
+
+        /// Reads the header of the next frame. A skippable frame is discarded as a whole.
+        fn start_frame(&mut self) -> io::Result<()> {
+            match self.decoder.reset(&mut self.source) {
+                Err(FrameDecoderError::ReadFrameHeaderError(ReadFrameHeaderError::SkipFrame {
+                    length,
+                    ..
+                })) => {
+                    io::copy(&mut (&mut self.source).take(length.into()), &mut io::sink()).map(drop)
+                }
+                started => started.map_err(io::Error::other),
+            }
+        }
+    }
+
+    impl<R: BufRead> Read for Frames<R> {
+        fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+            while self.decoder.can_collect() == 0 {
+                if !self.decoder.is_finished() {
+                    let one_block = BlockDecodingStrategy::UptoBlocks(1);
+                    let decoded = self.decoder.decode_blocks(&mut self.source, one_block);
+                    decoded
+                        .map_err(|_| io::Error::other("its zstd data are cut off or damaged"))?;
+                } else if self.source.fill_buf()?.is_empty() {
+                    return Ok(0);
+                } else {
+                    self.start_frame()?;
+                }
+            }
+            self.decoder.read(buffer)
+        }
+    }
+
+    #[cfg(test)]
+    mod tests {
+        use super::*;
+
+        const TWO_FRAMES: &[u8] = include_bytes!("../tests/two-frames.log.zst");
+
+        fn decode(bytes: &[u8]) -> io::Result<String> {
+            io::read_to_string(Frames::new(bytes))
+        }
+
+        #[test]
+        fn all_frames_are_read() {
+            assert_eq!(decode(TWO_FRAMES).unwrap().lines().count(), 2);
+            let skippable = [0x50, 0x2a, 0x4d, 0x18, 1, 0, 0, 0, b'\n'];
+            let twice = [&skippable, TWO_FRAMES, &skippable, TWO_FRAMES].concat();
+            assert_eq!(decode(&twice).unwrap().lines().count(), 4);
+        }
+
+        #[test]
+        fn a_cut_frame_and_a_huge_window_are_errors() {
+            assert!(decode(&TWO_FRAMES[..TWO_FRAMES.len() - 9]).is_err());
+            let mut frame = EMPTY_FRAME;
+            // The window descriptor for 1 TiB.
+            frame[5] = 30 << 3;
+            assert!(decode(&frame).is_err());
+        }
+    }
+}

@@ -1,0 +1,67 @@
+//! Paired differences between the profiles of a sweep.
+//!
+//! The first profile is the *baseline*. A *pair* is a run of another profile and the baseline's run with the same
+//! varied values and the same seed.
+
+use std::collections::BTreeMap;
+
+use serde::{Serialize, Serializer};
+use serde_json::json;
+
+use crate::execution::estimates::Pairs;
+use crate::{RunRecord, Statistic};
+
+/// One profile against the baseline, with one value of each varied key.
+#[derive(Clone, Debug, Serialize)]
+pub struct Comparison {
+    /// The number of the profile's cell. Its runs are those of its [source](crate::Plan::source).
+    #[serde(skip)]
+    pub cell: usize,
+    /// The name of the compared profile.
+    pub profile: String,
+    /// The name of the first profile.
+    pub baseline: String,
+    /// The value of each varied key.
+    pub settings: BTreeMap<String, String>,
+    /// Each metric that has a value in both runs of some pair.
+    #[serde(serialize_with = "serialize_metrics")]
+    pub metrics: BTreeMap<Statistic, Pairs>,
+}
+
+/// Writes the statistics of each metric, sorted by the metric's name.
+fn serialize_metrics<S: Serializer>(
+    metrics: &BTreeMap<Statistic, Pairs>,
+    serializer: S,
+) -> Result<S::Ok, S::Error> {
+    let entries = metrics.iter().map(|(metric, pairs)| {
+        let statistics = json!({
+            "pairs": pairs.difference.count(),
+            "baseline_mean": pairs.baseline.mean(),
+            "profile_mean": pairs.profile.mean(),
+            "difference": pairs.difference.mean(),
+            "interval_95": pairs.interval(),
+            "result": pairs.direction().name(),
+        });
+        (metric.name(), statistics)
+    });
+    serializer.collect_map(BTreeMap::from_iter(entries))
+}
+
+impl Comparison {
+    /// Returns the pairs in which both runs have a value of `metric`. There may be none.
+    pub fn metric(&self, metric: Statistic) -> Pairs {
+        self.metrics.get(&metric).copied().unwrap_or_default()
+    }
+
+    /// Adds a pair of runs to each metric that has a value in both.
+    pub(crate) fn add(&mut self, baseline: &RunRecord, other: &RunRecord) {
+        for (metric, value) in other.values() {
+            if let Some(baseline_value) = baseline.statistic(metric) {
+                self.metrics
+                    .entry(metric)
+                    .or_default()
+                    .add(baseline_value, value);
+            }
+        }
+    }
+}

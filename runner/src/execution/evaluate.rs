@@ -1,0 +1,368 @@
+//! Turns the summary of a run into its checks.
+//!
+//! The checks cover the built-in properties, the user's invariants and expectations, and whether each fault happened.
+//! They also list each *harm*: trouble that violates no promise of Kafka, such as an outage. A harm never fails a run.
+
+use isrlab_protocol::formula::LagInput;
+use isrlab_protocol::properties::Property;
+use isrlab_scenarios::ExpectationObserver;
+use isrlab_sim::engine::{SimDuration, SimTime};
+use isrlab_sim::event::{Cause, Evaluation};
+use isrlab_sim::history;
+use isrlab_sim::summary::{
+    FormulaViolation, InvariantResult, LimitKind, MetricId, ReadAt, RunSummary,
+};
+use itertools::Itertools;
+
+use crate::{
+    Cell, Check, CheckId, CheckKind, Fact, HEADLINES, InvariantFacts, Policy, Status, Violation,
+};
+
+const SECOND_NS: u64 = 1_000_000_000;
+/// A longer controlled shutdown is a harm. The text of [`Fact::SlowShutdown`] names this limit.
+const SLOW_SHUTDOWN_NS: u64 = 60 * SECOND_NS;
+/// A cluster keeps up if it appends this share of the offered records. A higher share would report milder overloads.
+const KEEPING_UP_SHARE: f64 = 0.95;
+
+/// Returns the checks of a run that reached its end.
+pub(crate) fn checks(
+    cell: &Cell,
+    expectations: &ExpectationObserver,
+    summary: &RunSummary,
+) -> Vec<Check> {
+    let scenario = &cell.scenario;
+    let mut checks = properties(cell, summary);
+    for result in &summary.invariants {
+        checks.push(invariant(cell, summary, result));
+    }
+
+    for verdict in scenario.evaluate(&cell.spec.profile, expectations, summary) {
+        let expectation = &scenario.expectations()[verdict.index];
+        if verdict.status == Status::Held
+            && let Some((property, at)) = expectation.violation_at()
+        {
+            add_expected_violation(&mut checks, property, at);
+        }
+        checks.push(Check {
+            margins: verdict.margins,
+            ..Check::of_expectation(scenario, expectation, verdict.status, verdict.evidence)
+        });
+    }
+
+    // A pass means less if a fault, a formula or the whole run had nothing to do.
+    for (name, count) in &summary.exercised.faults {
+        let status = if *count > 0 {
+            Status::Held
+        } else {
+            Status::NotTested
+        };
+        checks.push(Check::new(CheckId::Fault(name.to_string()), status, ""));
+    }
+    for formula in &cell.spec.lag.own_formulas {
+        if summary.lag.formula(&formula.name).max.is_none() {
+            let id = CheckId::Formula(formula.name.to_string());
+            let reason = "its inputs were never all known (see lag.csv)";
+            checks.push(Check::not_tested(id, reason));
+        }
+    }
+    if summary.events == 0 {
+        checks.push(Check::not_tested(
+            Fact::NothingRan,
+            "choose a longer --duration",
+        ));
+    }
+
+    checks.extend(harms(cell, summary).map(|id| Check::new(id, Status::Allowed, "")));
+    checks
+}
+
+/// Turns a violation of `candidates-complete` into a warning if a known bug of the simulated version causes it.
+///
+/// For example, every election before Kafka 0.11 can have one (KAFKA-1211). A loss that follows still fails the run.
+pub(crate) fn excuse_known_risk(check: &mut Check) {
+    let is_risk = check.kind == CheckKind::Guarantee && check.is(Property::CandidatesComplete);
+    let is_known = check.cause.is_some_and(Cause::is_known_bug);
+    if is_risk && is_known && check.status == Status::Violated && check.policy.is_none() {
+        check.status = Status::Allowed;
+        check.policy = Some(Policy::KnownRisk);
+    }
+}
+
+/// Reports a property that was violated at one moment, unless the history shows a violation too.
+fn add_expected_violation(checks: &mut Vec<Check>, property: Property, at: SimTime) {
+    checks.retain(|check| !check.is(property) || check.has_violation());
+    if !checks.iter().any(|check| check.is(property)) {
+        checks.push(Check::new(property, Status::Allowed, format!("at {at}")));
+    }
+}
+
+/// Returns a check for each violated property and cause, and then one for each other property that applies.
+fn properties(cell: &Cell, summary: &RunSummary) -> Vec<Check> {
+    let mut checks = violated_properties(cell, summary);
+    checks.extend(other_properties(cell, summary));
+    checks
+}
+
+/// Returns the check of one violation in one partition.
+fn violation_check(cell: &Cell, summary: &RunSummary, found: &history::Violation) -> Check {
+    let findings = &summary.history;
+    let is_expected = cell.scenario.expects(&cell.spec.profile, found, summary);
+    let status = if is_expected {
+        Status::Allowed
+    } else {
+        Status::Violated
+    };
+
+    let evidence = if found.cause == Cause::OwnFormula {
+        let own = summary
+            .lag
+            .own_violations
+            .iter()
+            .filter(|report| report.property == found.property);
+        own.map(describe_report).join("; ")
+    } else if let Some(candidate) = findings.incomplete_candidate(found) {
+        candidate.to_string()
+    } else if found.cause == Cause::Unknown
+        && matches!(
+            found.property,
+            Property::StaysInIsr | Property::NewLeaderKeepsIsr
+        )
+    {
+        let gap_ns = cell.spec.replication.replica_lag_time_max.as_nanos() / 2;
+        format!(
+            "a follower keeps up if it fetches all new records at least every {}, which is half of \
+             replica.lag.time.max.ms",
+            SimDuration::from_nanos(gap_ns)
+        )
+    } else {
+        findings.repetition_note("")
+    };
+
+    let mut check = Check {
+        cause: Some(found.cause),
+        violation: Some(Box::new(Violation {
+            allowed_by: found.allowed_by.map(|setting| setting.to_string()),
+            at_ns: found.at.as_nanos(),
+            partition: cell.layout.partitions[found.partition].to_string(),
+            partitions: 1,
+            records: found.records,
+            invariant: None,
+        })),
+        ..Check::new(found.property, status, evidence)
+    };
+    if check.kind == CheckKind::Guarantee && found.allowed_by.is_some() {
+        check.kind = CheckKind::AllowedLoss;
+    }
+    check
+}
+
+/// Returns a check for each violated property and cause, added up over the partitions.
+fn violated_properties(cell: &Cell, summary: &RunSummary) -> Vec<Check> {
+    let mut checks: Vec<Check> = Vec::new();
+    for found in &summary.history.violations {
+        let check = violation_check(cell, summary, found);
+        let same = checks
+            .iter_mut()
+            .find(|other| other.key() == check.key() && other.status == check.status);
+        match same.and_then(|same| same.violation.as_mut()) {
+            Some(sum) => {
+                sum.partitions += 1;
+                sum.records += found.records;
+            }
+            None => checks.push(check),
+        }
+    }
+
+    // Violations that affect records come first. A loss comes before the risk that led to it (`candidates-complete`).
+    checks.sort_by_key(|check| {
+        let has_no_records = check
+            .violation
+            .as_ref()
+            .map(|violation| violation.records == 0);
+        (has_no_records, check.is(Property::CandidatesComplete))
+    });
+    checks
+}
+
+/// Returns a check for each property that held, or that applies but was not tested.
+fn other_properties(cell: &Cell, summary: &RunSummary) -> impl Iterator<Item = Check> {
+    let subject = cell.spec.subject();
+    Property::ALL.iter().filter_map(move |&property| {
+        let evaluation = summary.history.evaluations.get(property);
+        let (status, reason) = match evaluation {
+            Some(Evaluation::Held) => (Status::Held, String::new()),
+            Some(Evaluation::NotPromised(reason) | Evaluation::NotTested(reason)) => {
+                (Status::NotTested, reason.to_owned())
+            }
+            None if property.applies(&subject) => (
+                Status::NotTested,
+                format!("tested only if {}", property.premise()),
+            ),
+            Some(Evaluation::Violated(_)) | None => return None,
+        };
+
+        Some(Check {
+            was_false: matches!(evaluation, Some(Evaluation::NotPromised(_))),
+            ..Check::new(property, status, reason)
+        })
+    })
+}
+
+/// Describes a wrong lag that a user's formula reported, with the inputs that were known.
+fn describe_report(report: &FormulaViolation) -> String {
+    let inputs = LagInput::ALL
+        .into_iter()
+        .filter_map(|input| Some(format!("{input} = {}", report.inputs.get(input)?)));
+    format!(
+        "formula {} reported {} for a backlog of {}, from {}",
+        report.formula.name(),
+        report
+            .lag
+            .map_or("nothing".to_owned(), |lag| lag.to_string()),
+        report.backlog,
+        inputs.format(", ")
+    )
+}
+
+/// Returns the status of an invariant, and the evidence for it.
+fn invariant_status(
+    cell: &Cell,
+    summary: &RunSummary,
+    result: &InvariantResult,
+) -> (Status, String) {
+    if result.violation.is_some() {
+        let profile = &cell.spec.profile;
+        let is_expected = cell
+            .scenario
+            .expects_invariant(profile, &result.name, summary);
+        let status = if is_expected {
+            Status::Allowed
+        } else {
+            Status::Violated
+        };
+        return (status, String::new());
+    }
+
+    if let Some(since) = result.open {
+        let reason =
+            format!("the run ended within its time limit, with the condition false since {since}");
+        return (Status::NotTested, reason);
+    }
+    if let Some(reason) = result.untestable {
+        return (Status::NotTested, reason.to_owned());
+    }
+
+    let qualifier = if result.was_unknown {
+        " while its quantities were known"
+    } else {
+        ""
+    };
+    if result.is_tested {
+        (Status::Held, format!("{} held{qualifier}", result.text))
+    } else {
+        let reason = format!("the situation that it describes never occurred{qualifier}");
+        (Status::NotTested, reason)
+    }
+}
+
+/// Returns the check of an `[[invariant]]` table, with the details of its first violation.
+fn invariant(cell: &Cell, summary: &RunSummary, result: &InvariantResult) -> Check {
+    let (status, evidence) = invariant_status(cell, summary, result);
+    let violation = result.violation.clone().map(|first| Violation {
+        allowed_by: None,
+        at_ns: first.at.as_nanos(),
+        partition: cell.layout.partitions[first.partition].to_string(),
+        partitions: result.partitions,
+        records: 0,
+        invariant: Some(InvariantFacts {
+            text: result.text.clone(),
+            follower: first.follower,
+            event: first.event,
+            state: first.state,
+        }),
+    });
+
+    Check {
+        violation: violation.map(Box::new),
+        ..Check::new(CheckId::Invariant(result.name.clone()), status, evidence)
+    }
+}
+
+/// Returns each harm of the run in [`HEADLINES`], and then those that no metric shows.
+fn harms(cell: &Cell, summary: &RunSummary) -> impl Iterator<Item = CheckId> {
+    let value = |id: MetricId| Some(id.metric().value(summary)?.as_f64());
+    let spec = &cell.spec;
+
+    // Without a limit, only a fault keeps a replica behind.
+    let has_limits = spec.has_limits() || !summary.bottlenecks().is_empty();
+    let by_metric = HEADLINES.iter().filter_map(move |headline| {
+        let harm = headline.harm.as_ref()?;
+        let applies = has_limits || harm.trigger != MetricId::CatchUpBytesLast;
+        (applies && value(harm.trigger)? > harm.threshold).then_some(CheckId::Harm(headline.metric))
+    });
+
+    // A consumer backfills if it starts late, or if its topic starts with records.
+    let has_backfill = spec.application_consumers().iter().any(|consumer| {
+        consumer.start.as_nanos() > 0 || spec.topics[consumer.topic].storage.records > 0
+    });
+
+    // The formulas of a mirror are proposals. Only a share group has a lag that Kafka itself reports.
+    let exact = summary.history.evaluations.get(Property::LagExact);
+    let others = [
+        (Fact::Overload, is_overloaded(summary.at(ReadAt::EndOfLoad))),
+        (
+            Fact::SlowShutdown,
+            summary.shutdown_max_ns > SLOW_SHUTDOWN_NS,
+        ),
+        (
+            Fact::UnfinishedOperation,
+            summary
+                .operations
+                .iter()
+                .any(|operation| operation.finished.is_none()),
+        ),
+        (
+            Fact::ConsumerBehind,
+            has_backfill && value(MetricId::ConsumerCaughtUpMs).is_none(),
+        ),
+        (
+            Fact::WrongShareLag,
+            matches!(exact, Some(Evaluation::NotPromised(_))),
+        ),
+    ];
+
+    by_metric.chain(
+        others
+            .into_iter()
+            .filter_map(|(fact, is_true)| is_true.then_some(fact.into())),
+    )
+}
+
+/// Whether more than one second of the load is waiting at the end.
+fn is_backed_up(summary: &RunSummary) -> bool {
+    let records = &summary.history.records;
+    // This is `pending > offered / seconds`, without a division.
+    records.pending > 1
+        && records.pending as f64 * summary.duration_ns as f64
+            > records.offered as f64 * SECOND_NS as f64
+}
+
+/// Whether producers are backed up at the end, behind a saturated resource.
+fn is_overloaded(summary: &RunSummary) -> bool {
+    let last_full = summary
+        .resources
+        .iter()
+        .filter_map(|resource| resource.last_full)
+        .max();
+    let last_quarter_ns = summary.duration_ns / 4 * 3;
+    let was_full_late = last_full.is_some_and(|at| at.as_nanos() >= last_quarter_ns);
+    let offered = summary.history.records.offered as f64;
+    let appends_too_few = (summary.records_appended as f64) < KEEPING_UP_SHARE * offered;
+
+    is_backed_up(summary)
+&& appends_too_few
+&& was_full_late
+&& summary.bottlenecks().iter().any(|limit| limit.kind != LimitKind::Throttle)
+        // A partition that could not commit explains the waiting records better.
+        && summary.history.outages.impaired.longest().is_zero()
+}

@@ -1,0 +1,21 @@
+//! Plans runs, does them, evaluates their checks, and adds up their results.
+
+mod command_kind;
+pub(crate) mod comparison;
+pub(crate) mod control;
+pub mod estimates;
+pub(crate) mod evaluate;
+pub mod folder;
+pub(crate) mod fuzz_results;
+pub mod layout;
+pub(crate) mod needs_records;
+pub(crate) mod panic;
+pub(crate) mod parts;
+pub(crate) mod plan;
+pub(crate) mod real;
+pub(crate) mod results;
+pub(crate) mod run;
+pub(crate) mod settling;
+pub(crate) mod statistic;
+pub(crate) mod sweep;
+pub(crate) mod unvalidated;

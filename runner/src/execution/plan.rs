@@ -1,0 +1,618 @@
+//! The runs to do: a scenario under profiles, values and seeds.
+//!
+//! A [`Plan`] numbers its runs and builds their clusters. `plan/command.rs` writes the command lines that repeat them.
+//!
+//! For example, a sweep varies one key (an *axis*) over 3 values, with 2 profiles and 10 seeds. It has 3 *points*,
+//! 6 *cells* and 60 runs. If the key cannot affect the first profile, the 3 cells of that profile share their runs.
+//! That leaves 4 *combinations* and 40 runs.
+
+mod command;
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+use std::sync::Arc;
+
+use isrlab_protocol::Profile;
+use isrlab_protocol::membership::IsrRule;
+use isrlab_scenarios::{Axis, CheckNames, InputFile, Layer, LayerKind, LoadError, Scenario};
+use isrlab_sim::engine::SimDuration;
+use isrlab_sim::spec::ClusterSpec;
+use itertools::Itertools;
+use serde::{Deserialize, Serialize};
+
+pub use self::command::{options, quoted};
+use crate::execution::command_kind::CommandKind;
+use crate::execution::layout::Layout;
+use crate::{Control, Gate, RunError, Statistic, Strictness, VERSION, parallel};
+
+/// The most runs of a plan. A larger plan is refused.
+pub(crate) const RUNS_MAX: usize = 1_000_000_000;
+
+/// The runs of a command. It has no option that only a search or real brokers need.
+///
+/// A *point* is one value for each varied key. A *cell* is a point under one profile. A *run* is a cell
+/// with one seed. All three are numbered from 0.
+///
+/// Cells that differ only in keys that cannot affect their profile are one *combination*.
+/// Only the first of them has runs.
+#[derive(Clone, Debug)]
+pub struct Plan {
+    /// Names the command in files and documents.
+    pub kind: CommandKind,
+    /// The scenario, with its overrides already applied.
+    pub scenario: Scenario,
+    /// The library name or path of the scenario, for commands that repeat a run; empty for random clusters.
+    pub reference: String,
+    /// Each point runs under each of these. There must be at least one.
+    pub profiles: Vec<Profile>,
+    /// The varied keys; the last varies fastest.
+    pub axes: Vec<Axis>,
+    /// The seeds of each cell.
+    pub seeds: Seeds,
+    /// The most runs at the same time. Results do not depend on it.
+    pub threads: usize,
+    /// The metrics and the shares of runs to plot.
+    pub plots: Vec<Statistic>,
+    /// `--strict`: allowed losses fail, and untested expectations make the result inconclusive.
+    pub strict: bool,
+    /// `--require` and `--allow`, without the names that the scenario allows.
+    pub gate: Gate,
+}
+
+/// Consecutive seeds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Seeds {
+    /// The lowest seed.
+    pub first: u64,
+    /// At least 1. The last seed must fit into a `u64`.
+    pub count: u64,
+}
+
+/// Everything on which the runs of a plan depend.
+#[derive(Serialize, Deserialize)]
+struct StoredPlan {
+    version: String,
+    kind: CommandKind,
+    layers: Vec<Layer>,
+    /// The name and the text of each recorded file.
+    inputs: Vec<(String, String)>,
+    profiles: Vec<String>,
+    vary: Vec<String>,
+    seeds: Seeds,
+    strict: bool,
+    gate: Gate,
+}
+
+/// One value for each varied key under one profile, ready to run.
+#[derive(Clone)]
+pub struct Cell {
+    /// The position of the cell in its plan, from 0.
+    pub number: usize,
+    /// The scenario with the cell's values set.
+    pub scenario: Scenario,
+    /// The cluster of `scenario` under the cell's profile.
+    pub spec: ClusterSpec,
+    /// The names of the partitions of `spec`.
+    pub layout: Arc<Layout>,
+    /// Applies to the checks of each run.
+    pub(crate) gate: Gate,
+    /// Whether the fuzzer drew the scenario. A known bug is then a finding even if it only puts records at risk.
+    pub(crate) is_fuzzed: bool,
+}
+
+impl Cell {
+    pub(crate) fn new(
+        number: usize,
+        scenario: Scenario,
+        profile: &Profile,
+    ) -> Result<Self, LoadError> {
+        let spec = scenario.cluster_spec(profile)?;
+        Ok(Cell {
+            number,
+            is_fuzzed: false,
+            layout: Arc::new(Layout::of(&spec)),
+            gate: Gate::default().with_scenario(&scenario),
+            scenario,
+            spec,
+        })
+    }
+
+    /// Returns the cell with other rules in its cluster. `profile` replaces the one that its scenario has adapted.
+    pub(crate) fn with_profile(&self, profile: Profile) -> Cell {
+        let mut cell = self.clone();
+        cell.spec.profile = profile;
+        cell
+    }
+
+    /// Returns the cell with other settings, and a load of the same length; `None` if they are invalid under `profile`.
+    pub(crate) fn with_scenario(&self, scenario: Scenario, profile: &Profile) -> Option<Cell> {
+        let mut cell = Cell::new(self.number, scenario, profile).ok()?;
+        cell.gate = self.gate.clone();
+        cell.is_fuzzed = self.is_fuzzed;
+        cell.spec.duration = self.spec.duration;
+        Some(cell)
+    }
+
+    /// Fixes the length of the load. A fuzzed run ends it early, and a repetition must not end it at another time.
+    pub(crate) fn end_load_at(&mut self, duration_ns: u64) {
+        self.spec.duration = SimDuration::from_nanos(duration_ns);
+        self.spec.ends_after_recovery = false;
+    }
+}
+
+impl Plan {
+    /// A replay of the scenario as it is written, on one thread.
+    pub fn replay(scenario: Scenario, reference: &str) -> Self {
+        Plan {
+            kind: CommandKind::Replay,
+            reference: reference.to_owned(),
+            profiles: scenario.selected().to_vec(),
+            axes: Vec::new(),
+            seeds: Seeds {
+                first: scenario.seed(),
+                count: 1,
+            },
+            threads: 1,
+            plots: Vec::new(),
+            strict: false,
+            gate: Gate::default(),
+            scenario,
+        }
+    }
+
+    /// The number of ways to choose one value for each varied key. It saturates.
+    pub fn points(&self) -> usize {
+        self.axes
+            .iter()
+            .map(|axis| axis.values().len())
+            .fold(1, usize::saturating_mul)
+    }
+
+    /// The number of points times the number of profiles. It saturates.
+    pub fn cells(&self) -> usize {
+        self.points().saturating_mul(self.profiles.len())
+    }
+
+    /// Whether a varied key can change the runs of a profile.
+    /// A key of an ISR rule changes only the profiles with that rule.
+    pub fn affects(&self, axis: &Axis, profile: &Profile) -> bool {
+        let Some(path) = axis.key().strip_prefix("rule.") else {
+            return true;
+        };
+
+        // The key may omit the name of the only rule.
+        let is_only_rule = self.scenario.file().rules.len() == 1;
+        let mut names = self.scenario.rules().iter().map(|own| own.rule.name());
+        let Some(name) = names.find(|name| is_only_rule || path.starts_with(&format!("{name}.")))
+        else {
+            return true;
+        };
+
+        // If no profile has the rule, all values run, and the results say that the key made no difference.
+        let has_rule = |profile: &Profile| {
+            profile
+                .custom_rule()
+                .is_some_and(|rule| rule.name() == name)
+        };
+        has_rule(profile) || !self.profiles.iter().any(has_rule)
+    }
+
+    /// The number of cells that have runs. It saturates.
+    pub fn combinations(&self) -> usize {
+        self.combinations_of(0..self.profiles.len(), &self.axes)
+    }
+
+    /// Counts the combinations of `axes` under the profiles with these indexes.
+    fn combinations_of(&self, profiles: impl Iterator<Item = usize>, axes: &[Axis]) -> usize {
+        let of_profile = |profile: usize| {
+            axes.iter()
+                .filter(|axis| self.affects(axis, &self.profiles[profile]))
+                .map(|axis| axis.values().len())
+                .fold(1, usize::saturating_mul)
+        };
+        profiles.map(of_profile).fold(0, usize::saturating_add)
+    }
+
+    /// Returns the cell of the combination with this index.
+    ///
+    /// The number of a point has one digit for each axis. This finds the digits from the left, by counting the
+    /// combinations that each value of a digit covers.
+    ///
+    /// The example of this module has these cells. The cells 2 and 4 share the runs of cell 0.
+    ///
+    /// | value | first profile (not affected) | second profile        |
+    /// |-------|------------------------------|-----------------------|
+    /// | 0     | cell 0, combination 0        | cell 1, combination 1 |
+    /// | 1     | cell 2                       | cell 3, combination 2 |
+    /// | 2     | cell 4                       | cell 5, combination 3 |
+    ///
+    /// To find combination 3, skip the two combinations of value 0 and the one of value 1. That leaves value 2, at
+    /// which only the second profile runs: cell 5.
+    fn cell_of_combination(&self, combination: usize) -> usize {
+        // The profiles that have runs with the values chosen so far.
+        let mut profiles = Vec::from_iter(0..self.profiles.len());
+        // The number of combinations with those values that come before the wanted one.
+        let mut to_skip = combination;
+        let mut point = 0;
+
+        for (position, axis) in self.axes.iter().enumerate() {
+            let later_axes = &self.axes[position + 1..];
+
+            // All profiles run with the first value of a key. Only those that it affects run with the others.
+            let count_with_first_value = self.combinations_of(profiles.iter().copied(), later_axes);
+            let value = if to_skip < count_with_first_value {
+                0
+            } else {
+                profiles.retain(|&profile| self.affects(axis, &self.profiles[profile]));
+                let count_per_value = self.combinations_of(profiles.iter().copied(), later_axes);
+                let beyond_first_value = to_skip - count_with_first_value;
+                to_skip = beyond_first_value % count_per_value;
+                1 + beyond_first_value / count_per_value
+            };
+            point = point * axis.values().len() + value;
+        }
+
+        // At one point, each remaining profile has one combination.
+        point * self.profiles.len() + profiles[to_skip]
+    }
+
+    /// Returns the cell whose runs stand for `cell`.
+    /// That cell has the first value of each key that cannot affect the profile.
+    pub fn source(&self, cell: usize) -> usize {
+        let mut point = 0;
+        for (axis, value) in self.point(cell) {
+            point *= axis.values().len();
+            if self.affects(axis, self.profile(cell)) {
+                point += value;
+            }
+        }
+        point * self.profiles.len() + cell % self.profiles.len()
+    }
+
+    /// The number of combinations times the number of seeds. It saturates.
+    pub fn runs(&self) -> usize {
+        self.combinations()
+            .saturating_mul(self.seeds.count as usize)
+    }
+
+    /// Returns the cell and the seed of a run, which must be below [`runs`](Self::runs).
+    pub fn run(&self, run: usize) -> (usize, u64) {
+        let seeds = self.seeds.count as usize;
+        (
+            self.cell_of_combination(run / seeds),
+            self.seeds.first + (run % seeds) as u64,
+        )
+    }
+
+    /// Returns the runs that stand for a cell, in the order of their seeds.
+    pub(crate) fn runs_of(&self, cell: usize) -> Range<usize> {
+        // Combinations are in the order of their cells, so a binary search finds the source.
+        let source = self.source(cell);
+        let mut candidates = 0..self.combinations();
+        while candidates.len() > 1 {
+            let middle = candidates.start.midpoint(candidates.end);
+            if self.cell_of_combination(middle) <= source {
+                candidates.start = middle;
+            } else {
+                candidates.end = middle;
+            }
+        }
+
+        let seeds = self.seeds.count as usize;
+        candidates.start * seeds..candidates.end * seeds
+    }
+
+    /// Returns the profile of a cell. From cell to cell, profiles vary faster than any key.
+    pub fn profile(&self, cell: usize) -> &Profile {
+        &self.profiles[cell % self.profiles.len()]
+    }
+
+    /// The varied keys of a cell, each with the index of its value.
+    pub fn point(&self, cell: usize) -> Vec<(&Axis, usize)> {
+        let mut rest = cell / self.profiles.len();
+        let mut point = Vec::new();
+        for axis in self.axes.iter().rev() {
+            point.insert(0, (axis, rest % axis.values().len()));
+            rest /= axis.values().len();
+        }
+        point
+    }
+
+    /// The values of a cell that can affect its profile, `KEY=VALUE`.
+    pub fn settings(&self, cell: usize) -> Vec<String> {
+        let point = self.point(cell);
+        point
+            .iter()
+            .filter(|(axis, _)| self.affects(axis, self.profile(cell)))
+            .map(|(axis, value)| format!("{}={}", axis.key(), axis.values()[*value].text()))
+            .collect()
+    }
+
+    /// The changes to the whole scenario: the files of `--properties`, and then each other `KEY=VALUE`.
+    pub fn overrides(&self) -> Vec<String> {
+        let layers = self.scenario.layers().iter();
+        let values = layers
+            .filter(|layer| !layer.is_from_settings_file())
+            .filter_map(Layer::option)
+            .filter_map(|(option, value)| (option == "--set").then_some(value));
+        self.scenario
+            .settings_files()
+            .iter()
+            .cloned()
+            .chain(values)
+            .collect()
+    }
+
+    /// Returns the strictness that `--strict` selects.
+    pub fn strictness(&self) -> Strictness {
+        if self.strict {
+            Strictness::Strict
+        } else {
+            Strictness::Lenient
+        }
+    }
+
+    /// Returns the first and the last point under each profile. A varied key can add timestamps or limits.
+    pub fn corner_cells(&self) -> Vec<Cell> {
+        let profiles = self.profiles.len();
+        let cells = self.cells();
+        let first_point = 0..profiles;
+        // This range is empty if the plan has only one point.
+        let last_point = profiles.max(cells - profiles)..cells;
+
+        let numbers = first_point.chain(last_point);
+        numbers
+            .filter_map(|number| self.prepare(number).ok())
+            .collect()
+    }
+
+    /// Returns the metrics of `--plot`, and then those of the expectations.
+    pub fn asked_metrics(&self) -> Vec<Statistic> {
+        let expected = self
+            .scenario
+            .expectations()
+            .iter()
+            .flat_map(|expectation| expectation.metrics())
+            .map(|metric| metric.id.into());
+        self.plots.iter().copied().chain(expected).collect()
+    }
+
+    /// Builds a cell.
+    ///
+    /// # Errors
+    /// If the scenario is invalid with the values of this cell.
+    pub fn prepare(&self, number: usize) -> Result<Cell, RunError> {
+        let build = |scenario| {
+            let gate = self.gate.with_scenario(&scenario);
+            Cell::new(number, scenario, self.profile(number)).map(|cell| Cell { gate, ..cell })
+        };
+        if self.axes.is_empty() {
+            return build(self.scenario.clone()).map_err(RunError::refused);
+        }
+        let cell = self.scenario.at(&self.point(number)).and_then(build);
+        cell.map_err(|error| self.in_cell(number, RunError::refused(format!("\n{error}"))))
+    }
+
+    /// Adds the cell to the reason why it cannot run.
+    pub fn in_cell(&self, cell: usize, error: RunError) -> RunError {
+        let RunError::Refused(reason) = error else {
+            return error;
+        };
+        let settings = self.settings(cell).join(", ");
+        let what = if settings.is_empty() {
+            "the scenario"
+        } else {
+            &settings
+        };
+        RunError::refused(format!(
+            "{what} under {} cannot be run: {reason}",
+            self.profile(cell).name()
+        ))
+    }
+
+    /// Checks the options and every cell, so that a long sweep does not end in an error.
+    ///
+    /// # Errors
+    /// If a name is unknown, a key cannot be varied, the seeds overflow, there are too many runs, or a cell is invalid.
+    pub fn check(&self, control: Control<'_>) -> Result<(), RunError> {
+        self.check_with(control, |cell| self.prepare(cell).map(drop))
+    }
+
+    /// Like [`Self::check`], with `check_cell` as the test of each cell.
+    pub(crate) fn check_with(
+        &self,
+        control: Control<'_>,
+        check_cell: impl Fn(usize) -> Result<(), RunError> + Sync,
+    ) -> Result<(), RunError> {
+        self.check_options()?;
+        let check = |cell| {
+            if control.is_stopped() {
+                return Err(RunError::Interrupted);
+            }
+            check_cell(cell).map(Some)
+        };
+        parallel(self.threads, self.cells(), check).map(drop)
+    }
+
+    fn check_options(&self) -> Result<(), RunError> {
+        self.gate
+            .validate(&CheckNames::of_scenario(self.scenario.file()))?;
+        self.check_axes()?;
+        self.check_run_count()
+    }
+
+    /// Refuses a key that is varied twice, that `--set` would override, or that has an option of its own.
+    fn check_axes(&self) -> Result<(), RunError> {
+        let refuse = |message: String| Err(RunError::refused(message));
+        // One key has several spellings: with or without the wildcard `*`, and with or without a prefix.
+        let without_wildcard = |key: &str| key.replace(".*.", ".");
+        let bare = |key: &str| {
+            without_wildcard(
+                key.trim_start_matches("properties.")
+                    .trim_start_matches("settings."),
+            )
+        };
+
+        let mut keys = BTreeSet::new();
+        for key in self.axes.iter().map(Axis::key) {
+            if !keys.insert(without_wildcard(key)) {
+                return refuse(format!(
+                    "{key} is varied twice; use --vary once for each key"
+                ));
+            }
+
+            let is_set = |layer: &Layer| {
+                layer.kind() == LayerKind::Set && layer.key().map(bare) == Some(bare(key))
+            };
+            // With this prefix the values would apply before those of --set.
+            if key.starts_with("properties.") && self.scenario.layers().iter().any(is_set) {
+                return refuse(format!(
+                    "{key} is varied and set; remove `properties.`, or --set (or --duration)"
+                ));
+            }
+
+            if key == "seed" {
+                return refuse("seed cannot be varied by --vary; use --seeds".to_owned());
+            }
+            if key == "compare" {
+                return refuse("compare cannot be varied by --vary; use --profile".to_owned());
+            }
+        }
+        Ok(())
+    }
+
+    /// Refuses a plan with no runs or too many, or whose last seed overflows.
+    fn check_run_count(&self) -> Result<(), RunError> {
+        let refuse = |message: String| Err(RunError::refused(message));
+        let runs = self.runs();
+        if !(1..=RUNS_MAX).contains(&runs) {
+            return refuse(format!(
+                "{} points × {} profiles × {} seeds are {runs} runs; the maximum is {RUNS_MAX}",
+                self.points(),
+                self.profiles.len(),
+                self.seeds.count
+            ));
+        }
+
+        let Seeds { first, count } = self.seeds;
+        let last_seed = first.checked_add(count.saturating_sub(1));
+        if last_seed.is_none() {
+            return refuse(format!(
+                "--seed {} with --seeds {}: the last seed would be above {}; use a smaller first seed",
+                self.seeds.first,
+                self.seeds.count,
+                u64::MAX
+            ));
+        }
+        Ok(())
+    }
+
+    /// Returns one line of JSON. Two plans with the same line have the same runs.
+    pub fn to_json(&self) -> String {
+        let scenario = &self.scenario;
+        let stored = StoredPlan {
+            version: VERSION.to_owned(),
+            kind: self.kind,
+            layers: scenario.layers().to_vec(),
+            inputs: scenario
+                .inputs()
+                .iter()
+                .map(|input| (input.name.clone(), input.text.to_string()))
+                .collect(),
+            profiles: self
+                .profiles
+                .iter()
+                .map(|profile| profile.name().to_owned())
+                .collect(),
+            vary: self
+                .axes
+                .iter()
+                .map(|axis| axis.source_text().to_owned())
+                .collect(),
+            seeds: self.seeds,
+            strict: self.strict,
+            gate: self.gate.clone(),
+        };
+        serde_json::to_string(&stored).expect("a plan is plain data")
+    }
+
+    /// Restores a plan from [`Self::to_json`], as a remote worker does. Refuses a plan of another version of isrlab.
+    pub(crate) fn from_json(json: &str) -> Result<Self, RunError> {
+        fn invalid(error: impl std::fmt::Display) -> RunError {
+            RunError::refused(format!("the plan is invalid: {error}"))
+        }
+
+        let stored: StoredPlan = serde_json::from_str(json).map_err(invalid)?;
+        if stored.version != VERSION {
+            return Err(RunError::refused(format!(
+                "the plan is of isrlab {}, and this is {VERSION}; install the same version on all workers",
+                stored.version
+            )));
+        }
+
+        let inputs = stored.inputs.into_iter().map(|(name, text)| InputFile {
+            name,
+            text: text.into(),
+        });
+        let scenario = Scenario::from_layers(&stored.layers, inputs.collect(), &stored.profiles)
+            .map_err(invalid)?;
+
+        let scenario_layer = &stored.layers[0];
+        let plan = Plan {
+            kind: stored.kind,
+            axes: stored
+                .vary
+                .iter()
+                .map(|text| text.parse().map_err(invalid))
+                .try_collect()?,
+            seeds: stored.seeds,
+            strict: stored.strict,
+            gate: stored.gate,
+            ..Plan::replay(scenario, scenario_layer.origin())
+        };
+        plan.check_options().map(|()| plan)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn plan() -> Plan {
+        let scenario = Scenario::from_library("kafka-4485-stall").unwrap();
+        Plan {
+            profiles: scenario.profiles()[..2].to_vec(),
+            axes: vec![
+                "replica.lag.time.max.ms=5s,10s,30s".parse().unwrap(),
+                "link.far.latency=1ms..50ms/8".parse().unwrap(),
+            ],
+            seeds: Seeds { first: 7, count: 3 },
+            ..Plan::replay(scenario, "kafka-4485-stall")
+        }
+    }
+
+    #[test]
+    fn profiles_vary_fastest_and_then_the_last_axis() {
+        let plan = plan();
+        assert_eq!((plan.points(), plan.cells(), plan.runs()), (24, 48, 144));
+        assert_eq!((plan.run(0), plan.run(5)), ((0, 7), (1, 9)));
+        assert_eq!(
+            plan.settings(0),
+            ["replica.lag.time.max.ms=5s", "link.far.latency=1ms"]
+        );
+        assert_eq!(plan.settings(1), plan.settings(0));
+        assert_eq!(
+            plan.settings(2),
+            ["replica.lag.time.max.ms=5s", "link.far.latency=8ms"]
+        );
+        assert_eq!(
+            plan.settings(47),
+            ["replica.lag.time.max.ms=30s", "link.far.latency=50ms"]
+        );
+        assert_eq!(
+            plan.repeat_command(2, 8),
+            "isrlab replay kafka-4485-stall --profile pre-4485 --set replica.lag.time.max.ms=5s --set \
+             link.far.latency=8ms --seed 8"
+        );
+    }
+}

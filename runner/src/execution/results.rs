@@ -1,0 +1,554 @@
+//! The one result of all commands that do runs, and the steps from which each builds it.
+//!
+//! A *cell* is the runs that differ only in their seed. [`Results`] is built in three steps: the runs of each cell are
+//! added up in a [`CellResult`] and a [`CheckTotal`] for each check, `add_cell` stores these, and `finish` adds the
+//! checks of the whole command.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use isrlab_scenarios::{COUNTEREXAMPLE_MARK, Expectation};
+use serde::{Serialize, Serializer};
+use serde_json::json;
+
+use crate::execution::estimates::Moments;
+use crate::execution::fuzz_results::Search;
+use crate::execution::parts::Reader;
+use crate::{
+    Check, CheckId, CheckKind, CheckTotal, Comparison, Fact, HEADLINES, Outcome, Parts, Plan,
+    RunError, RunRecord, Statistic, Status, Strictness,
+};
+
+/// The most cells for which all results stay in memory. A larger sweep keeps only the metrics that summaries show,
+/// and no built-in property that passed. The CSV files have all metrics.
+const FULL_CELLS_MAX: usize = 1_000;
+
+/// All runs of a plan, added up. Its memory grows with the cells, but not with the seeds.
+#[derive(Clone, Debug, Serialize)]
+pub struct Results {
+    /// The plan of the runs. If a budget ended a search, this has the seeds that were run.
+    #[serde(skip)]
+    pub plan: Plan,
+    /// The command line that repeats all runs.
+    pub command: String,
+    /// The sum over all cells, including resumed runs.
+    pub runs_finished: u64,
+    /// The cells with a finished run, in order.
+    pub cells: Vec<CellResult>,
+    /// In a sweep: each further profile against the first, in the order of the cells.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub differences: Vec<Comparison>,
+    /// The checks of each cell, and then those of the whole command.
+    /// They alone decide the [`outcome`](Self::outcome).
+    pub checks: Vec<CheckTotal>,
+    /// The parts of the simulator that a run rests on, and that were not compared with real Kafka. A search lists none.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub not_validated: BTreeSet<String>,
+    /// The behaviour of Kafka that a run lacks, and that would have changed its results. A search lists none.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub not_simulated: BTreeSet<String>,
+    /// `None` unless the scenarios were random.
+    pub search: Option<Search>,
+}
+
+/// All runs with the same profile and the same varied values.
+#[derive(Clone, Debug, Default, Serialize)]
+pub struct CellResult {
+    /// The number of the cell in its plan.
+    pub cell: usize,
+    /// The name of the profile.
+    pub profile: String,
+    /// The value of each varied key that can affect the profile.
+    pub settings: BTreeMap<String, String>,
+    /// The outcome of its checks. It is at least `Incomplete` if runs are missing. In a sweep it is
+    /// at least `Skipped` if none of the scenario's expectations applies, or a varied key is unused.
+    pub outcome: Outcome,
+    /// Whether a run was cut short, although the scenario does not mean to end that way.
+    #[serde(skip)]
+    pub is_cut_short: bool,
+    /// The number of finished runs.
+    pub runs: u64,
+    /// The number of these whose outcome is `Failed` or `Bug`.
+    pub runs_failed: u64,
+    /// The seed that its most serious failure quotes. Without a failure, the seed with the most serious harm.
+    pub worst_seed: u64,
+    /// Each metric that has a value in some run, and each share of runs. A search has none.
+    #[serde(serialize_with = "serialize_metrics")]
+    metrics: BTreeMap<Statistic, Moments>,
+    /// The severity of the worst run. A search has none.
+    #[serde(skip)]
+    worst_severity: Option<Severity>,
+}
+
+/// Orders runs by how bad they are. The fields are compared from first to last.
+#[derive(Clone, Debug, PartialEq, PartialOrd)]
+struct Severity {
+    /// The outcome of a failed or unfinished run, and otherwise `Passed`.
+    outcome: Outcome,
+    failed_checks: usize,
+    /// The value of each metric of [`HEADLINES`]; 0 for a harm that the run did not have.
+    headline_values: Vec<f64>,
+}
+
+impl Severity {
+    fn of(record: &RunRecord, outcome: Outcome, strictness: Strictness) -> Self {
+        let checks = &record.checks;
+        let headline_values = HEADLINES.iter().map(|headline| {
+            let is_its_harm = |check: &Check| check.is(CheckId::Harm(headline.metric));
+            if headline.harm.is_none() || checks.iter().any(is_its_harm) {
+                record.value(headline.metric).unwrap_or(0.0)
+            } else {
+                0.0
+            }
+        });
+
+        // A run in which a fault did not happen is not worse than one in which it did.
+        let is_unfinished = checks.iter().any(|check| {
+            matches!(
+                check.kind,
+                CheckKind::Completion | CheckKind::Settling | CheckKind::Premise
+            ) && !check.outcome(strictness).is_pass()
+        });
+        let outcome = if outcome.is_failure() || is_unfinished {
+            outcome
+        } else {
+            Outcome::Passed
+        };
+
+        let failed = checks
+            .iter()
+            .filter(|check| check.outcome(strictness).is_failure());
+        Severity {
+            outcome,
+            failed_checks: failed.count(),
+            headline_values: headline_values.collect(),
+        }
+    }
+}
+
+/// Writes the statistics of each metric, sorted by the metric's name.
+fn serialize_metrics<S: Serializer>(
+    metrics: &BTreeMap<Statistic, Moments>,
+    serializer: S,
+) -> Result<S::Ok, S::Error> {
+    serializer.collect_map(BTreeMap::from_iter(metrics.iter().map(
+        |(&metric, values)| {
+            let statistics = json!({
+                "runs": values.count(),
+                "mean": values.mean(),
+                "interval_95": values.interval(metric),
+                "min": values.min(),
+                "max": values.max(),
+            });
+            (metric.name(), statistics)
+        },
+    )))
+}
+
+impl CellResult {
+    /// Returns the statistics of a metric. They are empty if no run has a value.
+    pub fn metric(&self, metric: impl Into<Statistic>) -> Moments {
+        self.metrics
+            .get(&metric.into())
+            .copied()
+            .unwrap_or_default()
+    }
+
+    /// Adds a run to the counts and the statistics, and stores its seed if it is the worst so far.
+    fn add(&mut self, record: &RunRecord, strictness: Strictness) {
+        let outcome = record.outcome(strictness);
+        self.cell = record.cell;
+        self.runs += 1;
+        if outcome.is_failure() {
+            self.runs_failed += 1;
+        }
+        for (metric, value) in record.values() {
+            self.metrics.entry(metric).or_default().add(value);
+        }
+
+        let severity = Some(Severity::of(record, outcome, strictness));
+        if severity > self.worst_severity {
+            self.worst_severity = severity;
+            self.worst_seed = record.seed;
+        }
+    }
+}
+
+impl Results {
+    /// For a saved counterexample: returns a profile that repeats it, and its violation as a clause.
+    ///
+    /// The simulator does not check most properties of the models. Instead, the scenario expects the model's states,
+    /// and one expectation names the violation after [`COUNTEREXAMPLE_MARK`]. So the run shows the violation if all
+    /// of them hold.
+    pub fn model_violation(&self) -> Option<(&str, &str)> {
+        self.cells.iter().find_map(|cell| {
+            let mut checks = self
+                .of_kind(CheckKind::Expectation)
+                .filter(|total| total.cell == Some(cell.cell));
+            let all_held = checks.clone().all(|total| total.outcome == Outcome::Passed);
+            let (_, violation) =
+                checks.find_map(|total| total.check.name.split_once(COUNTEREXAMPLE_MARK))?;
+            all_held.then_some((cell.profile.as_str(), violation))
+        })
+    }
+
+    /// Adds up the runs of a replay. They must be in the order of the plan; missing ones make it incomplete.
+    ///
+    /// # Errors
+    /// The first error among `records`.
+    pub fn of<E>(
+        plan: &Plan,
+        records: impl IntoIterator<Item = Result<RunRecord, E>>,
+    ) -> Result<Self, E> {
+        let mut results = Results::add_up(plan, plan.replay_command(), records)?;
+        plan.set_violation_commands(&mut results.checks);
+
+        results.use_seeds_of_failures();
+
+        let untested = results.untested(results.unchecked(), no_run_uses);
+        Ok(results.finish(Some(plan.runs()), untested))
+    }
+
+    /// Sets the worst seed of each failed cell to the seed that its most serious failure quotes.
+    fn use_seeds_of_failures(&mut self) {
+        // `add_cell` has put the most serious kind first. In reverse, its seed is stored last, and stays.
+        for total in self.checks.iter().rev() {
+            if total.outcome.is_failure()
+                && let Some(cell) = total.cell
+                && let Some(seed) = total.seed
+                && let Ok(index) = self.cells.binary_search_by_key(&cell, |result| result.cell)
+            {
+                self.cells[index].worst_seed = seed;
+            }
+        }
+    }
+
+    /// Adds up the cells. The caller must [`finish`](Self::finish) the results.
+    pub(crate) fn add_up<E>(
+        plan: &Plan,
+        command: String,
+        records: impl IntoIterator<Item = Result<RunRecord, E>>,
+    ) -> Result<Self, E> {
+        let mut results = Results::new(plan, command);
+        let mut cell = CellResult::default();
+        let mut totals = Vec::new();
+
+        for record in records {
+            let record = record?;
+            if record.cell != cell.cell {
+                results.add_cell(std::mem::take(&mut cell), std::mem::take(&mut totals));
+            }
+            cell.add(&record, plan.strictness());
+            let as_failed = record.as_failed();
+            results.not_validated.extend(record.not_validated);
+            results.not_simulated.extend(record.not_simulated);
+            for check in record.checks {
+                let mut total = CheckTotal::of_run(check, record.seed, plan.strictness());
+                if total.outcome == Outcome::Failed {
+                    total.failed_runs.push(as_failed.clone());
+                }
+                total.add_seed_to(&mut totals);
+            }
+        }
+
+        results.add_cell(cell, totals);
+        Ok(results)
+    }
+
+    pub(crate) fn new(plan: &Plan, command: String) -> Self {
+        Results {
+            plan: plan.clone(),
+            command,
+            runs_finished: 0,
+            cells: Vec::new(),
+            differences: Vec::new(),
+            checks: Vec::new(),
+            not_validated: BTreeSet::new(),
+            not_simulated: BTreeSet::new(),
+            search: None,
+        }
+    }
+
+    /// Stores a cell and the totals of its checks, unless it is empty.
+    /// Each violation gets the command that repeats all runs.
+    pub(crate) fn add_cell(&mut self, mut cell: CellResult, mut totals: Vec<CheckTotal>) {
+        if cell.runs == 0 && totals.is_empty() {
+            return;
+        }
+
+        let plan = &self.plan;
+        let number = cell.cell;
+        cell.profile = plan.profile(number).name().to_owned();
+        let point = plan.point(number).into_iter();
+        cell.settings = point
+            .filter(|(axis, _)| plan.affects(axis, plan.profile(number)))
+            .map(|(axis, value)| {
+                (
+                    axis.key().to_owned(),
+                    axis.values()[value].text().to_owned(),
+                )
+            })
+            .collect();
+
+        if cell.runs < plan.seeds.count {
+            let evidence = format!("{} runs of this combination finished", cell.runs);
+            let check = Check::not_tested(Fact::MissingRuns, evidence);
+            totals.push(CheckTotal::new(check, plan.strictness()));
+        }
+
+        // A producer is unused only if the user wrote it, and no run used it.
+        // In a run, only `needs_records::unused_producers` creates checks of the kind `Setting`.
+        let has_own_producers = !plan.scenario.file().producers.is_empty();
+        totals.retain(|total| {
+            total.check.kind != CheckKind::Setting || (has_own_producers && total.runs >= cell.runs)
+        });
+        cell.outcome = Outcome::of(&totals);
+        cell.is_cut_short = totals
+            .iter()
+            .any(|total| total.check.kind == CheckKind::Settling && !total.outcome.is_pass());
+
+        trim_metrics(plan, &mut cell.metrics);
+        trim_passed_properties(plan, &mut totals);
+
+        // Kinds are ordered from the most serious to the least.
+        totals.sort_by_key(|total| total.check.kind);
+        self.checks
+            .extend(totals.into_iter().map(|total| CheckTotal {
+                cell: Some(number),
+                profile: cell.profile.to_owned(),
+                settings: plan.settings(number).join(", "),
+                command: match total.seed {
+                    Some(_) if total.check.status == Status::Violated => self.command.clone(),
+                    _ => String::new(),
+                },
+                ..total
+            }));
+        self.runs_finished += cell.runs;
+        self.cells.push(cell);
+    }
+
+    /// Returns the expectations for which no run has a check; none while runs are missing.
+    pub(crate) fn unchecked(&self) -> impl Iterator<Item = &Expectation> {
+        let scenario = &self.plan.scenario;
+        scenario.expectations().iter().filter(|expectation| {
+            let id = CheckId::Expectation(expectation.index());
+            self.is_complete() && self.about(id).next().is_none()
+        })
+    }
+
+    /// Returns a check for each of `expectations`, or one for all if the scenario is built in.
+    pub(crate) fn untested<'a>(
+        &self,
+        expectations: impl Iterator<Item = &'a Expectation>,
+        reason: fn(&Expectation) -> String,
+    ) -> Vec<Check> {
+        let checks = Vec::from_iter(
+            expectations.map(|expectation| self.skipped(expectation, reason(expectation))),
+        );
+        if checks.is_empty() || !self.plan.scenario.is_built_in() {
+            return checks;
+        }
+
+        let evidence = format!(
+            "{} of {} not tested, because this command changes the scenario",
+            checks.len(),
+            self.plan.scenario.expectations().len()
+        );
+        vec![Check::not_tested(Fact::DroppedExpectations, evidence)]
+    }
+
+    /// Returns the check of an expectation that was not tested.
+    pub(crate) fn skipped(&self, expectation: &Expectation, reason: String) -> Check {
+        Check::of_expectation(&self.plan.scenario, expectation, Status::NotTested, reason)
+    }
+
+    /// Adds the checks of the whole command. `planned` is the number of runs, if it was known in advance.
+    pub(crate) fn finish(mut self, planned: Option<usize>, untested: Vec<Check>) -> Self {
+        let plan = &self.plan;
+        let (fact, status) = if self.is_complete() {
+            (Fact::AllRunsFinished, Status::Held)
+        } else {
+            (Fact::MissingRuns, Status::NotTested)
+        };
+        let planned = planned.map_or(String::new(), |runs| format!(" of {runs}"));
+        let evidence = format!("{}{planned} runs finished", self.runs_finished);
+        let mut checks = vec![Check::new(fact, status, evidence)];
+        checks.extend(untested);
+
+        let gate = plan.gate.with_scenario(&plan.scenario);
+        for unused in plan.scenario.unused_settings(&plan.axes) {
+            let mut check = Check {
+                name: unused.label(),
+                place: unused.place,
+                ..Check::not_tested(CheckId::Setting(unused.name.clone()), unused.reason)
+            };
+            gate.apply(&mut check);
+
+            // If a varied key is unused, no cell has tested its value.
+            let mut varied = plan
+                .axes
+                .iter()
+                .map(|axis| axis.key().trim_start_matches("settings."));
+            if varied.any(|key| key.starts_with(&unused.name)) {
+                for cell in &mut self.cells {
+                    cell.outcome = cell.outcome.max(Outcome::Skipped);
+                }
+            }
+            checks.push(check);
+        }
+
+        self.checks.extend(
+            checks
+                .into_iter()
+                .map(|check| CheckTotal::new(check, plan.strictness())),
+        );
+        self
+    }
+
+    /// Reports `reason`, a clause, in place of an interruption.
+    pub fn explain_missing_runs(&mut self, reason: &str) {
+        for CheckTotal { check, .. } in &mut self.checks {
+            if check.is(Fact::MissingRuns) {
+                check.name = reason.to_owned();
+            }
+        }
+    }
+
+    /// Returns the totals of one kind of check, in the order of the cells.
+    pub fn of_kind(&self, kind: CheckKind) -> impl Iterator<Item = &CheckTotal> + Clone {
+        self.checks
+            .iter()
+            .filter(move |total| total.check.kind == kind)
+    }
+
+    /// Returns the totals of one subject, in the order of the cells.
+    pub fn about(&self, id: impl Into<CheckId>) -> impl Iterator<Item = &CheckTotal> {
+        let id = id.into();
+        self.checks.iter().filter(move |total| total.check.id == id)
+    }
+
+    /// Returns the results that stand for a cell: those of its [source](Plan::source). `None` without a finished run.
+    pub fn cell(&self, number: usize) -> Option<&CellResult> {
+        let source = self.plan.source(number);
+        let index = self.cells.binary_search_by_key(&source, |cell| cell.cell);
+        index.ok().map(|index| &self.cells[index])
+    }
+
+    /// Whether every run of the plan has finished.
+    pub fn is_complete(&self) -> bool {
+        self.runs_finished == self.plan.runs() as u64
+    }
+
+    /// Returns the worst outcome of all checks, which decides the exit code.
+    pub fn outcome(&self) -> Outcome {
+        Outcome::of(&self.checks)
+    }
+
+    /// Returns the first of the cells with the worst run.
+    pub fn worst_cell(&self) -> Option<&CellResult> {
+        self.worst_cell_among(|_| true)
+    }
+
+    /// Returns the first of the wanted cells with the worst run.
+    pub fn worst_cell_among(&self, is_wanted: impl Fn(&CellResult) -> bool) -> Option<&CellResult> {
+        self.cells
+            .iter()
+            .filter(|cell| is_wanted(cell))
+            .reduce(|worst, cell| {
+                if cell.worst_severity > worst.worst_severity {
+                    cell
+                } else {
+                    worst
+                }
+            })
+    }
+
+    /// Fills [`differences`](Self::differences) from the finished pairs. It holds two parts in memory at a time.
+    ///
+    /// `write` gets each comparison with all its metrics, of which a large sweep then keeps only some.
+    ///
+    /// # Errors
+    /// If a part cannot be read, or `write` fails.
+    pub fn compare(
+        &mut self,
+        parts: &Parts<'_>,
+        mut write: impl FnMut(&Comparison) -> Result<(), RunError>,
+    ) -> Result<(), RunError> {
+        let plan = &self.plan;
+        let mut baselines = Reader::new(parts);
+        let mut others = Reader::new(parts);
+
+        for cell in 0..plan.cells() {
+            // The cells with the same varied values are consecutive, in the order of the profiles.
+            let baseline = cell - cell % plan.profiles.len();
+            if cell == baseline || self.cell(cell).is_none() {
+                continue;
+            }
+
+            let settings = plan.point(cell).into_iter().map(|(axis, value)| {
+                (
+                    axis.key().to_owned(),
+                    axis.values()[value].text().to_owned(),
+                )
+            });
+            let mut comparison = Comparison {
+                cell,
+                profile: plan.profile(cell).name().to_owned(),
+                baseline: plan.profile(baseline).name().to_owned(),
+                settings: settings.collect(),
+                metrics: BTreeMap::new(),
+            };
+
+            for (baseline_run, run) in plan.runs_of(baseline).zip(plan.runs_of(cell)) {
+                let baseline_record = baselines.get(baseline_run)?;
+                let record = others.get(run)?;
+                if let Some(baseline_record) = baseline_record
+                    && let Some(record) = record
+                {
+                    comparison.add(baseline_record, record);
+                }
+            }
+
+            write(&comparison)?;
+            trim_metrics(plan, &mut comparison.metrics);
+            self.differences.push(comparison);
+        }
+        Ok(())
+    }
+}
+
+/// Removes the pass of a built-in property that another run of the cell violated.
+/// A large plan loses the passes of all built-in properties.
+fn trim_passed_properties(plan: &Plan, totals: &mut Vec<CheckTotal>) {
+    let is_large = plan.cells() > FULL_CELLS_MAX;
+    let violated = totals
+        .iter()
+        .filter(|total| total.check.violation.is_some());
+    let violated_ids = Vec::from_iter(violated.map(|total| total.check.id.clone()));
+
+    totals.retain(|CheckTotal { check, outcome, .. }| {
+        let is_built_in = matches!(check.kind, CheckKind::SelfCheck | CheckKind::Guarantee);
+        if !is_built_in || outcome.needs_attention() {
+            return true;
+        }
+        !is_large && !violated_ids.contains(&check.id)
+    });
+}
+
+/// Removes the metrics that no summary shows, if the plan is large.
+fn trim_metrics<T>(plan: &Plan, metrics: &mut BTreeMap<Statistic, T>) {
+    if plan.cells() > FULL_CELLS_MAX {
+        let asked = plan.asked_metrics();
+        metrics.retain(|statistic, _| {
+            asked.contains(statistic)
+                || statistic
+                    .metric()
+                    .is_none_or(|metric| metric.label.is_some())
+        });
+    }
+}
+
+/// Returns the usual reason why an expectation has no check.
+pub(crate) fn no_run_uses(expectation: &Expectation) -> String {
+    let names = Vec::from_iter(expectation.profiles().iter().map(|profile| profile.name()));
+    format!("no run uses {}", names.join(" or "))
+}

@@ -1,0 +1,331 @@
+//! Does one run: one cell of a plan with one seed.
+//!
+//! [`simulate`] only runs the simulator. [`run`] also judges the result, and returns a [`RunRecord`] with the metrics
+//! and the checks. Commands save and add up those records.
+
+use std::collections::BTreeSet;
+
+use isrlab_scenarios::ExpectationObserver;
+use isrlab_sim::engine::{SimDuration, SimTime};
+use isrlab_sim::event::{NoObserver, Observer, Tee};
+use isrlab_sim::spec::ClusterSpec;
+use isrlab_sim::summary::{METRICS, MetricId, MetricValue, ReadAt, RunSummary, Subset};
+use isrlab_sim::{RunEnd, RunOptions, Simulation, known_bugs, with_fixes};
+use serde::{Deserialize, Serialize};
+
+use super::{evaluate, needs_records, settling, unvalidated};
+use crate::verdicts::check::FailedRun;
+use crate::{Cell, Check, Fact, Gate, Outcome, Policy, RunError, Statistic, Status, Strictness};
+
+/// A run that reached its end.
+pub struct Run {
+    /// The metrics and the checks.
+    pub record: RunRecord,
+    /// The simulator's totals, and the findings of the history checker.
+    pub summary: RunSummary,
+}
+
+impl Run {
+    /// Evaluates the metrics and the checks. `expectations` has observed the run.
+    pub fn new(
+        cell: &Cell,
+        seed: u64,
+        expectations: &ExpectationObserver,
+        summary: RunSummary,
+    ) -> Self {
+        let mut checks = evaluate::checks(cell, expectations, &summary);
+        needs_records::skip_limits(cell, &summary, &mut checks);
+        checks.extend(needs_records::unused_producers(cell, &summary));
+
+        // The order matters: each later step reads the statuses and policies that the gate has set.
+        checks.iter_mut().for_each(|check| cell.gate.apply(check));
+        if !cell.is_fuzzed {
+            checks.iter_mut().for_each(evaluate::excuse_known_risk);
+        }
+        checks.extend(cell.gate.untested(checks.iter()));
+        checks.push(settling::check(cell, &summary, &checks));
+
+        let record = RunRecord {
+            cell: cell.number,
+            seed,
+            duration_ns: summary.at(ReadAt::EndOfLoad).duration_ns,
+            events: summary.events,
+            metrics: METRICS
+                .iter()
+                .map(|metric| metric.value(&summary))
+                .collect(),
+            producers: ProducerRecord::all(cell, &summary),
+            checks,
+            not_validated: unvalidated::parts(&cell.spec, &summary),
+            not_simulated: unvalidated::not_simulated(&cell.spec, &summary),
+            files: Vec::new(),
+        };
+        Run { record, summary }
+    }
+
+    /// Excuses each violation that is gone if the run is repeated with the fix of a bug that `gate` allows.
+    /// Returns `None` if `keep_going` stopped a repetition.
+    ///
+    /// The result decides the exit code, so unlike those of an experiment, these repetitions have no limit.
+    pub(crate) fn excuse_allowed_bugs(
+        mut self,
+        cell: &Cell,
+        gate: &Gate,
+        keep_going: &mut dyn FnMut(SimTime) -> bool,
+    ) -> Option<Self> {
+        let RunRecord {
+            seed,
+            duration_ns,
+            checks,
+            ..
+        } = &mut self.record;
+        let profile = &cell.spec.profile;
+        let has_candidate = checks.iter().any(Check::can_be_unnamed_bug);
+        let bugs = if has_candidate {
+            known_bugs(profile)
+        } else {
+            Vec::new()
+        };
+
+        for bug in bugs {
+            let is_candidate = |check: &Check| {
+                check.can_be_unnamed_bug() && !gate.allows(check) && gate.allows_bug(check, bug)
+            };
+            if !checks.iter().any(is_candidate) {
+                continue;
+            }
+
+            let mut fixed = cell.with_profile(with_fixes(profile, &[bug]));
+            fixed.end_load_at(*duration_ns);
+            // A run that cannot be simulated, or in which isrlab contradicts itself, excuses nothing.
+            let Ok(repetition) = evaluate_run(
+                &fixed,
+                *seed,
+                Sampling::ForChecks,
+                &mut NoObserver,
+                keep_going,
+            ) else {
+                continue;
+            };
+            let repetition = repetition?.record;
+            if repetition.outcome(Strictness::Lenient) == Outcome::Bug {
+                continue;
+            }
+
+            let repeated = repetition.checks;
+            let mut has_excused = false;
+            for check in checks.iter_mut().filter(|check| is_candidate(check)) {
+                if Check::holds_in(&repeated, &check.id) {
+                    check.status = Status::Allowed;
+                    check.policy = Some(Policy::AllowedBug);
+                    check.cause = Some(bug);
+                    has_excused = true;
+                }
+            }
+
+            // The bug also accounts for a run that is cut short only without its fix.
+            let long_enough = Fact::LongEnough.into();
+            if has_excused && Check::holds_in(&repeated, &long_enough) {
+                checks.retain(|check| check.id != long_enough);
+                checks.push(Check::new(long_enough, Status::Held, ""));
+            }
+        }
+        Some(self)
+    }
+}
+
+/// The results of one producer in one run.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct ProducerRecord {
+    /// The name of the producer, the clone or the mirror's task.
+    pub name: String,
+    /// The topic that it writes to; `None` for a mirror's task with several.
+    pub topic: Option<String>,
+    /// The producer's values, in the order of [`Subset::METRICS`].
+    pub metrics: Vec<Option<MetricValue>>,
+}
+
+impl ProducerRecord {
+    /// Returns a record for each producer of a run; none for a fuzzed run.
+    fn all(cell: &Cell, summary: &RunSummary) -> Vec<Self> {
+        if cell.is_fuzzed {
+            return Vec::new();
+        }
+
+        let producers = cell.spec.producers.iter().zip(&summary.history.producers);
+        let records = producers.enumerate().map(|(index, (producer, findings))| {
+            let topic = &cell.spec.topics[producer.topic];
+            // The partitions of a topic have consecutive indexes, so a producer outside this range has more topics.
+            let first = cell.spec.partition_index((producer.topic, 0)).0;
+            let end = first + topic.partitions.len() as u32;
+            let has_one_topic =
+                first <= findings.partitions.start && findings.partitions.end <= end;
+
+            let own = summary.select(&Subset::Producers(index..index + 1));
+            ProducerRecord {
+                name: producer.name.clone(),
+                topic: has_one_topic.then(|| topic.name.clone()),
+                metrics: Subset::METRICS
+                    .iter()
+                    .map(|id| id.metric().value(&own))
+                    .collect(),
+            }
+        });
+        records.collect()
+    }
+}
+
+/// The part of a run that every command keeps.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct RunRecord {
+    /// The number of the cell in its plan.
+    pub cell: usize,
+    /// The seed of the simulation.
+    pub seed: u64,
+    /// The virtual length of the run, without settling.
+    pub duration_ns: u64,
+    /// The number of simulated events.
+    pub events: u64,
+    /// The value of each metric, in the order of [`METRICS`].
+    pub metrics: Vec<Option<MetricValue>>,
+    /// The results of each producer, in the order of the scenario. Empty for a fuzzed or real run.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub producers: Vec<ProducerRecord>,
+    /// The checks of the run's properties, invariants, expectations, faults and harms.
+    pub checks: Vec<Check>,
+    /// The parts of the simulator that the run used, and that were not compared with real Kafka.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) not_validated: BTreeSet<String>,
+    /// The behaviour of Kafka that the run lacks, and that could have changed its results.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) not_simulated: BTreeSet<String>,
+    /// The name and the [checksum](crate::folder::checksum) of each file that the run wrote beside its part.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub files: Vec<(String, u32)>,
+}
+
+impl RunRecord {
+    /// Returns the exact value of a metric; `None` if it has none.
+    pub fn metric(&self, id: MetricId) -> Option<MetricValue> {
+        // `METRICS` is in the order of `MetricId`.
+        *self.metrics.get(id as usize)?
+    }
+
+    /// Returns the value of a metric in its unit; `None` if it has none.
+    pub fn value(&self, id: MetricId) -> Option<f64> {
+        self.metric(id).map(MetricValue::as_f64)
+    }
+
+    /// Returns each share as 0 or 1, and then each metric. It omits those without a value.
+    pub fn values(&self) -> impl Iterator<Item = (Statistic, f64)> {
+        Statistic::all().filter_map(|statistic| Some((statistic, self.statistic(statistic)?)))
+    }
+
+    /// Returns the value of a metric, or 0 or 1 for a share of runs.
+    pub(crate) fn statistic(&self, statistic: Statistic) -> Option<f64> {
+        match statistic {
+            Statistic::Metric(id) => self.value(id),
+            Statistic::Share(share) => Some(f64::from(self.value(share.metric)? > 0.0)),
+        }
+    }
+
+    /// Returns what an experiment must know about this run.
+    pub(crate) fn as_failed(&self) -> FailedRun {
+        let violated = self.checks.iter().filter(|check| check.has_violation());
+        FailedRun {
+            seed: self.seed,
+            events: self.events,
+            violated: violated.map(|check| check.id.clone()).collect(),
+        }
+    }
+
+    /// Returns the worst outcome of its checks, and at least `Passed`.
+    pub fn outcome(&self, strictness: Strictness) -> Outcome {
+        self.checks
+            .iter()
+            .map(|check| check.outcome(strictness))
+            .fold(Outcome::Passed, Ord::max)
+    }
+}
+
+/// Runs a cluster, and judges nothing. Returns `None` if `keep_going`, which gets the virtual time, returned `false`.
+///
+/// `sample_every` is the virtual time between two samples; `None` takes no samples.
+///
+/// # Errors
+/// If the cluster is invalid or overloads the simulator.
+pub fn simulate(
+    spec: &ClusterSpec,
+    seed: u64,
+    sample_every: Option<SimDuration>,
+    observer: &mut dyn Observer,
+    keep_going: &mut dyn FnMut(SimTime) -> bool,
+) -> Result<Option<RunSummary>, RunError> {
+    let mut cluster = Simulation::new(spec, seed).map_err(RunError::refused)?;
+    match cluster.run(&RunOptions { sample_every }, observer, keep_going) {
+        Ok((RunEnd::Finished, summary)) => Ok(Some(summary)),
+        Ok((RunEnd::Interrupted, _)) => Ok(None),
+        Ok((RunEnd::Overloaded(overload), _)) => Err(RunError::refused(overload)),
+        // The summary lists the failed self-check among its violations.
+        Err(failure) => Ok(Some(failure.summary)),
+    }
+}
+
+/// When a run takes the scenario's samples, which costs time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Sampling {
+    /// Takes samples in any case, because the observer needs them.
+    Always,
+    /// Takes samples only if an expectation reads them.
+    ForChecks,
+}
+
+/// Runs a cell with one seed, and evaluates its checks. A failed run is repeated with the fix of each allowed bug.
+///
+/// # Errors
+/// As for [`simulate`], which also explains `None`.
+pub fn run(
+    cell: &Cell,
+    seed: u64,
+    sampling: Sampling,
+    observer: &mut dyn Observer,
+    keep_going: &mut dyn FnMut(SimTime) -> bool,
+) -> Result<Option<Run>, RunError> {
+    let run = evaluate_run(cell, seed, sampling, observer, keep_going)?;
+    Ok(run.and_then(|run| run.excuse_allowed_bugs(cell, &cell.gate, keep_going)))
+}
+
+/// Simulates a cell with one seed, and evaluates its checks.
+pub(crate) fn evaluate_run(
+    cell: &Cell,
+    seed: u64,
+    sampling: Sampling,
+    observer: &mut dyn Observer,
+    keep_going: &mut dyn FnMut(SimTime) -> bool,
+) -> Result<Option<Run>, RunError> {
+    let scenario = &cell.scenario;
+    let profile = &cell.spec.profile;
+    let needs_samples = scenario
+        .expectations()
+        .iter()
+        .any(|expectation| expectation.applies_to(profile) && expectation.needs_samples());
+    let sample_every =
+        (sampling == Sampling::Always || needs_samples).then(|| scenario.sample_every());
+
+    let mut expectations = ExpectationObserver::new(scenario, profile);
+    let observer = &mut Tee::new(&mut expectations, observer);
+    let summary = simulate(&cell.spec, seed, sample_every, observer, keep_going)?;
+    Ok(summary.map(|summary| Run::new(cell, seed, &expectations, summary)))
+}
+
+/// Like [`run`], and returns only the record.
+///
+/// # Errors
+/// As for [`simulate`].
+pub fn run_unobserved(
+    cell: &Cell,
+    seed: u64,
+    keep_going: &mut dyn FnMut(SimTime) -> bool,
+) -> Result<Option<RunRecord>, RunError> {
+    Ok(run(cell, seed, Sampling::ForChecks, &mut NoObserver, keep_going)?.map(|run| run.record))
+}

@@ -1,0 +1,95 @@
+//! The plan, the command line and the results of `isrlab sweep`.
+//!
+//! A *sweep* runs a scenario with each combination of the values of some keys. Each varied key is an [`Axis`].
+
+use std::collections::BTreeSet;
+
+use isrlab_scenarios::{Axis, VaryError};
+
+use crate::execution::folder::CommandKind;
+use crate::{CheckKind, Outcome, Plan, Results, RunError, RunRecord, options};
+
+/// The default number of seeds of a sweep that has expectations.
+const SEEDS_WITH_EXPECTATIONS: u64 = 20;
+
+impl Plan {
+    /// Turns a replay into a sweep. The scenario's `[sweep]` has the defaults of `vary` and `seeds`.
+    /// Without a number of seeds, it runs 20 if an expectation applies, and otherwise 1.
+    ///
+    /// # Errors
+    /// If one of `vary` is not `KEY=VALUES`.
+    pub fn into_sweep(
+        mut self,
+        vary: &[impl AsRef<str>],
+        seeds: Option<u64>,
+    ) -> Result<Self, RunError> {
+        self.kind = CommandKind::Sweep;
+        for text in vary.iter().map(AsRef::as_ref) {
+            self.axes.push(text.parse().map_err(|error| {
+                let accepted = VaryError::ACCEPTED;
+                RunError::refused(format!("--vary {text}: {error}\n  accepted: {accepted}"))
+            })?);
+        }
+
+        let sweep_table = self.scenario.sweep();
+        if vary.is_empty()
+            && let Some(sweep) = sweep_table
+        {
+            self.axes.clone_from(&sweep.axes);
+        }
+
+        let mut expectations = self.scenario.expectations().iter();
+        let has_expectations = !self.scenario.drops_expectations(&self.axes)
+            && expectations.any(|expectation| {
+                self.profiles
+                    .iter()
+                    .any(|profile| expectation.applies_to(profile))
+            });
+        let default = if has_expectations {
+            SEEDS_WITH_EXPECTATIONS
+        } else {
+            1
+        };
+        self.seeds.count = seeds
+            .or(sweep_table.and_then(|sweep| sweep.seeds))
+            .unwrap_or(default);
+        Ok(self)
+    }
+
+    /// Returns the `isrlab sweep` that repeats all runs.
+    pub fn sweep_command(&self) -> String {
+        self.command(&[
+            options("--vary", self.axes.iter().map(Axis::source_text)),
+            options("--seed", [self.seeds.first]),
+            options("--seeds", [self.seeds.count]),
+            self.gate_options(),
+            options(
+                "--plot",
+                self.plots.iter().map(|statistic| statistic.name()),
+            ),
+        ])
+    }
+}
+
+impl Results {
+    /// Like [`Results::of`]. If the scenario has expectations, a cell passes only if one of them applies.
+    ///
+    /// # Errors
+    /// The first error among `records`.
+    pub fn of_sweep<E>(
+        plan: &Plan,
+        records: impl IntoIterator<Item = Result<RunRecord, E>>,
+    ) -> Result<Self, E> {
+        let mut results = Results::of(plan, records)?;
+        results.command = plan.sweep_command();
+
+        let expectations = results.of_kind(CheckKind::Expectation);
+        let judged = BTreeSet::from_iter(expectations.filter_map(|total| total.cell));
+        for cell in &mut results.cells {
+            if !plan.scenario.expectations().is_empty() && !judged.contains(&cell.cell) {
+                cell.outcome = cell.outcome.max(Outcome::Skipped);
+            }
+        }
+        Ok(results)
+    }
+}

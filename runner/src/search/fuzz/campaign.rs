@@ -1,0 +1,792 @@
+//! The runs of `isrlab fuzz`.
+//!
+//! The seeds of each profile form *campaigns*. A campaign starts with an empty [`Corpus`], so
+//! campaigns can run on different machines. Its seeds form *batches*. All runs of a batch see the
+//! corpus as it was at the end of the previous batch, so results do not depend on threads.
+//!
+//! The first campaign of a profile begins with the classic fault sequences. They use up no seeds.
+//!
+//! A run with a [`Finding`] can be kept as an [`Example`]. A *gap* is a reason why a run without findings proves
+//! little, for example because no record was sent during its fault.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Instant;
+
+use isrlab_protocol::properties::Property;
+use isrlab_scenarios::file::Fault;
+use isrlab_scenarios::{Layer, LoadError, Scenario};
+use isrlab_sim::engine::SimTime;
+use isrlab_sim::event::{
+    Cause, Change, Event, Interest, IsrChangeKind, Observer, PartitionIndex, RecordEvent, Tee,
+};
+use itertools::Itertools;
+use serde::{Deserialize, Serialize};
+
+use super::generate::{Sequence, kept_expectations};
+use super::length::{Extension, has_steady_load, shorten};
+use super::{Corpus, Coverage, Generator, Visit};
+use crate::execution::fuzz_results::{ClassicResult, Example};
+use crate::execution::panic::{Panic, catch_panic};
+use crate::execution::run::evaluate_run;
+use crate::{
+    Cell, Check, CheckId, CheckKind, CheckTotal, ClassicsProgress, Control, Fact, Finding,
+    Finished, Outcome, PartSizes, Parts, Plan, Progress, Run, RunError, Sampling, Status,
+    Strictness, parallel,
+};
+
+/// The number of seeds between two updates of the corpus.
+pub const BATCH_SEEDS: usize = 128;
+/// The number of seeds that share a corpus; a multiple of [`BATCH_SEEDS`].
+pub const CAMPAIGN_SEEDS: usize = 32_768;
+/// The number of scenarios that [`check`] draws for each profile.
+const CHECKED_SEEDS: u64 = 16;
+/// The number of examples of a finding with an unknown cause, which can hide several bugs.
+const UNKNOWN_CAUSE_EXAMPLES_MAX: u64 = 3;
+
+/// Returns the generator of the scenarios of a cell. A search has one cell for each profile.
+pub(super) fn generator(plan: &Plan, cell: usize) -> Generator {
+    Generator::new(&plan.scenario, plan.profile(cell)).strict(plan.strict)
+}
+
+/// Checks that the settings allow random scenarios under the profile of `cell`.
+pub(crate) fn check(plan: &Plan, cell: usize) -> Result<(), RunError> {
+    let profile = plan.profile(cell);
+    let generator = generator(plan, cell);
+    let mut errors =
+        (0..CHECKED_SEEDS).filter_map(|seed| generator.scenario(seed, &Corpus::default()).err());
+    errors.next().map_or(Ok(()), |error| {
+        Err(RunError::refused(format!(
+            "random scenarios cannot be drawn under {}, because the settings contradict the random \
+             ones or the profile\n  {}",
+            profile.name(),
+            describe(&error)
+        )))
+    })
+}
+
+/// Describes an error without its position, because the user does not have the text of a random scenario.
+fn describe(error: &LoadError) -> String {
+    let accepted = error.accepted.as_ref();
+    let accepted = accepted.map_or(String::new(), |accepted| format!("; accepted: {accepted}"));
+    format!("{}: {}{accepted}", error.key, error.message)
+}
+
+/// Returns the number of examples to keep of a finding with this cause.
+fn examples_max(cause: Option<Cause>) -> u64 {
+    if cause == Some(Cause::Unknown) {
+        UNKNOWN_CAUSE_EXAMPLES_MAX
+    } else {
+        1
+    }
+}
+
+impl Example {
+    /// Returns `seed 7`, or the quoted name of its classic fault sequence.
+    pub fn origin(&self) -> String {
+        match &self.classic {
+            Some(name) => format!("\"{name}\""),
+            None => format!("seed {}", self.seed),
+        }
+    }
+
+    /// Parses its text. The scenario has the name of the example's last file, if it was saved.
+    ///
+    /// # Errors
+    /// If its run panics, and so cannot be repeated.
+    pub fn scenario(&self, plan: &Plan) -> Result<Scenario, RunError> {
+        if let CheckId::Panic(_) = self.finding.id {
+            return Err(RunError::refused("its run does not reach the end"));
+        }
+        let origin = self.files.last().map_or("example.toml", String::as_str);
+        let layers = [Layer::scenario(origin, &self.text)];
+        Scenario::from_layers(&layers, plan.scenario.inputs().to_vec(), &[])
+            .map_err(RunError::refused)
+    }
+
+    /// Returns the finding as a run of `text` has it.
+    /// That text lacks some expectations of the `plan`, so their indices differ.
+    pub fn finding_in_text(&self, plan: &Plan) -> Finding {
+        let profile = plan
+            .profiles
+            .iter()
+            .find(|profile| profile.name() == self.profile);
+        let mut kept = profile
+            .into_iter()
+            .flat_map(|profile| kept_expectations(&plan.scenario, profile));
+        let index = kept.position(|kept| self.finding.id == CheckId::Expectation(kept.index()));
+        Finding {
+            id: index.map_or(self.finding.id.clone(), CheckId::Expectation),
+            ..self.finding.clone()
+        }
+    }
+
+    /// Inserts the example into a list that is sorted by finding and seed. Only the lowest seeds of a finding stay.
+    pub(super) fn add_to(self, examples: &mut Vec<Example>) {
+        let finding = self.finding.clone();
+        let index =
+            examples.partition_point(|other| (&other.finding, other.seed) <= (&finding, self.seed));
+        examples.insert(index, self);
+
+        let mut count = 0;
+        examples.retain(|example| {
+            if example.finding != finding {
+                return true;
+            }
+            count += 1;
+            count <= examples_max(finding.cause)
+        });
+    }
+}
+
+/// Records whether the faults of a run met records and had an effect.
+#[derive(Default)]
+struct Exposure {
+    active_faults: u32,
+    /// When the first record was sent to each partition.
+    first_sent_at: BTreeMap<PartitionIndex, SimTime>,
+    /// When the latest record was sent to each partition.
+    last_sent_at: BTreeMap<PartitionIndex, SimTime>,
+    /// When the first record was sent to each partition during a fault.
+    first_sent_in_fault_at: BTreeMap<PartitionIndex, SimTime>,
+    /// When the ISR of each partition first shrank.
+    first_shrunk_at: BTreeMap<PartitionIndex, SimTime>,
+}
+
+impl Exposure {
+    /// Returns why a classic sequence of `faults` has tested none of the `partitions`.
+    fn gap(&self, faults: &[Fault], partitions: &[PartitionIndex]) -> Option<&'static str> {
+        // Whether none of the partitions has a time before the limit, if there is a limit.
+        let lacks = |times: &BTreeMap<_, SimTime>, before: Option<SimTime>| {
+            let mut times = partitions
+                .iter()
+                .filter_map(|partition| times.get(partition));
+            !times.any(|&time| before.is_none_or(|end| time < end))
+        };
+
+        // Faults with the same start form one step. The first step must have had its effect before the second begins.
+        let first = faults.first()?;
+        let second_step = faults.iter().map(|fault| fault.at.time()).dedup().nth(1);
+
+        if first.kind.loses_data() {
+            lacks(&self.first_sent_at, Some(first.at.time()))
+                .then_some("no record was sent before the fault")
+        } else if lacks(&self.first_sent_in_fault_at, second_step) {
+            Some("no record was sent during the first fault")
+        } else {
+            (second_step.is_some() && lacks(&self.first_shrunk_at, second_step))
+                .then_some("no follower left the ISR during the first fault")
+        }
+    }
+}
+
+impl Observer for Exposure {
+    fn interest(&self) -> Interest {
+        Interest {
+            records: true,
+            ..Interest::default()
+        }
+    }
+
+    fn event(&mut self, at: SimTime, event: &Event<'_>) {
+        match event {
+            Event::Change(Change::FaultStarted { .. }) => {
+                self.active_faults += 1;
+                // A record that was sent at this same time is still on its way.
+                for (&partition, _) in self
+                    .last_sent_at
+                    .iter()
+                    .filter(|(_, sent_at)| **sent_at == at)
+                {
+                    self.first_sent_in_fault_at.entry(partition).or_insert(at);
+                }
+            }
+            Event::Change(Change::FaultEnded { .. }) => self.active_faults -= 1,
+            Event::Change(Change::Isr(change)) if change.kind == IsrChangeKind::Shrink => {
+                self.first_shrunk_at.entry(change.partition).or_insert(at);
+            }
+            Event::Record(RecordEvent::Sent { stream, .. }) => {
+                self.first_sent_at.entry(stream.partition).or_insert(at);
+                self.last_sent_at.insert(stream.partition, at);
+                if self.active_faults > 0 {
+                    self.first_sent_in_fault_at
+                        .entry(stream.partition)
+                        .or_insert(at);
+                }
+            }
+            _ => {}
+        }
+    }
+}
+
+/// The result of one simulation.
+#[derive(Default)]
+struct Attempt {
+    /// The visits that would improve the corpus.
+    visits: Vec<Visit>,
+    checks: Vec<Check>,
+    events: u64,
+    duration_ns: u64,
+    records_failed: u64,
+    /// The whole run. It is kept only until its length is decided, because a batch of summaries is large.
+    run: Option<Run>,
+    exposure: Exposure,
+    /// The scenario of the run; `None` if it could not be drawn.
+    scenario: Option<Scenario>,
+}
+
+impl Attempt {
+    /// Runs a scenario for as long as its recovery needs. `index` is the position of its seed in the campaign, by which
+    /// [`shorten`] picks a few runs that never end early.
+    ///
+    /// An error or a panic becomes a check. Returns `None` after an interrupt.
+    fn new(
+        generator: &Generator,
+        draw: impl Fn() -> Result<Cell, LoadError>,
+        simulate: impl Fn(&Cell) -> Result<Option<Attempt>, RunError>,
+        index: u64,
+    ) -> Option<Self> {
+        // The generator fits a random cluster and its load to the length of the run.
+        let has_random_cluster = generator.has_random_cluster();
+
+        // The scenario is stored before each run, so that a panic still has an example.
+        let mut attempt = Attempt::default();
+        let result = catch_panic(|| -> Result<_, RunError> {
+            let mut cell = draw().map_err(|error| RunError::refused(describe(&error)))?;
+            let mut extension = Extension::default();
+            let mut shorter = None;
+            loop {
+                attempt.scenario = Some(cell.scenario.clone());
+                cell.is_fuzzed = true;
+                if has_random_cluster || has_steady_load(&cell.spec) {
+                    shorten(&mut cell, index);
+                }
+                let Some(latest) = simulate(&cell)? else {
+                    return Ok(None);
+                };
+
+                // A longer run could hide a violation. A loss that the settings allow is only an effect of the faults.
+                let fails = |check: &Check| check.outcome(Strictness::Lenient).is_failure();
+                if has_random_cluster || latest.checks.iter().any(fails) {
+                    return Ok(Some(latest));
+                }
+
+                let longer = latest
+                    .run
+                    .as_ref()
+                    .and_then(|run| extension.next(&cell, run, shorter.as_ref()));
+                let Some(longer) = longer else {
+                    return Ok(Some(latest));
+                };
+                // A drawn scenario has exactly one profile.
+                let profile = longer.profiles()[0].clone();
+                cell = Cell::new(cell.number, longer, &profile)?;
+                shorter = latest.run;
+            }
+        });
+
+        match result {
+            Ok(Ok(None)) => return None,
+            Ok(Ok(Some(latest))) => {
+                attempt = Attempt {
+                    scenario: attempt.scenario,
+                    run: None,
+                    ..latest
+                }
+            }
+            Ok(Err(reason)) => attempt
+                .checks
+                .push(Check::not_tested(Fact::ScenarioRefused, reason.to_string())),
+            Err(Panic { location, message }) => {
+                let evidence = format!("{message} (at {location})");
+                attempt.checks.push(Check::new(
+                    CheckId::Panic(location),
+                    Status::Violated,
+                    evidence,
+                ));
+            }
+        }
+        Some(attempt)
+    }
+
+    /// Returns why the absence of findings would not show that the cluster survived.
+    /// The faults were aimed at the `partitions`.
+    fn gap(&self, plan: &Plan, partitions: &[PartitionIndex]) -> Option<String> {
+        let faults = self
+            .scenario
+            .as_ref()
+            .map_or(&[][..], |scenario| &scenario.file().faults);
+        let has_faults = !faults.is_empty();
+        if !has_faults && self.records_failed > 0 {
+            return Some("records failed even without a fault".into());
+        }
+
+        let untested = self.checks.iter().find_map(|check| {
+            if check.is(Fact::RunsCutShort) {
+                return Some(check.evidence.clone());
+            }
+            // The search as a whole must test these, but not each sequence.
+            if check.kind.is_users() && (!has_faults || has_own_premise(check, plan)) {
+                return None;
+            }
+
+            // In a search, a probe asks whether a kind of fault had an effect; see `for_search`.
+            let is_needed = check.outcome(Strictness::Strict) == Outcome::Incomplete
+                || check.kind == CheckKind::Probe
+                || (has_faults && check.is(Property::Recovers))
+                || check.is(Property::AcknowledgedIsKept);
+            (check.status == Status::NotTested && is_needed)
+                .then(|| format!("{} ({})", check.name, check.evidence))
+        });
+        untested.or(self.exposure.gap(faults, partitions).map(String::from))
+    }
+}
+
+/// Whether the user has limited an expectation or invariant to some situations.
+fn has_own_premise(check: &Check, plan: &Plan) -> bool {
+    match &check.id {
+        CheckId::Expectation(index) => plan.scenario.expectations()[*index].is_conditional(),
+        CheckId::Invariant(name) => {
+            let mut invariants = plan
+                .profiles
+                .iter()
+                .flat_map(|profile| plan.scenario.invariants_under(profile));
+            invariants.any(|invariant| invariant.name == *name && invariant.premise.is_some())
+        }
+        _ => false,
+    }
+}
+
+/// The first runs of a campaign, added up. Its size is bounded, because the number of states is.
+#[derive(Default, Serialize, Deserialize)]
+pub struct Campaign {
+    /// The number of finished seeds. The classic sequences do not count.
+    pub(super) runs: usize,
+    pub(super) runs_failed: u64,
+    pub(super) events: u64,
+    pub(super) classics: Vec<ClassicResult>,
+    /// Whether all classic sequences have run. Otherwise a resumed campaign repeats them.
+    pub(super) has_classics: bool,
+    pub(super) checks: Vec<CheckTotal>,
+    pub(super) examples: Vec<Example>,
+    /// The saved form of the corpus: the index of each run that improved it, and its visits.
+    discoveries: Vec<(usize, Vec<Visit>)>,
+    #[serde(skip)]
+    corpus: Corpus,
+    /// The number of batches that `corpus` includes.
+    #[serde(skip)]
+    batches_in_corpus: usize,
+}
+
+impl Finished for Campaign {
+    fn sizes(plan: &Plan) -> PartSizes {
+        PartSizes {
+            part_size: CAMPAIGN_SEEDS,
+            group_size: plan.seeds.count as usize,
+        }
+    }
+
+    fn count(&self) -> usize {
+        self.runs
+    }
+
+    fn resume(
+        &mut self,
+        parts: &Parts<'_, Self>,
+        runs: Range<usize>,
+        deadline: Instant,
+    ) -> Result<(), RunError> {
+        while self.runs < runs.len() && parts.may_start(deadline) {
+            let before = self.runs;
+            self.advance(parts.plan, &runs, parts.control, deadline, Self::simulate)?;
+            parts.report(self.runs - before, 0);
+        }
+        Ok(())
+    }
+}
+
+impl Campaign {
+    /// Returns the bits of each combination of conditions that the runs have discovered.
+    pub(super) fn states(&self) -> impl Iterator<Item = u32> {
+        self.discoveries
+            .iter()
+            .flat_map(|(_, visits)| visits)
+            .map(|visit| visit.state)
+    }
+
+    /// Continues to the end of the batch, to the end of `runs`, or to the deadline. `runs` starts with the campaign.
+    fn advance(
+        &mut self,
+        plan: &Plan,
+        runs: &Range<usize>,
+        control: Control<'_>,
+        deadline: Instant,
+        simulate: Simulate,
+    ) -> Result<(), RunError> {
+        let (number, first_seed) = plan.run(runs.start);
+        let generator = generator(plan, number);
+        self.update_corpus(&generator, first_seed)
+            .map_err(|error| RunError::refused(describe(&error)))?;
+
+        // Only the first campaign of a profile has the classic sequences.
+        if first_seed == plan.seeds.first {
+            self.run_classics(plan, number, control, None)?;
+            if !self.has_classics {
+                return Ok(());
+            }
+        }
+
+        let batch_end = (self.batches_in_corpus + 1) * BATCH_SEEDS;
+        let count = runs.len().min(batch_end) - self.runs;
+        let attempts = parallel(plan.threads, count, |offset| {
+            // The first run ignores the deadline, so that each call makes progress.
+            if control.is_stopped() || (offset > 0 && Instant::now() >= deadline) {
+                return Ok(None);
+            }
+            let index = (self.runs + offset) as u64;
+            let draw = || {
+                let scenario = generator.scenario(first_seed + index, &self.corpus)?;
+                Cell::new(number, scenario, plan.profile(number))
+            };
+            let simulate = |cell: &Cell| simulate(self, plan, cell, &|| !control.is_stopped());
+            Ok(Attempt::new(&generator, draw, simulate, index))
+        })?;
+
+        for mut run in attempts {
+            let fails = |check: &Check| check.outcome(plan.strictness()).is_failure();
+            if run.checks.iter().any(fails) {
+                self.runs_failed += 1;
+            }
+            if !run.visits.is_empty() {
+                self.discoveries
+                    .push((self.runs, std::mem::take(&mut run.visits)));
+            }
+            self.add(run, plan, number, first_seed + self.runs as u64, None);
+            self.runs += 1;
+        }
+        Ok(())
+    }
+
+    /// Runs the classic sequences of a cell, unless that is done. It stops at an interrupt or at the wall time `end`.
+    pub(super) fn run_classics(
+        &mut self,
+        plan: &Plan,
+        cell: usize,
+        control: Control<'_>,
+        end: Option<Instant>,
+    ) -> Result<(), RunError> {
+        if self.has_classics {
+            return Ok(());
+        }
+
+        // Drop the results of an earlier, unfinished try. No seed has run yet, because the sequences come first.
+        *self = Campaign::default();
+
+        let has_time = || !control.is_stopped() && end.is_none_or(|end| Instant::now() < end);
+        let generator = generator(plan, cell);
+        let sequences = generator
+            .classics(plan.seeds.first, &has_time)
+            .map_err(|error| RunError::refused(describe(&error)))?;
+        let scenarios = Vec::from_iter(sequences.iter().flat_map(|sequence| &sequence.scenarios));
+
+        let finished = AtomicUsize::new(0);
+        let keep_going = || {
+            (control.progress)(&Progress {
+                runs: plan.runs(),
+                classics: Some(ClassicsProgress {
+                    done: finished.load(Ordering::Relaxed),
+                    total: scenarios.len(),
+                }),
+                ..Progress::default()
+            });
+            has_time()
+        };
+        let runs = parallel(plan.threads, scenarios.len(), |index| {
+            if !keep_going() {
+                return Ok(None);
+            }
+            let draw = || Cell::new(cell, scenarios[index].clone(), plan.profile(cell));
+            let simulate = |cell: &Cell| self.simulate(plan, cell, &keep_going);
+            // All classic sequences run with the first seed.
+            let seed_index = 0;
+            let attempt = Attempt::new(&generator, draw, simulate, seed_index);
+            if attempt.is_some() {
+                finished.fetch_add(1, Ordering::Relaxed);
+            }
+            Ok(attempt)
+        })?;
+
+        self.has_classics = runs.len() == scenarios.len();
+        self.add_classics(sequences, runs, plan, cell);
+        Ok(())
+    }
+
+    /// Adds the result of each classic sequence, and the checks and examples of its runs.
+    ///
+    /// `remaining_runs` has one entry for each scenario of the `sequences`, in order. The last ones can be missing.
+    fn add_classics(
+        &mut self,
+        sequences: Vec<Sequence>,
+        mut remaining_runs: Vec<Attempt>,
+        plan: &Plan,
+        cell: usize,
+    ) {
+        for sequence in sequences {
+            let finished = sequence.scenarios.len().min(remaining_runs.len());
+            let runs = Vec::from_iter(remaining_runs.drain(..finished));
+            let checks = runs.iter().flat_map(|run| &run.checks);
+            let findings = checks.filter_map(Finding::shown_by);
+            let findings = Vec::from_iter(findings.sorted().dedup());
+
+            let gap = sequence
+                .aims
+                .iter()
+                .find_map(|aim| runs.get(aim.scenario_index)?.gap(plan, &aim.partitions));
+            let missing = (runs.len() < sequence.scenarios.len())
+                .then(|| "the search ended early".to_owned());
+            let too_short = sequence
+                .obstacle
+                .as_ref()
+                .filter(|obstacle| obstacle.is_inconclusive())
+                .map(ToString::to_string);
+
+            // A sequence that violates a property has its answer.
+            let inconclusive = if findings.is_empty() {
+                gap.clone()
+            } else {
+                None
+            };
+            if let Some(reason) = too_short.or(inconclusive) {
+                let check = Check::not_tested(Fact::ClassicUntested, reason.as_str());
+                CheckTotal::new(check, plan.strictness()).add_to(&mut self.checks);
+            }
+
+            // Only the most basic reason is shown: a sequence must be possible before its runs can miss anything.
+            let obstacle = sequence.obstacle.map(|obstacle| obstacle.to_string());
+            self.classics.push(ClassicResult {
+                name: sequence.name.clone(),
+                profile: plan.profile(cell).name().to_owned(),
+                runs: runs.len() as u64,
+                findings,
+                gap: obstacle.or(gap).or(missing),
+            });
+
+            for run in runs {
+                self.add(run, plan, cell, plan.seeds.first, Some(&sequence.name));
+            }
+        }
+    }
+
+    /// Adds the checks and the examples of a run. `classic` names its sequence, and is `None` for a random run.
+    fn add(&mut self, run: Attempt, plan: &Plan, cell: usize, seed: u64, classic: Option<&String>) {
+        for finding in Finding::all_in(&run.checks) {
+            let Some(scenario) = &run.scenario else {
+                break;
+            };
+            let example = Example {
+                finding,
+                profile: plan.profile(cell).name().to_owned(),
+                seed,
+                classic: classic.cloned(),
+                text: String::new(),
+                duration_ns: run.duration_ns,
+                files: Vec::new(),
+                story: Vec::new(),
+                other_seeds: None,
+                fails_without_faults: false,
+            };
+            example.add_to(&mut self.examples);
+
+            // Few examples are kept, and only those need a text. Only the new one can still lack it.
+            for kept in self
+                .examples
+                .iter_mut()
+                .filter(|example| example.text.is_empty())
+            {
+                kept.text = scenario.source_text().to_owned();
+            }
+        }
+
+        self.events += run.events;
+        for check in run.checks {
+            CheckTotal::of_run(check, seed, plan.strictness()).add_to(&mut self.checks);
+        }
+    }
+
+    /// Adds the discoveries of all complete batches to the corpus.
+    /// Their scenarios are drawn again, so this also restores a saved corpus.
+    fn update_corpus(&mut self, generator: &Generator, first_seed: u64) -> Result<(), LoadError> {
+        while self.batches_in_corpus < self.runs / BATCH_SEEDS {
+            // A seed gives the same scenario only with the corpus that its batch saw.
+            let before = self.corpus.clone();
+            for (index, visits) in self
+                .discoveries
+                .iter_mut()
+                .filter(|(index, _)| index / BATCH_SEEDS == self.batches_in_corpus)
+            {
+                visits.retain(|visit| self.corpus.is_improved_by(visit));
+                if !visits.is_empty() {
+                    let file = generator.file(first_seed + *index as u64, &before)?;
+                    self.corpus.add(file, visits);
+                }
+            }
+            self.batches_in_corpus += 1;
+        }
+        Ok(())
+    }
+
+    /// Runs one scenario. Returns `None` after an interrupt.
+    fn simulate(
+        &self,
+        plan: &Plan,
+        cell: &Cell,
+        keep_going: &dyn Fn() -> bool,
+    ) -> Result<Option<Attempt>, RunError> {
+        let scenario = &cell.scenario;
+        let mut coverage = Coverage::default();
+        let mut exposure = Exposure::default();
+        let run = evaluate_run(
+            cell,
+            scenario.seed(),
+            Sampling::ForChecks,
+            &mut Tee::new(&mut coverage, &mut exposure),
+            &mut |_| keep_going(),
+        )?;
+        let gate = plan.gate.with_scenario(&plan.scenario);
+        let run = run.and_then(|run| run.excuse_allowed_bugs(cell, &gate, &mut |_| keep_going()));
+        let Some(mut run) = run else {
+            return Ok(None);
+        };
+
+        // Faults of the same kind can give equal checks, which must count as one run.
+        let mut checks = Vec::new();
+        for check in run.record.checks.drain(..) {
+            let Some(mut check) = for_search(check, plan, cell) else {
+                continue;
+            };
+            gate.apply(&mut check);
+            if !checks.contains(&check) {
+                checks.push(check);
+            }
+        }
+
+        Ok(Some(Attempt {
+            checks,
+            visits: self.corpus.discoveries(&coverage),
+            events: run.summary.events,
+            duration_ns: run.record.duration_ns,
+            records_failed: run.summary.history.records.failed,
+            exposure,
+            scenario: None,
+            run: Some(run),
+        }))
+    }
+}
+
+/// [`Campaign::simulate`], or its replacement in a test.
+type Simulate = fn(&Campaign, &Plan, &Cell, &dyn Fn() -> bool) -> Result<Option<Attempt>, RunError>;
+
+/// Adapts the check of a random scenario to the plan; `None` if a search ignores the check.
+///
+/// Random faults do harm, and some have no effect. So harms are dropped, and faults count only by their kind.
+fn for_search(check: Check, plan: &Plan, drawn: &Cell) -> Option<Check> {
+    match &check.id {
+        _ if matches!(check.kind, CheckKind::Harm | CheckKind::Start) => None,
+        // Such runs are only counted, because `recovers` judges them.
+        CheckId::Fact(Fact::LongEnough) => (check.status != Status::Held)
+            .then(|| Check::new(Fact::RunsCutShort, Status::Held, check.evidence)),
+        CheckId::Fault(name) => {
+            let faults = &drawn.scenario.file().faults;
+            let fault = faults.iter().find(|fault| fault.name == *name)?;
+            Some(Check::new(
+                CheckId::FaultKind(fault.kind),
+                check.status,
+                check.evidence,
+            ))
+        }
+        CheckId::Expectation(index) => {
+            // The drawn scenario has only some expectations. Report the index and the place in the user's file.
+            let written =
+                kept_expectations(&plan.scenario, plan.profile(drawn.number)).nth(*index)?;
+            Some(Check {
+                id: CheckId::Expectation(written.index()),
+                place: plan.scenario.location_of(written),
+                ..check
+            })
+        }
+        _ => Some(check),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+    use crate::search::fuzz::{Fuzzer, Shrinking};
+    use crate::{Results, Seeds};
+
+    const TEXT: &str = "title = 't'\nduration = '20s'\nbrokers = 3\ncompare = ['kafka-4.4']
+topic = [{ name = 't', replicas = [1, 2, 3] }]
+producer = [{ name = 'p', rate = '1/s' }]
+fuzz.kinds = ['crash', 'pause']";
+
+    fn search(simulate: Simulate) -> Results {
+        let plan = Plan {
+            seeds: Seeds { first: 5, count: 5 },
+            threads: 2,
+            strict: true,
+            ..Plan::replay(Scenario::parse(TEXT, "t").unwrap(), "t")
+        };
+        let control = Control::default();
+        let mut campaign = Campaign {
+            has_classics: true,
+            ..Campaign::default()
+        };
+        let deadline = Instant::now() + Duration::from_secs(600);
+        campaign
+            .advance(&plan, &(0..5), control, deadline, simulate)
+            .unwrap();
+        let fuzzer = Fuzzer::new(plan, None, Shrinking::On);
+        fuzzer.add_up([Ok((0, campaign))].into_iter()).unwrap()
+    }
+
+    fn has(results: &Results, fact: Fact) -> bool {
+        results.about(fact).next().is_some()
+    }
+
+    #[test]
+    fn a_panic_and_an_overload_do_not_end_the_search() {
+        let results = search(
+            |campaign, plan, cell, keep_going| match cell.scenario.seed() {
+                6 | 8 => panic!("as planned"),
+                7 => Err(RunError::refused("too many messages")),
+                _ => campaign.simulate(plan, cell, keep_going),
+            },
+        );
+        assert_eq!(
+            (results.runs_finished, results.outcome()),
+            (5, Outcome::Bug)
+        );
+        assert!(has(&results, Fact::ScenarioRefused));
+        let example = &results.search.unwrap().examples[0];
+        assert_eq!(
+            (example.finding.property.as_str(), example.seed),
+            ("panic", 6)
+        );
+    }
+
+    #[test]
+    fn a_search_says_if_no_run_tested_recovery() {
+        let gap = Fact::RecoveryUntested;
+        assert!(!has(&search(Campaign::simulate), gap));
+        let results = search(|campaign, plan, cell, keep_going| {
+            let mut run = campaign.simulate(plan, cell, keep_going)?.unwrap();
+            run.checks.retain(|check| !check.is(Property::Recovers));
+            Ok(Some(run))
+        });
+        assert!(has(&results, gap));
+        assert_eq!(results.outcome(), Outcome::Incomplete);
+    }
+}

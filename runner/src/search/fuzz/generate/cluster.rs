@@ -1,0 +1,555 @@
+//! Draws brokers, topics, settings, links and clients.
+//!
+//! The clusters are small and have little load, because protocol bugs need few replicas and few
+//! records. Most have short timeouts, so that more happens in each virtual second.
+//!
+//! The lists of values are the distributions: `pick(&[2, 3, 3])` gives 3 twice as often as 2, and `maybe(8, ..)` sets
+//! a key in one of 8 clusters. The order of the draws decides which cluster a seed gets.
+
+use isrlab_protocol::profile::ClientProfile;
+use isrlab_protocol::timestamp::{Compression, TimestampKey, TimestampType};
+use isrlab_protocol::{Acks, Profile};
+use isrlab_scenarios::file::*;
+use isrlab_sim::engine::{Distribution, SimDuration};
+
+use super::Random;
+
+/// The time between two samples of a lag. The default would take most of the time of a run.
+const LAG_SAMPLE_MS: u64 = 2_000;
+/// The highest replication factor, even if `min.insync.replicas` is higher.
+const REPLICATION_FACTOR_MAX: usize = 8;
+/// The first topic of every random cluster. All producers write to it.
+const MAIN_TOPIC: &str = "a";
+/// The topic to which a mirror copies the main topic.
+const MIRROR_TOPIC: &str = "b";
+const SETUP_TIMEOUT: &str = "socket.connection.setup.timeout.ms";
+
+/// The facts about a cluster that its producers must fit.
+#[derive(Clone, Copy)]
+struct ProducerLimits {
+    /// `fuzz.safe` is set, so producers use `acks=all`.
+    is_safe: bool,
+    has_short_timeouts: bool,
+    /// Fetches wait for `replica.fetch.min.bytes`, which delays commits.
+    has_slow_commits: bool,
+}
+
+/// Replaces the cluster of `file`, but keeps the settings that it has.
+///
+/// `is_safe` is `fuzz.safe`: with it, neither unclean elections nor weak `acks` are drawn.
+pub(crate) fn draw(file: &mut ScenarioFile, profile: &Profile, is_safe: bool, random: &mut Random) {
+    let has_short_timeouts = !random.one_in(4);
+    let settings = file.settings.get_or_insert_default();
+    draw_settings(settings, profile, is_safe, random);
+    if has_short_timeouts {
+        shorten_timeouts(settings, profile, random);
+    }
+    let limits = ProducerLimits {
+        is_safe,
+        has_short_timeouts,
+        has_slow_commits: settings.has("replica.fetch.min.bytes"),
+    };
+    let has_fetch_limit =
+        settings.has("replica.fetch.max.bytes") || settings.has("replica.fetch.response.max.bytes");
+
+    // The first partition is on the first brokers. Any others are placed at random.
+    let min_isr = settings.get::<usize>("min.insync.replicas").unwrap_or(1);
+    let replicas_min = min_isr.min(REPLICATION_FACTOR_MAX);
+    let replicas = random
+        .pick(&[2, 3, 3, 3, 4])
+        .clamp(replicas_min, REPLICATION_FACTOR_MAX);
+    let spare_brokers: usize = random.pick(&[0, 0, 1, 1, 2]);
+    let ids: Vec<i32> = (1..=(replicas + spare_brokers) as i32).collect();
+    let mut assignments = vec![ids[..replicas].to_vec()];
+    for _ in 0..random.pick(&[0, 0, 1, 1, 2]) {
+        assignments.push(random.subset(&ids, replicas));
+    }
+    if min_isr == 1 && random.one_in(12) {
+        assignments.push(random.subset(&ids, 1));
+    }
+
+    file.broker_count = Some(ids.len() as i32);
+    file.brokers = Vec::from_iter(random.one_in(6).then(|| busy_broker(random)));
+    file.topics = vec![Topic {
+        start: random.maybe(8, &[TopicStart::Elected]),
+        ..topic(MAIN_TOPIC, assignments)
+    }];
+    file.voters.clear();
+    file.active_voter = None;
+
+    file.links.clear();
+    for name in ["follower", "producer", "controller"] {
+        if random.one_in(3) {
+            file.links.insert(name.to_owned(), link(random));
+        }
+    }
+
+    file.producers = (0..random.pick(&[1, 1, 1, 2]))
+        .map(|index| producer(index, limits, random))
+        .collect();
+    // Small fetches could not keep up with large records.
+    if !has_fetch_limit && !file.producers[0].settings.has("batch.size") {
+        file.producers[0].record_bytes = random.maybe(8, &[Bytes(2_000)]);
+    }
+
+    file.consumers = Vec::from_iter(random.one_in(4).then(|| Consumer {
+        name: "c".into(),
+        topic: Some(MAIN_TOPIC.into()),
+        client_version: client_version(random),
+        ..Consumer::default()
+    }));
+    file.mirrors.clear();
+    file.share_groups.clear();
+}
+
+/// Gives a few clusters stored records, and half of those a retention limit.
+pub(crate) fn draw_storage(file: &mut ScenarioFile, random: &mut Random) {
+    if !random.one_in(16) {
+        return;
+    }
+
+    let topic = &mut file.topics[0];
+    // Few small records, so that the smallest fetches still copy them in time.
+    topic.size = Some(Bytes(100));
+    topic.record_bytes = Some(Bytes(1));
+
+    if random.one_in(2) {
+        topic.retention_ms = Some(Millis(20_000));
+        topic.segment_bytes = Some(Bytes(500));
+        topic.retention_bytes = random.maybe(2, &[Bytes(2_000)]);
+        topic.segment_ms = random.maybe(2, &[Millis(2_000)]);
+        let offset_seconds = random.maybe(2, &[-60, 60]);
+        file.producers[0].clock_offset = offset_seconds.map(|seconds| SignedDuration {
+            nanos: seconds * 1_000_000_000,
+        });
+        let settings = file.settings.get_or_insert_default();
+        set(settings, "log.retention.check.interval.ms", "3s");
+    } else if random.one_in(2) {
+        topic.max_message_bytes = Some(Bytes(1_000));
+        // An older producer would repeat a large batch thousands of times.
+        for producer in &mut file.producers {
+            producer.client_version = Some(ClientVersion(ClientProfile::NEWEST));
+        }
+    }
+
+    for consumer in &mut file.consumers {
+        consumer.start = random.maybe(2, &[Duration::from_millis(5_000)]);
+    }
+}
+
+/// Gives a few clusters a partition that gets new records during almost every round trip of a fetch.
+///
+/// A slow link achieves that with little load. It needs several producers, because a broker handles one request of
+/// each connection at a time, and `acks=all` makes that request wait for the followers.
+pub(crate) fn draw_busy_partition(file: &mut ScenarioFile, random: &mut Random) {
+    let has_small_fetches = file
+        .settings
+        .as_ref()
+        .is_some_and(|settings| settings.has("replica.fetch.max.bytes"));
+    if has_small_fetches || !random.one_in(16) {
+        return;
+    }
+
+    let latency = Distribution::Constant(SimDuration::from_millis(50));
+    file.links.entry("follower".to_owned()).or_default().latency = Some(Delay(latency));
+
+    add_busy_producers(file, Bytes(10));
+}
+
+/// Adds four producers that each send five records per second to the first partition.
+fn add_busy_producers(file: &mut ScenarioFile, record_bytes: Bytes) {
+    // The longest timeout decides the length of a run.
+    let timeout = file.producers[0]
+        .settings
+        .get::<Duration>("request.timeout.ms");
+    file.producers.extend((0..4).map(|index| {
+        Producer {
+            name: format!("busy{index}"),
+            topic: Some(MAIN_TOPIC.into()),
+            partition: Some(Partitioner::Fixed(0)),
+            record_bytes: Some(record_bytes),
+            arrivals: Some(poisson(5.0)),
+            settings: Settings::default()
+                .with("acks", Acks::All)
+                .with("request.timeout.ms", timeout)
+                .with(SETUP_TIMEOUT, timeout),
+            ..Producer::default()
+        }
+    }));
+}
+
+/// Gives a few clusters followers that copy only one batch in each fetch. Returns whether it did.
+///
+/// They keep up with the load on a fast link. During a `link-delay` they keep fetching, but are slower than the load.
+pub(crate) fn draw_slow_followers(file: &mut ScenarioFile, random: &mut Random) -> bool {
+    let settings = file.settings.get_or_insert_default();
+    let has_fetch_limit =
+        settings.has("replica.fetch.max.bytes") || settings.has("replica.fetch.min.bytes");
+    let is_busy = (file.producers.iter()).any(|producer| producer.record_bytes.is_some());
+    if has_fetch_limit || is_busy || !random.one_in(16) {
+        return false;
+    }
+
+    settings.set("replica.fetch.max.bytes", 200);
+    file.links.shift_remove("follower");
+    file.brokers.clear();
+    add_busy_producers(file, Bytes(100));
+    true
+}
+
+/// Gives a few clusters replication throttles, if the version has them. The rates are near that of the load.
+pub(crate) fn draw_throttles(settings: &mut Settings, profile: &Profile, random: &mut Random) {
+    if profile.throttle.is_none() || !random.one_in(24) {
+        return;
+    }
+
+    let leader_rate = random.magnitude(500, 32_000);
+    set(settings, "leader.replication.throttled.rate", leader_rate);
+    let follower_rate = random.maybe(2, &[2_000, 20_000]);
+    set(
+        settings,
+        "follower.replication.throttled.rate",
+        follower_rate,
+    );
+}
+
+/// Gives some clusters threads that are slow, or that take no time.
+pub(crate) fn draw_races(settings: &mut Settings, profile: &Profile, random: &mut Random) {
+    let controller_key = profile
+        .controller
+        .has_zookeeper()
+        .then_some("controller.partition.time");
+    for key in ["metadata.time", "wake.time"]
+        .into_iter()
+        .chain(controller_key)
+    {
+        set(settings, key, random.maybe(8, &["0s", "100ms"]));
+    }
+}
+
+fn poisson(per_second: f64) -> Arrivals {
+    Arrivals {
+        kind: Some(ArrivalKind::Poisson),
+        rate: Some(Rate::Events(per_second)),
+        ..Arrivals::default()
+    }
+}
+
+fn topic(name: &str, replicas: Vec<Vec<i32>>) -> Topic {
+    Topic {
+        name: name.into(),
+        replicas,
+        ..Topic::default()
+    }
+}
+
+/// Draws the brokers' settings for durability, fetches and elections.
+fn draw_settings(settings: &mut Settings, profile: &Profile, is_safe: bool, random: &mut Random) {
+    set(
+        settings,
+        "min.insync.replicas",
+        random.pick(&[None, Some(2), Some(2)]),
+    );
+    let is_unclean = !is_safe && random.one_in(3);
+    let is_default = is_unclean == profile.defaults.unclean_leader_election;
+    set(
+        settings,
+        "unclean.leader.election.enable",
+        (!is_default).then_some(is_unclean),
+    );
+
+    set(settings, "num.replica.fetchers", random.maybe(8, &[2]));
+    set(
+        settings,
+        "replica.fetch.max.bytes",
+        random.maybe(4, &[1_000, 20_000]),
+    );
+    set(
+        settings,
+        "replica.fetch.response.max.bytes",
+        random.maybe(12, &[5_000]),
+    );
+
+    // A fetch that can never reach its minimum always waits, and so cannot keep up.
+    let max_bytes = settings.get::<Bytes<0>>("replica.fetch.max.bytes");
+    let min_bytes = random.maybe(8, &[300, 3_000]);
+    set(
+        settings,
+        "replica.fetch.min.bytes",
+        min_bytes.filter(|&min| max_bytes.is_none_or(|max| min <= max.0)),
+    );
+    set(
+        settings,
+        "replica.fetch.wait.max.ms",
+        random.maybe(16, &["250ms"]),
+    );
+
+    set(
+        settings,
+        "leader.imbalance.check.interval.seconds",
+        random.maybe(6, &[5, 20]),
+    );
+    // Share groups and eligible leader replicas both came with Kafka 4.0.
+    if profile.share.is_some() {
+        set(
+            settings,
+            "eligible.leader.replicas.version",
+            random.maybe(4, &[0, 1]),
+        );
+    }
+}
+
+/// Lowers the timeouts after which brokers and the controller notice a fault.
+fn shorten_timeouts(settings: &mut Settings, profile: &Profile, random: &mut Random) {
+    let lag = random.pick(&["1s", "2s", "5s", "10s"]);
+    set(settings, "replica.lag.time.max.ms", lag);
+    let request = random.pick(&["3s", "5s", "10s"]);
+    set(settings, "request.timeout.ms", request);
+    if profile.has_setup_timeout {
+        set(settings, SETUP_TIMEOUT, request);
+    }
+
+    if profile.controller.has_zookeeper() {
+        set(settings, "zookeeper.session.timeout.ms", "6s");
+    } else if random.one_in(2) {
+        set(settings, "broker.session.timeout.ms", "4s");
+        set(settings, "broker.heartbeat.interval.ms", "1s");
+    }
+}
+
+/// Sets a key unless the file has it.
+fn set(settings: &mut Settings, name: &str, value: impl serde::Serialize) {
+    if !settings.has(name) {
+        settings.set(name, value);
+    }
+}
+
+/// Draws a distribution of delays with a typical value of 1 to 50 ms.
+fn delay(random: &mut Random) -> Delay {
+    let typical = SimDuration::from_millis(random.pick(&[1, 2, 5, 20, 50]));
+    Delay(random.pick(&[
+        Distribution::Constant(typical),
+        Distribution::Uniform {
+            min: typical / 10,
+            max: typical * 2,
+        },
+        Distribution::Exponential { mean: typical },
+        Distribution::LogNormal {
+            median: typical,
+            sigma: 0.8,
+        },
+    ]))
+}
+
+fn link(random: &mut Random) -> Link {
+    Link {
+        latency: Some(delay(random)),
+        // The largest fetch must arrive within the shortest request timeout.
+        bandwidth: random.maybe(6, &[Bandwidth(2_000_000)]),
+        ..Link::default()
+    }
+}
+
+/// Returns a broker with few I/O threads, which take time for each request.
+fn busy_broker(random: &mut Random) -> Broker {
+    Broker {
+        id: 1,
+        num_io_threads: Some(2),
+        service_time: Some(delay(random)),
+        ..Broker::default()
+    }
+}
+
+fn client_version(random: &mut Random) -> Option<ClientVersion> {
+    random.maybe(8, &ClientProfile::VERSIONS).map(ClientVersion)
+}
+
+/// Draws a producer with a low rate. `index` gives it its name.
+fn producer(index: usize, limits: ProducerLimits, random: &mut Random) -> Producer {
+    let ProducerLimits {
+        is_safe,
+        has_short_timeouts,
+        has_slow_commits,
+    } = limits;
+    let acks = if is_safe {
+        Acks::All
+    } else {
+        random.pick(&[Acks::None, Acks::Leader, Acks::All])
+    };
+
+    let per_second = random.pick(&[1.0, 1.0, 2.0, 2.0, 5.0, 10.0]);
+    let rate = Some(Rate::Events(per_second));
+    let arrivals = match random.between(0, 3) {
+        0 => Some(poisson(per_second)),
+        1 => Some(Arrivals {
+            kind: Some(ArrivalKind::OnOff),
+            rate,
+            on: Some(Duration::from_millis(random.pick(&[1_000, 5_000]))),
+            off: Some(Duration::from_millis(random.pick(&[2_000, 10_000]))),
+            ..Arrivals::default()
+        }),
+        _ => None,
+    };
+
+    let mut producer = Producer {
+        name: format!("p{index}"),
+        topic: Some(MAIN_TOPIC.into()),
+        rate: if arrivals.is_none() { rate } else { None },
+        arrivals,
+        // At these rates a sticky producer would leave most partitions idle.
+        partition: Some(Partitioner::RoundRobin),
+        client_version: client_version(random),
+        settings: Settings::default()
+            .with("acks", acks)
+            .with(
+                "request.timeout.ms",
+                has_short_timeouts.then(|| random.pick(&["2s", "5s"])),
+            )
+            .with(SETUP_TIMEOUT, has_short_timeouts.then_some("2s")),
+        ..Producer::default()
+    };
+
+    // Each producer gets at most one unusual way to batch, retry or choose partitions.
+    match random.between(0, 9) {
+        0 => producer.settings.set("linger.ms", "300ms"),
+        // Small batches cannot keep up if each waits for a delayed fetch.
+        1..=3 if has_slow_commits => {}
+        1 => {
+            producer.records = Some(5);
+            producer.settings.set("batch.size", 300);
+        }
+        2 => producer.records_per_request = Some(3),
+        3 => {
+            producer.settings.set("buffer.memory", 1_000);
+            producer.settings.set("batch.size", 300);
+            producer.settings.set("max.block.ms", "3s");
+        }
+        4 => producer
+            .settings
+            .set("max.in.flight.requests.per.connection", 1),
+        5 => {
+            producer.settings.set("enable.idempotence", false);
+            producer.settings.set("retries", 2);
+        }
+        6 if acks == Acks::All => {
+            producer.settings.set("enable.idempotence", true);
+            producer.settings.set("retries", 1_000_000);
+        }
+        7 => producer.partition = Some(Partitioner::Sticky),
+        _ => {}
+    }
+    producer
+}
+
+/// Adds a mirror from the first topic to a new one, which has the same replicas in reverse order.
+pub(crate) fn add_mirror(file: &mut ScenarioFile, random: &mut Random) {
+    let mut replicas = file.topics[0].replicas.clone();
+    replicas.iter_mut().for_each(|ids| ids.reverse());
+    file.topics.push(topic(MIRROR_TOPIC, replicas));
+    file.sample_every
+        .get_or_insert(Duration::from_millis(LAG_SAMPLE_MS));
+
+    // With several requests on their way to a distant target, a later batch can overtake a retry.
+    let may_reorder = random.one_in(2);
+    file.mirrors.push(Mirror {
+        name: "m".into(),
+        source: vec![MAIN_TOPIC.into()],
+        target: vec![MIRROR_TOPIC.into()],
+        poll_interval: Some(Duration::from_millis(random.pick(&[500, 1_500]))),
+        lag_refresh_interval: Some(Duration::from_millis(1_000)),
+        offset_flush_interval_ms: random.maybe(2, &[Millis(3_000)]),
+        gap_every: random.maybe(4, &[3]),
+        tasks_max: random.maybe(2, &[2, 3]),
+        settings: Settings::default().with(
+            "producer.override.max.in.flight.requests.per.connection",
+            may_reorder.then_some(5),
+        ),
+        target_latency: may_reorder.then_some(Duration::from_millis(450)),
+        ..Mirror::default()
+    });
+}
+
+/// Adds a share group that reads the first topic.
+pub(crate) fn add_share_group(file: &mut ScenarioFile, profile: &Profile, random: &mut Random) {
+    file.sample_every
+        .get_or_insert(Duration::from_millis(LAG_SAMPLE_MS));
+
+    let has_modes = profile
+        .share
+        .is_some_and(|rules| rules.has_setting("share.acquire.mode"));
+    // The mode is drawn even if the version has none, so later draws do not depend on that.
+    let mode = random.maybe(2, &["record_limit"]).filter(|_| has_modes);
+
+    // The low offsets mostly rewind the group. The others can skip records, or pass the log's end.
+    let resets = (1..=random.pick(&[0, 0, 1, 3])).map(|number| {
+        let at = Duration::from_millis(number * 7_000 + random.magnitude(1, 4_000));
+        (at, random.pick(&[0, 1, 3, 10, 30]))
+    });
+    let (alter_at, alter_to) = resets.unzip();
+
+    let release_every = random.pick(&[None, Some(2), Some(3)]);
+    file.share_groups.push(ShareGroup {
+        settings: Settings::default().with("share.acquire.mode", mode),
+        name: "s".into(),
+        topic: Some(MAIN_TOPIC.into()),
+        members: random.maybe(2, &[2, 4]),
+        fetch_interval: random.maybe(2, &[500, 2_000]).map(Duration::from_millis),
+        process_time: Vec::from_iter(random.maybe(2, &[Duration::from_millis(700)])),
+        write_latency: random.maybe(2, &[Duration::from_millis(300)]),
+        release_every,
+        // The default delivery limit is 5.
+        release_times: release_every.and(random.maybe(3, &[2, 5])),
+        reject_every: random.maybe(4, &[5]),
+        forget_every: random.maybe(8, &[20]),
+        // A write or a reset can then fall between the two reads of a lag.
+        describe_gap: random.maybe(3, &[Duration::from_millis(600)]),
+        alter_at,
+        alter_to,
+        ..ShareGroup::default()
+    });
+}
+
+/// Sets timestamp limits, and adds a producer whose batches can have records on both sides of one.
+pub(crate) fn add_timestamps(file: &mut ScenarioFile, profile: &Profile, random: &mut Random) {
+    let Some(rules) = profile.timestamp_rules else {
+        return;
+    };
+
+    let settings = file.settings.get_or_insert_default();
+    let mut draw_limit = |key| {
+        let limit_ms = random.pick(&[5_000, 20_000]);
+        set(settings, key, <Duration>::from_millis(limit_ms));
+        limit_ms as i64
+    };
+    let (before_ms, after_ms) = if rules.has(TimestampKey::Before) {
+        let before_ms = draw_limit("log.message.timestamp.before.max.ms");
+        (before_ms, draw_limit("log.message.timestamp.after.max.ms"))
+    } else {
+        let both_ms = draw_limit("log.message.timestamp.difference.max.ms");
+        (both_ms, both_ms)
+    };
+    set(
+        settings,
+        "log.message.timestamp.type",
+        random.maybe(6, &[TimestampType::LogAppendTime]),
+    );
+
+    // The producer's clock is close to the limit in the past or in the future.
+    let limit_ms = random.pick(&[-before_ms, -before_ms, after_ms]);
+    let offset_ms = limit_ms + random.pick(&[500, 1_500, 1_500]);
+    file.producers.push(Producer {
+        name: "skewed".into(),
+        topic: Some(MAIN_TOPIC.into()),
+        partition: Some(Partitioner::Fixed(0)),
+        arrivals: Some(poisson(1.0)),
+        record_spacing: Some(Duration::from_millis(400)),
+        clock_offset: Some(SignedDuration {
+            nanos: offset_ms * 1_000_000,
+        }),
+        settings: Settings::default()
+            .with("acks", Acks::All)
+            .with("linger.ms", "1s")
+            .with("compression.type", random.maybe(3, &[Compression::Gzip])),
+        ..Producer::default()
+    });
+}

@@ -1,0 +1,407 @@
+//! Runs the campaigns of a search, and adds them up.
+//!
+//! A *campaign* is a range of seeds under one profile that share a corpus, and is saved as one part. A search has one
+//! cell for each profile. It ends after a number of seeds, or after a *budget* of wall time.
+//!
+//! The campaigns with the same seeds take *turns*: each runs a few more seeds, and then waits for the others.
+
+use std::collections::BTreeSet;
+use std::time::{Duration, Instant};
+
+use isrlab_protocol::Profile;
+use isrlab_protocol::properties::Property;
+use isrlab_scenarios::file::Partitioner;
+use isrlab_sim::engine::SimDuration;
+use isrlab_sim::event::{AbstractState, Condition};
+use itertools::Itertools;
+
+use super::campaign::{BATCH_SEEDS, CAMPAIGN_SEEDS, Campaign, check, generator};
+use crate::execution::folder::CommandKind;
+use crate::execution::fuzz_results::Search;
+use crate::execution::parts::{Part, SAVE_INTERVAL};
+use crate::execution::plan::RUNS_MAX;
+use crate::{
+    CellResult, Check, CheckId, CheckKind, CheckTotal, Control, Fact, Finished, Parts, Plan,
+    Policy, Results, RunError, Status, options,
+};
+
+/// The reason why no random run has a check of an expectation.
+const DROPPED_BY_SEARCH: &str = "random runs drop the expectations about other profiles, and those \
+                                 with `at`, `violates` or expected events";
+
+/// The reason why a check that needs the scenario's own faults is not tested.
+const REPLACED: &str = "it is about faults that the search has replaced";
+
+/// A search is slow if its producers send this often per second, together.
+const HEAVY_RATE: f64 = 1_000.0;
+
+/// With a budget, a turn adds one seed for this many finished ones. Short turns keep slow runs within the budget.
+const TURN_DIVISOR: usize = 16;
+
+/// Says that the scenario's load makes a search slow, and which setting to lower; `None` for a light load.
+pub fn heavy_load(plan: &Plan) -> Option<String> {
+    let file = plan.scenario.file();
+    if file
+        .fuzz
+        .as_ref()
+        .is_some_and(|fuzz| fuzz.random_cluster == Some(true))
+    {
+        return None;
+    }
+
+    let producers = plan.scenario.cluster_spec(plan.profile(0)).ok()?.producers;
+    let mut rates = vec![0.0; file.producers.len()];
+    for producer in producers {
+        // The copies of a table with `count` have its name and a number.
+        let tables = file.producers.iter().zip(&mut rates);
+        let tables = tables.filter(|(table, _)| producer.name.starts_with(&table.name));
+        if let Some((_, rate)) = tables.max_by_key(|(table, _)| table.name.len()) {
+            *rate += producer.arrivals.rate();
+        }
+    }
+
+    let busiest_index = rates
+        .iter()
+        .position_max_by(|left, right| left.total_cmp(right))?;
+    let busiest = &file.producers[busiest_index];
+    let key = if busiest.rate.is_some() {
+        "rate"
+    } else {
+        "arrivals"
+    };
+    let partitioner_advice = if busiest.partition == Some(Partitioner::RoundRobin) {
+        " partition = \"round-robin\" adds many small requests; remove it unless your records have keys."
+    } else {
+        ""
+    };
+
+    (rates.iter().sum::<f64>() >= HEAVY_RATE).then(|| {
+        format!(
+            "the load makes this search slow. To try more seeds in the same time, lower producer.{}.{key}. \
+             That can hide failures that need the load.{partitioner_advice}",
+            busiest.name
+        )
+    })
+}
+
+/// Whether a search shrinks its examples.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Shrinking {
+    /// Examples are saved as they were found, and also shrunk.
+    On,
+    /// `--no-shrink`: examples are saved only as they were found.
+    Off,
+}
+
+/// A plan whose seeds draw random scenarios, with the options that only `isrlab fuzz` has.
+#[derive(Clone, Debug)]
+pub struct Fuzzer {
+    /// With a budget, its seeds are only an upper limit.
+    pub plan: Plan,
+    /// The wall time after which no new seed starts, and the classic sequences stop.
+    pub budget: Option<Duration>,
+    /// Whether the examples are shrunk.
+    pub shrinking: Shrinking,
+}
+
+impl Fuzzer {
+    /// Turns a replay into a search. A budget replaces its number of seeds.
+    pub fn new(mut plan: Plan, budget: Option<Duration>, shrinking: Shrinking) -> Self {
+        plan.kind = CommandKind::Fuzz;
+        if budget.is_some() {
+            let seeds_left = (u64::MAX - plan.seeds.first).saturating_add(1);
+            plan.seeds.count = seeds_left.min((RUNS_MAX / plan.profiles.len()) as u64);
+        }
+        Fuzzer {
+            plan,
+            budget,
+            shrinking,
+        }
+    }
+
+    /// Returns the `isrlab fuzz` that repeats the search.
+    pub fn command(&self) -> String {
+        let plan = &self.plan;
+        let command = plan.command(&[
+            options("--seed", [plan.seeds.first]),
+            match self.budget.map(|budget| budget.as_millis() as u64) {
+                Some(ms) => options("--budget", [SimDuration::from_millis(ms)]),
+                None => options("--seeds", [plan.seeds.count]),
+            },
+            plan.gate_options(),
+            match self.shrinking {
+                Shrinking::On => String::new(),
+                Shrinking::Off => " --no-shrink".to_owned(),
+            },
+        ]);
+
+        if plan.profiles.iter().cloned().eq(Profile::all()) {
+            let each = options("--profile", plan.profiles.iter().map(Profile::name));
+            return command.replace(&each, " --all-profiles");
+        }
+        command
+    }
+
+    /// Like [`Plan::check`], with a few random scenarios for each profile.
+    ///
+    /// # Errors
+    /// If an option is invalid, or the settings contradict the random ones.
+    pub fn check(&self, control: Control<'_>) -> Result<(), RunError> {
+        self.plan
+            .check_with(control, |cell| check(&self.plan, cell))
+    }
+
+    /// Does the missing runs on this machine, until an interrupt or the end of the budget, and adds up all runs.
+    ///
+    /// The threads share one campaign at a time. The profiles take turns, so that all have the same seeds when a
+    /// budget ends.
+    ///
+    /// # Errors
+    /// If a scenario cannot be drawn, or a part cannot be read or saved.
+    pub fn run(&self, parts: &Parts<'_, Campaign>) -> Result<Results, RunError> {
+        let plan = &self.plan;
+        let started = Instant::now();
+        // The parts are numbered by profile first: all campaigns of cell 0, then those of cell 1, and so on.
+        let campaigns_per_cell = parts.count() / plan.cells();
+
+        for index in 0..campaigns_per_cell {
+            if parts.control.is_stopped() {
+                break;
+            }
+            let numbers = (0..plan.cells()).map(|cell| cell * campaigns_per_cell + index);
+            let mut open: Vec<_> = numbers.map(|number| parts.load(number)).try_collect()?;
+
+            // The first campaigns begin with the classic sequences, which can use up the whole budget.
+            if index == 0
+                && let Some(budget) = self.budget
+            {
+                for (cell, part) in open.iter_mut().enumerate() {
+                    part.finished.run_classics(
+                        plan,
+                        cell,
+                        parts.control,
+                        started.checked_add(budget),
+                    )?;
+                }
+                if !parts.control.is_stopped()
+                    && !open.iter().all(|part| part.finished.has_classics)
+                {
+                    save_all(parts, &open)?;
+                    let mut results = self.results(parts)?;
+                    results.explain_missing_runs(
+                        "the budget ended during the classic faults; use a longer --budget",
+                    );
+                    return Ok(results);
+                }
+            }
+
+            // The open campaigns have the same length, so that of cell 0 stands for all.
+            let seeds_max = parts.runs(index).len();
+            let end = self.take_turns(parts, &mut open, seeds_max, started)?;
+            save_all(parts, &open)?;
+            if let TurnsEnd::OutOfBudget { seeds } = end {
+                // The results are those of a search with this number of seeds.
+                let mut plan = plan.clone();
+                plan.seeds.count = (index * CAMPAIGN_SEEDS + seeds) as u64;
+                return Fuzzer::new(plan, None, self.shrinking).results(parts);
+            }
+        }
+        self.results(parts)
+    }
+
+    /// Advances the `open` campaigns, one of each profile, to `seeds_max` seeds each.
+    /// The budget counts from `started`.
+    fn take_turns(
+        &self,
+        parts: &Parts<'_, Campaign>,
+        open: &mut [Part<Campaign>],
+        seeds_max: usize,
+        started: Instant,
+    ) -> Result<TurnsEnd, RunError> {
+        // The number of seeds that each campaign must reach in this turn.
+        let mut seeds = 0;
+        let mut next_save = Instant::now() + SAVE_INTERVAL;
+
+        while !parts.control.is_stopped() {
+            // A resumed campaign can be ahead of the turn.
+            seeds = open
+                .iter()
+                .map(|part| part.finished.runs)
+                .fold(seeds, Ord::max);
+
+            if let Some(behind) = open.iter_mut().find(|part| part.finished.runs < seeds) {
+                let first_run = parts.runs(behind.number).start;
+                behind
+                    .finished
+                    .resume(parts, first_run..first_run + seeds, next_save)?;
+            } else if seeds == seeds_max {
+                break;
+            } else if seeds > 0
+                && self
+                    .budget
+                    .is_some_and(|budget| started.elapsed() >= budget)
+            {
+                return Ok(TurnsEnd::OutOfBudget { seeds });
+            } else {
+                let turn = match self.budget {
+                    Some(_) => (seeds / TURN_DIVISOR).max(self.plan.threads),
+                    None => BATCH_SEEDS,
+                };
+                let left_in_batch = BATCH_SEEDS - seeds % BATCH_SEEDS;
+                seeds = seeds_max.min(seeds + turn.min(left_in_batch));
+            }
+
+            if Instant::now() >= next_save {
+                save_all(parts, open)?;
+                next_save = Instant::now() + SAVE_INTERVAL;
+            }
+        }
+        Ok(TurnsEnd::DoneOrInterrupted)
+    }
+
+    /// Adds up the finished runs.
+    ///
+    /// # Errors
+    /// If a part cannot be read.
+    pub fn results(&self, parts: &Parts<'_, Campaign>) -> Result<Results, RunError> {
+        self.add_up((0..parts.count()).map(|number| {
+            let (cell, _) = parts.plan.run(parts.runs(number).start);
+            Ok((cell, parts.load(number)?.finished))
+        }))
+    }
+
+    /// Adds up `campaigns`, which are in order, each with the number of its cell.
+    pub(super) fn add_up(
+        &self,
+        campaigns: impl Iterator<Item = Result<(usize, Campaign), RunError>>,
+    ) -> Result<Results, RunError> {
+        let plan = &self.plan;
+        let mut cells = vec![(CellResult::default(), Vec::new()); plan.cells()];
+        let mut examples = Vec::new();
+        let mut states = BTreeSet::new();
+        let mut classics = Vec::new();
+        let mut events = 0;
+
+        for campaign in campaigns {
+            let (number, campaign) = campaign?;
+            let (cell, totals) = &mut cells[number];
+            cell.cell = number;
+            cell.runs += campaign.runs as u64;
+            cell.runs_failed += campaign.runs_failed;
+            states.extend(campaign.states().map(AbstractState));
+            classics.extend(campaign.classics);
+            events += campaign.events;
+            for total in campaign.checks {
+                total.add_to(totals);
+            }
+            for example in campaign.examples {
+                example.add_to(&mut examples);
+            }
+        }
+
+        let mut results = Results::new(plan, self.command());
+        for (mut cell, mut totals) in cells {
+            // Unlike `max_by_key`, this returns the first of equal totals.
+            let worst = totals
+                .iter()
+                .min_by_key(|total| std::cmp::Reverse(total.outcome));
+            cell.worst_seed = worst
+                .and_then(|total| total.seed)
+                .unwrap_or(plan.seeds.first);
+            if cell.runs > 0 {
+                for check in gaps(plan, cell.cell, &totals) {
+                    CheckTotal::new(check, plan.strictness()).add_to(&mut totals);
+                }
+            }
+            results.add_cell(cell, totals);
+        }
+
+        let never_reached = Condition::ALL
+            .iter()
+            .filter(|&&condition| !states.iter().any(|state| state.contains(condition)));
+        results.search = Some(Search {
+            classics,
+            events,
+            states: states.len(),
+            conditions_never_reached: never_reached.map(|condition| condition.name()).collect(),
+            examples,
+            has_budget_left: self.budget.is_some(),
+        });
+
+        let untested = untested_expectations(&results);
+        let planned_runs = self.budget.is_none().then(|| plan.runs());
+        Ok(results.finish(planned_runs, untested))
+    }
+}
+
+/// Why the campaigns stopped taking turns.
+enum TurnsEnd {
+    DoneOrInterrupted,
+    /// The budget ended when each campaign had this number of seeds.
+    OutOfBudget {
+        seeds: usize,
+    },
+}
+
+fn save_all(parts: &Parts<'_, Campaign>, open: &[Part<Campaign>]) -> Result<(), RunError> {
+    open.iter().try_for_each(|part| parts.save(part))
+}
+
+/// Returns the checks of the expectations that no random run has, each with its reason.
+fn untested_expectations(results: &Results) -> Vec<Check> {
+    let scenario = &results.plan.scenario;
+    let has_own_faults = !scenario.is_built_in() && !scenario.file().faults.is_empty();
+    let (replaced, dropped): (Vec<_>, Vec<_>) = results
+        .unchecked()
+        .partition(|expectation| has_own_faults && expectation.needs_own_faults());
+
+    let mut untested = results.untested(dropped.into_iter(), |_| DROPPED_BY_SEARCH.to_owned());
+    untested.extend(replaced.into_iter().map(|expectation| Check {
+        policy: Some(Policy::Replaced),
+        ..results.skipped(expectation, REPLACED.to_owned())
+    }));
+    untested
+}
+
+/// Returns a check with the status `NotTested` for everything that the runs of a cell should have reached.
+fn gaps(plan: &Plan, cell: usize, totals: &[CheckTotal]) -> Vec<Check> {
+    let tested = || {
+        totals
+            .iter()
+            .map(|total| &total.check)
+            .filter(|check| check.status != Status::NotTested)
+    };
+    let lacks = |property: Property| !tested().any(|check| check.is(property));
+
+    // Every kind of fault is listed. In the totals, a run in which it had an effect outranks this check.
+    let mut gaps = Vec::from_iter(
+        generator(plan, cell)
+            .kinds()
+            .iter()
+            .map(|kind| Check::not_tested(CheckId::FaultKind(*kind), "it never had an effect")),
+    );
+    for invariant in plan.scenario.invariants_under(plan.profile(cell)) {
+        if invariant.names_a_fault() {
+            gaps.push(Check {
+                policy: Some(Policy::Replaced),
+                ..Check::not_tested(CheckId::Invariant(invariant.name), REPLACED)
+            });
+        }
+    }
+
+    if lacks(Property::AcknowledgedIsKept) {
+        gaps.push(Check::not_tested(
+            Fact::NothingAcknowledged,
+            "the cluster needs a [[producer]] that can write",
+        ));
+    }
+    // The probes of a search are its `CheckId::FaultKind` checks.
+    if !tested().any(|check| check.kind == CheckKind::Probe) {
+        gaps.push(Check::not_tested(Fact::NoFaultHadEffect, ""));
+    }
+    if lacks(Property::Recovers) {
+        gaps.push(Check::not_tested(Fact::RecoveryUntested, ""));
+    }
+    gaps.extend(plan.gate.untested(totals.iter().map(|total| &total.check)));
+    gaps
+}

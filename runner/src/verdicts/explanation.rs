@@ -1,0 +1,90 @@
+//! Why a check failed: the changes with which it holds. `experiment.rs` finds them.
+
+use isrlab_protocol::profile::Defect;
+use isrlab_scenarios::SettingValue;
+use isrlab_sim::event::Cause;
+use serde::{Deserialize, Serialize};
+
+/// The result of repeating a failed run with one thing changed at a time.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Explanation {
+    /// The changes with which the check was tested and held. Those that helped with more seeds come first.
+    pub holds_with: Vec<Remedy>,
+    /// The changes that did not help.
+    pub fails_with: Vec<Change>,
+    /// Whether the limit on repetitions, or an interrupt, left some out.
+    pub has_left_out: bool,
+}
+
+/// A change with which a failed check holds.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Remedy {
+    /// The one difference from the failed run.
+    pub change: Change,
+    /// The seeds of the failed runs in which it helped: one or two.
+    pub seeds: Vec<u64>,
+    /// The seed of a second failed run, if the change did not help there.
+    pub unconfirmed_by: Option<u64>,
+    /// The names of the properties, invariants and expectations that are violated only with the change.
+    pub breaks: Vec<String>,
+    /// The name of an allowed bug, if the check holds only when that is fixed too.
+    pub needs_allowed_bug: Option<String>,
+}
+
+/// One difference between a run and its repetition.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Change {
+    /// A setting has an earlier value. The fields are those of a [`Reversal`](isrlab_scenarios::Reversal).
+    Setting {
+        /// The name of the setting.
+        key: String,
+        /// The value that the user set.
+        from: SettingValue,
+        /// The earlier value, if it is known.
+        to: Option<SettingValue>,
+    },
+    /// The profile lacks the custom ISR rule of this name.
+    WithoutRule(String),
+    /// The profile lacks this defect, which the user added and no release of Kafka has.
+    WithoutDefect(String),
+    /// All known bugs of the version are fixed.
+    AllFixes,
+    /// One known bug is fixed.
+    Fix {
+        /// The name of the bug, as `--allow` takes it.
+        bug: String,
+        /// The [page](page_of) about it.
+        page: String,
+    },
+}
+
+impl Explanation {
+    /// Returns the changes that helped in each run in which they were tried.
+    pub fn confirmed(&self) -> impl Iterator<Item = &Change> {
+        let remedies = self.holds_with.iter();
+        let confirmed = remedies.filter(|remedy| remedy.unconfirmed_by.is_none());
+        confirmed.map(|remedy| &remedy.change)
+    }
+}
+
+/// Returns the page that describes a known bug, as a path in isrlab's repository. It may end with an anchor.
+pub fn page_of(bug: Cause) -> String {
+    let page = match bug {
+        Cause::MovingLogEnd => "isr.md",
+        Cause::Defect(Defect::MinIsrOfPartition0) => {
+            "leads.md#partition-0-caps-the-minimum-of-the-other-partitions"
+        }
+        Cause::Defect(Defect::LateProposal) => "leads.md#an-isr-change-arrives-after-its-retry",
+        Cause::Defect(Defect::UnregisteredLeader) => {
+            "leads.md#a-restarted-leader-commits-before-it-has-registered"
+        }
+        Cause::Defect(Defect::UnassignedIsrMember) => "fuzzing.md#with-zookeeper",
+        Cause::Defect(defect) if Defect::WITH_PROPOSED_FIX.contains(&defect) => {
+            &format!("{}.md", defect.name().to_lowercase())
+        }
+        Cause::Defect(_) => return "docs/reference/versions.md#known-bugs".to_owned(),
+        _ => return "docs/reference/guarantees.md#all-guarantees-and-causes".to_owned(),
+    };
+    format!("docs/findings/{page}")
+}
