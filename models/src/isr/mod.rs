@@ -44,6 +44,7 @@ pub use check::CHECK;
 pub use check::selection::settings;
 pub use counter::Counter;
 pub use custom::invariant::OWN;
+pub use observed::ObservedTimes;
 pub use position::Position;
 pub use setting::{Behaviour, Custom, Focus, Setting, Start};
 pub use state::{Expanded, Leader, State, UNKNOWN, compress, expand};

@@ -13,7 +13,7 @@ use super::setting::Setting;
 ///
 /// 0 stands for an older time, and for "never".
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub(crate) struct ObservedTimes {
+pub struct ObservedTimes {
     /// The follower has fetched all records that the leader had at this time.
     caught_up: u8,
     /// The follower had all records at this later time. Its next fetch will show that to the leader.

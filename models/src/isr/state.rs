@@ -114,9 +114,9 @@ pub struct State {
     /// Brokers 2 and 3. With one follower, the second entry is all zeros.
     pub followers: [Follower; 2],
     /// When each follower was really caught up. No rule reads it.
-    pub(crate) observed: [ObservedTimes; 2],
+    pub observed: [ObservedTimes; 2],
     /// Whether the election left the high watermark too low. The next step reports that.
-    pub(crate) stalled_at_election: bool,
+    pub stalled_at_election: bool,
     /// The high watermark, as a distance.
     pub high_watermark: u8,
     /// The start offset of the leader's epoch, as a distance; [`UNKNOWN`] if it no longer matters.

@@ -209,8 +209,10 @@ fn compare_run(setting: Setting, start: u16, choices: Vec<u16>) -> Result<(), Te
 
         let (action, _, chosen) = steps[usize::from(choice) % steps.len()];
         let (removed, joined) = unbounded.take(action, choice / 64);
-        // Only a property reads this field.
+        // Only properties read these fields.
         unbounded.rest.grace = chosen.grace;
+        unbounded.rest.observed = chosen.observed;
+        unbounded.rest.stalled_at_election = chosen.stalled_at_election;
         let reached = unbounded.compact();
 
         let same = steps.iter().find(|&&(other, _, next)| {
