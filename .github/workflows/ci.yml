@@ -35,4 +35,3 @@ jobs:
           version=$(sed -n 's/^rust-version = "\(.*\)"/\1.0/p' Cargo.toml)
           rustup toolchain install "$version" --profile minimal
           cargo "+$version" test --locked --workspace
-          cargo "+$version" test --locked --workspace --test 'ci_*'

@@ -138,6 +138,7 @@ fn a_counterexample_can_be_followed_page_by_page() {
 }
 
 #[test]
+#[ignore = "takes over 25 s: .ci/run"]
 fn the_model_with_the_violation_is_opened_and_named() {
     let lab = Lab::new();
     lab.write(

@@ -26,9 +26,13 @@ fn replay(name: &str, edits: &[(&str, &str)], options: &str) -> Got {
 #[test]
 fn each_listed_command_has_its_exit_code() {
     let lab = lab();
-    std::fs::create_dir(lab.path("k-results")).unwrap();
+    std::fs::create_dir(lab.path("edited-results")).unwrap();
     for path in files(&root().join("cli/tests/edited-results")) {
-        std::fs::copy(&path, lab.path("k-results").join(path.file_name().unwrap())).unwrap();
+        std::fs::copy(
+            &path,
+            lab.path("edited-results").join(path.file_name().unwrap()),
+        )
+        .unwrap();
     }
 
     let mut wrong = Vec::new();
@@ -49,24 +53,24 @@ fn each_listed_command_has_its_exit_code() {
 
 #[test]
 fn the_suggested_duration_shows_the_whole_fault() {
-    let short = replay("b-buffer", &[], "").code(3);
+    let short = replay("producer-cut-off", &[], "").code(3);
     let (_, advice) = short.out.split_once("try --duration ").unwrap();
     let duration = advice.split(' ').next().unwrap();
-    replay("b-buffer", &[], &format!("--duration {duration}")).code(1);
+    replay("producer-cut-off", &[], &format!("--duration {duration}")).code(1);
 }
 
 #[test]
 fn only_the_first_occurrence_of_a_fault_must_end_in_time() {
-    replay("g-crash", &[], "--duration 35s").code(3);
-    replay("g-crash", &[], "--duration 35s --set open.ended=true").code(0);
-    replay("g-crash", &[], "--duration 95s --set fault.f1.every=60s").code(0);
+    replay("one-crash", &[], "--duration 35s").code(3);
+    replay("one-crash", &[], "--duration 35s --set open.ended=true").code(0);
+    replay("one-crash", &[], "--duration 95s --set fault.f1.every=60s").code(0);
 }
 
 #[test]
 fn an_unfinished_time_is_a_lower_bound() {
     // The copy has taken 110 s when the load ends.
     for (limit, code) in [("<= 100s", 1), ("<= 10m", 3), (">= 100s", 0), (">= 10m", 3)] {
-        replay("e-copy", &[("<= 10m", limit)], "").code(code);
+        replay("slow-replacement", &[("<= 10m", limit)], "").code(code);
     }
 }
 
@@ -74,8 +78,8 @@ fn an_unfinished_time_is_a_lower_bound() {
 fn a_lower_bound_includes_the_times_that_have_finished() {
     // The second crash is active at the end. The recovery from the first took longer than 1 µs.
     let options = "--duration 92s --set fault.f1.spread=0s";
-    replay("e-repeated", &[("<= 30s", "<= 1us")], options).code(1);
-    replay("e-repeated", &[], options).code(3);
+    replay("crash-each-minute", &[("<= 30s", "<= 1us")], options).code(1);
+    replay("crash-each-minute", &[], options).code(3);
 }
 
 #[test]
@@ -95,11 +99,16 @@ fn a_consumer_that_has_not_caught_up_has_waited_since_its_start() {
 
 #[test]
 fn a_fault_of_a_broker_counts_with_a_replica_or_a_controller() {
-    replay("c-no-replica", &[], "")
+    replay("crash-without-replica", &[], "")
         .code(3)
         .out_has("no record met a fault");
-    replay("c-no-replica", &[], "--set fault.f1.broker=2").code(1);
-    replay("c-no-replica", &[], "--set controller.voters=[4,5,6]").code(0);
+    replay("crash-without-replica", &[], "--set fault.f1.broker=2").code(1);
+    replay(
+        "crash-without-replica",
+        &[],
+        "--set controller.voters=[4,5,6]",
+    )
+    .code(0);
 }
 
 #[test]
@@ -113,25 +122,26 @@ fn one_seed_in_which_a_record_meets_the_fault_is_enough() {
         ),
         ("20/s", "1/s"),
     ];
-    let mut single = (1..=5).map(|seed| replay("g-crash", &edits, &format!("--seed {seed}")).code);
+    let mut single =
+        (1..=5).map(|seed| replay("one-crash", &edits, &format!("--seed {seed}")).code);
     assert!(single.any(|code| code == 3));
-    replay("g-crash", &edits, "--seeds 50").code(0);
+    replay("one-crash", &edits, "--seeds 50").code(0);
 }
 
 #[test]
 fn a_producer_without_records_is_an_unused_setting() {
     let late = "producer = [{ name = 'late', arrivals = { rate = '1/s', first = '1h' } }, ";
     let edits = [("producer = [", late)];
-    replay("g-crash", &edits, "")
+    replay("one-crash", &edits, "")
         .code(3)
         .out_has("producer.late is not used");
-    replay("g-crash", &edits, "--allow producer.late").code(0);
+    replay("one-crash", &edits, "--allow producer.late").code(0);
 }
 
 #[test]
 fn a_scenario_can_expect_that_all_records_fail() {
     let expecting = "expect = [{ that = 'too large', holds = 'records_failed >= 1' }]\nfault =";
-    replay("c-nothing-written", &[("fault =", expecting)], "").code(0);
+    replay("all-records-too-large", &[("fault =", expecting)], "").code(0);
 }
 
 #[test]
@@ -154,7 +164,7 @@ fn a_missed_period_leaves_each_shorter_upper_limit_untested() {
         ("records_failed == 0", 0),
     ] {
         let edits = [("produce_latency_max_ms <= 2s", condition), consumer];
-        let got = replay("a-sparse", &edits, "").code(code);
+        let got = replay("one-record-a-minute", &edits, "").code(code);
         assert_eq!(
             got.out.contains("partition = \"round-robin\""),
             code == 3,
@@ -169,7 +179,7 @@ fn failed_records_are_untested_if_a_missed_period_outlasts_the_retries() {
     // The backoffs of n retries take 0.1 + 0.2 + 0.4 + 0.8 s, and 1 s for each further one.
     for (retries, code) in [(5, 3), (20, 0)] {
         replay(
-            "a-sparse",
+            "one-record-a-minute",
             &edits,
             &format!("--set producer.app.retries={retries}"),
         )
@@ -184,7 +194,7 @@ fn a_period_that_the_load_meets_leaves_a_percentile_tested() {
         "produce_latency_p50_ms <= 100ms",
     )];
     replay(
-        "a-latency",
+        "one-of-six-crashes",
         &edits,
         "--set producer.app.partition=round-robin",
     )
@@ -199,7 +209,7 @@ fn a_fault_without_records_leaves_failures_and_gaps_untested() {
             ("produce_latency_max_ms <= 2s", condition),
             ("fault =", "consumer = [{ name = 'c' }]\nfault ="),
         ];
-        replay("a-sparse", &edits, short_fault)
+        replay("one-record-a-minute", &edits, short_fault)
             .code(3)
             .out_has("no record met a fault");
     }
@@ -212,22 +222,28 @@ fn a_duration_is_suggested_only_if_a_longer_run_can_help() {
     let no_limit = [("recovery_after_faults_ms <= 30s", "records_lost == 0")];
     for (name, edits, options, reason, can_help) in [
         (
-            "j-stays-down",
+            "broker-never-returns",
             &no_limit[..],
             single_replica,
             "broker 1 never returns",
             false,
         ),
         (
-            "j-stays-down",
+            "broker-never-returns",
             &no_limit,
             "--duration 21s",
             "after the load had ended",
             true,
         ),
-        ("c-lag", &steady_load, "", "consumer c", false),
         (
-            "c-lag",
+            "consumer-at-half-load",
+            &steady_load,
+            "",
+            "consumer c",
+            false,
+        ),
+        (
+            "consumer-at-half-load",
             &steady_load[1..],
             "--duration 50s",
             "consumer c",
@@ -244,7 +260,7 @@ fn a_duration_is_suggested_only_if_a_longer_run_can_help() {
         assert!(!got.out.contains("Use a longer"));
     }
 
-    let got = replay("j-stays-down", &[], "").code(3);
+    let got = replay("broker-never-returns", &[], "").code(3);
     assert!(got.out.contains("broker 1 never returns") && !got.out.contains("ended first"));
 }
 
@@ -259,11 +275,11 @@ fn metric(arguments: &str, name: &str) -> Option<f64> {
 #[test]
 fn a_consumer_with_a_rate_has_the_lag_of_a_queue() {
     // 100 records arrive each second for 60 s, and 50 leave.
-    let lag = metric("c-lag.toml", "consumer_lag_max").unwrap();
+    let lag = metric("consumer-at-half-load.toml", "consumer_lag_max").unwrap();
     assert!((lag - 3_000.0).abs() <= 3.0, "{lag}");
 
     let catch_up_s = |options: &str| {
-        let arguments = format!("c-catch-up.toml --duration 400s{options}");
+        let arguments = format!("consumer-of-stored-records.toml --duration 400s{options}");
         metric(&arguments, "consumer_caught_up_ms").map(|ms| (ms / 1_000.0).round())
     };
     assert_eq!(catch_up_s(""), Some(200.0));
@@ -285,37 +301,46 @@ fn a_consumer_catches_up_at_its_rate_less_that_of_the_load() {
             ("consumer =", &*producer(load)),
             ("<= 5s", &format!("<= {limit}")),
         ];
-        replay("c-catch-up", &edits, "--duration 400s").code(code);
+        replay("consumer-of-stored-records", &edits, "--duration 400s").code(code);
     }
 }
 
 #[test]
 fn the_unused_parts_of_a_recording_can_be_allowed() {
-    for (file, name) in [("e-count.csv", "columns"), ("e-late.csv", "rows")] {
+    for (file, name) in [("wrong-column.csv", "columns"), ("late-rows.csv", "rows")] {
         let option = format!("--set producer.app.arrivals.file={file}");
         let allow = format!("--allow producer.app.{name}");
-        replay("e-load", &[], &option).code(3).out_has(&allow);
-        replay("e-load", &[], &format!("{option} {allow}")).code(0);
+        replay("recorded-load", &[], &option)
+            .code(3)
+            .out_has(&allow);
+        replay("recorded-load", &[], &format!("{option} {allow}")).code(0);
     }
 
     let listed = [(
-        "file = \"e-calm.csv\"",
+        "file = \"calm.csv\"",
         "times = ['1s', '2s', '61s'], records = [1, 0, 9]",
     )];
-    replay("e-load", &listed, "").code(3).out_has("1 of 2 rows");
+    replay("recorded-load", &listed, "")
+        .code(3)
+        .out_has("1 of 2 rows");
 }
 
 #[test]
 fn an_expected_loss_excuses_only_the_records_of_its_subject() {
     let same_acks = "--set producer.log.acks=1";
-    replay("h-shared", &[], same_acks).code(1);
+    replay("shared-partition-mixed-acks", &[], same_acks).code(1);
 
     let both = [(
         "expect = [",
         "expect = [{ that = 'pay', holds = 'records_lost >= 1', of = 'producer pay' }, ",
     )];
-    replay("h-shared", &both, same_acks).code(0);
-    replay("h-shared", &[("producer log", "topic orders")], "").code(0);
+    replay("shared-partition-mixed-acks", &both, same_acks).code(0);
+    replay(
+        "shared-partition-mixed-acks",
+        &[("producer log", "topic orders")],
+        "",
+    )
+    .code(0);
 
     // The losses in two topics have the same cause.
     let two_topics = [
@@ -327,17 +352,33 @@ fn an_expected_loss_excuses_only_the_records_of_its_subject() {
         ("name = \"pay\",", "name = 'pay', topic = 'orders',"),
         ("producer log", "topic logs"),
     ];
-    replay("h-shared", &two_topics, same_acks).code(1);
+    replay("shared-partition-mixed-acks", &two_topics, same_acks).code(1);
 }
 
 #[test]
 fn a_link_fault_of_a_broker_has_its_fetches_but_not_its_heartbeats() {
-    assert_eq!(metric("l-link.toml", "isr_shrinks_by_leader"), Some(1.0));
-    assert_eq!(metric("l-link.toml", "brokers_fenced"), Some(0.0));
+    assert_eq!(
+        metric("follower-links-stall.toml", "isr_shrinks_by_leader"),
+        Some(1.0)
+    );
+    assert_eq!(
+        metric("follower-links-stall.toml", "brokers_fenced"),
+        Some(0.0)
+    );
 
-    replay("l-link", &[("broker = 3", "server.broker = 3")], "").code(0);
-    replay("l-link", &[("broker = 3", "server.broker = 1")], "").code(1);
-    replay("l-link", &[("broker = 3", "broker = 1")], "").code(1);
+    replay(
+        "follower-links-stall",
+        &[("broker = 3", "server.broker = 3")],
+        "",
+    )
+    .code(0);
+    replay(
+        "follower-links-stall",
+        &[("broker = 3", "server.broker = 1")],
+        "",
+    )
+    .code(1);
+    replay("follower-links-stall", &[("broker = 3", "broker = 1")], "").code(1);
 }
 
 #[test]
@@ -347,8 +388,9 @@ fn the_classic_faults_meet_a_slow_producer_that_a_weak_setting_harms() {
     let options =
         "--seeds 1 --no-shrink --strict --no-files --set topic.audit.min.insync.replicas=1";
     for first in ["0s", "50s"] {
-        let command =
-            format!("fuzz d-slow.toml {options} --set producer.cron.arrivals.first={first}");
+        let command = format!(
+            "fuzz busy-and-quiet-topic.toml {options} --set producer.cron.arrivals.first={first}"
+        );
         let got = run_in(&lab, &command).code(1);
         assert!(!got.out.contains("not fully tested"), "{}", got.shown());
     }
@@ -357,8 +399,9 @@ fn the_classic_faults_meet_a_slow_producer_that_a_weak_setting_harms() {
 #[test]
 fn only_force_replaces_an_edited_result_or_a_folder_named_parts() {
     let lab = lab();
-    let replay = |options: &str| lab.run_line(&format!("isrlab replay g-size.toml{options}"));
-    for (folder, out) in [("r", " --out r"), ("isrlab-out/g-size", "")] {
+    let replay =
+        |options: &str| lab.run_line(&format!("isrlab replay records-of-5-kb.toml{options}"));
+    for (folder, out) in [("r", " --out r"), ("isrlab-out/records-of-5-kb", "")] {
         replay(out).code(0);
         replay(out).code(0);
 
@@ -392,7 +435,7 @@ fn only_a_broker_with_a_replica_keeps_a_recovery_from_ending() {
         ("recovery_after_faults_ms", "recovery_ms"),
         ("brokers = 3", "brokers = 4"),
     ];
-    replay("j-stays-down", &edits, "")
+    replay("broker-never-returns", &edits, "")
         .code(3)
         .out_has("the run ended first");
 }
@@ -401,13 +444,13 @@ fn only_a_broker_with_a_replica_keeps_a_recovery_from_ending() {
 fn a_longer_run_is_suggested_after_a_late_burst() {
     let burst = [
         (
-            "file = \"e-calm.csv\"",
+            "file = \"calm.csv\"",
             "times = ['55s', '56s', '57s'], records = [4000, 4000, 4000]",
         ),
         ("<= 2s", "<= 1m"),
     ];
-    let short = replay("e-load", &burst, "").code(3);
+    let short = replay("recorded-load", &burst, "").code(3);
     let (_, advice) = short.out.split_once("try --duration ").unwrap();
     let duration = advice.split(' ').next().unwrap();
-    replay("e-load", &burst, &format!("--duration {duration}")).code(0);
+    replay("recorded-load", &burst, &format!("--duration {duration}")).code(0);
 }

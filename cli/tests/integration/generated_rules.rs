@@ -229,6 +229,7 @@ fn a_harm_that_needs_a_controller_is_left_to_the_fuzzer() {
 }
 
 #[test]
+#[ignore = "takes over 25 s: .ci/run"]
 fn some_rules_that_pass_the_model_do_no_harm() {
     let rules = Vec::from_iter(single_changes().into_iter().skip(6).step_by(10));
     assert_eq!(compare(&rules, 64), [(0, 5), (1, 24), (3, 1)].into());

@@ -33,6 +33,7 @@ fn entry<'a>(output: &'a Value, property: &str) -> &'a Value {
 }
 
 #[test]
+#[ignore = "takes over 25 s: .ci/run"]
 fn a_harmful_rule_has_a_counterexample_that_replays() {
     let lab = lab();
     for (rule, property, harm) in [
@@ -90,6 +91,7 @@ fn a_harmful_rule_has_a_counterexample_that_replays() {
 }
 
 #[test]
+#[ignore = "takes over 25 s: .ci/run"]
 fn a_sound_rule_passes_for_the_clusters_that_it_names() {
     let lab = lab();
     for (rule, covers, delay) in [
@@ -114,6 +116,7 @@ fn a_sound_rule_passes_for_the_clusters_that_it_names() {
 }
 
 #[test]
+#[ignore = "takes over 25 s: .ci/run"]
 fn a_violation_in_a_larger_cluster_is_not_green() {
     let lab = lab();
     let line = format!("{CHECK} --rule minority.toml --lag 2");
@@ -148,6 +151,7 @@ fn a_violation_in_a_larger_cluster_is_not_green() {
 }
 
 #[test]
+#[ignore = "takes over 25 s: .ci/run"]
 fn only_a_frozen_high_watermark_confirms_a_rule_that_waits_for_commits() {
     let lab = lab();
     lab.write("mine.toml", "joins = 'base && hw >= epoch_start'");

@@ -1,5 +1,7 @@
 //! Tests of the `isrlab` command.
 
+mod agreement;
+mod all_cases;
 mod cases;
 mod causes;
 mod check;
@@ -10,6 +12,7 @@ mod ci;
 mod clients;
 #[path = "../../../models/tests/integration/command.rs"]
 mod command;
+mod commands;
 mod common;
 mod counterexample;
 mod default_output;
@@ -26,7 +29,6 @@ mod formulas;
 mod fuzz;
 mod gate;
 mod generated_rules;
-mod guard;
 #[cfg(unix)]
 mod harmful_rules;
 mod hostile;

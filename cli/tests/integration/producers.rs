@@ -14,7 +14,8 @@ fn column(lab: &Lab, name: &str) -> Vec<f64> {
 #[test]
 fn only_the_producer_in_the_lost_zone_breaks_the_limit() {
     let lab = lab();
-    let command = "isrlab replay clients-of.toml --properties fast.properties --out out --force";
+    let command =
+        "isrlab replay limit-for-one-producer.toml --properties fast.properties --out out --force";
     let results = lab
         .run_line(&format!("{command} --format json"))
         .code(0)
@@ -29,9 +30,12 @@ fn only_the_producer_in_the_lost_zone_breaks_the_limit() {
         "{waits:?}"
     );
 
-    let text = lab.read("clients-of.toml");
+    let text = lab.read("limit-for-one-producer.toml");
     for subject in ["producer pa", "topic orders"] {
-        lab.write("clients-of.toml", text.replace("producer pb", subject));
+        lab.write(
+            "limit-for-one-producer.toml",
+            text.replace("producer pb", subject),
+        );
         lab.run_line(command).code(1).out_has(subject);
     }
 }
@@ -125,8 +129,8 @@ fn an_override_can_address_all_producers() {
 fn every_row_of_a_trace_is_sent() {
     let lab = lab();
     for (scenario, trace) in [
-        ("gray-epoch", "trace-epoch1"),
-        ("gray-bytes", "trace-bytes"),
+        ("stalls-epoch-times", "trace-epoch-times"),
+        ("stalls-load-in-bytes", "trace-bytes"),
     ] {
         // Both traces end before the first fault.
         lab.run_line(&format!("isrlab replay {scenario}.toml --out out --force"))
@@ -134,7 +138,7 @@ fn every_row_of_a_trace_is_sent() {
         let rows = lab.rows(&format!("{trace}.csv")).len();
         assert_eq!(column(&lab, "records_offered"), [rows as f64]);
     }
-    lab.run_line("isrlab validate gray-bytes.toml")
+    lab.run_line("isrlab validate stalls-load-in-bytes.toml")
         .code(0)
         .err_has("the setting producer.app.columns is not used");
 }
@@ -143,7 +147,7 @@ fn every_row_of_a_trace_is_sent() {
 fn a_note_counts_the_rows_that_are_not_sent() {
     let lab = lab();
     lab.write("trace.csv", "time_s\n119\n120\n121\n");
-    lab.run_line("isrlab replay gray.toml --out out --force")
+    lab.run_line("isrlab replay stalls.toml --out out --force")
         .out_has("leaves out 1 of 3 rows");
     assert_eq!(column(&lab, "records_offered"), [2.0]);
 }
@@ -151,9 +155,9 @@ fn a_note_counts_the_rows_that_are_not_sent() {
 #[test]
 fn a_table_of_all_producers_says_whom_a_limit_applies_to() {
     for (command, has_note) in [
-        ("replay clients-of.toml", true),
+        ("replay limit-for-one-producer.toml", true),
         (
-            "sweep clients-of.toml --seeds 1 --vary producer.request.timeout.ms=3s,30s",
+            "sweep limit-for-one-producer.toml --seeds 1 --vary producer.request.timeout.ms=3s,30s",
             true,
         ),
         ("replay clients.toml", false),

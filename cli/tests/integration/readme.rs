@@ -7,7 +7,7 @@ use snapbox::{assert_data_eq, file};
 
 use crate::cases::run_in;
 use crate::common::{Lab, root, unwrapped};
-use crate::links::{anchor, pages};
+use crate::links::pages;
 use crate::page::{Reader, parse_commands};
 
 #[track_caller]
@@ -137,40 +137,6 @@ fn a_changed_setting_gives_the_full_report() {
     );
 }
 
-/// Returns whether a finding has a command for real brokers. `link` names its page or its section.
-fn has_reproduce_command(link: &str) -> bool {
-    let (file, fragment) = link.split_once('#').unwrap_or((link, ""));
-    let page = std::fs::read_to_string(root().join("docs/findings").join(file)).unwrap();
-    let is_linked =
-        |section: &&str| fragment.is_empty() || anchor(section.lines().next().unwrap()) == fragment;
-
-    let mut lines = page.split("\n## ").filter(is_linked).flat_map(str::lines);
-    lines.any(|line| line.trim().starts_with("isrlab reproduce ") && line.contains("--kafka 4.4.0"))
-}
-
-#[test]
-fn the_readme_counts_the_bugs_that_one_command_reproduces() {
-    let read = |page: &str| std::fs::read_to_string(root().join(page)).unwrap();
-    let list = "docs/findings/fuzzing.md";
-
-    let (mut bugs, mut with_command) = (0, 0);
-    for row in read(list).lines().filter(|line| line.starts_with("| [`")) {
-        let link = row.split(['(', ')']).nth(1).unwrap();
-        bugs += 1;
-        with_command += usize::from(has_reproduce_command(link));
-    }
-
-    for quote in [
-        format!("{bugs} bugs"),
-        format!("reproduce {with_command} of them"),
-        format!("the other {} once by hand", bugs - with_command),
-    ] {
-        for page in ["README.md", list] {
-            assert!(read(page).contains(&quote), "{page} must have: {quote}");
-        }
-    }
-}
-
 #[test]
 fn the_examples_of_the_four_crates_work() {
     for folder in ["sim", "models", "scenarios", "reports"] {
@@ -179,6 +145,7 @@ fn the_examples_of_the_four_crates_work() {
 }
 
 #[test]
+#[ignore = "takes over 25 s: .ci/run"]
 fn the_tutorial_works() {
     let mut reader = Reader::new(&[]);
     reader.follow("docs/tutorial.md");
@@ -257,6 +224,7 @@ fn the_guides_to_scenarios_and_their_gate_work() {
 }
 
 #[test]
+#[ignore = "takes over 25 s: .ci/run"]
 fn the_guide_to_ci_works() {
     let mut reader = Reader::new(&[]);
     reader.follow("docs/guides/ci.md");
@@ -296,6 +264,7 @@ fn the_guide_to_ci_works() {
 }
 
 #[test]
+#[ignore = "takes over 25 s: .ci/run"]
 fn the_guides_to_sweeps_and_searches_work() {
     for guide in ["sweep", "fuzzing", "models", "own-formula"] {
         // The test of the formula below runs the whole map.

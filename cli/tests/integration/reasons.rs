@@ -47,7 +47,7 @@ fn a_producer_inside_a_lost_zone_is_named_and_its_wait_comes_first() {
     assert_has(&out, "Only producer pa in rack a waited that long.");
     assert_has(&reasons, "only producer pa in rack a");
 
-    let (_, reasons) = replay_fast("clients-bc.toml", 0);
+    let (_, reasons) = replay_fast("producers-outside-lost-zone.toml", 0);
     assert!(!reasons.contains("only"), "{reasons}");
 }
 
@@ -66,7 +66,7 @@ fn the_lag_limit_ends_the_outage_of_a_cut_between_two_zones() {
 fn repeated_waits_for_a_follower_outside_the_isr_are_counted() {
     let lab = lab();
     let got = lab
-        .run_line("isrlab replay gray.toml --rule hyst.toml -v --out o")
+        .run_line("isrlab replay stalls.toml --rule calm.toml -v --out o")
         .code(1);
     let out = unwrapped(&got.out);
     assert_has(
@@ -88,11 +88,11 @@ fn repeated_waits_for_a_follower_outside_the_isr_are_counted() {
 fn a_custom_rule_is_the_cause_if_the_guarantee_holds_without_it() {
     let lab = lab();
     let got = lab
-        .run_line("isrlab replay gray.toml --rule hyst.toml --out o")
+        .run_line("isrlab replay stalls.toml --rule calm.toml --out o")
         .code(1);
     let out = unwrapped(&got.out);
-    assert_has(&out, "(cause: the rule hyst)");
-    assert_has(&out, "It holds without the rule hyst.");
+    assert_has(&out, "(cause: the rule calm)");
+    assert_has(&out, "It holds without the rule calm.");
     assert_has(&out, "fetches all new records at least every 15");
     assert!(
         !out.contains("unknown") && !out.contains("new bug"),

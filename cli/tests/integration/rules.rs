@@ -152,7 +152,7 @@ fn a_rule_that_a_file_or_the_model_cannot_express_gets_advice() {
     for (name, advice) in [
         ("ewma", "cli/examples/rule.rs"),
         ("throughput", "cli/examples/rule.rs"),
-        ("throughput2", "cli/examples/rule.rs"),
+        ("throughput-without-division", "cli/examples/rule.rs"),
         ("adaptive", "(c && a) || (!c && b)"),
         ("gaining", "isrlab fuzz"),
     ] {
@@ -169,7 +169,7 @@ fn a_part_that_was_never_tested_is_listed_once() {
     let lab = Lab::new();
     lab.write(
         "r.toml",
-        include_str!("../../../scenarios/tests/new-users/hyst2.toml"),
+        include_str!("../../../scenarios/tests/new-users/awaits-calm-outsiders.toml"),
     );
     let got = lab.run_line("isrlab check isr --rule r.toml --set rule.fast=5s --set min.insync.replicas=2 --gap 1 --followers 1 --allow all");
     let text = crate::common::unwrapped(&got.out);

@@ -5,7 +5,7 @@ use crate::common::{Lab, root};
 /// Returns a folder with the files of a new user.
 fn lab() -> Lab {
     let lab = Lab::new();
-    for name in ["gray.toml", "hyst3.toml", "prod.toml", "trace.csv"] {
+    for name in ["stalls.toml", "isr-only.toml", "prod.toml", "trace.csv"] {
         let path = root().join("scenarios/tests/new-users").join(name);
         std::fs::copy(path, lab.path(name)).unwrap();
     }
@@ -13,7 +13,7 @@ fn lab() -> Lab {
 }
 
 const GRAY: &str =
-    "isrlab sweep gray.toml --rule hyst3.toml --allow stays-in-isr --plot unavailable_ms";
+    "isrlab sweep stalls.toml --rule isr-only.toml --allow stays-in-isr --plot unavailable_ms";
 
 #[test]
 fn a_grid_over_a_rule_has_one_baseline_and_paired_differences() {
@@ -37,17 +37,17 @@ fn a_grid_over_a_rule_has_one_baseline_and_paired_differences() {
 #[test]
 fn each_difference_is_that_of_its_own_runs_whichever_profile_is_first() {
     let lab = lab();
-    lab.write("other.toml", lab.read("hyst3.toml"));
+    lab.write("other.toml", lab.read("isr-only.toml"));
     let columns = [
-        "rule.hyst3.fast_ms",
+        "rule.isr-only.fast_ms",
         "fault.gc.for_ms",
         "rule.other.fast_ms",
     ];
-    let keys = "--vary rule.hyst3.fast=1s,2s --vary fault.gc.for=4s,5s --vary rule.other.fast=500ms,1500ms,3s";
+    let keys = "--vary rule.isr-only.fast=1s,2s --vary fault.gc.for=4s,5s --vary rule.other.fast=500ms,1500ms,3s";
 
     for first in [
-        "kafka-4.4 --profile kafka-4.4+hyst3",
-        "kafka-4.4+hyst3 --profile kafka-4.4",
+        "kafka-4.4 --profile kafka-4.4+isr-only",
+        "kafka-4.4+isr-only --profile kafka-4.4",
     ] {
         lab.run_line(&format!(
             "{GRAY} --rule other.toml {keys} --profile {first} --profile kafka-4.4+other --duration 20s --seeds 2 --out o --force"
@@ -118,7 +118,7 @@ fn a_sweep_of_a_rule_draws_means_and_offers_a_run_with_the_rule() {
         "{GRAY} --plot unavailable_ms_max --vary rule.fast=1s,2s --duration 25s --seeds 3 --out o"
     ))
     .code(0)
-    .out_has("--profile kafka-4.4+hyst3");
+    .out_has("--profile kafka-4.4+isr-only");
     let svg = lab.read("o/differences-unavailable_ms_max.svg");
     assert!(svg.contains("mean of 3 seeds") && !svg.contains("maximum of"));
 }

@@ -112,6 +112,7 @@ proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
+    #[ignore = "takes over 25 s: .ci/run"]
     fn the_bounds_follow_their_formulas(setting in prop_oneof![4 => small_setting(1, 6), 1 => small_setting(2, 2)]) {
         for (start, (behaviour, focus)) in iproduct!(Start::ALL, SEARCHES) {
             let setting = Setting { start, behaviour, focus, ..setting.clone() };

@@ -64,6 +64,7 @@ fn bound(rule: &str, options: &str, counter: &Counter) -> u16 {
 }
 
 #[test]
+#[ignore = "takes over 25 s: .ci/run"]
 fn each_printed_rule_has_the_bounds_of_the_built_in_one() {
     for isr_profile in IsrProfile::ALL {
         let values = values(library(isr_profile.name()), "writes=1");
@@ -194,6 +195,7 @@ fn verdict(rule: &str, options: &str, property: &str) -> (Verdict, String) {
 }
 
 #[test]
+#[ignore = "takes over 25 s: .ci/run"]
 fn unsafe_rules_violate_a_guarantee() {
     for rule in [
         "high.watermark.waits = 'false'",

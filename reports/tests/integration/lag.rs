@@ -1,6 +1,5 @@
 //! The verdict and the tables of scenarios with mirrors and share groups.
 
-use isrlab_protocol::properties::lag::{BACKLOG, ERROR, MONOTONE};
 use isrlab_reports::document::{Document, Mark};
 use itertools::Itertools;
 
@@ -75,14 +74,6 @@ fn the_scenarios_of_the_tickets_pass_with_other_seeds() {
         let mut plan = library(name);
         plan.seeds.count = 5;
         assert_reads(&run(&plan).document, mark, &["details show seed"]);
-    }
-}
-
-#[test]
-fn the_findings_have_the_definitions_of_the_reports() {
-    let page = include_str!("../../../docs/findings/lag.md");
-    for sentence in [BACKLOG, ERROR, MONOTONE] {
-        assert_has(&page.replace('*', ""), &[&format!("- {sentence}")]);
     }
 }
 

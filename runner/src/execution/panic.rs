@@ -7,7 +7,7 @@ use std::cell::RefCell;
 use std::panic::{self, AssertUnwindSafe};
 use std::sync::Once;
 
-/// The number of components at the end of a path that a location keeps, as in `runner/src/execution/panic.rs`.
+/// The number of components at the end of a path that a location keeps, as in `src/execution/panic.rs`.
 const PATH_COMPONENTS: usize = 3;
 
 /// A panic that was caught.
@@ -57,10 +57,6 @@ mod tests {
     fn a_panic_has_its_message_and_place() {
         let caught = super::catch_panic(|| panic!("as planned")).err().unwrap();
         assert_eq!(caught.message, "as planned");
-        assert!(
-            caught
-                .location
-                .starts_with("runner/src/execution/panic.rs:")
-        );
+        assert!(caught.location.starts_with("src/execution/panic.rs:"));
     }
 }

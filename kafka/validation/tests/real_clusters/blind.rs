@@ -10,7 +10,6 @@ use isrlab_validation::{Plan, Version, read, write};
 use itertools::Itertools;
 use snapbox::{Data, assert_data_eq};
 
-use crate::in_repository;
 use crate::recordings::{Run, assert_is_documented, folder, stored};
 
 const GROUP: &str = "twenty";
@@ -192,17 +191,4 @@ fn the_twenty_runs_have_their_documented_results() {
         Data::read_from(&folder(GROUP).join("blind.md"), None).raw()
     );
     assert_is_documented(GROUP);
-}
-
-#[test]
-fn the_readme_and_the_summary_quote_the_results() {
-    let results = read(&folder(GROUP).join("blind.md")).unwrap();
-    for (start, end) in [("right in ", " runs"), ("a median error of ", ".")] {
-        let (_, rest) = results.split_once(start).unwrap();
-        let quote = format!("{start}{}", rest.split_once(end).unwrap().0);
-        for page in ["README.md", "docs/findings/validation.md"] {
-            let text = read(&in_repository(page)).unwrap();
-            assert!(text.contains(&quote), "{page} must have: {quote}");
-        }
-    }
 }

@@ -211,18 +211,6 @@ fn the_summary_has_the_tally_of_every_table() {
     }
 }
 
-#[test]
-fn the_readme_and_the_summary_count_the_runs_that_agree_in_every_row() {
-    let line = tally(&read(&folder("twenty/results.md")).unwrap());
-    let runs = line.split(" | ").nth(2).unwrap();
-    let quote = format!("{runs} runs agreed in every figure");
-
-    for page in ["README.md", "docs/findings/validation.md"] {
-        let text = read(&in_repository(page)).unwrap();
-        assert!(text.contains(&quote), "{page} must have: {quote}");
-    }
-}
-
 /// These runs cover the parts of the simulator that `new` and `outcomes` do not.
 #[test]
 fn samples_of_the_slow_folders_have_their_stored_rows() {

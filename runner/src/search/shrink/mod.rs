@@ -21,7 +21,7 @@ use isrlab_sim::spec::invariant::Invariant;
 use oracle::Oracle;
 pub use oracle::checks;
 use search::{Margin, Search};
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 
 pub use crate::execution::fuzz_results::SeedCount;
 use crate::{Check, CheckId, Control, Finding, RunError};

@@ -1,14 +1,6 @@
-//! The four tickets, and each command once. The tests in `integration` cover the options and errors.
+//! The four tickets, and each command once. The other files cover the options and errors.
 
-#![allow(dead_code, reason = "the integration tests use the other helpers")]
-
-mod agreement;
-#[path = "../integration/cases.rs"]
-mod cases;
-#[path = "../integration/common.rs"]
-mod common;
-
-use common::{Lab, SMALL};
+use crate::common::{Lab, SMALL};
 
 /// KAFKA-4485, KAFKA-14112, KIP-1226 and KAFKA-3026.
 #[test]

@@ -1,0 +1,244 @@
+//! The guard pins the results of every library scenario and test case, so that no change alters them unnoticed.
+//!
+//! `guard.csv` has one row for each scenario and profile, with its verdicts and its main metrics.
+//! No wording, figure or file layout affects it.
+//!
+//! Each scenario is a test, such as `guard::library/kafka-4485`. With `SNAPSHOTS=overwrite`, the tests that run replace
+//! their rows.
+
+#[expect(dead_code, reason = "the integration tests use the other helpers")]
+#[path = "integration/common.rs"]
+mod common;
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+use std::sync::{Arc, Mutex};
+
+use clap::Parser;
+use isrlab_sim::summary::MetricId;
+use libtest_mimic::{Arguments, Conclusion, Failed, Trial};
+use serde_json::Value;
+
+use common::{Lab, files, root};
+
+/// The prefix of the names in the table, and the folder with the scenarios.
+const GROUPS: [(&str, &str); 4] = [
+    ("library", "scenarios/library"),
+    ("case", "scenarios/tests/cases"),
+    ("outcome", "kafka/validation/recordings/outcomes"),
+    ("timing", "kafka/validation/scenarios"),
+];
+
+const VERDICTS: [&str; 5] = ["scenario", "exit", "exit_strict", "profile", "violations"];
+
+/// In the table, they are rounded to whole numbers.
+const METRICS: [MetricId; 11] = [
+    MetricId::IsrShrinks,
+    MetricId::IsrExpands,
+    MetricId::LeaderChanges,
+    MetricId::UnderReplicatedMs,
+    MetricId::UnavailableMsMax,
+    MetricId::RecordsKept,
+    MetricId::RecordsLost,
+    MetricId::RecordsFailed,
+    MetricId::RecordsDuplicated,
+    MetricId::MirrorBacklogMax,
+    MetricId::ShareBacklogMax,
+];
+
+/// The exit code for a scenario that is refused.
+const BAD_INPUT: i32 = 2;
+
+/// The rows of each scenario, by its name.
+type Table = BTreeMap<String, Vec<Vec<String>>>;
+
+/// One scenario of the table.
+#[derive(Clone)]
+struct Entry {
+    group: &'static str,
+    /// The first column, such as `library/kafka-4485`.
+    name: String,
+    path: PathBuf,
+}
+
+/// The options of a test program. `cargo test` can pass several filters, and [`Arguments`] has only the first.
+#[derive(Parser)]
+struct Options {
+    #[command(flatten)]
+    arguments: Arguments,
+    /// Further filters
+    more_filters: Vec<String>,
+}
+
+fn main() -> ExitCode {
+    let path = root().join("cli/tests/guard.csv");
+    let overwrites = std::env::var("SNAPSHOTS").is_ok_and(|action| action == "overwrite");
+    let entries = entries();
+    let stored = read_table(&path);
+
+    let is_gone = |name: &&String| entries.iter().all(|entry| entry.name != **name);
+    let gone = Vec::from_iter(stored.keys().filter(is_gone).cloned());
+    let mut trials = vec![Trial::test("guard::every_row_has_a_scenario", move || {
+        if gone.is_empty() || overwrites {
+            return Ok(());
+        }
+        Err(format!("guard.csv has rows for {gone:?}").into())
+    })];
+
+    let table = Arc::new(Mutex::new(stored));
+    for entry in entries.iter().cloned() {
+        let table = Arc::clone(&table);
+        trials.push(Trial::test(format!("guard::{}", entry.name), move || {
+            let rows = replay(&entry)?;
+            let old_rows = table.lock().unwrap().insert(entry.name, rows.clone());
+            if overwrites {
+                return Ok(());
+            }
+            compare(&old_rows.unwrap_or_default(), &rows)
+        }));
+    }
+
+    let conclusion = run(trials);
+    if overwrites {
+        write_table(&path, &entries, &table.lock().unwrap());
+    }
+    conclusion.exit_code()
+}
+
+/// Runs the trials that the command line selects.
+fn run(mut trials: Vec<Trial>) -> Conclusion {
+    let Options {
+        mut arguments,
+        more_filters,
+    } = Options::parse();
+
+    if !more_filters.is_empty() {
+        let filters = Vec::from_iter(arguments.filter.take().into_iter().chain(more_filters));
+        let matches = |name: &str, filter: &str| {
+            name == filter || (!arguments.exact && name.contains(filter))
+        };
+        trials.retain(|trial| filters.iter().any(|filter| matches(trial.name(), filter)));
+    }
+    libtest_mimic::run(&arguments, trials)
+}
+
+/// Returns the scenarios in the order of the table: by group, and then by the name of the file.
+fn entries() -> Vec<Entry> {
+    let mut entries = Vec::new();
+    for (group, folder) in GROUPS {
+        let mut paths = files(&root().join(folder));
+        paths.retain(|path| path.extension() == Some("toml".as_ref()));
+        paths.sort_by(|one, other| one.file_name().cmp(&other.file_name()));
+
+        entries.extend(paths.into_iter().map(|path| Entry {
+            group,
+            name: format!("{group}/{}", path.file_stem().unwrap().display()),
+            path,
+        }));
+    }
+    entries
+}
+
+fn header() -> Vec<&'static str> {
+    [&VERDICTS[..], &METRICS.map(|id| id.metric().name)].concat()
+}
+
+fn read_table(path: &Path) -> Table {
+    let mut table = Table::new();
+    for row in csv::Reader::from_path(path).unwrap().into_deserialize() {
+        let row: Vec<String> = row.unwrap();
+        table.entry(row[0].clone()).or_default().push(row);
+    }
+    table
+}
+
+fn write_table(path: &Path, entries: &[Entry], table: &Table) {
+    let mut writer = csv::Writer::from_writer(Vec::new());
+    writer.write_record(header()).unwrap();
+    for row in entries
+        .iter()
+        .filter_map(|entry| table.get(&entry.name))
+        .flatten()
+    {
+        writer.write_record(row).unwrap();
+    }
+    std::fs::write(path, writer.into_inner().unwrap()).unwrap();
+}
+
+/// Fails with both versions of the rows if they differ.
+fn compare(stored: &[Vec<String>], actual: &[Vec<String>]) -> Result<(), Failed> {
+    if stored == actual {
+        return Ok(());
+    }
+
+    let mut message = format!("        {}\n", header().join(","));
+    for (label, rows) in [("stored", stored), ("actual", actual)] {
+        message.extend(
+            rows.iter()
+                .map(|row| format!("{label}: {}\n", row.join(","))),
+        );
+    }
+    message +=
+        "If the change is right, store it with SNAPSHOTS=overwrite, and explain it in the commit.";
+    Err(message.into())
+}
+
+/// Returns the rows of a scenario.
+fn replay(entry: &Entry) -> Result<Vec<Vec<String>>, Failed> {
+    let path = entry.path.to_str().unwrap();
+    let replay = ["replay", path, "--no-files", "--format=json"];
+    let strict = Lab::new().run(&[&replay[..], &["--strict"]].concat());
+    // --strict only adds ways to fail.
+    let code = match strict.code {
+        0 => 0,
+        _ => Lab::new().run(&replay).code,
+    };
+
+    // Overwriting the table must not accept these failures. Only the cases about verdicts may fail or be refused.
+    let is_about_verdicts = entry.path.parent().unwrap().ends_with("verdicts");
+    if entry.group == "case" && !is_about_verdicts && code != 0 {
+        return Err(format!("isrlab replay {path} exits with {code}").into());
+    }
+    if entry.group == "library" && strict.code != 0 {
+        return Err(format!("isrlab replay {path} --strict exits with {}", strict.code).into());
+    }
+
+    let mut start = vec![
+        entry.name.clone(),
+        code.to_string(),
+        strict.code.to_string(),
+    ];
+    if code == BAD_INPUT {
+        start.resize(header().len(), String::new());
+        return Ok(vec![start]);
+    }
+
+    let results = strict.json();
+    let cells = results["cells"].as_array().unwrap().iter();
+    Ok(cells
+        .map(|cell| [start.clone(), columns(&results, cell)].concat())
+        .collect())
+}
+
+/// Returns the profile, the violations and the metrics of one cell of `results`.
+fn columns(results: &Value, cell: &Value) -> Vec<String> {
+    let totals = results["checks"].as_array().unwrap().iter();
+    let own = totals.filter(|total| total["cell"] == cell["cell"]);
+    let mut violations = Vec::from_iter(own.filter_map(|total| {
+        let check = &total["check"];
+        let allowed_by = check.get("violation")?["allowed_by"].as_str();
+        let note = allowed_by.map_or(String::new(), |setting| format!(" allowed by {setting}"));
+        let [name, cause] = ["name", "cause"].map(|key| check[key].as_str().unwrap());
+        Some(format!("{name}:{cause}{note}"))
+    }));
+    violations.sort();
+    let profile = cell["profile"].as_str().unwrap().to_owned();
+    let metrics = METRICS.map(|id| {
+        format!(
+            "{:.0}",
+            cell["metrics"][id.metric().name]["max"].as_f64().unwrap()
+        )
+    });
+    [&[profile, violations.join("; ")][..], &metrics].concat()
+}
