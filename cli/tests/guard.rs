@@ -17,6 +17,7 @@ use std::sync::{Arc, Mutex};
 
 use clap::Parser;
 use isrlab_sim::summary::MetricId;
+use itertools::Itertools;
 use libtest_mimic::{Arguments, Conclusion, Failed, Trial};
 use serde_json::Value;
 
@@ -137,6 +138,9 @@ fn entries() -> Vec<Entry> {
             path,
         }));
     }
+
+    let repeated = entries.iter().map(|entry| &entry.name).duplicates().next();
+    assert_eq!(repeated, None, "two scenarios have this name");
     entries
 }
 
@@ -145,8 +149,14 @@ fn header() -> Vec<&'static str> {
 }
 
 fn read_table(path: &Path) -> Table {
+    let mut reader = csv::Reader::from_path(path).unwrap();
     let mut table = Table::new();
-    for row in csv::Reader::from_path(path).unwrap().into_deserialize() {
+
+    // Rows under other columns say nothing, so each scenario then fails until its rows are stored again.
+    if *reader.headers().unwrap() != header() {
+        return table;
+    }
+    for row in reader.into_deserialize() {
         let row: Vec<String> = row.unwrap();
         table.entry(row[0].clone()).or_default().push(row);
     }

@@ -35,6 +35,10 @@ fn each_listed_command_has_its_exit_code() {
         .unwrap();
     }
 
+    // Several mistakes give the exit code 2, and the table is about this one.
+    lab.run_line("isrlab fuzz one-required-copy.toml --seeds 1 --out edited-results --strict")
+        .err_has("disk-loss.toml was edited");
+
     let mut wrong = Vec::new();
     for line in lab.read("cases.tsv").lines() {
         let (codes, command) = line.split_once('\t').unwrap();

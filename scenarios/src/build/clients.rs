@@ -356,7 +356,7 @@ fn arrivals(
     })
 }
 
-/// Returns the producers with their client settings, whose defaults depend on the profile.
+/// Returns the producers of the file and then those of mirrors, with client settings whose defaults depend on the profile.
 pub(super) fn producers_under(
     blueprint: &Blueprint,
     profile: &Profile,
@@ -397,14 +397,15 @@ pub(super) fn producers_under(
         }
     }
 
-    // The remaining producers belong to the tasks of mirrors.
-    let mut of_tasks = remaining.iter_mut();
     let tables = blueprint.root.zip("mirror", &blueprint.file.mirrors);
     for ((table, at), mirror) in tables.zip(&blueprint.lag.mirrors) {
-        for producer in of_tasks.by_ref().take(mirror.tasks as usize) {
-            let defaults = ClientProfile::of_mirror(profile).producer;
-            producer.settings = producer_settings(Mirror::PRODUCER, &table.settings, defaults, at)?;
-        }
+        let defaults = ClientProfile::of_mirror(profile).producer;
+        let settings = producer_settings(Mirror::PRODUCER, &table.settings, defaults, at)?;
+        let of_tasks = mirror::producers(mirror);
+        producers.extend(of_tasks.map(|producer| ProducerSpec {
+            settings,
+            ..producer
+        }));
     }
     Ok(producers)
 }
@@ -480,9 +481,8 @@ fn record_time(
 
 /// Returns the size of a topic's records; `None` if nothing sets a size, or if the sizes differ.
 fn common_record_bytes(blueprint: &Blueprint, topic: usize) -> Option<u32> {
-    // The producers of mirrors come last, and do not count.
-    let of_file = &blueprint.producers[..blueprint.producers.len() - blueprint.lag.tasks()];
-    let writers = of_file.iter().filter(|producer| producer.topic == topic);
+    let producers = blueprint.producers.iter();
+    let writers = producers.filter(|producer| producer.topic == topic);
     let table = &blueprint.file.topics[topic];
     let stored = table.record_bytes.map(u32::from);
     let mut sizes = writers.map(|producer| producer.record_bytes).chain(stored);

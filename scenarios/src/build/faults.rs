@@ -520,14 +520,10 @@ impl FaultBuilder<'_> {
 
     /// Returns all brokers and clients and the controller, except those in `excluded`.
     fn other_nodes(&self, excluded: &[spec::Node]) -> Vec<spec::Node> {
-        let Blueprint {
-            brokers, producers, ..
-        } = self.blueprint;
-        let brokers = brokers.iter().map(|broker| spec::Node::Broker(broker.id));
-        let clients = producers
-            .iter()
-            .map(|producer| producer.name.clone())
-            .chain(self.blueprint.consumer_names());
+        let brokers = self.blueprint.brokers.iter();
+        let brokers = brokers.map(|broker| spec::Node::Broker(broker.id));
+        let producers = self.blueprint.all_producer_names();
+        let clients = producers.chain(self.blueprint.consumer_names());
         let all = brokers
             .chain(clients.map(spec::Node::Client))
             .chain([spec::Node::Controller]);

@@ -103,7 +103,7 @@ pub(crate) struct Blueprint {
     /// The brokers, sorted by id.
     pub brokers: Vec<BrokerSpec>,
     pub topics: Vec<TopicSpec>,
-    /// A table with `count = N` adds N producers (clones). The client settings depend on the
+    /// Those of the file. A table with `count = N` adds N producers (clones). The client settings depend on the
     /// profile, and are set later.
     producers: Vec<ProducerSpec>,
     pub faults: Vec<FaultSpec>,
@@ -154,13 +154,11 @@ impl Blueprint {
         Ok(blueprint)
     }
 
-    /// Builds the topics, producers, mirrors and share groups. The mirrors' producers follow those of the file.
+    /// Builds the topics, producers, mirrors and share groups.
     fn add_topics_and_clients(&mut self, inputs: &mut InputFiles) -> Result<(), Problem> {
         self.topics = topics::build(self)?;
         self.producers = clients::producers(self, inputs)?;
         self.lag = lag::build(self)?;
-        self.producers
-            .extend(self.lag.mirrors.iter().flat_map(mirror::producers));
         Ok(())
     }
 
@@ -454,10 +452,17 @@ impl Blueprint {
             .chain(self.lag.share_groups.iter().map(|group| group.name.clone()))
     }
 
+    /// Returns the names of the file's producers, and of those of the mirrors' tasks.
+    fn all_producer_names(&self) -> impl Iterator<Item = String> {
+        let of_file = self.producers.iter().map(|producer| producer.name.clone());
+        let of_tasks = self.lag.mirrors.iter().flat_map(mirror::producers);
+        of_file.chain(of_tasks.map(|producer| producer.name))
+    }
+
     /// Returns the clients that a name refers to: one producer, all clones of a table, a mirror's clients,
     /// or a share group.
     fn clients_named(&self, name: &str, at: &Location) -> Result<Vec<String>, Problem> {
-        if self.producers.iter().any(|producer| producer.name == name)
+        if self.all_producer_names().any(|producer| producer == name)
             || self.lag.share_groups.iter().any(|group| group.name == name)
         {
             return Ok(vec![name.to_owned()]);

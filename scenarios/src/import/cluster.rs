@@ -6,7 +6,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use isrlab_protocol::Profile;
 use isrlab_protocol::controller::ControllerKind;
-use isrlab_protocol::profile::KafkaVersion;
 use isrlab_sim::spec::{BrokerSpec, TopicSpec};
 use itertools::Itertools;
 
@@ -110,8 +109,7 @@ impl StatedCluster {
     /// Records a version such as `3.9.1` or `3.9-IV0`.
     fn add_version(&mut self, text: &str, place: String) {
         let numbers = text.split_once("-IV").map_or(text, |(numbers, _)| numbers);
-        let version = KafkaVersion::from_name(numbers);
-        let profile = version.and_then(|version| Profile::covering(version, None));
+        let profile = Profile::covering_name(numbers);
         self.versions.push(StatedVersion { profile, place });
     }
 

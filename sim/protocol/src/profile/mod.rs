@@ -287,6 +287,12 @@ impl Profile {
         is_in_series.then_some(profile)
     }
 
+    /// Like [`Self::covering`], for a name such as `3.9.1`, `v3.9` or `kafka-3.9-zk`.
+    pub fn covering_name(name: &str) -> Option<Profile> {
+        let (version, controller) = split_name(name)?;
+        Profile::covering(version, controller)
+    }
+
     /// Returns the profile with the defects `added` and without the defects `fixed`.
     pub fn with_defects(&self, added: &[Defect], fixed: &[Defect]) -> Profile {
         let defects = self.defects.with(added).without(fixed);
@@ -447,7 +453,7 @@ fn last_release_before(version: KafkaVersion) -> Option<KafkaVersion> {
 /// Says why a version number selects no profile.
 fn version_hint(name: &str) -> Option<String> {
     let (version, controller) = split_name(name)?;
-    let has_no_zookeeper = controller.is_some() && version >= KafkaVersion::new(4, 0);
+    let has_no_zookeeper = controller.is_some() && version.with_zero() >= KafkaVersion::new(4, 0);
 
     // A series before 1.0 has three numbers, so `0.11` is also tried as `0.11.0`.
     let profile = Profile::covering(version, controller)
@@ -523,6 +529,7 @@ mod tests {
             ("3.9.1-zk", "did you mean kafka-3.9-zk?"),
             ("kafka-0.11", "did you mean kafka-0.11.0?"),
             ("kafka-4.0.1-zk", "removed ZooKeeper"),
+            ("4-zk", "removed ZooKeeper"),
             ("kafka-3.9.99", "is 3.9.2, so use kafka-3.9 ("),
             ("kafka-3.8.2-zk", "is 3.8.1, so use kafka-3.8-zk ("),
             ("kafka-1.2.0", "none covers"),
