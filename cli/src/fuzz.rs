@@ -17,7 +17,7 @@ use isrlab_sim::engine::SimDuration;
 use crate::execute::{Remote, Rerun, RunOptions, parts_path};
 use crate::output::Error;
 use crate::progress::with_progress;
-use crate::scenario::{apply, print_notes};
+use crate::scenario::{apply, print_notes_for};
 use crate::{examples, interrupt};
 
 #[derive(Debug, Args)]
@@ -55,7 +55,7 @@ fn fuzzer(args: &FuzzArgs) -> Result<Fuzzer, Error> {
         None => apply(random_cluster(), &input, ByDefault::Rules)?,
     };
 
-    print_notes(&scenario, &[]);
+    print_notes_for(&scenario, &[], &args.run.output);
     if let Some(fixed) = with_default_fixes(&scenario)? {
         args.run.output.note(
             "note: the search applies all our proposed fixes of Kafka's bugs, so that it tests your rule; --set fixed=none keeps the bugs",

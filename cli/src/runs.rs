@@ -24,7 +24,7 @@ use crate::execute::{Remote, Rerun, RunOptions, parts_path};
 use crate::interrupt;
 use crate::output::Error;
 use crate::progress::with_progress;
-use crate::scenario::print_notes;
+use crate::scenario::print_notes_for;
 
 #[derive(Debug, Args)]
 pub(crate) struct ReplayArgs {
@@ -64,7 +64,7 @@ fn plan(args: &ReplayArgs) -> Result<Plan, Error> {
 pub(crate) fn replay(args: &ReplayArgs) -> Result<ExitCode, Error> {
     let options = &args.run;
     let plan = &plan(args)?;
-    print_notes(&plan.scenario, &[]);
+    print_notes_for(&plan.scenario, &[], &options.output);
     plan.check(interrupt::control())?;
 
     let mut folder = options.claim_folder(plan, plan.replay_command(), "", Rerun::SameResults)?;
@@ -87,7 +87,7 @@ pub(crate) fn sweep(args: &SweepArgs) -> Result<ExitCode, Error> {
     let options = &args.replay.run;
     let mut plan = plan(&args.replay)?.into_sweep(&args.vary, args.replay.seeds)?;
     plan.plots.clone_from(&args.plot);
-    print_notes(&plan.scenario, &plan.axes);
+    print_notes_for(&plan.scenario, &plan.axes, &options.output);
     plan.check(interrupt::control())?;
 
     let mut folder =

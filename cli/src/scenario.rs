@@ -10,6 +10,7 @@ use isrlab_runner::folder::Manifest;
 use isrlab_scenarios::file::ProfileName;
 use isrlab_scenarios::{Axis, ByDefault, Changes, LoadError, OutsideFiles, Scenario, key_value};
 
+use crate::args::OutputOptions;
 use crate::output;
 
 // The options of every command that runs a scenario. A doc comment would become the description of each.
@@ -193,6 +194,16 @@ pub(crate) fn default_folder(scenario: &Scenario) -> PathBuf {
 /// Warns about values on the command line that have no effect, or a surprising one.
 pub(crate) fn print_notes(scenario: &Scenario, axes: &[Axis]) {
     for note in scenario.notes(axes) {
+        output::note(&format!("note: {note}"));
+    }
+}
+
+/// Like [`print_notes`]. With `--verbose`, it also names the settings of `--properties` that are not used.
+pub(crate) fn print_notes_for(scenario: &Scenario, axes: &[Axis], options: &OutputOptions) {
+    print_notes(scenario, axes);
+    if options.verbose
+        && let Some(note) = scenario.other_settings_note()
+    {
         output::note(&format!("note: {note}"));
     }
 }

@@ -14,7 +14,7 @@
 //! | [`story`] | how a scenario fails, as sentences and as a sequence diagram |
 //! | [`trace`] | every event in a part of one run |
 //!
-//! The same scenario, seed and version give the same bytes on every machine and with any number of
+//! The same scenario, seed and version give the same bytes with any number of
 //! threads. No output contains a wall-clock time.
 //!
 //! A *profile* selects the rules of one Kafka version, or one ISR profile.

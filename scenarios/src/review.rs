@@ -58,6 +58,11 @@ impl Scenario {
         notes.into_iter().unique().collect()
     }
 
+    /// Names the settings of [`Scenario::with_properties`] that [`Self::notes`] only counts; `None` if there are none.
+    pub fn other_settings_note(&self) -> Option<String> {
+        self.input.properties.other_settings_note()
+    }
+
     /// Returns the user's settings that could change the result and do not take effect, so that
     /// `--strict` cannot pass. `axes` are those of a sweep.
     pub fn unused_settings(&self, axes: &[Axis]) -> Vec<UnusedSetting> {

@@ -318,6 +318,12 @@ impl SchemaNode {
         })
     }
 
+    /// Returns the name and the summary of each choice that has a description.
+    pub(crate) fn described_choices(self) -> impl Iterator<Item = (&'static str, &'static str)> {
+        self.variants()
+            .map(|variant| (variant.text("const"), variant.summary()))
+    }
+
     /// Returns the `oneOf` alternatives of an enumeration whose variants have descriptions.
     fn variants(self) -> impl Iterator<Item = Self> {
         let variants = self.0.variants.get_or_init(|| {

@@ -67,6 +67,41 @@ pub(crate) fn did_you_mean<'a>(name: &str, names: impl Iterator<Item = &'a str>)
     nearest(name, names).map(|near| format!("did you mean \"{near}\"?"))
 }
 
+/// Suggests the choice that has the most words of `name`, in its own name or else in its description.
+///
+/// A word also matches a longer one, so `kill` finds "is killed". Of equally good choices, a `common` one wins.
+pub(crate) fn nearest_by_meaning<'a>(
+    name: &str,
+    choices: impl Iterator<Item = (&'a str, &'a str)>,
+    common: &[&str],
+) -> Option<String> {
+    let words_of = |text: &str| {
+        let words = text.split(|c: char| !c.is_alphanumeric());
+        Vec::from_iter(words.filter(|word| word.len() > 1).map(str::to_lowercase))
+    };
+    let wanted = words_of(name);
+    let matches_in = |text: &str| {
+        let words = words_of(text);
+        let is_found = |start: &&String| words.iter().any(|word| word.starts_with(*start));
+        wanted.iter().filter(is_found).count()
+    };
+
+    let scored = choices.map(|(choice, description)| {
+        let score = (
+            matches_in(&format!("{choice} {description}")),
+            common.contains(&choice),
+            matches_in(choice),
+        );
+        (score, choice, description)
+    });
+    let (_, choice, description) = scored
+        .filter(|((matches, ..), ..)| *matches > 0)
+        .min_by_key(|(score, ..)| std::cmp::Reverse(*score))?;
+
+    let first_sentence = description.split(". ").next()?.trim_end_matches('.');
+    Some(format!("did you mean \"{choice}\"? {first_sentence}."))
+}
+
 /// Suggests up to three of the `names` that are metrics with this word in their label, such as `outage`.
 pub(crate) fn labelled_metrics<'a>(
     word: &str,

@@ -2,7 +2,7 @@
 //!
 //! [`Simulation`] is the entry point. It takes a [`spec::ClusterSpec`] and a seed, reports events to
 //! an [`event::Observer`], and returns a [`summary::RunSummary`]. The same specification and seed
-//! give the same run on every machine.
+//! give the same run. Nothing in it depends on the platform by design, but we have tested only x86-64 Linux.
 //!
 //! Brokers and the controller are state machines in [`protocol`], the crate that holds Kafka's
 //! rules. This crate gives them a clock, a network and faults. Start reading at `world/mod.rs`.

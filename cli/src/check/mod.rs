@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 pub(crate) use args::{CheckArgs, ExploreArgs};
 use args::{Common, Show};
 pub(crate) use explore::explore;
-use isrlab_checker::Verdict;
+use isrlab_checker::{PropertyKind, Verdict};
 use isrlab_models::CheckError;
 use isrlab_models::check::{Cell, Progress, Request, Results};
 use isrlab_models::parameter::{Argument, Values};
@@ -197,9 +197,12 @@ fn note_how_to_play(common: &Common, results: &Results, saved: Option<&Path>) {
 
 /// Returns the command that shows the most important counterexample.
 fn counterexample_command(args: &CheckArgs, values: &Values, results: &Results) -> Option<String> {
-    let cell = results
-        .selected_cells()
-        .find(|cell| cell.verdict == Verdict::Violated || cell.is_unconfirmed)?;
+    // The table omits a secondary probe, so its name would mean nothing to the reader.
+    let is_omitted = |cell: &Cell| {
+        cell.kind == PropertyKind::Probe && results.secondary.contains(&cell.property.as_str())
+    };
+    let mut cells = results.selected_cells().filter(|cell| !is_omitted(cell));
+    let cell = cells.find(|cell| cell.verdict == Verdict::Violated || cell.is_unconfirmed)?;
 
     let profile = cell.profile.as_str();
     let mut command = format!("isrlab check {}", results.check);

@@ -45,6 +45,7 @@ impl Results {
         };
 
         notes.extend(plan.scenario.notes(&plan.axes));
+        notes.extend(plan.scenario.other_settings_note());
         Ok(Results {
             outcome: totals.outcome(),
             runs: records.into_iter().map(run).collect(),
@@ -61,7 +62,7 @@ pub struct Run {
     pub profile: String,
     /// The value of each varied key; empty in a replay.
     pub settings: BTreeMap<String, String>,
-    /// The random seed. The same scenario and seed give the same run on every machine.
+    /// The random seed. The same scenario and seed give the same run.
     pub seed: u64,
     /// Kafka's guarantees, and the scenario's expectations and invariants.
     pub checks: Vec<Check>,

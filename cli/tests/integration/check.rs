@@ -118,7 +118,7 @@ fn a_violation_at_any_selected_bound_fails() {
 
 #[test]
 fn a_limit_makes_it_inconclusive_with_the_count_reached() {
-    let (code, out, _) = run(&format!("{SMALL} kip-320 --max-states 1000"));
+    let (code, out, _) = run(&format!("{SMALL} kip-320 --max-states 1000 --verbose"));
     assert_eq!(code, ExitCode::Inconclusive as u8);
     for part in [
         "? Incomplete: a search was stopped (max-states)",

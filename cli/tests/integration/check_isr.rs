@@ -160,7 +160,7 @@ const ESTABLISHED: &str = "--start established --behaviour returning";
 #[test]
 fn an_own_rule_mixes_with_a_built_in_one() {
     let line = format!(
-        "{PATIENT} {ESTABLISHED} {AT_10_S} --profile post-4485 --profile rejoin-wait --rule rejoin-wait --set rule.wait=20s"
+        "{PATIENT} {ESTABLISHED} {AT_10_S} --profile post-4485 --profile rejoin-wait --rule rejoin-wait --set rule.wait=20s --verbose"
     );
     (Lab::new().run_line(&line).code(0))
         .out_has("✓ 10 s ✓ 22.5 s")
@@ -174,7 +174,7 @@ fn the_summary_says_what_the_model_leaves_out() {
     let lab = Lab::new();
     let out = lab.run_line(&line).code(0).out;
     assert!(
-        out.contains("covers any number of followers") && !out.contains("Warning"),
+        out.contains("Bounds: any number of followers") && !out.contains("Warning"),
         "{out}"
     );
     (lab.run_line(&format!("{line} --lag 4")).code(0))
@@ -309,7 +309,7 @@ fn a_version_has_its_own_rule_and_lag_time() {
     let lab = Lab::new();
     let line =
         format!("{PATIENT} {ESTABLISHED} --followers 1 --profile kafka-2.0.1 --profile kafka-4.4");
-    (lab.run_line(&line).code(0))
+    (lab.run_line(&format!("{line} --verbose")).code(0))
         .out_has("epoch-start")
         .out_has("For kafka-2.0.1: A follower may stay behind for 10 s")
         .out_has("For kafka-4.4: A follower may stay behind for 30 s");
@@ -366,7 +366,7 @@ fn only_a_built_in_rule_promises_whom_the_high_watermark_waits_for() {
     );
     let line =
         format!("{PATIENT} --followers 1 --rule mine.toml --profile mine --profile equal-leo");
-    lab.run_line(&format!("{line} --strict"))
+    lab.run_line(&format!("{line} --strict --verbose"))
         .code(0)
         .out_has("high-watermark-advances");
     lab.run_line(&format!("{line} --require high-watermark-advances"))

@@ -137,3 +137,129 @@ fn a_part_of_a_name_gets_suggestions() {
     lab.run_line("isrlab sweep healthy --plot outage")
         .err_has("did you mean unavailable_ms_max");
 }
+
+/// Returns the lines of the verdict of a check, which is the paragraph after the question.
+fn verdict_lines(output: &str) -> usize {
+    output.split("\n\n").nth(1).unwrap().lines().count()
+}
+
+#[test]
+fn a_check_starts_with_a_short_verdict_and_its_table() {
+    for arguments in [
+        "isr",
+        "mirror-lag",
+        "share-lag",
+        "timestamps",
+        "cluster",
+        "replication --replicas 2",
+        "isr --rule hybrid --followers 1 --timeout 1h",
+        "mirror-lag --profile corrected-14112",
+        "share-lag --rule end_offset-start_offset --condition deletion",
+    ] {
+        let output = Lab::new()
+            .run_line(&format!("isrlab check {arguments}"))
+            .out;
+        let table = output.split("\n\n").nth(2).unwrap();
+        assert!(
+            verdict_lines(&output) <= 3 && table.contains('─'),
+            "{output}"
+        );
+        assert!(output.lines().count() <= 35, "{output}");
+
+        let names_ticket = output.contains("KAFKA-4485")
+            || output.contains("KIP-1226")
+            || output.contains("ticket");
+        assert!(!(arguments.contains("--rule") && names_ticket), "{output}");
+    }
+}
+
+#[test]
+fn only_a_run_that_goes_as_its_scenario_expects_is_called_as_expected() {
+    let lab = Lab::new();
+    lab.run_line("isrlab init").code(0);
+    let without_expectations = lab.read("mine.toml");
+    lab.write(
+        "plain.toml",
+        without_expectations.split("[[expect]]").next().unwrap(),
+    );
+
+    for (arguments, sentence) in [
+        ("mine.toml", "As expected."),
+        (
+            "kafka-4485 --duration 31s --profile kafka-0.10.1 --allow KAFKA-4485",
+            "Passed with a warning",
+        ),
+        ("acks-one-loses", "As expected."),
+        ("plain.toml", "Passed with a warning"),
+        ("mine.toml --duration 5s", "Passed with a warning"),
+    ] {
+        let command = format!("isrlab replay {arguments} --no-files");
+        lab.run_line(&command).code(0).out_has(sentence);
+    }
+}
+
+#[test]
+fn a_report_has_real_lists_and_folds_the_untested_guarantees() {
+    let lab = Lab::new();
+    lab.run_line("isrlab replay kip-1226 --out r").code(0);
+    let page = lab.read("r/report.html");
+    assert!(!page.contains(">- ") && page.contains("</p><ul><li>"));
+    assert!(page.contains("<details><summary>Guarantees that were not tested</summary><ul"));
+}
+
+#[test]
+fn harmless_settings_take_one_short_note() {
+    let lab = Lab::new();
+    lab.run_line("isrlab init").code(0);
+    lab.write(
+        "p",
+        "min.insync.replicas=2\nlog.dirs=/data\nnum.io.threads=8\nnum.network.threads=3",
+    );
+
+    let replay = "isrlab replay mine.toml --properties p --duration 1s --no-files";
+    let notes = lab.run_line(replay).err;
+    let notes = Vec::from_iter(notes.lines().filter(|line| line.contains("--properties")));
+    assert!(
+        matches!(notes[..], [note] if !note.contains("log.dirs")),
+        "{notes:?}"
+    );
+    lab.run_line(&format!("{replay} --verbose"))
+        .err_has("log.dirs");
+}
+
+#[test]
+fn an_unknown_kind_of_fault_gets_a_suggestion_and_the_common_kinds() {
+    let lab = Lab::new();
+    lab.run_line("isrlab init").code(0);
+    for (kind, suggestion) in [
+        ("crsh", "crash"),
+        ("kill", "crash"),
+        ("broker-down", "crash"),
+        ("gc", "pause"),
+        ("network-partition", "partition"),
+        ("latency", "link-delay"),
+        ("rolling", "rolling-restart"),
+    ] {
+        let got = lab.run_line(&format!(
+            "isrlab replay mine.toml --set fault.crash.kind={kind}"
+        ));
+        let got = got
+            .code(2)
+            .err_has(&format!("did you mean \"{suggestion}\"?"));
+        assert!(got.err.contains("power-loss") && !got.err.contains("offload-records"));
+    }
+}
+
+#[test]
+fn a_figure_omits_differences_that_are_all_0() {
+    let lab = Lab::new();
+    lab.run_line("isrlab init").code(0);
+    for (baseline, has_differences) in [("kafka-4.3", false), ("kafka-2.8", true)] {
+        lab.run_line(&format!(
+            "isrlab sweep mine.toml --profile {baseline} --profile kafka-4.4 --vary fault.crash.restart.after=1s,4s \
+             --seeds 2 --plot unavailable_ms_max --out {baseline}"
+        ));
+        let figure = lab.read(&format!("{baseline}/differences-unavailable_ms_max.svg"));
+        assert_eq!(figure.contains("paired by seed"), has_differences);
+    }
+}

@@ -216,7 +216,7 @@ fn a_harm_that_needs_a_controller_is_left_to_the_fuzzer() {
     lab.write("mine.toml", "joins = 'base && offset > previous_offset'");
     lab.run_line(&format!("{CHECK} --rule mine.toml --strict"))
         .code(0)
-        .out_has("The model has no controller")
+        .out_has("test the rule with a controller and a network")
         .out_has("isrlab fuzz --rule mine.toml");
 
     let found = harms(&lab, 256);

@@ -98,7 +98,13 @@ fn settings_of_real_brokers_are_used() {
         "--profile",
         "post-4485",
     ];
-    let got = lab.run(&[&args[..], &["--properties", "server.properties"]].concat());
+    let got = lab.run(
+        &[
+            &args[..],
+            &["--properties", "server.properties", "--verbose"],
+        ]
+        .concat(),
+    );
     let got = got
         .err_has("not simulated: log.dirs")
         .err_has("not settings of Kafka: server.properties:3")

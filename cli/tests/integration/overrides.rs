@@ -258,7 +258,7 @@ fn a_version_ignores_the_properties_that_it_lacks() {
     );
     let replay = "isrlab replay t.toml --profile kafka-3.5 --profile kafka-4.4 --format json";
     let got = lab
-        .run_line(&format!("{replay} --properties p --out r"))
+        .run_line(&format!("{replay} --properties p --out r --verbose"))
         .code(0)
         .err_has(&format!(
             "{old} has no effect under kafka-4.4; it exists under"

@@ -189,7 +189,7 @@ impl ModelFamily {
         let search = &mut Search::new(request, on_progress);
         let mut results = Results {
             check: self.name,
-            about: self.about,
+            about: self.question(values),
             profile_noun: ProfileNoun::Profile,
             survey: values.is_survey(),
             gate: request.gate.clone(),
@@ -213,6 +213,15 @@ impl ModelFamily {
             self.write_summary(request, &mut results);
         }
         Ok(results)
+    }
+
+    /// Returns the help text. The ticket at its end is left out if the check is about the user's own work.
+    fn question(&self, values: &Values) -> &'static str {
+        let is_own = values.is_given("rule") || values.is_given("invariants");
+        match self.about.split_once(" (") {
+            Some((question, _ticket)) if is_own => question,
+            _ => self.about,
+        }
     }
 
     /// Completes [`Results::summary`], which so far has only the warnings of the searches.

@@ -75,7 +75,7 @@ impl ProfileNoun {
 pub struct Results {
     /// The name of the check.
     pub check: &'static str,
-    /// The help text of the check.
+    /// The question of the check. It names no ticket if the user has given a rule or an invariant.
     pub about: &'static str,
     /// Whether the user selected no profile, rule, condition or bound. Such a check is called a survey. It
     /// fails if any result differs from `models/expected`.
@@ -89,7 +89,7 @@ pub struct Results {
     /// The heading of a column of profiles.
     #[serde(skip)]
     pub profile_noun: ProfileNoun,
-    /// The properties that are beside the check's question. In a survey, the table omits them unless they fail.
+    /// The properties that are beside the check's question. The terminal omits them unless they fail.
     #[serde(skip)]
     pub secondary: &'static [&'static str],
     /// Each property as a sentence, with its result under each profile.
@@ -105,7 +105,7 @@ pub struct Results {
     /// Whether `check isr` has demanded more frequent fetches of a follower that keeps up than a simulation does.
     #[serde(skip)]
     pub has_short_gap: bool,
-    /// The bounds of the search, in sentences.
+    /// The bounds of the search, in sentences. The first has the main ones, and should fit on one line.
     pub searched: Vec<String>,
     /// The individual results, in display order.
     pub matrix: Vec<Cell>,
@@ -129,9 +129,6 @@ pub struct Glossary {
     pub title: &'static str,
     /// Each name with its meaning.
     pub entries: Vec<(String, String)>,
-    /// Whether the terminal shows it only with `--verbose`.
-    #[serde(skip)]
-    pub is_secondary: bool,
 }
 
 /// The result for one property of one model.
@@ -328,11 +325,7 @@ impl Results {
             .map(|(name, meaning)| (name.into(), meaning.into()))
             .collect_vec();
         if !entries.is_empty() {
-            self.glossaries.push(Glossary {
-                title,
-                entries,
-                is_secondary: false,
-            });
+            self.glossaries.push(Glossary { title, entries });
         }
     }
 

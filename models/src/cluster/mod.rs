@@ -273,9 +273,9 @@ fn summarize_survey(results: &mut Results) {
     results.glossaries.push(Glossary {
         title: "Searches and their limits",
         entries,
-        is_secondary: true,
     });
-    results.searched.clear();
+    results.searched =
+        vec!["Each search has one partition, and a few brokers, records and faults.".to_owned()];
     results.profile_noun = ProfileNoun::Search;
 }
 

@@ -199,34 +199,33 @@ fn verdicts(results: &Results) -> Vec<String> {
     [failures, passes].concat()
 }
 
-/// Recommends a formula that keeps every guarantee without faults, and says what faults do to it.
-fn recommendation<M: LagModel>(searches: &[Search<'_>]) -> Vec<String> {
-    let rises = conditions_where(searches, |search| {
-        search.violates(Property::LagMonotone) && search.has(RISE_IS_REAL.name, Verdict::Holds)
-    });
-    let wrong = conditions_where(searches, |search| {
+/// Recommends a formula that keeps every guarantee without faults, and names the faults that make it wrong.
+///
+/// `flawed` are the formulas that can be wrong without faults.
+fn recommendation<M: LagModel>(searches: &[Search<'_>], flawed: &[&str]) -> Vec<String> {
+    let name = M::name_of(M::RECOMMENDED);
+    let formula = Formula::recommended(M::READER);
+    let mut lines = vec![format!("Use the formula {name}: lag = {}.", formula.text())];
+
+    let mut without_faults = "Without faults, it is monotone and reaches 0.".to_owned();
+    if !flawed.is_empty() {
+        without_faults += &format!(" {} can be wrong even then.", listed(flawed, "and"));
+    }
+    lines.push(without_faults);
+
+    let wrong = searches.iter().filter(|search| {
         search.is_too_high()
             || search.is_too_low()
             || search.violates(Property::LagReachesZero)
             || search.has(RISE_IS_REAL.name, Verdict::Violated)
     });
-
-    let mut lines = vec![
-        format!(
-            "Use the formula {}: lag = {}.",
-            M::name_of(M::RECOMMENDED),
-            Formula::recommended(M::READER).text()
-        ),
-        M::INPUTS.to_owned(),
-        "Without faults, this lag is monotone: it rises by no more than the new records."
-            .to_owned(),
-    ];
-    lines.extend(rises.map(|when| {
-        format!(
-            "It can rise further {when}, but only because more records are then left to process."
-        )
-    }));
-    lines.extend(wrong.map(|when| format!("It can be wrong in each of these cases: {when}.")));
+    let faults = wrong
+        .filter_map(|search| search.cells[0].condition.as_deref())
+        .collect_vec();
+    if !faults.is_empty() {
+        let faults = listed(&faults, "and");
+        lines.push(format!("{name} can be wrong with these faults: {faults}."));
+    }
     lines
 }
 
@@ -255,15 +254,8 @@ fn answer<M: LagModel>(results: &Results) -> Vec<String> {
         && profiles.contains(&recommended)
         && without_faults(recommended).is_some_and(keeps_guarantees);
     if can_recommend {
-        let mut lines = recommendation::<M>(&of_recommended);
         profiles.retain(|profile| without_faults(profile).and_then(flaws).is_some());
-        if !profiles.is_empty() {
-            lines.push(format!(
-                "Other formulas can be wrong even without faults ({}).",
-                profiles.join(", ")
-            ));
-        }
-        return lines;
+        return recommendation::<M>(&of_recommended, &profiles);
     }
 
     let mut lines = profiles
@@ -314,7 +306,9 @@ pub(crate) fn summarize<M: LagModel>(results: &mut Results) {
     } else {
         results.summary = [verdicts(results), answer].concat();
         set_common_limits(results);
-        results.searched.extend(different_sizes(results));
+        if let Some(sizes) = different_sizes(results) {
+            results.searched[0] += &format!(" {sizes}");
+        }
     }
 
     results.profile_noun = ProfileNoun::Formula;

@@ -72,8 +72,8 @@ impl LagModel for MirrorLag {
         MirrorProfile::Plain(MirrorFormula::Flushed),
     ];
     const RECOMMENDED: MirrorProfile = MirrorProfile::Plain(MirrorFormula::Corrected14112);
-    const PROVISO: &str = "It has no value while the topic seems to have been recreated. \
-        The signs are a negative result or a repeated offset.";
+    const PROVISO: &str = "It has no value if the result is negative, or if the source repeats an offset. \
+        The topic was then recreated.";
     const INPUTS: &str = "end_offset is the offset after the source's last record. \
         lro (last replicated offset) is the offset of the last copied record.";
     const FAULTS: &[Fault<MirrorConstants>] = &[

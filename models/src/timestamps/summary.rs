@@ -15,8 +15,7 @@ use crate::text::listed;
 
 /// Sets the summary, and defines the terms and conditions that the results use.
 pub(super) fn summarize(results: &mut Results) {
-    let mut summary = create_time_sentences(results);
-    summary.extend(log_append_time_sentences(results));
+    let summary = sentences(results);
 
     let conditions = CONDITIONS
         .iter()
@@ -48,52 +47,46 @@ pub(super) fn summarize(results: &mut Results) {
     set_summary(results, summary);
 }
 
-/// Says what CreateTime stores, what it rejects, and when it fails to reject.
-fn create_time_sentences(results: &Results) -> Vec<String> {
-    let mut sentences = Vec::new();
-    if all_hold(results, CreateTime, &[RecordTime]) {
-        sentences.push("The policy CreateTime keeps the producer's timestamp.".to_owned());
-    }
-
+/// Returns the sentences that the verdicts support, the most important first.
+fn sentences(results: &Results) -> Vec<String> {
     let within_limits = CreateTimeWithinLimits.name();
+    let monotonic = LogAppendTimeMonotonic.name();
+    let mut sentences = Vec::new();
+
     let rejects_cleanly = all_hold(
         results,
         CreateTime,
-        &[WholeBatch, RejectedLeavesLog, ValidIsAccepted],
+        &[RecordTime, WholeBatch, RejectedLeavesLog, ValidIsAccepted],
     );
     if rejects_cleanly && holds_when(results, within_limits).is_some() {
         let sentence = "CreateTime rejects the whole batch if one timestamp is too far from the leader's clock.";
         sentences.push(sentence.to_owned());
     }
-    if let Some(when) = violated_when(results, within_limits) {
-        sentences.push(format!("CreateTime can wrongly accept a batch {when}."));
-    }
-    sentences
-}
-
-/// Says what LogAppendTime stores, and when its timestamps can go backwards.
-fn log_append_time_sentences(results: &Results) -> Vec<String> {
-    let mut sentences = Vec::new();
     if all_hold(results, LogAppendTime, &[RecordTime, ValidIsAccepted]) {
-        let sentence = "The policy LogAppendTime overwrites every timestamp with the leader's clock, and rejects none.";
+        let sentence =
+            "LogAppendTime overwrites every timestamp with the leader's clock, and rejects none.";
         sentences.push(sentence.to_owned());
-    }
-    if let Some(when) = holds_when(results, LogAppendTimeMonotonic.name()) {
-        sentences.push(format!(
-            "With LogAppendTime, the timestamps of one leader never go backwards {when}."
-        ));
     }
 
     let mut causes = Vec::new();
     if verdicts(results, LogAppendTime, "monotone-on-election").contains(&Verdict::Violated) {
         causes.push("if the leader changes".to_owned());
     }
-    causes.extend(violated_when(results, LogAppendTimeMonotonic.name()));
-    let when = causes.join(", or ");
-    if !when.is_empty() {
+    causes.extend(violated_when(results, monotonic));
+    if !causes.is_empty() {
+        let when = causes.join(", or ");
         sentences.push(format!(
             "With LogAppendTime, timestamps can go backwards {when}."
         ));
+    }
+
+    if let Some(when) = holds_when(results, monotonic) {
+        sentences.push(format!(
+            "With LogAppendTime, the timestamps of one leader never go backwards {when}."
+        ));
+    }
+    if let Some(when) = violated_when(results, within_limits) {
+        sentences.push(format!("CreateTime can wrongly accept a batch {when}."));
     }
     sentences
 }

@@ -16,15 +16,18 @@ use textwrap::Options;
 pub use super::counterexample::{Detail, counterexample_text};
 use super::counterexample::{Folding, diagram};
 use super::property_table::{PropertyTable, mark};
-use super::text::{WIDTH, wrapped_lines};
+use super::text::{WIDTH, wrap, wrapped_lines};
 use super::{Block, Cell, Document, Item, Mark, Section, TableBuilder, Verdict, non_empty};
 use crate::group::grouped;
 use crate::human::{capitalized, count, counted, listed};
 
 /// The maximum number of changed results that the terminal lists.
 const LIST_MAX: usize = 6;
-/// With more profiles, the terminal's table has a row for each of them, and not for each property.
+/// The most lines of the verdict in a terminal. Further sentences follow the table.
+const VERDICT_LINES_MAX: usize = 3;
+/// With more profiles, the terminal's table has a row for each result, and not for each property.
 const PROFILES_MAX: usize = 12;
+const NO_VIOLATION: &str = "no violation";
 
 /// Selects the details that the terminal shows after the summary.
 #[derive(Default)]
@@ -45,9 +48,16 @@ pub struct CheckView {
 
 /// Builds the document of `isrlab check`. `outcome` is the worst outcome of [`Results::checks`].
 pub fn document(check: &Results, outcome: Outcome, view: &CheckView) -> Document {
+    let (verdict, later_lines) = verdict(check, outcome);
+    let later_lines = later_lines.into_iter().map(Block::note);
+    let fuzz_command = view.fuzz_command.as_ref().filter(|_| outcome.is_pass());
+
     let mut sections = vec![
-        Section::new("definitions", "Definitions", definitions(check)).without_title_in_text(),
         Section::new("properties", "Properties", overview(check, view)).without_title_in_text(),
+        Section::new("remarks", "Further results", later_lines).without_title_in_text(),
+        Section::new("definitions", "Definitions", definitions(check))
+            .without_title_in_text()
+            .verbose(),
         Section::new("extent", "What was searched", extent(check, outcome)).without_title_in_text(),
         Section::new(
             "counterexamples",
@@ -58,20 +68,19 @@ pub fn document(check: &Results, outcome: Outcome, view: &CheckView) -> Document
         Section::new("searched", "Searches", searches(check, view)),
     ];
 
-    for story in counterexample_texts(check, view) {
-        sections.push(Section::terminal_only([story]));
-    }
-    let shows_counterexample = !view.properties.is_empty()
-        || view.counterexamples.is_some()
-        || (view.shows_first && check.fails());
-    if !shows_counterexample && let Some(command) = &view.counterexample_command {
-        let next = Block::next("see a counterexample", command);
-        sections.push(Section::terminal_only([next]));
-    }
-    let fuzz_command = view.fuzz_command.as_ref().filter(|_| outcome.is_pass());
-    if let Some(command) = fuzz_command {
-        let next = Block::next("test the rule with a controller and a network", command);
-        sections.push(Section::terminal_only([next]));
+    let stories = counterexample_texts(check, view);
+    let next = next_steps(check, view, fuzz_command);
+    if stories.is_empty() && !view.verbose {
+        // Nothing follows the bounds in the terminal, so they share a paragraph with the next steps.
+        let extent = sections.iter_mut().find(|section| section.id == "extent");
+        extent.expect("it is listed above").blocks.extend(next);
+    } else {
+        sections.extend(
+            stories
+                .into_iter()
+                .map(|story| Section::terminal_only([story])),
+        );
+        sections.push(Section::terminal_only(next));
     }
 
     let mut data = json!(check);
@@ -82,10 +91,29 @@ pub fn document(check: &Results, outcome: Outcome, view: &CheckView) -> Document
         name: format!("check {}", check.check),
         title: String::new(),
         scope: check.about.to_owned(),
-        verdict: verdict(check, outcome),
+        verdict,
         sections: non_empty(sections),
         data,
     }
+}
+
+/// Suggests a counterexample unless one was requested, and then the search of `fuzz_command`.
+fn next_steps(check: &Results, view: &CheckView, fuzz_command: Option<&String>) -> Vec<Block> {
+    let shows_counterexample = !view.properties.is_empty()
+        || view.counterexamples.is_some()
+        || (view.shows_first && check.fails());
+
+    let mut steps = Vec::new();
+    if !shows_counterexample && let Some(command) = &view.counterexample_command {
+        steps.push(Block::next("see a counterexample", command));
+    }
+    if let Some(command) = fuzz_command {
+        steps.push(Block::next(
+            "test the rule with a controller and a network",
+            command,
+        ));
+    }
+    steps
 }
 
 /// Renders the HTML page for a folder that already has the other files of the check.
@@ -158,8 +186,8 @@ fn shortened(mut lines: Vec<String>) -> Vec<String> {
 }
 
 /// Builds the verdict from the changed results, the check's own summary and the caveats.
-/// The first of these lines becomes the headline.
-fn verdict(check: &Results, outcome: Outcome) -> Verdict {
+/// The first of these lines becomes the headline. Also returns those that do not fit above the table.
+fn verdict(check: &Results, outcome: Outcome) -> (Verdict, Vec<String>) {
     let mut lines = changed_results(check);
     lines.extend(check.summary.iter().cloned());
 
@@ -175,11 +203,22 @@ fn verdict(check: &Results, outcome: Outcome) -> Verdict {
     } else {
         lines.remove(0)
     };
-    Verdict {
+
+    // The mark and the indentation of a remark have the same width.
+    let height = |line: &String| wrap(line, 2, 2).lines().count();
+    let mut used = height(&headline);
+    let fitting = lines.iter().take_while(|line| {
+        used += height(line);
+        used <= VERDICT_LINES_MAX
+    });
+    let later_lines = lines.split_off(fitting.count());
+
+    let verdict = Verdict {
         mark: outcome.into(),
         headline,
         remarks: lines,
-    }
+    };
+    (verdict, later_lines)
 }
 
 /// Counts and lists the results that differ from `models/expected`.
@@ -247,7 +286,7 @@ fn definitions(check: &Results) -> Vec<Block> {
 
 /// Lays out a glossary in two columns: the names and their meanings.
 fn glossary_block(glossary: &Glossary) -> Block {
-    let Glossary { title, entries, .. } = glossary;
+    let Glossary { title, entries } = glossary;
     let width = entries
         .iter()
         .map(|(name, _)| name.len())
@@ -268,12 +307,7 @@ fn glossary_block(glossary: &Glossary) -> Block {
         dl.facts { @for (name, meaning) in entries { dt { (name) } dd { (meaning) } } }
     };
 
-    let block = Block::Rendered(format!("{title}:\n{}\n", lines.join("\n")), page);
-    if glossary.is_secondary {
-        Block::verbose([block])
-    } else {
-        block
-    }
+    Block::Rendered(format!("{title}:\n{}\n", lines.join("\n")), page)
 }
 
 /// Whether the terminal's table has a property without `--verbose`.
@@ -284,12 +318,21 @@ fn is_shown(sentence: &Sentence, check: &Results, view: &CheckView) -> bool {
         return view.properties.contains(name) || check.gate.requires(name);
     }
 
-    let is_secondary = check.survey && check.secondary.contains(&name.as_str());
-    let fails = check
+    // A survey has known violations. Under a selection, the user must also see one that --allow has accepted.
+    let is_unexcused = |result: &PropertyResult| {
+        result.kind != PropertyKind::Probe
+            && result.verdict == isrlab_checker::Verdict::Violated
+            && result.excuse.is_none()
+    };
+    let mut results = check
         .matrix
         .iter()
-        .any(|result| result.fails && result.property == *name);
-    !is_secondary || fails || check.gate.requires(name)
+        .filter(|result| result.property == *name);
+    let needs_attention =
+        results.any(|result| result.fails || (!check.survey && is_unexcused(result)));
+
+    let is_secondary = check.secondary.contains(&name.as_str());
+    !is_secondary || needs_attention || check.gate.requires(name)
 }
 
 /// Returns the table of properties. The terminal has a shorter one by default.
@@ -315,24 +358,23 @@ fn overview(check: &Results, view: &CheckView) -> Vec<Block> {
         .unique()
         .collect_vec();
     let has_conditions = check.matrix.iter().any(|result| result.condition.is_some());
-    let has_row_per_profile =
+    let has_row_per_result =
         profiles.len() > PROFILES_MAX && !has_conditions && view.properties.is_empty();
 
     let mut brief = Vec::new();
-    if has_row_per_profile {
+    if has_row_per_result {
         brief.push(profile_table(check, &profiles));
         brief.push(Block::note(
             "--verbose shows all properties, and the limits of each search.",
         ));
     } else {
         brief.extend(table(&shown));
-        if !omitted.is_empty() {
-            brief.push(Block::note(format!(
-                "The table has {} of the {} properties. --verbose shows all.",
-                shown.len(),
-                all.len()
-            )));
-        }
+        brief.push(Block::note(match omitted.len() {
+            0 => "--verbose defines the terms.".to_owned(),
+            more => {
+                format!("--verbose defines the terms, and shows {more} more of the properties.")
+            }
+        }));
     }
 
     let mut blocks = brief.into_iter().map(Block::brief).collect_vec();
@@ -340,11 +382,23 @@ fn overview(check: &Results, view: &CheckView) -> Vec<Block> {
     blocks
 }
 
-/// Returns a table with the worst result of each profile.
+/// Returns a table that groups the profiles by their worst result. Many that pass are only counted.
 fn profile_table(check: &Results, profiles: &[&String]) -> Block {
-    TableBuilder::new("", profiles.iter().copied())
-        .text(check.profile_noun.heading(), |profile| profile.to_string())
-        .text("result", |profile| worst_result(check, profile))
+    let results = profiles
+        .iter()
+        .map(|profile| (worst_result(check, profile), profile));
+    let mut rows = grouped(results);
+    rows.sort_by_key(|(result, _)| result == NO_VIOLATION);
+
+    TableBuilder::new("", &rows)
+        .text("result", |(result, _)| result.clone())
+        .text(check.profile_noun.heading(), |(result, names)| {
+            if result == NO_VIOLATION && names.len() > PROFILES_MAX {
+                format!("{} of {}", names.len(), profiles.len())
+            } else {
+                names.iter().join(", ")
+            }
+        })
         .build()
 }
 
@@ -372,7 +426,7 @@ fn worst_result(check: &Results, profile: &str) -> String {
             format!("{} violates \"{statement}\"", mark.symbol())
         }
         Some(worst) if worst.verdict == Inconclusive => "? the search did not finish".to_owned(),
-        Some(worst) if worst.verdict == Holds => "no violation".to_owned(),
+        Some(worst) if worst.verdict == Holds => NO_VIOLATION.to_owned(),
         _ => "? nothing was tested".to_owned(),
     }
 }
@@ -407,8 +461,10 @@ fn extent(check: &Results, outcome: Outcome) -> Vec<Block> {
         Mark::Ok | Mark::Unmarked => "Passed.",
     };
 
+    let bounds = check.searched.first().cloned().unwrap_or_default();
     vec![
-        Block::note(chain!(&check.searched, [&size]).join(" ")),
+        Block::brief(Block::note(bounds)),
+        Block::verbose([Block::note(chain!(&check.searched, [&size]).join(" "))]),
         Block::note(tally),
     ]
 }

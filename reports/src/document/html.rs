@@ -224,6 +224,7 @@ impl Render for Block {
             Block::Items(items) => ul.items { @for item in items { (item) } },
             Block::Rendered(_, markup) => (markup),
             Block::Collapsed(title, blocks) => details { summary { (title) } @for block in blocks { (block) } },
+            Block::Folded(title, block) => details { summary { (title) } (block) },
             Block::Verbose(blocks) => { @for block in blocks { (block) } },
             Block::Brief(_) => {},
         } }

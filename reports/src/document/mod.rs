@@ -177,6 +177,8 @@ enum Block {
     Collapsed(String, Vec<Block>),
     /// Details. The page has them, and the terminal only with `--verbose`.
     Verbose(Vec<Block>),
+    /// Details that the page collapses under this title. The terminal has them only with `--verbose`.
+    Folded(&'static str, Box<Block>),
     /// A short substitute for details. Only the terminal has it, and not with `--verbose`.
     Brief(Box<Block>),
 }
@@ -245,6 +247,25 @@ impl Block {
         )
     }
 
+    fn folded(title: &'static str, block: Block) -> Self {
+        Block::Folded(title, Box::new(block))
+    }
+
+    /// Lays out a scenario's text. Each of its `paragraphs` becomes a block, and those that start with `- ` form lists.
+    fn prose(paragraphs: &[&str], block: fn(String) -> Block) -> Vec<Self> {
+        let is_entry = |paragraph: &str| paragraph.starts_with("- ");
+        let chunks = paragraphs.chunk_by(|one, next| is_entry(one) && is_entry(next));
+        let blocks = chunks.map(|chunk| {
+            if !is_entry(chunk[0]) {
+                return block(chunk[0].to_owned());
+            }
+            let lines = chunk.iter().map(|entry| text::wrap(entry, 0, 2));
+            let markup = html! { ul { @for entry in chunk { li { (entry["- ".len()..]) } } } };
+            Block::Rendered(lines.collect(), markup)
+        });
+        blocks.collect()
+    }
+
     fn brief(block: Block) -> Self {
         Block::Brief(Box::new(block))
     }
@@ -271,7 +292,7 @@ impl Block {
             Block::Collapsed(_, blocks) | Block::Verbose(blocks) => {
                 blocks.iter().all(Block::is_empty)
             }
-            Block::Brief(block) => block.is_empty(),
+            Block::Brief(block) | Block::Folded(_, block) => block.is_empty(),
         }
     }
 }

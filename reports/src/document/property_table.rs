@@ -25,6 +25,8 @@ use crate::group::grouped;
 
 /// The narrowest column for the sentences, in characters.
 const SENTENCE_WIDTH_MIN: usize = 24;
+/// With less room beside the conditions, a sentence would take many lines. It then stands above its results.
+const BESIDE_WIDTH_MIN: usize = 40;
 /// Longer results are wrapped, if there are several columns of them.
 const RESULT_WIDTH: usize = 10;
 /// Longer lists of profiles are wrapped, and so is a single column of results.
@@ -354,12 +356,14 @@ impl PropertyTable {
         let widths = (0..self.titles.len())
             .map(|column| self.width(column))
             .collect_vec();
-        if self.layout == Layout::ProfileGroups {
+        let results_width: usize = widths.iter().map(|width| width + GAP.len()).sum();
+        let sentence_width = WIDTH.saturating_sub(results_width).max(SENTENCE_WIDTH_MIN);
+
+        let is_cramped = self.layout == Layout::ByCondition && sentence_width < BESIDE_WIDTH_MIN;
+        if self.layout == Layout::ProfileGroups || is_cramped {
             return self.stacked_text(&widths);
         }
 
-        let results_width: usize = widths.iter().map(|width| width + GAP.len()).sum();
-        let sentence_width = WIDTH.saturating_sub(results_width).max(SENTENCE_WIDTH_MIN);
         // The results come last on each line, so they need no padding.
         let halves = [sentence_width, 0];
 

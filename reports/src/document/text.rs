@@ -96,10 +96,15 @@ fn block_text(block: &Block, verbosity: Verbosity) -> String {
         Block::Verbose(details) if verbosity == Verbosity::Verbose => {
             blocks_text(details, verbosity)
         }
+        Block::Folded(_, details) if verbosity == Verbosity::Verbose => {
+            block_text(details, verbosity)
+        }
         Block::Brief(substitute) if verbosity == Verbosity::Brief => {
             block_text(substitute, verbosity)
         }
-        Block::Collapsed(..) | Block::Verbose(_) | Block::Brief(_) => String::new(),
+        Block::Collapsed(..) | Block::Folded(..) | Block::Verbose(_) | Block::Brief(_) => {
+            String::new()
+        }
     }
 }
 

@@ -829,10 +829,11 @@ impl Sheet<'_> {
     /// Draws the ticks of a named x axis. kuva has drawn those of a numeric one, so they only need room.
     fn label_x_axis(&mut self) {
         let figure = self.figure;
-        let Scale::Named(ticks) = &figure.x else {
+        let Scale::Named(values) = &figure.x else {
             self.cursor_y += LINE_HEIGHT;
             return;
         };
+        let ticks = figure.x_ticks.as_ref().unwrap_or(values);
 
         let label_width = if figure.has_categories {
             0.85 * self.plot_width() / ticks.len() as f64 - LABEL_GAP

@@ -51,6 +51,8 @@ pub struct Figure {
     /// A figure without a title is a compact strip for a page.
     pub title: String,
     pub(crate) x: Scale,
+    /// The position and the label of each tick, if a named x axis has its ticks elsewhere than at its values.
+    pub(crate) x_ticks: Option<Vec<(f64, String)>>,
     /// The label below the x axis.
     pub x_title: String,
     /// The ends of the whole x axis, in data units.

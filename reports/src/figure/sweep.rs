@@ -328,6 +328,14 @@ impl<'a> MetricPlot<'a> {
             self.notes
                 .push(format!("{omitted} more panels are in cells.csv."));
         }
+
+        // The labels are in words, and a reader needs the names of the settings too.
+        let reworded = self.grid.keys.iter().filter(|key| key.label != key.title);
+        let keys = human::listed(reworded.map(|key| &key.title));
+        if !keys.is_empty() {
+            self.notes.push(format!("The sweep varies {keys}."));
+        }
+
         Figure {
             name: format!("{prefix}-{}", self.metric.name()),
             title: description(self.metric),
@@ -393,7 +401,7 @@ impl<'a> MetricPlot<'a> {
 
             let mut name = group.names.join(", ");
             for (key, &value) in other_keys.iter().zip(fixed) {
-                name += &format!(", {} = {}", key.title, key.values[value]);
+                name += &format!(", {} = {}", key.label, key.values[value]);
             }
             let map = Row {
                 height,
@@ -529,7 +537,7 @@ impl<'a> MetricPlot<'a> {
             self.notes
                 .push(format!("{omitted} more lines are in cells.csv."));
         }
-        let legend_title = axis.other_keys.iter().map(|key| &key.title).join("; ");
+        let legend_title = axis.other_keys.iter().map(|key| &key.label).join("; ");
         Some(axis.finish(self.figure("lines", panels, 0), legend_title))
     }
 
@@ -598,27 +606,40 @@ impl<'a> MetricPlot<'a> {
                 }))
             };
 
-            let (baseline_colour, _) = LINES[0];
-            let mut series = vec![Series::new("", baseline_colour, Data::Limit(0.0))];
-            series.extend(curves(&differences));
-            let below = Row {
-                height: 110.0,
-                ..Row::new(&title, self.scale(), series)
-            };
+            let mut rows = vec![self.row(Aggregate::Mean, curves(&means).into_iter())];
+            let mut drawn = differences[..shown]
+                .iter()
+                .flat_map(|line| axis.estimates(line, fixed));
+            if drawn.any(is_not_zero) {
+                let (baseline_colour, _) = LINES[0];
+                let mut series = vec![Series::new("", baseline_colour, Data::Limit(0.0))];
+                series.extend(curves(&differences));
+                rows.push(Row {
+                    height: 110.0,
+                    ..Row::new(&title, self.scale(), series)
+                });
+            }
 
             let settings = axis.other_keys.iter().zip(fixed);
             let mut settings =
-                settings.map(|(key, &value)| format!("{} = {}", key.title, key.values[value]));
+                settings.map(|(key, &value)| format!("{} = {}", key.label, key.values[value]));
             Panel {
                 title: settings.join(", "),
-                rows: vec![self.row(Aggregate::Mean, curves(&means).into_iter()), below],
+                rows,
                 ..Panel::default()
             }
         });
-        let panels = panels.collect();
+        let panels = panels.collect_vec();
 
-        self.notes
-            .push("differences.csv has the plotted differences.".into());
+        let has_differences = |panel: &Panel| panel.rows.len() > 1;
+        if panels.iter().any(has_differences) {
+            self.notes
+                .push("differences.csv has the plotted differences.".into());
+        }
+        if !panels.iter().all(has_differences) {
+            self.notes
+                .push("Differences between the profiles are not drawn where all are 0.".into());
+        }
         if !self.limits.is_empty() && results.plan.seeds.count > 1 {
             self.notes.push(
                 "A limit applies to each run, so a run can fail although the mean is within it."
@@ -751,10 +772,32 @@ impl<'a> XAxis<'a> {
                 .push("Error bars are 95 % confidence intervals.".into());
         }
 
-        let (x_title, labels) = match self.key {
+        let (mut x_title, mut labels) = match self.key {
             Some((_, key)) => key.axis(self.is_logarithmic),
             None => (String::new(), vec![String::new()]),
         };
+        let mut x_ticks = None;
+        if let Some((_, key)) = self.key
+            && let Some((title, ticks)) = key.round_axis(self.is_logarithmic)
+        {
+            let position = |value| {
+                if self.is_logarithmic {
+                    libm::log10(value)
+                } else {
+                    value
+                }
+            };
+            let ticks = ticks
+                .into_iter()
+                .map(|(value, label)| (position(value), label));
+            x_ticks = Some(ticks.collect());
+
+            // The title has the unit of the ticks. The values under the pointer may have another, so they keep theirs.
+            x_title = title;
+            let indexes = key.ascending().into_iter();
+            labels = indexes.map(|index| key.values[index].clone()).collect();
+        }
+
         let first = self.x[0];
         let last = self.x[self.x.len() - 1];
         // The padding keeps the outer points off the edges. A category needs half its width.
@@ -765,6 +808,7 @@ impl<'a> XAxis<'a> {
         };
         Figure {
             x: Scale::Named(self.x.into_iter().zip(labels).collect()),
+            x_ticks,
             x_title,
             has_categories: self.has_categories,
             legend,
@@ -779,6 +823,14 @@ impl<'a> XAxis<'a> {
 /// Returns the estimate at a point, or one without a value if the cell has no result.
 fn estimate_at(values: &ByPoint<Estimate>, point: &[usize]) -> Estimate {
     values.get(point).copied().unwrap_or_default()
+}
+
+/// Whether an estimate or its interval differs from 0. Pairs can differ although their mean difference is 0.
+fn is_not_zero(estimate: Estimate) -> bool {
+    let has_width = estimate
+        .interval
+        .is_some_and(|interval| interval.low < interval.high);
+    has_width || estimate.value.is_some_and(|value| value != 0.0)
 }
 
 /// Whether evenly spaced cells show a key's values faithfully: they have equal ratios, or nearly equal steps.

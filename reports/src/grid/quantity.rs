@@ -15,11 +15,21 @@ pub(crate) const LOG_SCALE: &str = ", log scale";
 const LOG_SPAN_MIN: f64 = 4.0;
 /// A step on a logarithmic axis may differ from the mean step by less than this share, because values are rounded.
 const LOG_STEP_TOLERANCE: f64 = 0.1;
+/// An axis with fewer round numbers has its ticks at the key's values instead.
+const TICKS_MIN: usize = 3;
+/// A linear axis has at most this many steps between ticks, and a logarithmic one this many ticks.
+const TICKS_MAX: usize = 10;
+/// Numbers that differ by less than this share count as equal, because a range computes its values.
+const ROUNDING_ERROR: f64 = 1e-9;
 
 /// A varied key as it is shown on an axis.
 pub(crate) struct Quantity {
     /// The name, with the unit unless the values have it: `request rate (requests/s)`.
     pub title: String,
+    /// The title for a figure. It is in words even if `title` is a key: `broker session timeout`.
+    pub label: String,
+    /// Formats a number with its unit; `None` if the key has no unit.
+    format: Option<human::Format>,
     /// The formatted values, in the order of the axis.
     pub values: Vec<String>,
     /// The same values as numbers, or `None` if any is not a number.
@@ -105,34 +115,60 @@ impl Quantity {
                 .map(|value| value.text().to_owned())
                 .collect(),
         };
+        let label = match title.strip_prefix(key.key()) {
+            Some(unit) => in_words(&parts, producers) + unit,
+            None => title.clone(),
+        };
         Quantity {
             title,
+            label,
+            format,
             values,
             numbers,
             converted_column,
         }
     }
 
-    /// Returns the title of an axis, and its labels in ascending order.
-    /// A unit that all values share moves to the title, so that more labels fit.
+    /// Returns the title of an axis, and the labels of the values in ascending order.
     pub(crate) fn axis(&self, is_logarithmic: bool) -> (String, Vec<String>) {
-        let mut title = self.title.clone();
-        let mut labels = Vec::from_iter(
-            self.ascending()
-                .into_iter()
-                .map(|index| self.values[index].clone()),
-        );
+        let labels = self.ascending().into_iter();
+        let labels = labels.map(|index| self.values[index].clone());
+        self.titled(labels.collect(), is_logarithmic)
+    }
 
-        let mut units = self
-            .values
-            .iter()
-            .map(|value| value.split_once(' ').map(|(_number, unit)| unit));
+    /// Returns the title of a numeric axis, and the values and labels of ticks at round numbers.
+    ///
+    /// Returns `None` if the key's own values are round, or if too few round numbers lie between them.
+    pub(crate) fn round_axis(&self, is_logarithmic: bool) -> Option<(String, Vec<(f64, String)>)> {
+        let numbers = self.numbers.as_ref()?.iter().copied();
+        let numbers = numbers.sorted_by(f64::total_cmp).collect_vec();
+        if are_round(&numbers) {
+            return None;
+        }
+
+        let ticks = round_numbers(&numbers, is_logarithmic);
+        if ticks.len() < TICKS_MIN {
+            return None;
+        }
+        let format = self.format.unwrap_or(|number| human::trimmed(number, 6));
+        let labels = ticks.iter().copied().map(format).collect();
+        let (title, labels) = self.titled(labels, is_logarithmic);
+        Some((title, ticks.into_iter().zip(labels).collect()))
+    }
+
+    /// Returns the title of an axis with these `labels`. A unit that all share moves to the title, so that more fit.
+    fn titled(&self, mut labels: Vec<String>, is_logarithmic: bool) -> (String, Vec<String>) {
+        let mut title = self.label.clone();
+
+        // 0 is written without a unit.
+        let unit_of = |label: &String| label.split_once(' ').map(|(_, unit)| unit.to_owned());
+        let mut units = labels.iter().filter(|label| *label != "0").map(unit_of);
         if self.numbers.is_some()
             && let Ok(Some(unit)) = units.all_equal_value()
         {
             title += &format!(" ({unit})");
             for label in &mut labels {
-                label.truncate(label.len() - unit.len() - " ".len());
+                label.truncate(label.find(' ').unwrap_or(label.len()));
             }
         }
 
@@ -166,6 +202,106 @@ impl Quantity {
             order.sort_by(|&a, &b| numbers[a].total_cmp(&numbers[b]));
         }
         order
+    }
+}
+
+fn is_whole(number: f64) -> bool {
+    (number - number.round()).abs() <= ROUNDING_ERROR * number.abs()
+}
+
+/// Returns the greatest power of ten that is at most a positive `number`.
+fn magnitude(number: f64) -> f64 {
+    libm::exp10((libm::log10(number) + ROUNDING_ERROR).floor())
+}
+
+/// Whether each of these ascending numbers has one significant digit, or is a multiple of the one before it.
+/// So 2, 3, 5 and 30 are round, and so are 4, 8 and 16.
+fn are_round(numbers: &[f64]) -> bool {
+    let has_one_digit = |number: f64| number == 0.0 || is_whole(number / magnitude(number.abs()));
+    let mut pairs = numbers.iter().copied().tuple_windows();
+    numbers.first().is_none_or(|&first| has_one_digit(first))
+        && pairs.all(|(previous, number)| {
+            has_one_digit(number) || (previous > 1.0 && is_whole(number / previous))
+        })
+}
+
+/// Returns ticks from the first to the last of these ascending numbers.
+///
+/// On a linear axis, their step is 1, 2 or 5 times a power of ten. On a logarithmic one, each tick is such a number.
+fn round_numbers(numbers: &[f64], is_logarithmic: bool) -> Vec<f64> {
+    let [low, .., high] = *numbers else {
+        return Vec::new();
+    };
+    if low == high {
+        return Vec::new();
+    }
+
+    let slack = ROUNDING_ERROR * (high - low);
+    let is_inside = |tick: &f64| (low - slack..=high + slack).contains(tick);
+    let multiples = |first_power: f64, digits: &'static [f64]| {
+        let powers = std::iter::successors(Some(first_power), |power| Some(power * 10.0));
+        powers.flat_map(move |power| digits.iter().map(move |digit| digit * power))
+    };
+
+    if is_logarithmic {
+        let ticks = |digits| {
+            let candidates = multiples(magnitude(low), digits);
+            let candidates = candidates.take_while(|tick| *tick <= high + slack);
+            candidates.filter(is_inside).collect_vec()
+        };
+        let dense = ticks(&[1.0, 2.0, 5.0]);
+        return if dense.len() <= TICKS_MAX {
+            dense
+        } else {
+            ticks(&[1.0])
+        };
+    }
+
+    // A key with whole values, such as a number of brokers, gets whole ticks.
+    let mut step_min = (high - low) / TICKS_MAX as f64;
+    if numbers.iter().copied().all(is_whole) {
+        step_min = step_min.max(1.0);
+    }
+    let step = multiples(magnitude(step_min), &[1.0, 2.0, 5.0])
+        .find(|step| *step >= step_min - slack)
+        .expect("the steps grow without end");
+    let indexes = (low / step).floor() as i64..=(high / step).ceil() as i64;
+    indexes
+        .map(|index| index as f64 * step)
+        .filter(is_inside)
+        .collect()
+}
+
+/// Puts a key into words, such as `request timeout of the producer` for `producer.app.request.timeout.ms`.
+fn in_words(parts: &[&str], producers: &[Producer]) -> String {
+    // The ticks or the title have the unit.
+    let words = |parts: &[&str]| {
+        let parts = parts.strip_suffix(&["ms"]).unwrap_or(parts);
+        let text = match parts {
+            ["num", rest @ ..] => format!("number of {}", rest.join(" ")),
+            [rest @ .., "max"] if !rest.is_empty() => format!("maximum {}", rest.join(" ")),
+            _ => parts.join(" "),
+        };
+        text.replace('_', " ")
+    };
+
+    match *parts {
+        ["fault", name, "extra"] => format!("delay added by the fault \"{name}\""),
+        ["fault", name, "restart", "after"] => {
+            format!("time until the restart after the fault \"{name}\"")
+        }
+        ["rule", .., parameter] => format!("parameter \"{parameter}\" of the rule"),
+        ["producer", name, ref rest @ ..] if producers.iter().any(|table| table.name == name) => {
+            match producers {
+                [_] => format!("{} of the producer", words(rest)),
+                _ => format!("{} of producer \"{name}\"", words(rest)),
+            }
+        }
+        [table @ ("fault" | "topic"), name, ref rest @ ..] if !rest.is_empty() => {
+            format!("{} of the {table} \"{name}\"", words(rest))
+        }
+        ["settings", ref rest @ ..] => words(rest),
+        _ => words(parts),
     }
 }
 
@@ -267,6 +403,50 @@ mod tests {
         let throttle = of("follower.replication.throttled.rate=25MB,1500kB");
         assert_eq!(throttle.values, ["25 MB/s", "1.5 MB/s"]);
         assert_eq!(of("producer.p.acks=all,1").values, ["all", "1"]);
+    }
+
+    #[test]
+    fn a_figure_names_a_key_in_words() {
+        let producers = [producer("app", None, None)];
+        for (key, label) in [
+            ("broker.session.timeout.ms", "broker session timeout"),
+            (
+                "producer.app.request.timeout.ms",
+                "request timeout of the producer",
+            ),
+            ("fault.slow.extra", "delay added by the fault \"slow\""),
+            ("topic.orders.segment.ms", "segment of the topic \"orders\""),
+            ("replica.lag.time.max.ms", "maximum replica lag time"),
+            ("rule.calm", "parameter \"calm\" of the rule"),
+        ] {
+            let key = format!("{key}=1s,2s").parse().unwrap();
+            assert_eq!(Quantity::new(&key, &producers).label, label);
+        }
+    }
+
+    #[test]
+    fn ticks_are_at_round_numbers_unless_the_values_are() {
+        for (values, is_logarithmic, expected) in [
+            ("1ms..50ms/8", false, "5|10|15|20|25|30|35|40|45|50"),
+            ("1ms..50ms/3/log", true, "1|2|5|10|20|50"),
+            ("3ms..70s/5/log", true, "10 ms|100 ms|1 s|10 s"),
+            ("6s,9s,18s,21s", false, "6|8|10|12|14|16|18|20"),
+            ("11,12,13", false, "11|12|13"),
+            (
+                "0.15,0.25,0.55",
+                false,
+                "0.15|0.2|0.25|0.3|0.35|0.4|0.45|0.5|0.55",
+            ),
+            ("2s,3s,5s,30s", false, ""),
+            ("4,8,16,32", true, ""),
+            ("11,12", false, ""),
+            ("all,1", false, ""),
+        ] {
+            let key = Quantity::new(&format!("k={values}").parse().unwrap(), &[]);
+            let (_, ticks) = key.round_axis(is_logarithmic).unwrap_or_default();
+            let mut labels = ticks.iter().map(|(_, label)| label);
+            assert_eq!(labels.join("|"), expected, "{values}");
+        }
     }
 
     #[test]

@@ -21,7 +21,7 @@ use crate::file::{Mirror, NAME_PATTERN};
 use crate::kafka;
 use crate::schema::{KIND, SchemaNode, alternatives};
 use crate::source::Span;
-use crate::suggest::{RULE_IN_RUST, did_you_mean, excerpt, quoted_list};
+use crate::suggest::{RULE_IN_RUST, did_you_mean, excerpt, nearest_by_meaning, quoted_list};
 
 /// Kafka's limit for the length of a topic's name.
 const NAME_BYTES_MAX: usize = 249;
@@ -454,12 +454,23 @@ fn check_choice(name: &str, at: &Location) -> Result<(), Problem> {
         )),
         _ => suggestion,
     };
-    Err(at
-        .invalid(format!(
-            "is \"{}\", which is not one of the accepted values",
-            excerpt(name)
-        ))
-        .help(help))
+    let problem = at.invalid(format!(
+        "is \"{}\", which is not one of the accepted values",
+        excerpt(name)
+    ));
+
+    // A long list would hide the few choices that most users want.
+    let common = at.schema.strings("x-common");
+    if common.is_empty() {
+        return Err(problem.help(help));
+    }
+    let accepted = format!(
+        "most often {}; docs/reference/scenarios.md has all {} kinds",
+        quoted_list(&common),
+        choices.len()
+    );
+    let help = help.or_else(|| nearest_by_meaning(name, at.schema.described_choices(), &common));
+    Err(problem.accepted(accepted).help(help))
 }
 
 fn check_string(text: &str, at: &Location) -> Result<(), Problem> {

@@ -5,6 +5,8 @@
 //! - `x-requires` and `x-allows` list its keys in a `[[fault]]` table. The loader, the JSON Schema
 //!   and the playground's editor follow them. The fuzzer does so only for the common keys.
 //! - `x-clause` and `x-symptom` are optional; see [`FaultKind::clause`] and [`FaultKind::symptom`].
+//!
+//! The error for an unknown kind lists those in `x-common`, and suggests the kind whose text has its words.
 
 use std::fmt;
 use std::sync::LazyLock;
@@ -18,14 +20,15 @@ use strum::VariantArray;
     Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize, JsonSchema, VariantArray,
 )]
 #[serde(rename_all = "kebab-case")]
+#[schemars(extend("x-common" = ["pause", "crash", "shutdown", "power-loss", "disk-loss", "slow-disk", "slow-network", "partition", "link-stall", "link-delay"]))]
 pub enum FaultKind {
-    /// A broker freezes, as in a garbage collection pause.
+    /// A broker freezes, as in a garbage collection (GC) pause.
     #[default]
     #[schemars(extend("x-requires" = ["broker", "for"]))]
     #[schemars(extend("x-clause" = "{broker} pauses"))]
     Pause,
     /// The process of a broker is killed. Its connections close, its logs keep all records, and its
-    /// high watermarks fall back to their last checkpoint.
+    /// high watermarks fall back to their last checkpoint. It stays down until its restart.
     #[schemars(extend("x-requires" = ["broker"], "x-allows" = ["restart.after"]))]
     #[schemars(extend("x-clause" = "{broker} crashes"))]
     Crash,
@@ -54,14 +57,14 @@ pub enum FaultKind {
     #[schemars(extend("x-requires" = ["for"], "x-allows" = ["how"]))]
     #[schemars(extend("x-clause" = "the controller is down"))]
     ControllerFailover,
-    /// Two groups of nodes cannot reach each other. After the fault, each connection waits for TCP
+    /// The network splits, so two groups of nodes cannot reach each other. After the fault, each connection waits for TCP
     /// to retransmit; see `partition.packets`.
     #[schemars(extend("x-requires" = ["for", "from"], "x-allows" = ["to", "both.ways"]))]
     Partition,
     /// Messages sent over the links are held back until the fault ends, and then arrive in order.
     #[schemars(extend("x-requires" = ["for"], "x-allows" = ["client.broker", "client.producer", "server.broker", "broker"]))]
     LinkStall,
-    /// Messages sent over the links take longer.
+    /// Messages sent over the links have a higher latency.
     #[schemars(extend("x-requires" = ["for", "extra"], "x-allows" = ["client.broker", "client.producer", "server.broker", "broker"]))]
     LinkDelay,
     /// Some messages sent over the links are lost. TCP sends them again after 200 ms.

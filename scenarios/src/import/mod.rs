@@ -177,8 +177,10 @@ pub(crate) struct Properties {
     /// The settings that are in the file of a node that ignores them, each with the overrides that would give it to
     /// its owners. For example, a broker's file has a setting of controllers or topics.
     misplaced: Vec<(UnusedSetting, Vec<Layer>)>,
-    /// Notes that hold under every profile.
+    /// Warnings that hold under every profile.
     file_notes: Vec<String>,
+    /// How the files were understood, where they could mean something else.
+    readings: Vec<String>,
     controllers: quorum::Controllers,
     /// A file whose producer settings have a name that only librdkafka has.
     librdkafka_file: Option<String>,
@@ -225,7 +227,17 @@ impl Properties {
         Some(clients.flat_map(layers).collect())
     }
 
-    /// Returns the notes that account for all settings of the files; none if there are no files.
+    /// Lists the settings that are about other subjects, or for other clients; `None` if there are none.
+    pub(crate) fn other_settings_note(&self) -> Option<String> {
+        let lists = [
+            list("not simulated", &self.not_simulated),
+            list("settings of topics or other clients", &self.not_applicable),
+        ];
+        let text = lists.into_iter().flatten().join("; ");
+        (!text.is_empty()).then(|| format!("--properties: {text}"))
+    }
+
+    /// Returns one note that counts the settings of the files, after one for each warning; none if there are no files.
     pub(crate) fn notes(
         &self,
         profiles: &[Profile],
@@ -251,13 +263,21 @@ impl Properties {
             + self.not_applicable.len()
             + self.unknown_places.len();
         let lists = [
-            list("not simulated", &self.not_simulated),
-            list("settings of topics or other clients", &self.not_applicable),
             list("not settings of Kafka", &self.unknown_places),
             list("overridden by the scenario, --set or --vary", overridden),
         ];
-        let total = (count > 0).then(|| format!("{} of {count} settings are used", used.count()));
-        let account = [total].into_iter().chain(lists).flatten().join("; ");
+        let hint = match self.other_settings_note() {
+            Some(_) => " (replay --verbose names the others)",
+            None => "",
+        };
+        let total =
+            (count > 0).then(|| format!("{} of {count} settings are used{hint}", used.count()));
+        let readings = self.readings.iter().cloned();
+        let mut parts = total
+            .into_iter()
+            .chain(readings)
+            .chain(lists.into_iter().flatten());
+        let account = parts.join("; ");
 
         self.file_notes
             .iter()
@@ -428,7 +448,7 @@ impl Properties {
         let is_librdkafka_producer = librdkafka::translate(entries);
         if is_librdkafka_producer {
             self.librdkafka_file = Some(file.to_owned());
-            self.file_notes.push(format!(
+            self.readings.push(format!(
                 "{file}: the names are librdkafka's, so its producer is simulated"
             ));
         }

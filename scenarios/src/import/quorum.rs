@@ -172,11 +172,11 @@ impl Properties {
                 return self.note_unused(ROLES, &place, reason);
             }
             let note = format!("{place}: the scenario's controller.voters replace these voters");
-            return self.file_notes.push(note);
+            return self.readings.push(note);
         }
 
         let value = format!("[{}]", voters.join(", "));
-        self.file_notes.push(format!(
+        self.readings.push(format!(
             "{place}: the quorum is read as controller.voters = {value}"
         ));
 

@@ -318,8 +318,8 @@ fn a_setting_that_is_not_simulated_must_have_the_default_of_its_owner() {
 fn the_settings_of_a_connector_are_named_with_their_prefixes() {
     let text = include_str!("../cases/clients/connector.properties");
     assert_eq!(unused(text), ["target.cluster.batch.size"]);
-    let notes = read(text).unwrap().notes(&[]).concat();
-    assert!(notes.contains("not simulated: producer.override.receive.buffer.bytes"));
+    let note = read(text).unwrap().other_settings_note().unwrap();
+    assert!(note.contains("not simulated: producer.override.receive.buffer.bytes"));
 }
 
 #[test]

@@ -22,6 +22,25 @@ use crate::isr::properties::{self, EARLIER_COMMITS, REJOINS_ISR, STAYS_IN_ISR};
 use crate::isr::setting::{Setting, Start};
 use crate::text::{counted, listed};
 
+/// A survey compares the fixes of the ticket, so it shows the ticket's promises `g1` and `g2`.
+const SECONDARY_IN_SURVEY: &[&str] = &[
+    "new-leader-keeps-isr",
+    "high-watermark-advances",
+    "g1-strict",
+    "g2-at-removal",
+    "tolerates",
+    "new-leader",
+];
+/// A selection judges a rule, so it shows the probes in which good rules differ.
+const SECONDARY_IN_SELECTION: &[&str] = &[
+    "new-leader-keeps-isr",
+    "high-watermark-advances",
+    "g1-strict",
+    "g2-at-removal",
+    "g1",
+    "g2",
+];
+
 /// Returns the Kafka versions with a rule, or the rule of a version, short enough for the title of a column.
 pub(super) fn origin(setting: &Setting) -> &'static str {
     match setting.isr_profile {
@@ -60,7 +79,7 @@ pub(super) fn summarize(results: &mut Results) {
         lines.extend(comparison);
         violating.retain(|rule| ![Pre4485.name(), Proposed4485.name()].contains(rule));
     }
-    lines.extend(violating.iter().flat_map(|rule| failures(results, rule)));
+    lines.extend(violating.iter().filter_map(|rule| failure(results, rule)));
     if !results.fails() {
         lines.extend(unconfirmed(results));
     }
@@ -77,12 +96,11 @@ pub(super) fn summarize(results: &mut Results) {
     }
 
     results.summary.splice(..0, lines);
-    results.secondary = &[
-        "new-leader-keeps-isr",
-        "high-watermark-advances",
-        "g1-strict",
-        "g2-at-removal",
-    ];
+    results.secondary = if results.survey {
+        SECONDARY_IN_SURVEY
+    } else {
+        SECONDARY_IN_SELECTION
+    };
 }
 
 /// Compares the ticket's fix with the released one and the old rule; `None` unless the searches have shown all of that.
@@ -123,26 +141,21 @@ fn unconfirmed(results: &Results) -> impl Iterator<Item = String> {
     })
 }
 
-/// Says what can go wrong under a rule, with a sentence for each guarantee that it violates.
-fn failures(results: &Results, rule: &str) -> Vec<String> {
-    let violated = enforced(results).filter(|row| {
+/// Says what can go wrong under a rule: the harm of the first guarantee that it violates. The table has the others.
+fn failure(results: &Results, rule: &str) -> Option<String> {
+    let violated = enforced(results).find(|row| {
         row.promising_profiles_with(Verdict::Violated)
             .contains(&rule)
-    });
-    let sentences = violated.enumerate().map(|(index, sentence)| {
-        let name = &sentence.property;
-        let counter = properties::ALL
-            .iter()
-            .find(|counter| counter.info.name == name);
-        let harm = counter
-            .and_then(|counter| counter.harm)
-            .map_or_else(|| format!("violate {name}"), str::to_owned);
-        match index {
-            0 => format!("Under {rule}, the leader can {harm}."),
-            _ => format!("It can also {harm}."),
-        }
-    });
-    sentences.collect()
+    })?;
+
+    let name = &violated.property;
+    let counter = properties::ALL
+        .iter()
+        .find(|counter| counter.info.name == name);
+    let harm = counter
+        .and_then(|counter| counter.harm)
+        .map_or_else(|| format!("violate {name}"), str::to_owned);
+    Some(format!("Under {rule}, the leader can {harm}."))
 }
 
 /// Warns of events that a model leaves out, and of searches that did not finish.
@@ -241,7 +254,32 @@ pub(super) fn describe_settings(settings: &[Setting], results: &mut Results) {
         "Profiles (the versions of Kafka's rule that were checked)",
         profiles.unique(),
     );
-    results.searched = for_each_subject(settings, scope_of);
+    results.searched = vec![bounds(settings)];
+    results
+        .searched
+        .extend(for_each_subject(settings, scope_of));
+}
+
+/// States the main bounds of all settings in one line.
+fn bounds(settings: &[Setting]) -> String {
+    let subjects = settings
+        .iter()
+        .into_group_map_by(|setting| setting.subject());
+    let sizes = settings
+        .iter()
+        .map(|setting| clusters(&subjects[&setting.subject()]));
+    let lag_times = settings.iter().map(|setting| setting.time(setting.lag));
+
+    let exception = if settings.iter().any(Setting::has_hidden_followers) {
+        " (commits-resume: 1)"
+    } else {
+        ""
+    };
+    format!(
+        "Bounds: {}{exception}. replica.lag.time.max.ms is {}.",
+        listed(&sizes.unique().collect_vec(), "or"),
+        listed(&lag_times.unique().collect_vec(), "or"),
+    )
 }
 
 /// Defines a setting's profile.

@@ -192,7 +192,7 @@ pub(crate) fn tally(results: &Results, advice: Option<&str>, quote: Quote) -> Ve
         .filter(|group| !is_tested(results, group.representative()))
         .partition(|group| group.totals.iter().any(|total| total.check.was_false));
 
-    let mut sentences = vec![outcome_sentence(results.outcome()).to_owned()];
+    let mut sentences = vec![outcome_sentence(results, &problems).to_owned()];
     sentences.extend(held_sentence(&held));
     if !untested.is_empty() {
         let guarantees = counted(untested.len(), "guarantee");
@@ -213,20 +213,37 @@ pub(crate) fn tally(results: &Results, advice: Option<&str>, quote: Quote) -> Ve
         .iter()
         .filter(|group| group.check().kind.is_users())
         .map(|group| item(results, group, quote));
-    vec![
+    let mut blocks = vec![
         Block::Note(sentences.join(" ")),
-        Block::verbose([untested_list(&untested)]),
-        Block::Note(excused.iter().map(|group| exception(group)).join("\n")),
-        Block::collapsed(
-            "Expectations and invariants that held",
-            [Block::items(users_checks)],
-        ),
-    ]
+        Block::folded("Guarantees that were not tested", untested_list(&untested)),
+    ];
+    blocks.extend(excused.iter().map(|group| Block::Note(exception(group))));
+    blocks.push(Block::collapsed(
+        "Expectations and invariants that held",
+        [Block::items(users_checks)],
+    ));
+    blocks
 }
 
-fn outcome_sentence(outcome: Outcome) -> &'static str {
-    match outcome {
+/// Whether the scenario has expectations, and they account for every one of the `problems`.
+///
+/// A violation that is merely allowed, by an option or by a setting such as `acks=1`, was not expected.
+fn is_as_expected(results: &Results, problems: &[Group<'_>]) -> bool {
+    let has_met_expectation = results.checks.iter().any(|total| {
+        total.check.kind == CheckKind::Expectation && total.check.status == Status::Held
+    });
+    let mut totals = problems.iter().flat_map(|group| &group.totals);
+    let are_expected =
+        totals.all(|total| total.check.status == Status::Allowed && total.check.policy.is_none());
+
+    // A search replaces the faults that the scenario has expectations about.
+    has_met_expectation && are_expected && results.search.is_none()
+}
+
+fn outcome_sentence(results: &Results, problems: &[Group<'_>]) -> &'static str {
+    match results.outcome() {
         Outcome::NotApplicable | Outcome::Passed => "Passed.",
+        Outcome::Tolerated if is_as_expected(results, problems) => "As expected.",
         Outcome::Tolerated | Outcome::Skipped => "Passed with a warning (!).",
         Outcome::Incomplete | Outcome::NothingRan => "Incomplete.",
         Outcome::Failed | Outcome::Bug => "Failed.",

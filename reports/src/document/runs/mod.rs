@@ -186,7 +186,8 @@ fn check_section(results: &Results) -> Section {
 fn introduction(results: &Results) -> Option<Section> {
     let plan = &results.plan;
     if checks::has_true_summary(results) {
-        let summary = plan.scenario.file().summary().lines().map(Block::note);
+        let summary = plan.scenario.file().summary().lines().collect_vec();
+        let summary = Block::prose(&summary, Block::Note);
         Some(Section::new(INTRODUCTION, "Question", summary).without_title_in_text())
     } else if plan.scenario.is_built_in() && plan.axes.is_empty() && plan.overrides().is_empty() {
         let title = Block::brief(Block::Note(format!("Scenario: {}", plan.scenario.title())));
@@ -693,7 +694,7 @@ fn caveats(results: &Results) -> impl Iterator<Item = Block> {
 /// States that simulated runs are deterministic.
 fn same_bytes() -> String {
     format!(
-        "Version {VERSION} of isrlab writes the same bytes on every machine and with any number of threads."
+        "Version {VERSION} of isrlab writes the same bytes with any number of threads. We tested that on x86-64 Linux."
     )
 }
 
@@ -724,8 +725,10 @@ fn reproduce(results: &Results, repeatability: &str) -> Section {
         ));
     }
 
-    let about = plan.scenario.file().about().split("\n\n");
-    let blocks = about.map(str::trim).map(Block::text).chain([
+    // A paragraph of `about` can have several lines. An empty line or the entry of a list ends it.
+    let about = plan.scenario.file().about().replace("\n- ", "\n\n- ");
+    let paragraphs = about.split("\n\n").map(str::trim).collect_vec();
+    let blocks = Block::prose(&paragraphs, Block::Text).into_iter().chain([
         Block::command("All runs:", &results.command),
         Block::note(repeatability),
         Block::collapsed("Scenario file", files),
