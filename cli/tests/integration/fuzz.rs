@@ -525,13 +525,13 @@ fn junit_has_a_case_for_each_expectation() {
 }
 
 #[test]
-fn the_guide_lists_every_condition() {
+fn the_reference_lists_every_condition() {
     let rows = Condition::ALL.iter();
     let rows =
         rows.map(|condition| format!("| `{}` | {} |\n", condition.name(), condition.description()));
     let table = format!("| --- |\n{}", String::from_iter(rows));
-    let guide = include_str!("../../../docs/guides/fuzzing.md");
-    assert!(guide.ends_with(&table), "{table}");
+    let page = include_str!("../../../docs/reference/fuzzing.md");
+    assert!(page.ends_with(&table), "{table}");
 }
 
 #[test]

@@ -39,8 +39,7 @@ fn the_readme_and_the_findings_on_the_isr_work() {
         &[
             "(proposed-4485) can keep a healthy follower out of the ISR forever",
             "(post-4485) takes it back within 10 s",
-            "A ✓ covers any number of followers",
-            "ticks of 2.5 s",
+            "Bounds: any number of followers",
         ],
     );
     reader.assert_printed(
@@ -52,7 +51,7 @@ fn the_readme_and_the_findings_on_the_isr_work() {
         &["Broker 2 does not fetch for 12.5 s"],
     );
     assert_fits_screen(&reader.outputs["isrlab replay kafka-4485"], 30);
-    assert_fits_screen(&reader.outputs["isrlab check isr"], 56);
+    assert_fits_screen(&reader.outputs["isrlab check isr"], 35);
     let xml = reader.lab.read("survey.xml");
     assert!(xml.contains("stays-in-isr is violated as expected") && !xml.contains("<failure"));
 }
@@ -70,7 +69,7 @@ fn the_evidence_for_caught_up_join_holds() {
     );
     reader.assert_printed(
         &format!("{check} --followers 2 --lag 2"),
-        &["a commit for a limited ✓ 20 s ✓ 15 s", "keeps up. ✗ ✓"],
+        &["✓ 20 s ✓ 15 s", "keeps up. ✗ ✓"],
     );
 
     let rule = "--rule caught-up-join --profile kafka-4.4 --profile kafka-4.4+caught-up-join";
@@ -172,6 +171,27 @@ fn the_page_on_replication_works() {
 }
 
 #[test]
+fn the_guide_to_a_flapping_isr_works() {
+    Reader::new(&[]).follow("docs/guides/isr-flaps.md");
+}
+
+#[test]
+fn the_examples_of_the_reference_to_models_work() {
+    Reader::new(&[]).follow("docs/reference/models.md");
+}
+
+/// Retention deletes the records that the worker has not processed, and that lowers the lag too.
+#[test]
+fn a_limit_on_the_lag_alone_passes_a_group_that_does_not_keep_up() {
+    let lab = Lab::new();
+    lab.write("queue.toml", include_str!("../formulas/slow-worker.toml"));
+    let replay = "isrlab replay queue.toml --strict --no-files";
+    lab.run_line(replay).code(1);
+    let lag_only = "--set open.ended=true --allow 'no record is skipped'";
+    lab.run_line(&format!("{replay} {lag_only}")).code(0);
+}
+
+#[test]
 fn the_guide_to_timeouts_works() {
     let mut reader = Reader::new(&[]);
     reader.follow("docs/guides/timeouts.md");
@@ -241,16 +261,6 @@ fn the_guide_to_ci_works() {
         }
     }
 
-    // The limit on the lag alone would pass.
-    let allow = "--allow=no record is skipped";
-    let lag_only = [
-        "replay",
-        "queue.toml",
-        "--strict",
-        "--set=open.ended=true",
-        allow,
-    ];
-    reader.lab.run(&lag_only).code(0);
     let gate = "isrlab replay mine.toml --properties server.properties --strict --junit gate.xml";
     for (min_isr, code) in [(1, 0), (3, 1)] {
         let lab = &reader.lab;
@@ -283,10 +293,9 @@ fn the_guide_to_your_own_rule_works() {
     reader.assert_printed(
         "isrlab check isr --rule mine.toml --profile equal-leo --profile mine",
         &[
-            "delays a commit for a limited ✓ 15 s ✓ 30 s",
+            "✓ 15 s ✓ 30 s",
             "A new leader never removes a follower that keeps up. ✗ with 2 ✓",
-            "within the last replica.lag.time.max.ms ✗ ✗",
-            "no follower is removed within ✗ ✗",
+            "✓ 10 s ✓ 10 s",
         ],
     );
 
