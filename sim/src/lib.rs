@@ -2,9 +2,10 @@
 //!
 //! [`Simulation`] is the entry point. It takes a [`spec::ClusterSpec`] and a seed, reports events to
 //! an [`event::Observer`], and returns a [`summary::RunSummary`]. The same specification and seed
-//! give the same run. Nothing in it depends on the platform by design, but we have tested only x86-64 Linux.
+//! give the same run.
+//! The run should not depend on the platform, but we have tested only x86-64 Linux.
 //!
-//! Brokers and the controller are state machines in [`protocol`], the crate that holds Kafka's
+//! Brokers and the controller are state machines in [`isrlab_protocol`], the crate that holds Kafka's
 //! rules. This crate gives them a clock, a network and faults. Start reading at `world/mod.rs`.
 //!
 //! Each module uses only those in the rows below it.
