@@ -44,7 +44,7 @@ class Package(unittest.TestCase):
             Path("trace.csv").write_text("time_s\n1\n21\n70\n", "utf-8")
             result = isrlab.sweep(scenario, vary={"producer.acks": [1, "all"]}, seeds=1)
         self.assertEqual(result.table("producers")["records_offered"].tolist(), [2, 2])
-        self.assertIn("leaves out 1 of 3 rows", result.notes[0])
+        self.assertIn("leaves out 1 of 3 rows", " ".join(str(result).split()))
 
     def test_a_result_prints_like_the_command(self):
         for flags in ([], ["--verbose"]):
