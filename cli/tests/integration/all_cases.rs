@@ -1,4 +1,4 @@
-//! Tests of all regression cases at once, and of the events of five runs. `../guard.rs` pins the results of each case.
+//! Tests that cover every regression case, and the events of five runs. `../guard.rs` pins the results of each case.
 
 use std::path::{Path, PathBuf};
 
