@@ -2,63 +2,137 @@
 //!
 //! The history checker names a defect if the events show its mechanism. That can be a coincidence, and a
 //! new bug would then pass as a known one. So the violation must also go away with the defect's fix.
+//!
+//! The checker names no cause for a partition that does not recover. The repetitions alone decide that.
 
-use crate::event::Cause;
+use std::collections::BTreeMap;
+
+use crate::event::{Cause, PartitionIndex};
 use crate::history::{Findings, Violation};
 use isrlab_protocol::membership::{IsrProfile, JoinRule};
 use isrlab_protocol::profile::{Defect, Profile};
+use isrlab_protocol::properties::Property;
 
-/// The result of repeating the run under a profile with fixes.
+/// What a repetition of the run has found. The fields are those of [`Findings`].
 struct Repetition {
-    profile: Profile,
-    /// The violations of that run; `None` if it has no valid result.
-    violations: Option<Vec<Violation>>,
+    violations: Vec<Violation>,
+    stalled_by: BTreeMap<PartitionIndex, Vec<Cause>>,
 }
 
 impl Repetition {
     /// Returns the violations with the same partition, property and allowance as `original`.
-    fn violations_like(&self, original: &Violation) -> Option<Vec<Violation>> {
+    fn violations_like(&self, original: &Violation) -> Vec<Violation> {
         let is_alike = |other: &Violation| {
             other.partition == original.partition
                 && other.property == original.property
                 && other.allowed_by == original.allowed_by
         };
-        let violations = self.violations.as_ref()?;
-        Some(violations.iter().copied().filter(is_alike).collect())
+        self.violations.iter().copied().filter(is_alike).collect()
     }
 }
 
-/// Replaces each cause in `findings` that its fix does not confirm.
+/// Repeats a run under other profiles. Violations that need the same fixes share one repetition.
+struct Repetitions<F> {
+    repeat: F,
+    done: Vec<(Profile, Option<Repetition>)>,
+}
+
+impl<E, F: FnMut(Profile) -> Result<Option<Findings>, E>> Repetitions<F> {
+    /// Returns the repetition under `profile`; `None` if it has no valid result.
+    fn under(&mut self, profile: &Profile) -> Result<Option<&Repetition>, E> {
+        if let Some(index) = self.done.iter().position(|(done, _)| done == profile) {
+            return Ok(self.done[index].1.as_ref());
+        }
+
+        let repetition = (self.repeat)(profile.clone())?.map(|findings| Repetition {
+            violations: findings.violations,
+            stalled_by: findings.stalled_by,
+        });
+        let (_, repetition) = self.done.push_mut((profile.clone(), repetition));
+        Ok(repetition.as_ref())
+    }
+
+    /// Returns the defect with whose fix a partition recovers. `suspects` have stalled it; the latest is last.
+    ///
+    /// Other fixes are not tried. They can help only by moving the timing, and a new bug would then pass as a known one.
+    fn find_stalling_defect(
+        &mut self,
+        partition: PartitionIndex,
+        suspects: &[Cause],
+        profile: &Profile,
+    ) -> Result<Cause, E> {
+        for &suspect in suspects.iter().rev() {
+            if self.recovers_with(&[suspect], partition, suspects, profile)? {
+                return Ok(suspect);
+            }
+        }
+
+        // Each of several defects can be enough to stall it.
+        match suspects {
+            [_, .., latest] if self.recovers_with(suspects, partition, suspects, profile)? => {
+                Ok(*latest)
+            }
+            _ => Ok(Cause::Unknown),
+        }
+    }
+
+    /// Whether a partition recovers with the fixes of `bugs`.
+    ///
+    /// A defect that is not among the original run's `suspects` can stall it in the repetition. That is then fixed too.
+    fn recovers_with(
+        &mut self,
+        bugs: &[Cause],
+        partition: PartitionIndex,
+        suspects: &[Cause],
+        profile: &Profile,
+    ) -> Result<bool, E> {
+        let fixed = with_fixes(profile, bugs);
+        if fixed == *profile {
+            return Ok(false);
+        }
+
+        let Some(repetition) = self.under(&fixed)? else {
+            return Ok(false);
+        };
+        let Some(stalled_by) = repetition.stalled_by.get(&partition) else {
+            return Ok(true);
+        };
+
+        let mut new_bugs = stalled_by.clone();
+        new_bugs.retain(|bug| !suspects.contains(bug));
+        self.recovers_with(&new_bugs, partition, suspects, &fixed)
+    }
+}
+
+/// Replaces each cause in `findings` that its fix does not confirm, and names the causes of stalls.
 ///
-/// `repeat` returns the violations of the same run under another profile; `None` if that run has no valid
-/// result, which confirms nothing. It is called once for each profile, and only if a cause has a fix.
+/// `repeat` returns the findings of the same run under another profile; `None` if that run has no valid
+/// result, which confirms nothing. It is called once for each profile, and only if a suspect has a fix.
 ///
 /// # Errors
 /// The first error of `repeat`. No repetition follows it, and `findings` is unchanged.
 pub(crate) fn confirm_causes<E>(
     findings: &mut Findings,
     profile: &Profile,
-    mut repeat: impl FnMut(Profile) -> Result<Option<Vec<Violation>>, E>,
+    repeat: impl FnMut(Profile) -> Result<Option<Findings>, E>,
 ) -> Result<(), E> {
-    // Several violations can need the same fix, and then share one repetition.
-    let mut repetitions: Vec<Repetition> = Vec::new();
+    let mut repetitions = Repetitions {
+        repeat,
+        done: Vec::new(),
+    };
+
     let mut causes = Vec::new();
     for violation in &findings.violations {
-        let violations_under = |fixed: Profile| -> Result<Option<Vec<Violation>>, E> {
-            if let Some(known) = repetitions.iter().find(|run| run.profile == fixed) {
-                return Ok(known.violations_like(violation));
+        let cause = match findings.stalled_by.get(&violation.partition) {
+            Some(suspects) if violation.property == Property::Recovers => {
+                repetitions.find_stalling_defect(violation.partition, suspects, profile)?
             }
-            let repetition = repetitions.push_mut(Repetition {
-                profile: fixed.clone(),
-                violations: repeat(fixed)?,
-            });
-            Ok(repetition.violations_like(violation))
+            _ => confirmed_cause(violation, profile.clone(), |fixed| {
+                let repetition = repetitions.under(&fixed)?;
+                Ok(repetition.map(|repetition| repetition.violations_like(violation)))
+            })?,
         };
-        causes.push(confirmed_cause(
-            violation,
-            profile.clone(),
-            violations_under,
-        )?);
+        causes.push(cause);
     }
 
     findings.replace_causes(causes);
@@ -166,7 +240,6 @@ mod tests {
     use super::*;
     use crate::engine::SimTime;
     use crate::event::Cause::{DiskLoss, Unknown};
-    use isrlab_protocol::properties::Property;
 
     const FIRST: Cause = Cause::Defect(Defect::ForgottenProposal);
     const SECOND: Cause = Cause::Defect(Defect::StaleMinIsr);
@@ -180,7 +253,7 @@ mod tests {
             cause,
             allowed_by: None,
             at: SimTime::ZERO,
-            partition: crate::event::PartitionIndex(partition),
+            partition: PartitionIndex(partition),
             records,
         }))
     }
@@ -194,13 +267,78 @@ mod tests {
         };
         let mut repetitions = repetitions.iter();
         confirm_causes(&mut findings, &Profile::latest(None, None), |_| {
-            Ok::<_, ()>(Some(violations(
-                repetitions.next().expect("no further run"),
-            )))
+            Ok::<_, ()>(Some(Findings {
+                violations: violations(repetitions.next().expect("no further run")),
+                ..Findings::default()
+            }))
         })
         .unwrap();
         assert_eq!(findings.violations, violations(expected));
         assert_eq!(repetitions.len(), 0);
+    }
+
+    /// Returns the cause of a stall with these `suspects`, and the number of repetitions.
+    ///
+    /// `stalled_by` gets the fixed bugs of a repetition. It returns that run's suspects, or `None` if it recovers.
+    fn explain_stall(
+        suspects: &[Cause],
+        stalled_by: impl Fn(&[Cause]) -> Option<Vec<Cause>>,
+    ) -> (Cause, usize) {
+        let stalled = |suspects: Vec<Cause>| Findings {
+            violations: vec![Violation {
+                property: Property::Recovers,
+                ..violations(&[(Unknown, 0, 0)])[0]
+            }],
+            stalled_by: BTreeMap::from([(PartitionIndex(0), suspects)]),
+            ..Findings::default()
+        };
+
+        let profile = Profile::latest(None, None);
+        let mut findings = stalled(suspects.to_vec());
+        let mut repetitions = 0;
+        confirm_causes(&mut findings, &profile, |fixed| {
+            repetitions += 1;
+            let suspects = stalled_by(&fixes(&profile, &fixed));
+            Ok::<_, ()>(Some(suspects.map(stalled).unwrap_or_default()))
+        })
+        .unwrap();
+        (findings.violations[0].cause, repetitions)
+    }
+
+    /// Returns the stalls of a run that recovers only with the fixes of all these `bugs`.
+    fn stalls_until_fixed(bugs: &[Cause]) -> impl Fn(&[Cause]) -> Option<Vec<Cause>> {
+        move |fixed| {
+            let left = Vec::from_iter(bugs.iter().copied().filter(|bug| !fixed.contains(bug)));
+            (!left.is_empty()).then_some(left)
+        }
+    }
+
+    #[test]
+    fn the_cause_of_a_stall_is_the_suspect_whose_fix_ends_it() {
+        let both = &[FIRST, SECOND];
+        assert_eq!(
+            explain_stall(both, stalls_until_fixed(&[SECOND])),
+            (SECOND, 1)
+        );
+        assert_eq!(
+            explain_stall(both, stalls_until_fixed(&[FIRST])),
+            (FIRST, 2)
+        );
+        assert_eq!(explain_stall(both, stalls_until_fixed(both)), (SECOND, 3));
+        assert_eq!(
+            explain_stall(&[FIRST], stalls_until_fixed(both)),
+            (FIRST, 2)
+        );
+    }
+
+    #[test]
+    fn a_stall_has_no_cause_without_a_suspect_whose_fix_ends_it() {
+        let always_stalls = |_: &[Cause]| Some(Vec::new());
+        assert_eq!(explain_stall(&[FIRST], always_stalls), (Unknown, 1));
+        assert_eq!(explain_stall(&[FIRST, SECOND], always_stalls), (Unknown, 3));
+
+        let any_fix_helps = |_: &[Cause]| None;
+        assert_eq!(explain_stall(&[], any_fix_helps), (Unknown, 0));
     }
 
     #[test]

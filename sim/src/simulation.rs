@@ -9,7 +9,7 @@
 use crate::confirm::{confirm_causes, fixes};
 use crate::engine::{SimDuration, SimTime};
 use crate::event::{NoObserver, Observer, PartitionIndex, Tee};
-use crate::history::{CheckerConfig, HistoryChecker, Outages, Violation};
+use crate::history::{CheckerConfig, Findings, HistoryChecker, Outages, Violation};
 use crate::spec::invariant::Invariant;
 use crate::spec::{ClusterSpec, SpecError};
 use crate::summary::{CutShort, RunSummary};
@@ -109,12 +109,12 @@ impl Simulation {
         }
     }
 
-    /// Repeats the run with the specification `fixed`. Returns its violations; `None` if it has no valid result.
+    /// Repeats the run with the specification `fixed`. Returns its findings; `None` if it has no valid result.
     fn repeat_with_fixes(
         &self,
         fixed: &ClusterSpec,
         keep_going: &mut dyn FnMut(SimTime) -> bool,
-    ) -> Result<Option<Vec<Violation>>, Abort> {
+    ) -> Result<Option<Findings>, Abort> {
         let Ok(mut repetition) = Simulation::new(fixed, self.seed) else {
             return Ok(None);
         };
@@ -122,7 +122,7 @@ impl Simulation {
         let original = &self.cluster.spec;
         let keep_going = &mut |_| keep_going(original.end_of_load());
         match repetition.run_once(&RunOptions::default(), &mut NoObserver, keep_going) {
-            Ok((RunEnd::Finished, summary)) => Ok(Some(summary.history.violations)),
+            Ok((RunEnd::Finished, summary)) => Ok(Some(summary.history)),
             Ok((RunEnd::Interrupted, _)) => Err(Abort::Interrupted),
             Ok((RunEnd::Overloaded(_), _)) => Ok(None),
             Err(mut failure) => {

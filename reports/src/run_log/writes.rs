@@ -6,7 +6,6 @@
 
 use std::collections::BTreeMap;
 
-use isrlab_protocol::profile::Defect;
 use isrlab_protocol::{Offset, ProduceError};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{
@@ -69,8 +68,6 @@ struct PartitionState {
     assumed: Vec<(i32, Cause)>,
     /// The latest `Stalled` event since the last ISR change.
     stalled_by: Option<Cause>,
-    /// Whether a reassignment is stuck, because the controller lists a replica as both added and removed.
-    removes_added_replica: bool,
 }
 
 /// Decides which events are notable. The state of each partition is at its index.
@@ -195,17 +192,10 @@ impl WriteFilter {
     #[inline]
     fn select_evidence(&mut self, evidence: Evidence) -> Option<(PartitionIndex, Write)> {
         match evidence {
-            // These three repeat while their state lasts, so only the first is selected.
+            // These two repeat while their state lasts, so only the first is selected.
             Evidence::Stalled { partition, cause } => {
                 let previous = self.partitions[partition].stalled_by.replace(cause);
                 (previous != Some(cause)).then_some((partition, Write::Stalled(cause)))
-            }
-            Evidence::StatusChanged { partition, status } => {
-                let state = &mut self.partitions[partition];
-                let gets_stuck = status.removes_added_replica && !state.removes_added_replica;
-                state.removes_added_replica = status.removes_added_replica;
-                let cause = Cause::Defect(Defect::StuckReassignment);
-                gets_stuck.then_some((partition, Write::Stalled(cause)))
             }
             Evidence::AssumedReplicated { replica, cause, .. } => {
                 let assumed = &mut self.partitions[replica.partition].assumed;

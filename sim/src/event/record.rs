@@ -270,7 +270,7 @@ pub enum Evidence {
     Stalled {
         /// The stuck partition.
         partition: PartitionIndex,
-        /// The cause to blame if the partition does not recover.
+        /// The defect. If the partition does not recover, the run is repeated with its fix.
         cause: Cause,
     },
     /// A node or the monitor has checked a property. Only violations are reported more than once.
@@ -372,8 +372,6 @@ pub struct Status {
     pub is_leaderless: bool,
     /// During a reassignment, the number of old and new replicas outside the ISR.
     pub reassignment_backlog: Option<u8>,
-    /// The reassignment lists a replica as both added and removed.
-    pub removes_added_replica: bool,
 }
 
 impl Status {

@@ -138,7 +138,9 @@ impl HistoryChecker {
                     .assume_replicated(replica.broker, span, cause);
             }
             Evidence::Stalled { partition, cause } => {
-                self.partitions[partition].stalled_by = Some(cause)
+                let stalled_by = &mut self.partitions[partition].stalled_by;
+                stalled_by.retain(|&earlier| earlier != cause);
+                stalled_by.push(cause);
             }
             Evidence::Evaluated {
                 partition,

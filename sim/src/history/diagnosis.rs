@@ -1,4 +1,4 @@
-//! Names the likely cause of a loss, a divergence or a partition that does not recover.
+//! Names the likely cause of a loss or a divergence.
 //!
 //! Each *rule* looks for one pattern in the history of a [`Loss`], and returns its cause if it finds the pattern.
 //! The rules use these terms:
@@ -13,13 +13,13 @@
 //! [`removed_by_leader`] finds that removal, and [`blame`] returns its defect.
 //!
 //! A defect that a rule names is only a suspect: `confirm.rs` repeats the run with its fix. That experiment cannot
-//! replace the rules. No fix names a fault, and a run often holds with several fixes, because each moves the timing.
+//! replace these rules. No fix names a fault, and a loss often goes away with several fixes, because each moves the timing.
 //!
 //! To recognise another bug of Kafka, add a function to [`RULES`].
 
 use super::loss::{Loss, allowance};
 use super::replicas::{Affected, Removed, Step, Tenure};
-use crate::event::{Cause, Removal, Status};
+use crate::event::{Cause, Removal};
 use isrlab_protocol::profile::Defect;
 use isrlab_protocol::{Acks, Offset, TermId};
 
@@ -327,18 +327,4 @@ fn deleted_late(loss: &Loss, election: &Tenure) -> bool {
                 && removed.reason == Removal::Reassignment
                 && steps.contains(&removed.step)
         })
-}
-
-/// Returns why a partition does not recover. `stalled_by` is the last defect that a node has reported for it.
-/// `could_complete` says that its reassignment recently had all replicas in the ISR.
-pub(super) fn cause_of_stall(
-    status: Status,
-    could_complete: bool,
-    stalled_by: Option<Cause>,
-) -> Cause {
-    if status.removes_added_replica && could_complete {
-        Cause::Defect(Defect::StuckReassignment)
-    } else {
-        stalled_by.unwrap_or(Cause::Unknown)
-    }
 }

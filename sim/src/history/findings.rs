@@ -66,6 +66,8 @@ pub struct Findings {
     pub health: Health,
     /// Whether the cluster recovered after the last fault, or why that was not tested.
     pub recovery: Recovery,
+    /// For each partition that did not recover: the defects that have stalled it at some time. The latest is last.
+    pub stalled_by: BTreeMap<PartitionIndex, Vec<Cause>>,
     /// When the last fault ended. `None` without a fault, or while one is active.
     pub quiet_since: Option<SimTime>,
     /// The longest time from the end of a fault until all partitions stayed healthy, without the time
@@ -340,6 +342,7 @@ impl Findings {
     pub fn excuse_recovery(&mut self, recovery: Recovery) {
         self.violations
             .retain(|violation| violation.property != Property::Recovers);
+        self.stalled_by.clear();
         self.evaluations.forget(Property::Recovers);
         self.set_recovery(recovery);
     }

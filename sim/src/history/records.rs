@@ -53,8 +53,8 @@ fn add_burst(bursts: &mut Vec<Burst>, now: SimTime, records: u64) {
 pub(super) struct PartitionHistory {
     pub replicas: Replicas,
     pub commits: Commits,
-    /// The last defect that has stalled it. If it does not recover, a repetition with the fix tests that suspect.
-    pub stalled_by: Option<Cause>,
+    /// The defects that have stalled it, each once. The latest is last.
+    pub stalled_by: Vec<Cause>,
     /// The causes for which the partition has violated `candidates-complete`.
     pub incomplete_by: Vec<Cause>,
     /// The records that leaders appended for producers, with their `acks` settings.

@@ -106,8 +106,6 @@ struct PartitionHealth {
     /// Since when the controller has seen it under-replicated or offline. A change of leader is neither.
     degraded_since: Option<SimTime>,
     reassigning_since: Option<SimTime>,
-    /// The end of the latest status in which a reassignment had all its replicas in the ISR.
-    no_backlog_until: Option<SimTime>,
     /// The latest fetch from outside the ISR that was too far behind to join.
     behind_at: Option<SimTime>,
     /// A recent fetch from outside the ISR that could have joined. Its proposal may be in flight.
@@ -133,14 +131,10 @@ impl PartitionHealth {
 
     /// Whether the partition has waited for the whole window for a leader, or to end a reassignment that is in sync.
     fn needs_no_data(&self, window: Window) -> bool {
+        let is_reassignment_in_sync = self.status.reassignment_backlog == Some(0);
         window.is_covered_since(Some(self.changed_at))
-            && (self.status.is_leaderless || has_synced_reassignment(self.status))
+            && (self.status.is_leaderless || is_reassignment_in_sync)
     }
-}
-
-/// Whether a reassignment is under way, and has all its old and new replicas in the ISR.
-fn has_synced_reassignment(status: Status) -> bool {
-    status.reassignment_backlog == Some(0)
 }
 
 fn can_commit(status: Status) -> bool {
@@ -207,9 +201,6 @@ impl RecoveryCheck {
         }
 
         health.changed_at = at;
-        if has_synced_reassignment(old) {
-            health.no_backlog_until = Some(at);
-        }
         if status.is_failing() {
             health.failing_since.get_or_insert(at);
         } else {
@@ -278,13 +269,6 @@ impl RecoveryCheck {
 
     pub(crate) fn status(&self, partition: PartitionIndex) -> Status {
         self.partitions[partition].status
-    }
-
-    /// Whether a reassignment had all its replicas in the ISR at any time after `since`.
-    pub(super) fn could_complete(&self, partition: PartitionIndex, since: SimTime) -> bool {
-        let health = &self.partitions[partition];
-        has_synced_reassignment(health.status)
-            || health.no_backlog_until.is_some_and(|until| until > since)
     }
 
     /// Returns when the oldest unfinished reassignment began.

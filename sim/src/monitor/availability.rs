@@ -20,7 +20,6 @@ use crate::event::{
 use crate::spec::Impairment;
 use isrlab_protocol::controller::{BrokerIndex, PartitionIndex};
 use isrlab_protocol::node::{Host, ProduceBatch, Replica, clock_ms};
-use isrlab_protocol::profile::Defect;
 use isrlab_protocol::{ReplicaSlot, TimeMs};
 
 /// [`time_until_false`] tries this many powers of two. The last one, 2²⁹ ms, is about six days.
@@ -380,8 +379,6 @@ impl Monitor {
 
         let status = Status {
             reassignment_backlog: is_reassigning.then_some(outside_isr.len() as u8),
-            removes_added_replica: !adding.intersection(removing).is_empty()
-                && profile.defects.contains(Defect::StuckReassignment),
             replication_factor: record.replication_factor as u8,
             missing_replicas,
             lacks_added_replica: profile.counts_added_replicas

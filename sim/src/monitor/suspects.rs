@@ -121,6 +121,18 @@ impl Monitor {
         {
             out.emit(Evidence::ReassignedBelowMinIsr { partition });
         }
+
+        // Such a reassignment waits until a replica is both in the ISR and removed.
+        let was_contradictory = !record.adding.intersection(record.removing).is_empty();
+        let is_contradictory = state
+            .adding
+            .iter()
+            .any(|added| state.removing.contains(added));
+        if defects.contains(Defect::StuckReassignment) && is_contradictory && !was_contradictory {
+            let cause = Cause::Defect(Defect::StuckReassignment);
+            out.emit(Evidence::Stalled { partition, cause });
+        }
+
         let defect = change
             .elected
             .and_then(|slot| suspects.defect_of_election(slot, change));

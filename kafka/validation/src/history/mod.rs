@@ -707,7 +707,6 @@ impl<'a> PartitionHistory<'a> {
 
         let status = Status {
             reassignment_backlog: is_reassigning.then_some(outside_isr as u8),
-            removes_added_replica: state.adding.iter().any(|id| state.removing.contains(id)),
             replication_factor: replication_factor as u8,
             missing_replicas: replication_factor.saturating_sub(state.isr.len()) as u8,
             is_offline: state.leader.is_none(),
