@@ -11,6 +11,9 @@ const NAME_BYTES_MAX: usize = 300;
 /// A name may have one typo for every this many bytes. Allowing more would also match unrelated names.
 const BYTES_PER_TYPO: usize = 5;
 
+/// Many descriptions have these words, so a match with one says nothing.
+const STOP_WORDS: &[&str] = &["and", "in", "is", "no", "of", "on", "out", "the", "to"];
+
 /// The most metrics that a message suggests, so that it stays short.
 const METRICS_MAX: usize = 3;
 
@@ -77,7 +80,8 @@ pub(crate) fn nearest_by_meaning<'a>(
 ) -> Option<String> {
     let words_of = |text: &str| {
         let words = text.split(|c: char| !c.is_alphanumeric());
-        Vec::from_iter(words.filter(|word| word.len() > 1).map(str::to_lowercase))
+        let words = words.filter(|word| word.len() > 1).map(str::to_lowercase);
+        Vec::from_iter(words.filter(|word| !STOP_WORDS.contains(&word.as_str())))
     };
     let wanted = words_of(name);
     let matches_in = |text: &str| {

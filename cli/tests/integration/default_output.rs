@@ -1,6 +1,6 @@
 //! The text of `replay`, `sweep` and `list`, with and without `--verbose`.
 
-use crate::common::{Got, Lab};
+use crate::common::{Got, Lab, unwrapped};
 
 /// Returns a folder with `s.toml`, which has three brokers, one partition, a producer and `more`.
 fn lab_with(more: &str) -> Lab {
@@ -62,8 +62,7 @@ fn isr_shrinks_does_not_count_removals_by_the_controller() {
     let got = lab_with(CRASH).run_line("isrlab replay s.toml --verbose");
     let (table, zeros) = got.out.split_once("Always 0:").unwrap();
     assert!(
-        table.contains("removed")
-            && crate::common::unwrapped(zeros).contains("ISR shrinks by leaders"),
+        table.contains("removed") && unwrapped(zeros).contains("ISR shrinks by leaders"),
         "{}",
         got.shown()
     );
@@ -174,14 +173,37 @@ fn a_check_starts_with_a_short_verdict_and_its_table() {
 }
 
 #[test]
+fn the_verdict_of_a_failed_check_says_that_a_search_was_stopped() {
+    let got =
+        Lab::new().run_line("isrlab check isr --rule hybrid --followers 1 --all --max-states 5000");
+    let verdict = got.out.split("\n\n").nth(1).unwrap();
+    assert!(verdict.contains("a search was stopped"), "{}", got.shown());
+}
+
+#[test]
+fn the_bounds_of_a_check_name_the_options_that_narrow_it() {
+    let check = "isrlab check isr --profile equal-leo --followers 1";
+    for (option, bound) in [
+        ("--start established", "Runs start in sync."),
+        ("--steady", "Every tick has an append."),
+    ] {
+        let says_bound = |line: &str| unwrapped(&Lab::new().run_line(line).out).contains(bound);
+        assert!(
+            says_bound(&format!("{check} {option}")) && !says_bound(check),
+            "{option}"
+        );
+    }
+}
+
+#[test]
 fn only_a_run_that_goes_as_its_scenario_expects_is_called_as_expected() {
     let lab = Lab::new();
     lab.run_line("isrlab init").code(0);
-    let without_expectations = lab.read("mine.toml");
-    lab.write(
-        "plain.toml",
-        without_expectations.split("[[expect]]").next().unwrap(),
-    );
+    let scenario = lab.read("mine.toml");
+    let plain = scenario.split("[[expect]]").next().unwrap();
+    lab.write("plain.toml", plain);
+    let no_loss = "[[expect]]\nthat = 'nothing is lost'\nholds = 'records_lost == 0'";
+    lab.write("any-waits.toml", format!("{plain}{no_loss}"));
 
     for (arguments, sentence) in [
         ("mine.toml", "As expected."),
@@ -191,6 +213,7 @@ fn only_a_run_that_goes_as_its_scenario_expects_is_called_as_expected() {
         ),
         ("acks-one-loses", "As expected."),
         ("plain.toml", "Passed with a warning"),
+        ("any-waits.toml", "Passed with a warning"),
         ("mine.toml --duration 5s", "Passed with a warning"),
     ] {
         let command = format!("isrlab replay {arguments} --no-files");
@@ -239,6 +262,7 @@ fn an_unknown_kind_of_fault_gets_a_suggestion_and_the_common_kinds() {
         ("network-partition", "partition"),
         ("latency", "link-delay"),
         ("rolling", "rolling-restart"),
+        ("packet-loss", "link-loss"),
     ] {
         let got = lab.run_line(&format!(
             "isrlab replay mine.toml --set fault.crash.kind={kind}"
@@ -248,6 +272,9 @@ fn an_unknown_kind_of_fault_gets_a_suggestion_and_the_common_kinds() {
             .err_has(&format!("did you mean \"{suggestion}\"?"));
         assert!(got.err.contains("power-loss") && !got.err.contains("offload-records"));
     }
+
+    let unrelated = lab.run_line("isrlab replay mine.toml --set fault.crash.kind=out-of-memory");
+    assert!(!unrelated.code(2).err.contains("did you mean"));
 }
 
 #[test]

@@ -191,12 +191,15 @@ fn verdict(check: &Results, outcome: Outcome) -> (Verdict, Vec<String>) {
     let mut lines = changed_results(check);
     lines.extend(check.summary.iter().cloned());
 
-    // The headline of an incomplete check must say what is missing.
-    if outcome == Outcome::Incomplete {
-        lines.splice(..0, caveats(check));
+    // The headline of an incomplete check must say what is missing. A stopped search comes next after any other.
+    let position = if outcome == Outcome::Incomplete {
+        0
+    } else if check.reached_limit().is_some() {
+        lines.len().min(1)
     } else {
-        lines.extend(caveats(check));
-    }
+        lines.len()
+    };
+    lines.splice(position..position, caveats(check));
 
     let headline = if lines.is_empty() {
         "No guarantee had to hold.".to_owned()

@@ -21,6 +21,8 @@ const TICKS_MIN: usize = 3;
 const TICKS_MAX: usize = 10;
 /// Numbers that differ by less than this share count as equal, because a range computes its values.
 const ROUNDING_ERROR: f64 = 1e-9;
+/// The words with which Kafka's settings name a length of time.
+const TIME_NOUNS: &[&str] = &["time", "timeout", "interval", "delay", "backoff", "lag"];
 
 /// A varied key as it is shown on an axis.
 pub(crate) struct Quantity {
@@ -214,14 +216,15 @@ fn magnitude(number: f64) -> f64 {
     libm::exp10((libm::log10(number) + ROUNDING_ERROR).floor())
 }
 
-/// Whether each of these ascending numbers has one significant digit, or is a multiple of the one before it.
-/// So 2, 3, 5 and 30 are round, and so are 4, 8 and 16.
+/// Whether each of these ascending numbers is round, or is a multiple of the one before it.
+///
+/// A round number has one significant digit, or a 5 as its second. So 2, 15 and 30 are round, and 4, 8 and 16 count too.
 fn are_round(numbers: &[f64]) -> bool {
-    let has_one_digit = |number: f64| number == 0.0 || is_whole(number / magnitude(number.abs()));
+    let is_round = |number: f64| number == 0.0 || is_whole(2.0 * number / magnitude(number.abs()));
     let mut pairs = numbers.iter().copied().tuple_windows();
-    numbers.first().is_none_or(|&first| has_one_digit(first))
+    numbers.first().is_none_or(|&first| is_round(first))
         && pairs.all(|(previous, number)| {
-            has_one_digit(number) || (previous > 1.0 && is_whole(number / previous))
+            is_round(number) || (previous > 1.0 && is_whole(number / previous))
         })
 }
 
@@ -276,13 +279,24 @@ fn round_numbers(numbers: &[f64], is_logarithmic: bool) -> Vec<f64> {
 fn in_words(parts: &[&str], producers: &[Producer]) -> String {
     // The ticks or the title have the unit.
     let words = |parts: &[&str]| {
-        let parts = parts.strip_suffix(&["ms"]).unwrap_or(parts);
-        let text = match parts {
+        let without_unit = parts.strip_suffix(&["ms"]).unwrap_or(parts);
+        let text = match without_unit {
             ["num", rest @ ..] => format!("number of {}", rest.join(" ")),
-            [rest @ .., "max"] if !rest.is_empty() => format!("maximum {}", rest.join(" ")),
-            _ => parts.join(" "),
+            ["min", rest @ ..] if !rest.is_empty() => format!("minimum {}", rest.join(" ")),
+            ["max", rest @ ..] | [rest @ .., "max"] if !rest.is_empty() => {
+                format!("maximum {}", rest.join(" "))
+            }
+            _ => without_unit.join(" "),
         };
-        text.replace('_', " ")
+
+        // Often only the unit says that a key is a time, as in `segment.ms`.
+        let names_time = parts.iter().any(|part| TIME_NOUNS.contains(part));
+        let noun = if parts.ends_with(&["ms"]) && !names_time {
+            " time"
+        } else {
+            ""
+        };
+        text.replace('_', " ") + noun
     };
 
     match *parts {
@@ -415,7 +429,15 @@ mod tests {
                 "request timeout of the producer",
             ),
             ("fault.slow.extra", "delay added by the fault \"slow\""),
-            ("topic.orders.segment.ms", "segment of the topic \"orders\""),
+            (
+                "topic.orders.segment.ms",
+                "segment time of the topic \"orders\"",
+            ),
+            (
+                "producer.app.max.block.ms",
+                "maximum block time of the producer",
+            ),
+            ("min.insync.replicas", "minimum insync replicas"),
             ("replica.lag.time.max.ms", "maximum replica lag time"),
             ("rule.calm", "parameter \"calm\" of the rule"),
         ] {
@@ -433,11 +455,12 @@ mod tests {
             ("6s,9s,18s,21s", false, "6|8|10|12|14|16|18|20"),
             ("11,12,13", false, "11|12|13"),
             (
-                "0.15,0.25,0.55",
+                "0.15,0.26,0.55",
                 false,
                 "0.15|0.2|0.25|0.3|0.35|0.4|0.45|0.5|0.55",
             ),
             ("2s,3s,5s,30s", false, ""),
+            ("15,25,35", false, ""),
             ("4,8,16,32", true, ""),
             ("11,12", false, ""),
             ("all,1", false, ""),

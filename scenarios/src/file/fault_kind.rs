@@ -67,7 +67,7 @@ pub enum FaultKind {
     /// Messages sent over the links have a higher latency.
     #[schemars(extend("x-requires" = ["for", "extra"], "x-allows" = ["client.broker", "client.producer", "server.broker", "broker"]))]
     LinkDelay,
-    /// Some messages sent over the links are lost. TCP sends them again after 200 ms.
+    /// The links have packet loss, so some messages are lost. TCP sends them again after 200 ms.
     #[schemars(extend("x-requires" = ["for"], "x-allows" = ["one.in", "client.broker", "client.producer", "server.broker", "broker"]))]
     LinkLoss,
     /// A mirror waits up to 5 s for records in flight, flushes its offsets, and restarts, even if

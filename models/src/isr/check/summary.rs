@@ -260,26 +260,63 @@ pub(super) fn describe_settings(settings: &[Setting], results: &mut Results) {
         .extend(for_each_subject(settings, scope_of));
 }
 
-/// States the main bounds of all settings in one line.
+/// States the main bounds of all settings, and the limits on their start and their load that they share.
 fn bounds(settings: &[Setting]) -> String {
     let subjects = settings
         .iter()
         .into_group_map_by(|setting| setting.subject());
-    let sizes = settings
-        .iter()
-        .map(|setting| clusters(&subjects[&setting.subject()]));
-    let lag_times = settings.iter().map(|setting| setting.time(setting.lag));
+    let size_of = |setting: &Setting| clusters(&subjects[&setting.subject()]);
+    let usual_size = size_of(&settings[0]);
 
-    let exception = if settings.iter().any(Setting::has_hidden_followers) {
-        " (commits-resume: 1)"
-    } else {
-        ""
+    let others = settings
+        .iter()
+        .filter(|setting| size_of(setting) != usual_size);
+    let mut exceptions = others
+        .map(|setting| format!("{} for {}", size_of(setting), setting.subject()))
+        .unique()
+        .collect_vec();
+    if settings.iter().any(Setting::has_hidden_followers) {
+        exceptions.push("1 follower for commits-resume".to_owned());
+    }
+    let size = match exceptions[..] {
+        [] => usual_size,
+        _ => format!("{usual_size} ({})", exceptions.join("; ")),
     };
-    format!(
-        "Bounds: {}{exception}. replica.lag.time.max.ms is {}.",
-        listed(&sizes.unique().collect_vec(), "or"),
-        listed(&lag_times.unique().collect_vec(), "or"),
-    )
+
+    let lag_times = settings.iter().map(|setting| setting.time(setting.lag));
+    let lag_times = listed(&lag_times.unique().collect_vec(), "or");
+    let start = match settings
+        .iter()
+        .map(|setting| setting.start)
+        .all_equal_value()
+    {
+        Ok(start) => Some(format!("Runs start {}.", start_words(start))),
+        Err(_) => None,
+    };
+    let load = settings.iter().map(load_limit).all_equal_value();
+
+    let main = format!("Bounds: {size}. replica.lag.time.max.ms is {lag_times}.");
+    chain!([main], start, load.ok().flatten()).join(" ")
+}
+
+fn start_words(start: Start) -> &'static str {
+    match start {
+        Start::Established => "in sync",
+        Start::Election => "with an election",
+    }
+}
+
+/// Says how a setting limits the appends; `None` if it does not.
+fn load_limit(setting: &Setting) -> Option<String> {
+    if setting.limits_writes() {
+        let quantifier = if setting.steady { "exactly" } else { "up to" };
+        let records = counted(setting.records(setting.writes), "record");
+        Some(format!("A tick appends {quantifier} {records}."))
+    } else {
+        setting
+            .steady
+            .then(|| "Every tick has an append.".to_owned())
+    }
 }
 
 /// Defines a setting's profile.
@@ -349,15 +386,8 @@ fn terms_of(settings: &[&Setting]) -> Vec<String> {
 fn scope_of(settings: &[&Setting]) -> Vec<String> {
     // The settings of one subject share their rule, times and load, so any of them will do.
     let setting = settings[0];
-    let mut starts =
-        settings
-            .iter()
-            .map(|setting| setting.start)
-            .unique()
-            .map(|start| match start {
-                Start::Established => "in sync",
-                Start::Election => "with an election",
-            });
+    let starts = settings.iter().map(|setting| setting.start);
+    let mut starts = starts.unique().map(start_words);
 
     let mut lines = vec![format!(
         "A ✓ covers {}, unless it says otherwise.",
@@ -378,13 +408,7 @@ fn scope_of(settings: &[&Setting]) -> Vec<String> {
         setting.time(1)
     ));
 
-    if setting.limits_writes() {
-        let quantifier = if setting.steady { "exactly" } else { "up to" };
-        let records = counted(setting.records(setting.writes), "record");
-        lines.push(format!("A tick appends {quantifier} {records}."));
-    } else if setting.steady {
-        lines.push("Every tick has an append.".to_owned());
-    }
+    lines.extend(load_limit(setting));
     let batch = setting.records(1);
     if batch > 1 {
         lines.push(format!(

@@ -5,7 +5,11 @@
 
 use std::cmp::Reverse;
 
-use isrlab_runner::{Check, CheckKind, CheckTotal, Finding, Outcome, Plan, Results, Status};
+use isrlab_runner::{
+    Check, CheckId, CheckKind, CheckTotal, Finding, Outcome, Plan, Results, Status,
+};
+use isrlab_sim::summary::Metric;
+use isrlab_sim::summary::metric::Component;
 use itertools::Itertools;
 
 use crate::document::{self, Block, Item, Section};
@@ -225,7 +229,7 @@ pub(crate) fn tally(results: &Results, advice: Option<&str>, quote: Quote) -> Ve
     blocks
 }
 
-/// Whether the scenario has expectations, and they account for every one of the `problems`.
+/// Whether the scenario has expectations, and they account for the `problems` and for waits and failures of records.
 ///
 /// A violation that is merely allowed, by an option or by a setting such as `acks=1`, was not expected.
 fn is_as_expected(results: &Results, problems: &[Group<'_>]) -> bool {
@@ -236,8 +240,17 @@ fn is_as_expected(results: &Results, problems: &[Group<'_>]) -> bool {
     let are_expected =
         totals.all(|total| total.check.status == Status::Allowed && total.check.policy.is_none());
 
+    // An expected violation brings its waits with it. Otherwise an expectation must be about them.
+    let is_about_waits = |metric: &Metric| metric.needs == Component::Waits;
+    let has_waits = results.checks.iter().any(
+        |total| matches!(total.check.id, CheckId::Harm(metric) if is_about_waits(metric.metric())),
+    );
+    let expectations = results.plan.scenario.expectations().iter();
+    let mut metrics = expectations.flat_map(|expectation| expectation.metrics());
+    let are_waits_expected = !has_waits || !problems.is_empty() || metrics.any(is_about_waits);
+
     // A search replaces the faults that the scenario has expectations about.
-    has_met_expectation && are_expected && results.search.is_none()
+    has_met_expectation && are_expected && are_waits_expected && results.search.is_none()
 }
 
 fn outcome_sentence(results: &Results, problems: &[Group<'_>]) -> &'static str {
