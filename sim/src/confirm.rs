@@ -3,12 +3,13 @@
 //! The history checker names a defect if the events show its mechanism. That can be a coincidence, and a
 //! new bug would then pass as a known one. So the violation must also go away with the defect's fix.
 //!
-//! The checker names no cause for a partition that does not recover. The repetitions alone decide that.
+//! For a partition that does not recover, the checker only lists the defects that have stalled it at some time.
+//! The repetitions decide which of them are the cause.
 
 use std::collections::BTreeMap;
 
 use crate::event::{Cause, PartitionIndex};
-use crate::history::{Findings, Violation};
+use crate::history::{Findings, Recovery, Violation};
 use isrlab_protocol::membership::{IsrProfile, JoinRule};
 use isrlab_protocol::profile::{Defect, Profile};
 use isrlab_protocol::properties::Property;
@@ -16,6 +17,7 @@ use isrlab_protocol::properties::Property;
 /// What a repetition of the run has found. The fields are those of [`Findings`].
 struct Repetition {
     violations: Vec<Violation>,
+    recovery: Recovery,
     stalled_by: BTreeMap<PartitionIndex, Vec<Cause>>,
 }
 
@@ -46,37 +48,46 @@ impl<E, F: FnMut(Profile) -> Result<Option<Findings>, E>> Repetitions<F> {
 
         let repetition = (self.repeat)(profile.clone())?.map(|findings| Repetition {
             violations: findings.violations,
+            recovery: findings.recovery,
             stalled_by: findings.stalled_by,
         });
         let (_, repetition) = self.done.push_mut((profile.clone(), repetition));
         Ok(repetition.as_ref())
     }
 
-    /// Returns the defect with whose fix a partition recovers. `suspects` have stalled it; the latest is last.
+    /// Returns the defects with whose fixes a partition recovers, or only [`Cause::Unknown`].
+    /// `suspects` have stalled it; the latest is last.
     ///
     /// Other fixes are not tried. They can help only by moving the timing, and a new bug would then pass as a known one.
-    fn find_stalling_defect(
+    fn find_stalling_defects(
         &mut self,
         partition: PartitionIndex,
         suspects: &[Cause],
         profile: &Profile,
-    ) -> Result<Cause, E> {
+    ) -> Result<Vec<Cause>, E> {
+        let mut helps = |bugs: &[Cause]| self.recovers_with(bugs, partition, suspects, profile);
         for &suspect in suspects.iter().rev() {
-            if self.recovers_with(&[suspect], partition, suspects, profile)? {
-                return Ok(suspect);
+            if helps(&[suspect])? {
+                return Ok(vec![suspect]);
             }
+        }
+        if !helps(suspects)? {
+            return Ok(vec![Cause::Unknown]);
         }
 
-        // Each of several defects can be enough to stall it.
-        match suspects {
-            [_, .., latest] if self.recovers_with(suspects, partition, suspects, profile)? => {
-                Ok(*latest)
+        // Each of several defects is enough to stall it.
+        let mut needed = suspects.to_vec();
+        for suspect in suspects {
+            let mut others = needed.clone();
+            others.retain(|other| other != suspect);
+            if helps(&others)? {
+                needed = others;
             }
-            _ => Ok(Cause::Unknown),
         }
+        Ok(needed)
     }
 
-    /// Whether a partition recovers with the fixes of `bugs`.
+    /// Whether a repetition with the fixes of `bugs` tests that a partition recovers, and it does.
     ///
     /// A defect that is not among the original run's `suspects` can stall it in the repetition. That is then fixed too.
     fn recovers_with(
@@ -95,7 +106,11 @@ impl<E, F: FnMut(Profile) -> Result<Option<Findings>, E>> Repetitions<F> {
             return Ok(false);
         };
         let Some(stalled_by) = repetition.stalled_by.get(&partition) else {
-            return Ok(true);
+            // `Violated` is then about other partitions. Every other result means that it was not tested.
+            return Ok(matches!(
+                repetition.recovery,
+                Recovery::Held | Recovery::Violated
+            ));
         };
 
         let mut new_bugs = stalled_by.clone();
@@ -123,16 +138,16 @@ pub(crate) fn confirm_causes<E>(
 
     let mut causes = Vec::new();
     for violation in &findings.violations {
-        let cause = match findings.stalled_by.get(&violation.partition) {
+        let confirmed = match findings.stalled_by.get(&violation.partition) {
             Some(suspects) if violation.property == Property::Recovers => {
-                repetitions.find_stalling_defect(violation.partition, suspects, profile)?
+                repetitions.find_stalling_defects(violation.partition, suspects, profile)?
             }
-            _ => confirmed_cause(violation, profile.clone(), |fixed| {
+            _ => vec![confirmed_cause(violation, profile.clone(), |fixed| {
                 let repetition = repetitions.under(&fixed)?;
                 Ok(repetition.map(|repetition| repetition.violations_like(violation)))
-            })?,
+            })?],
         };
-        causes.push(cause);
+        causes.push(confirmed);
     }
 
     findings.replace_causes(causes);
@@ -277,68 +292,85 @@ mod tests {
         assert_eq!(repetitions.len(), 0);
     }
 
-    /// Returns the cause of a stall with these `suspects`, and the number of repetitions.
-    ///
-    /// `stalled_by` gets the fixed bugs of a repetition. It returns that run's suspects, or `None` if it recovers.
-    fn explain_stall(
-        suspects: &[Cause],
-        stalled_by: impl Fn(&[Cause]) -> Option<Vec<Cause>>,
-    ) -> (Cause, usize) {
-        let stalled = |suspects: Vec<Cause>| Findings {
+    /// Returns the findings of a run that does not recover.
+    fn stalled(suspects: &[Cause]) -> Findings {
+        Findings {
             violations: vec![Violation {
                 property: Property::Recovers,
                 ..violations(&[(Unknown, 0, 0)])[0]
             }],
-            stalled_by: BTreeMap::from([(PartitionIndex(0), suspects)]),
+            recovery: Recovery::Violated,
+            stalled_by: BTreeMap::from([(PartitionIndex(0), suspects.to_vec())]),
             ..Findings::default()
-        };
+        }
+    }
 
+    fn without_violation(recovery: Recovery) -> Findings {
+        Findings {
+            recovery,
+            ..Findings::default()
+        }
+    }
+
+    /// Returns the causes of a stall with these `suspects`, and the number of repetitions. `repeat` gets the fixed bugs.
+    fn explain_stall(
+        suspects: &[Cause],
+        repeat: impl Fn(&[Cause]) -> Findings,
+    ) -> (Vec<Cause>, usize) {
         let profile = Profile::latest(None, None);
-        let mut findings = stalled(suspects.to_vec());
+        let mut findings = stalled(suspects);
         let mut repetitions = 0;
         confirm_causes(&mut findings, &profile, |fixed| {
             repetitions += 1;
-            let suspects = stalled_by(&fixes(&profile, &fixed));
-            Ok::<_, ()>(Some(suspects.map(stalled).unwrap_or_default()))
+            Ok::<_, ()>(Some(repeat(&fixes(&profile, &fixed))))
         })
         .unwrap();
-        (findings.violations[0].cause, repetitions)
+
+        let causes = findings.violations.iter().map(|violation| violation.cause);
+        (causes.collect(), repetitions)
     }
 
-    /// Returns the stalls of a run that recovers only with the fixes of all these `bugs`.
-    fn stalls_until_fixed(bugs: &[Cause]) -> impl Fn(&[Cause]) -> Option<Vec<Cause>> {
+    /// Returns the repetitions of a run that recovers only with the fixes of all these `bugs`.
+    fn stalls_until_fixed(bugs: &[Cause]) -> impl Fn(&[Cause]) -> Findings {
         move |fixed| {
             let left = Vec::from_iter(bugs.iter().copied().filter(|bug| !fixed.contains(bug)));
-            (!left.is_empty()).then_some(left)
+            match left[..] {
+                [] => without_violation(Recovery::Held),
+                _ => stalled(&left),
+            }
         }
     }
 
     #[test]
-    fn the_cause_of_a_stall_is_the_suspect_whose_fix_ends_it() {
-        let both = &[FIRST, SECOND];
-        assert_eq!(
-            explain_stall(both, stalls_until_fixed(&[SECOND])),
-            (SECOND, 1)
-        );
-        assert_eq!(
-            explain_stall(both, stalls_until_fixed(&[FIRST])),
-            (FIRST, 2)
-        );
-        assert_eq!(explain_stall(both, stalls_until_fixed(both)), (SECOND, 3));
-        assert_eq!(
-            explain_stall(&[FIRST], stalls_until_fixed(both)),
-            (FIRST, 2)
-        );
+    fn the_causes_of_a_stall_are_the_suspects_whose_fixes_end_it() {
+        let harmless = Cause::Defect(Defect::ClearedElr);
+        let both = &[FIRST, SECOND][..];
+        for (suspects, bugs, causes, repetitions) in [
+            (both, &[SECOND][..], &[SECOND][..], 1),
+            (both, &[FIRST], &[FIRST], 2),
+            (both, both, both, 3),
+            (&[FIRST, SECOND, harmless], both, both, 7),
+            (&[FIRST], both, &[FIRST], 2),
+        ] {
+            let explained = explain_stall(suspects, stalls_until_fixed(bugs));
+            assert_eq!(explained, (causes.to_vec(), repetitions));
+        }
     }
 
     #[test]
     fn a_stall_has_no_cause_without_a_suspect_whose_fix_ends_it() {
-        let always_stalls = |_: &[Cause]| Some(Vec::new());
-        assert_eq!(explain_stall(&[FIRST], always_stalls), (Unknown, 1));
-        assert_eq!(explain_stall(&[FIRST, SECOND], always_stalls), (Unknown, 3));
+        let always_stalls = |_: &[Cause]| stalled(&[]);
+        assert_eq!(explain_stall(&[FIRST], always_stalls), (vec![Unknown], 1));
+        assert_eq!(
+            explain_stall(&[FIRST, SECOND], always_stalls),
+            (vec![Unknown], 3)
+        );
 
-        let any_fix_helps = |_: &[Cause]| None;
-        assert_eq!(explain_stall(&[], any_fix_helps), (Unknown, 0));
+        let any_fix_helps = |_: &[Cause]| without_violation(Recovery::Held);
+        assert_eq!(explain_stall(&[], any_fix_helps), (vec![Unknown], 0));
+
+        let is_not_tested = |_: &[Cause]| without_violation(Recovery::FaultActive);
+        assert_eq!(explain_stall(&[FIRST], is_not_tested), (vec![Unknown], 1));
     }
 
     #[test]

@@ -362,3 +362,22 @@ fn the_default_is_named_if_the_earlier_value_helps_only_one_seed() {
     .code(1)
     .out_has("It holds with broker.session.timeout.ms = 9 s (the default).");
 }
+
+#[test]
+fn a_partition_that_two_bugs_stall_needs_both_allowed() {
+    let lab = lab();
+    for (options, code) in [
+        ("--allow cleared-elr", 1),
+        ("--allow stuck-reassignment", 1),
+        ("--allow cleared-elr --allow stuck-reassignment", 0),
+    ] {
+        let replay = format!("isrlab replay two-stalls.toml --no-files {options}");
+        lab.run_line(&replay).code(code);
+    }
+}
+
+#[test]
+fn a_fix_that_leaves_the_recovery_untested_confirms_nothing() {
+    let replay = "isrlab replay untested-fix.toml --no-files --allow stuck-reassignment";
+    lab().run_line(replay).code(1);
+}

@@ -66,7 +66,7 @@ pub struct Findings {
     pub health: Health,
     /// Whether the cluster recovered after the last fault, or why that was not tested.
     pub recovery: Recovery,
-    /// For each partition that did not recover: the defects that have stalled it at some time. The latest is last.
+    /// For each partition that the checker saw not recover: the defects that have stalled it at some time. The latest is last.
     pub stalled_by: BTreeMap<PartitionIndex, Vec<Cause>>,
     /// When the last fault ended. `None` without a fault, or while one is active.
     pub quiet_since: Option<SimTime>,
@@ -295,18 +295,19 @@ impl Findings {
             .filter(|violation| violation.allowed_by.is_none())
     }
 
-    /// Sets the cause of each violation, in order, and of its losses. Merges violations that become equal.
-    pub(crate) fn replace_causes(&mut self, causes: Vec<Cause>) {
-        if self
-            .violations
-            .iter()
-            .map(|violation| &violation.cause)
-            .eq(&causes)
-        {
+    /// Replaces each violation, in order, by one for each of its `causes`. Merges violations that become equal.
+    ///
+    /// A violation about records must get one cause, which also becomes that of its losses.
+    pub(crate) fn replace_causes(&mut self, causes: Vec<Vec<Cause>>) {
+        let mut pairs = self.violations.iter().zip(&causes);
+        if pairs.all(|(violation, causes)| *causes == [violation.cause]) {
             return;
         }
 
-        for (old, cause) in std::mem::take(&mut self.violations).into_iter().zip(causes) {
+        let violations = std::mem::take(&mut self.violations).into_iter().zip(causes);
+        let replacements =
+            violations.flat_map(|(old, causes)| causes.into_iter().map(move |cause| (old, cause)));
+        for (old, cause) in replacements {
             if old.property == Property::AcknowledgedIsKept {
                 for loss in &mut self.losses {
                     let is_of_violation = loss.partition == old.partition

@@ -122,7 +122,7 @@ impl Monitor {
             out.emit(Evidence::ReassignedBelowMinIsr { partition });
         }
 
-        // Such a reassignment waits until a replica is both in the ISR and removed.
+        // A reassignment that both adds and removes a replica never completes.
         let was_contradictory = !record.adding.intersection(record.removing).is_empty();
         let is_contradictory = state
             .adding
