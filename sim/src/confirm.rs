@@ -87,7 +87,7 @@ impl<E, F: FnMut(Profile) -> Result<Option<Findings>, E>> Repetitions<F> {
         Ok(needed)
     }
 
-    /// Whether a repetition with the fixes of `bugs` tests that a partition recovers, and it does.
+    /// Whether a repetition with the fixes of `bugs` judges a partition, and finds no stall.
     ///
     /// A defect that is not among the original run's `suspects` can stall it in the repetition. That is then fixed too.
     fn recovers_with(
@@ -106,11 +106,7 @@ impl<E, F: FnMut(Profile) -> Result<Option<Findings>, E>> Repetitions<F> {
             return Ok(false);
         };
         let Some(stalled_by) = repetition.stalled_by.get(&partition) else {
-            // `Violated` is then about other partitions. Every other result means that it was not tested.
-            return Ok(matches!(
-                repetition.recovery,
-                Recovery::Held | Recovery::Violated
-            ));
+            return Ok(repetition.recovery.has_judged_partitions());
         };
 
         let mut new_bugs = stalled_by.clone();
@@ -368,9 +364,19 @@ mod tests {
 
         let any_fix_helps = |_: &[Cause]| without_violation(Recovery::Held);
         assert_eq!(explain_stall(&[], any_fix_helps), (vec![Unknown], 0));
+    }
 
-        let is_not_tested = |_: &[Cause]| without_violation(Recovery::FaultActive);
-        assert_eq!(explain_stall(&[FIRST], is_not_tested), (vec![Unknown], 1));
+    #[test]
+    fn only_a_repetition_that_judges_the_partitions_confirms_a_stall() {
+        for (recovery, cause) in [
+            (Recovery::FaultActive, Unknown),
+            (Recovery::TooShort, Unknown),
+            (Recovery::CatchingUp, Unknown),
+            (Recovery::AwaitingCommit, FIRST),
+        ] {
+            let (causes, _) = explain_stall(&[FIRST], |_| without_violation(recovery));
+            assert_eq!(causes, [cause], "{recovery:?}");
+        }
     }
 
     #[test]

@@ -45,6 +45,18 @@ pub enum Recovery {
 }
 
 impl Recovery {
+    /// Whether the quiet time has passed, and the check has looked for stalled partitions without an excuse for any.
+    ///
+    /// `recovers` can still be untested, because it also needs commits. For example, a reassignment can leave a healthy
+    /// partition with fewer replicas than `min.insync.replicas`.
+    pub(crate) fn has_judged_partitions(self) -> bool {
+        use Recovery::*;
+        match self {
+            NoFault | FaultActive | TooShort | CatchingUp | AtCapacity => false,
+            AwaitingCommit | ProducerFailing | Held | Violated => true,
+        }
+    }
+
     /// Returns the result of `recovers`; `None` without a fault.
     pub(super) fn evaluation(self) -> Option<Evaluation> {
         use Evaluation::{Held, NotTested, Violated};
