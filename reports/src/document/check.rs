@@ -191,7 +191,8 @@ fn verdict(check: &Results, outcome: Outcome) -> (Verdict, Vec<String>) {
     let mut lines = changed_results(check);
     lines.extend(check.summary.iter().cloned());
 
-    // The headline of an incomplete check must say what is missing. A stopped search comes next after any other.
+    // The headline of an incomplete check must say what is missing.
+    // Other checks keep their headline, but a stopped search must follow it, so that it stays above the table.
     let position = if outcome == Outcome::Incomplete {
         0
     } else if check.reached_limit().is_some() {

@@ -262,41 +262,46 @@ pub(super) fn describe_settings(settings: &[Setting], results: &mut Results) {
 
 /// States the main bounds of all settings, and the limits on their start and their load that they share.
 fn bounds(settings: &[Setting]) -> String {
+    let sizes = cluster_sizes(settings);
+    let lag_times = settings.iter().map(|setting| setting.time(setting.lag));
+    let lag_times = listed(&lag_times.unique().collect_vec(), "or");
+    let mut sentences = vec![format!(
+        "Bounds: {sizes}. replica.lag.time.max.ms is {lag_times}."
+    )];
+
+    let mut starts = settings.iter().map(|setting| setting.start);
+    if let Ok(start) = starts.all_equal_value() {
+        sentences.push(format!("Runs start {}.", start_words(start)));
+    }
+    if let Ok(Some(limit)) = settings.iter().map(load_limit).all_equal_value() {
+        sentences.push(limit);
+    }
+    sentences.join(" ")
+}
+
+/// Names the clusters of the first subject, and in parentheses each subject or property that has others.
+fn cluster_sizes(settings: &[Setting]) -> String {
     let subjects = settings
         .iter()
         .into_group_map_by(|setting| setting.subject());
-    let size_of = |setting: &Setting| clusters(&subjects[&setting.subject()]);
-    let usual_size = size_of(&settings[0]);
+    let usual_size = clusters(&subjects[&settings[0].subject()]);
 
-    let others = settings
-        .iter()
-        .filter(|setting| size_of(setting) != usual_size);
-    let mut exceptions = others
-        .map(|setting| format!("{} for {}", size_of(setting), setting.subject()))
-        .unique()
-        .collect_vec();
+    let mut exceptions = Vec::new();
+    for subject in settings.iter().map(Setting::subject).unique() {
+        let size = clusters(&subjects[&subject]);
+        if size != usual_size {
+            exceptions.push(format!("{size} for {subject}"));
+        }
+    }
     if settings.iter().any(Setting::has_hidden_followers) {
         exceptions.push("1 follower for commits-resume".to_owned());
     }
-    let size = match exceptions[..] {
-        [] => usual_size,
-        _ => format!("{usual_size} ({})", exceptions.join("; ")),
-    };
 
-    let lag_times = settings.iter().map(|setting| setting.time(setting.lag));
-    let lag_times = listed(&lag_times.unique().collect_vec(), "or");
-    let start = match settings
-        .iter()
-        .map(|setting| setting.start)
-        .all_equal_value()
-    {
-        Ok(start) => Some(format!("Runs start {}.", start_words(start))),
-        Err(_) => None,
-    };
-    let load = settings.iter().map(load_limit).all_equal_value();
-
-    let main = format!("Bounds: {size}. replica.lag.time.max.ms is {lag_times}.");
-    chain!([main], start, load.ok().flatten()).join(" ")
+    if exceptions.is_empty() {
+        usual_size
+    } else {
+        format!("{usual_size} ({})", exceptions.join("; "))
+    }
 }
 
 fn start_words(start: Start) -> &'static str {

@@ -240,17 +240,24 @@ fn is_as_expected(results: &Results, problems: &[Group<'_>]) -> bool {
     let are_expected =
         totals.all(|total| total.check.status == Status::Allowed && total.check.policy.is_none());
 
-    // An expected violation brings its waits with it. Otherwise an expectation must be about them.
-    let is_about_waits = |metric: &Metric| metric.needs == Component::Waits;
-    let has_waits = results.checks.iter().any(
-        |total| matches!(total.check.id, CheckId::Harm(metric) if is_about_waits(metric.metric())),
-    );
-    let expectations = results.plan.scenario.expectations().iter();
-    let mut metrics = expectations.flat_map(|expectation| expectation.metrics());
-    let are_waits_expected = !has_waits || !problems.is_empty() || metrics.any(is_about_waits);
+    // An expected violation brings its waits with it.
+    let are_waits_expected = !problems.is_empty() || !has_unmentioned_waits(results);
 
     // A search replaces the faults that the scenario has expectations about.
     has_met_expectation && are_expected && are_waits_expected && results.search.is_none()
+}
+
+/// Whether records waited or failed, and no expectation is about waits or failures.
+fn has_unmentioned_waits(results: &Results) -> bool {
+    let is_about_waits = |metric: &Metric| metric.needs == Component::Waits;
+    let has_waits = results.checks.iter().any(|total| match total.check.id {
+        CheckId::Harm(id) => is_about_waits(id.metric()),
+        _ => false,
+    });
+
+    let expectations = results.plan.scenario.expectations().iter();
+    let mut expected_metrics = expectations.flat_map(|expectation| expectation.metrics());
+    has_waits && !expected_metrics.any(is_about_waits)
 }
 
 fn outcome_sentence(results: &Results, problems: &[Group<'_>]) -> &'static str {
