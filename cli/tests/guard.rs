@@ -16,6 +16,7 @@ use std::process::ExitCode;
 use std::sync::{Arc, Mutex};
 
 use clap::Parser;
+use isrlab_runner::{CheckKind, CheckTotal, Outcome, Status, Strictness};
 use isrlab_sim::summary::MetricId;
 use itertools::Itertools;
 use libtest_mimic::{Arguments, Conclusion, Failed, Trial};
@@ -197,38 +198,78 @@ fn compare(stored: &[Vec<String>], actual: &[Vec<String>]) -> Result<(), Failed>
 /// Returns the rows of a scenario.
 fn replay(entry: &Entry) -> Result<Vec<Vec<String>>, Failed> {
     let path = entry.path.to_str().unwrap();
-    let replay = ["replay", path, "--no-files", "--format=json"];
-    let strict = Lab::new().run(&[&replay[..], &["--strict"]].concat());
-    // --strict only adds ways to fail.
-    let code = match strict.code {
-        0 => 0,
-        _ => Lab::new().run(&replay).code,
-    };
+    let strict = Lab::new().run(&["replay", path, "--no-files", "--format=json", "--strict"]);
 
-    // Overwriting the table must not accept these failures. Only the cases about verdicts may fail or be refused.
+    // Overwriting the table must not accept the failures below. Only the cases about verdicts may fail or be refused.
     let is_about_verdicts = entry.path.parent().unwrap().ends_with("verdicts");
-    if entry.group == "case" && !is_about_verdicts && code != 0 {
-        return Err(format!("isrlab replay {path} exits with {code}").into());
-    }
+    let must_pass = entry.group == "case" && !is_about_verdicts;
     if entry.group == "library" && strict.code != 0 {
         return Err(format!("isrlab replay {path} --strict exits with {}", strict.code).into());
     }
+    if strict.code == BAD_INPUT {
+        if must_pass {
+            return Err(format!("isrlab replay {path} is refused: {}", strict.out).into());
+        }
+        let mut row = vec![
+            entry.name.clone(),
+            BAD_INPUT.to_string(),
+            BAD_INPUT.to_string(),
+        ];
+        row.resize(header().len(), String::new());
+        return Ok(vec![row]);
+    }
 
-    let mut start = vec![
+    let results = strict.json();
+    let cells = results["cells"].as_array().unwrap();
+    let checks: Vec<CheckTotal> = serde_json::from_value(results["checks"].clone())?;
+
+    // --strict changes no run, only the effect of its checks. So one replay gives both exit codes.
+    assert_eq!(exit_code(&checks, Strictness::Strict), strict.code);
+    let code = exit_code(&checks, Strictness::Lenient);
+    if must_pass {
+        if code != 0 {
+            return Err(format!("isrlab replay {path} exits with {code}").into());
+        }
+        all_expectations_hold(&checks, cells)?;
+    }
+
+    let start = vec![
         entry.name.clone(),
         code.to_string(),
         strict.code.to_string(),
     ];
-    if code == BAD_INPUT {
-        start.resize(header().len(), String::new());
-        return Ok(vec![start]);
+    let row = |cell| [start.clone(), columns(&results, cell)].concat();
+    Ok(cells.iter().map(row).collect())
+}
+
+/// Returns the exit code that the runner gives to a command with these checks.
+fn exit_code(checks: &[CheckTotal], strictness: Strictness) -> i32 {
+    let judge = |total: &CheckTotal| CheckTotal::new(total.check.clone(), strictness);
+    let totals = Vec::from_iter(checks.iter().map(judge));
+    Outcome::of(&totals).exit_code() as i32
+}
+
+/// Fails on an untested expectation, which leaves the exit code at 0. If a case has expectations, each of its profiles
+/// needs one.
+fn all_expectations_hold(checks: &[CheckTotal], cells: &[Value]) -> Result<(), Failed> {
+    let is_expectation = |total: &&CheckTotal| total.check.kind == CheckKind::Expectation;
+    let expectations = Vec::from_iter(checks.iter().filter(is_expectation));
+    if expectations.is_empty() {
+        return Ok(());
     }
 
-    let results = strict.json();
-    let cells = results["cells"].as_array().unwrap().iter();
-    Ok(cells
-        .map(|cell| [start.clone(), columns(&results, cell)].concat())
-        .collect())
+    for CheckTotal { check, profile, .. } in &expectations {
+        if check.status != Status::Held {
+            return Err(format!("an expectation does not hold under {profile}: {check:?}").into());
+        }
+    }
+    for cell in cells {
+        let profile = cell["profile"].as_str().unwrap();
+        if expectations.iter().all(|total| total.profile != profile) {
+            return Err(format!("the case expects nothing under {profile}").into());
+        }
+    }
+    Ok(())
 }
 
 /// Returns the profile, the violations and the metrics of one cell of `results`.

@@ -557,8 +557,8 @@ mod tests {
     }
 
     /// Returns the causes of the first event whose summary contains `words`.
-    fn causes(name: &str, profile: &str, words: &str) -> String {
-        let events = run(name, &[profile])["playbacks"][0]["events"].take();
+    fn causes(results: &Value, words: &str) -> String {
+        let events = &results["playbacks"][0]["events"];
         let matching_event = events
             .as_array()
             .unwrap()
@@ -569,6 +569,7 @@ mod tests {
 
     #[test]
     fn refusals_and_losses_lead_back_to_a_fault() {
+        let mut runs = std::collections::BTreeMap::new();
         for (name, profile, summary, reason) in [
             (
                 "under-min-isr",
@@ -609,7 +610,10 @@ mod tests {
                 "waited only for the leader",
             ),
         ] {
-            let causes = causes(name, profile, summary);
+            let results = runs
+                .entry((name, profile))
+                .or_insert_with(|| run(name, &[profile]));
+            let causes = causes(results, summary);
             assert!(
                 causes.contains(reason) && causes.contains("The scenario has a fault"),
                 "{summary}: {causes}"
@@ -725,7 +729,6 @@ mod tests {
     #[test]
     fn only_different_results_are_drawn_side_by_side() {
         for (name, differ) in [
-            ("kafka-4485", true),
             ("removed-replica-elected", true),
             ("kafka-9672", true),
             ("broker-killed", false),

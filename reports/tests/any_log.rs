@@ -23,6 +23,8 @@ fn piece() -> impl Strategy<Value = String> {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig::with_cases(100))]
+
     #[test]
     fn is_read_without_a_panic(pieces in prop::collection::vec(piece(), 1..40)) {
         let file = tempfile::NamedTempFile::new().unwrap();

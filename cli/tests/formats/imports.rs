@@ -283,6 +283,7 @@ fn root_files() -> Vec<PathBuf> {
 }
 
 #[test]
+#[ignore = "a lint: .ci/run"]
 fn sibling_modules_form_no_import_cycle() {
     let roots = root_files();
     assert!(!roots.is_empty());

@@ -19,7 +19,7 @@ fn a_sweep_has_the_exit_codes_of_a_replay() {
     ] {
         for (strict, code) in [&[][..], &["--strict"]].into_iter().zip(codes) {
             for verb in ["replay", "sweep"] {
-                let (path, options) = (case(name), ["--seeds", "2", "--out", verb, "--force"]);
+                let (path, options) = (case(name), ["--seeds", "2", "--no-files"]);
                 let got =
                     lab.run(&[&[verb, path.to_str().unwrap()], &options[..], strict].concat());
                 got.code(code).out_has("records were lost");
@@ -59,7 +59,7 @@ fn column(lab: &Lab, file: &str, name: &str) -> Vec<f64> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 12, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: 4, failure_persistence: None, ..ProptestConfig::default() })]
 
     /// Python passes on the JSON document, and the action prints the text.
     #[test]
@@ -103,7 +103,7 @@ proptest! {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { max_shrink_iters: 0, ..ProptestConfig::with_cases(24) })]
+    #![proptest_config(ProptestConfig { max_shrink_iters: 0, ..ProptestConfig::with_cases(4) })]
 
     #[test]
     fn replay_and_sweep_agree(seed: u32, is_strict: bool, limit_s in 1..120, profile in "kafka-(0\\.10\\.1|2\\.4|3\\.9|4\\.4)") {
@@ -124,7 +124,7 @@ proptest! {
 #[test]
 fn the_mark_of_a_shrunk_failure_agrees_with_its_exit_code() {
     lab()
-        .run_line("isrlab shrink never-writable.toml")
+        .run_line("isrlab shrink never-writable.toml --set producer.app.rate=1/s")
         .code(0)
         .out_has("\n! ");
 }

@@ -101,7 +101,7 @@ impl Observer for EventDigest {
 
 /// The runs have random arrivals, a failover, late messages, a mirror and shared network cards.
 #[test]
-#[ignore = "takes over 25 s: .ci/run"]
+#[ignore = "slow: .ci/run"]
 fn runs_have_the_same_events_on_every_platform() {
     let mut digests = String::new();
     for name in [

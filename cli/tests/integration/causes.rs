@@ -9,10 +9,14 @@ use crate::common::*;
 const OUTAGE: &str = "no outage lasts longer than 15 s";
 const ZONE_LIMIT: &str = "writes succeed within 70 s";
 
-/// Returns a folder with those files, and with `mine.toml` of `isrlab init`.
+/// Returns a folder with those files, and with a shorter `mine.toml` of `isrlab init`.
 fn lab() -> Lab {
     let lab = Lab::with_files_of("scenarios/tests/causes");
     lab.run_line("isrlab init").code(0);
+
+    // Experiments repeat a failed run many times. Both scenarios still outlast their fault.
+    edit(&lab, "mine.toml", "120s", "50s");
+    edit(&lab, "zone.toml", "240s", "130s");
     lab
 }
 
@@ -37,7 +41,7 @@ fn a_setting_is_named_with_its_place_in_each_format() {
         You set 45 s in long-session.properties:1.";
     let replay = "isrlab replay mine.toml --properties long-session.properties --strict";
 
-    for seeds in [1, 20] {
+    for seeds in [1, 3] {
         let line = format!("{replay} --seeds {seeds} --out o --force --junit j.xml");
         let got = lab.run_line(&line).code(1).out_has(sentences);
         assert!(unwrapped(&got.out).contains("he longest outage was in partition"));
@@ -138,6 +142,7 @@ fn a_passing_command_has_no_explanation() {
 }
 
 #[test]
+#[ignore = "slow: .ci/run"]
 fn a_large_sweep_says_that_it_left_repetitions_out_on_any_number_of_threads() {
     let lab = lab();
     let sweep = "isrlab sweep mine.toml --no-files --format json --seeds 1 --duration 45s \
@@ -160,7 +165,8 @@ fn a_large_sweep_says_that_it_left_repetitions_out_on_any_number_of_threads() {
 #[test]
 fn a_bug_is_named_with_its_page_and_can_be_allowed() {
     let lab = lab();
-    let sweep = "isrlab sweep zone.toml --seeds 10 --strict --no-files";
+    // The bug strikes with seed 5, but not with seed 4.
+    let sweep = "isrlab sweep zone.toml --seed 4 --seeds 2 --strict --no-files";
     lab.run_line(sweep)
         .code(1)
         .out_has("With seed 5, the longest outage was in partition")
@@ -180,7 +186,8 @@ fn an_allowed_bug_excuses_only_the_runs_that_hold_with_its_fix() {
     let lab = lab();
     edit(&lab, "zone.toml", "<= 70s", "<= 50s");
     let runs_by_outcome = |options: &str| {
-        let sweep = "isrlab sweep zone.toml --seeds 10 --no-files --format json";
+        // Seed 2 fails with the fix too, and seed 5 only without it.
+        let sweep = "isrlab sweep zone.toml --seed 2 --seeds 4 --no-files --format json";
         let results = lab.run_line(&format!("{sweep} {options}")).code(1).json();
         ["failed", "tolerated"].map(|outcome| {
             let mut totals = results["checks"].as_array().unwrap().iter();
@@ -192,7 +199,7 @@ fn an_allowed_bug_excuses_only_the_runs_that_hold_with_its_fix() {
 
     let [failed, _] = runs_by_outcome("");
     let [failed_with_fix, _] = runs_by_outcome("--set fixed=KAFKA-14359");
-    assert!(failed_with_fix < failed);
+    assert!(0 < failed_with_fix && failed_with_fix < failed);
     assert_eq!(
         runs_by_outcome("--allow KAFKA-14359"),
         [failed_with_fix, failed - failed_with_fix]
@@ -316,7 +323,7 @@ fn the_version_of_a_client_is_a_setting() {
         "client.version = '2.0'",
     );
     edit(&lab, "mine.toml", "records_lost", "records_failed");
-    lab.run_line("isrlab replay mine.toml --no-files")
+    lab.run_line("isrlab replay mine.toml --no-files --duration 120s")
         .code(1)
         .out_has("It holds without your value of producer.app.client.version. You set 2.0 in");
 }

@@ -72,10 +72,10 @@ fn a_violated_probe_does_not_fail() {
 
 #[test]
 fn no_result_depends_on_threads_or_the_clock() {
-    let timestamps = "timestamps --records 1";
+    let timestamps = "timestamps --records 1 --profile kafka-4.0";
     let isr = "isr --followers 1 --lag 2 --gap 1 --start established";
     for check in [
-        GENERATIONS,
+        "replication --replicas 2 --log-size 2 --profile kip-101 --profile kip-320",
         timestamps,
         "mirror-lag --records 1 --profile proposed-14112",
         "share-lag --records 1 --profile kip-1226",
@@ -83,6 +83,7 @@ fn no_result_depends_on_threads_or_the_clock() {
     ] {
         // The text is made from the JSON.
         let [one, three] = [1, 3].map(|n| run(&format!("{check} --threads {n} --format json")));
+        assert!(one.1.contains("distinct_states"), "{check}: {}", one.2);
         assert_eq!((one.0, one.1), (three.0, three.1), "{check}");
     }
 }
@@ -285,9 +286,9 @@ fn junit_has_a_case_for_each_result_and_fails_where_the_check_does() {
     assert_eq!(code, ExitCode::Inconclusive as u8);
     assert_eq!(xml.matches("<error ").count(), 1);
     for check in [
-        "timestamps --records 1",
+        "timestamps --records 1 --profile kafka-4.0",
         "mirror-lag --records 1 --profile proposed-14112",
-        "isr --profile post-4485 --followers 1",
+        "isr --profile post-4485 --followers 1 --lag 2",
     ] {
         let (_, xml) = write(check);
         assert!(
@@ -476,6 +477,7 @@ fn a_ticket_selects_its_model() {
     for (ticket, model) in [
         ("kafka-4485", "isr"),
         ("kafka-14112", "mirror-lag"),
+        ("KAFKA-14112", "mirror-lag"),
         ("kip-1226", "share-lag"),
         ("kafka-3026", "timestamps"),
     ] {
@@ -525,25 +527,20 @@ fn an_own_formula_must_keep_the_guarantees_of_the_recommended_one() {
 
 #[test]
 fn a_secondary_property_is_shown_on_request() {
-    let has_row = |option| {
-        run(&format!("mirror-lag {option}"))
-            .1
-            .contains("\nlro-never-back:")
-    };
-    assert!(!has_row(""));
-    assert_eq!(
-        ["--verbose", "--require lro-never-back", "--profile flushed"].map(has_row),
-        [true; 3]
-    );
+    for (options, has_row) in [
+        ("--max-states 100", false),
+        ("--max-states 100 --verbose", true),
+        ("--max-states 100 --require lro-never-back", true),
+        // This selection violates it.
+        ("--profile flushed --condition source-recreated", true),
+    ] {
+        let (_, out, _) = run(&format!("mirror-lag {options}"));
+        assert_eq!(out.contains("\nlro-never-back:"), has_row, "{out}");
+    }
 }
 
 #[test]
 fn a_fault_does_not_excuse_a_formula_that_is_always_wrong() {
     let (code, out, _) = run("mirror-lag --rule end_offset-lro+1000 --condition gaps");
     assert_eq!(code, 1, "{out}");
-}
-
-#[test]
-fn the_name_of_a_ticket_may_have_capitals() {
-    assert_eq!(run("KAFKA-14112").1, run("mirror-lag").1);
 }

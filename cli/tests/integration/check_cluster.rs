@@ -10,12 +10,23 @@ fn a_saved_scenario_shows_the_violation_and_not_with_the_fix() {
             "isrlab check cluster --search {rule} --save run.toml"
         ))
         .code(1);
-        lab.run_line("isrlab replay run.toml").code(0);
+        lab.run_line("isrlab replay run.toml --no-files").code(0);
         lab.write(
             "fixed.toml",
             format!("fixed = ['{rule}']\n{}", lab.read("run.toml")),
         );
-        lab.run_line("isrlab replay fixed.toml").code(1);
+
+        // The replay fails only because the violation that it expects is gone.
+        let line = "isrlab replay fixed.toml --no-files --format json";
+        let output = lab.run_line(line).code(1).json();
+        let findings = output["findings"].as_array().unwrap();
+        let mut failures = findings
+            .iter()
+            .filter(|finding| finding["outcome"] == "failed");
+        assert!(
+            failures.all(|finding| finding["kind"] == "expectation"),
+            "{findings:?}"
+        );
     }
 }
 
@@ -106,11 +117,13 @@ fn a_replay_names_the_violation_that_it_expects_at_one_moment() {
     );
     says(
         &lab,
-        "replay run.toml",
+        "replay run.toml --no-files",
         0,
         &["seed 1 ! ", "candidates-complete is violated as expected"],
     );
-    let json = lab.run_line("isrlab replay run.toml --format json").json();
+    let json = lab
+        .run_line("isrlab replay run.toml --no-files --format json")
+        .json();
     assert_eq!(json["findings"][0]["property"], "candidates-complete");
 }
 

@@ -27,7 +27,7 @@ fn guarantees(line: &str, code: i32) -> String {
 #[test]
 fn any_selection_fails_on_a_known_violation() {
     for line in [
-        "isr --followers 1 --lag 2",
+        "isr --followers 1 --lag 2 --start established",
         "replication --replicas 2 --records 1",
         "mirror-lag --records 1",
         "mirror-lag --condition restart",
@@ -43,13 +43,22 @@ fn any_selection_fails_on_a_known_violation() {
 #[test]
 fn a_violation_that_is_not_promised_fails_only_if_it_is_named() {
     for (line, property) in [
-        ("isr --profile post-4485", "earlier-commits"),
-        ("timestamps --profile kafka-4.0", "log-append-time-holds"),
         (
-            "timestamps --profile kafka-4.0",
+            "isr --profile post-4485 --lag 2 --start election --behaviour any",
+            "earlier-commits",
+        ),
+        (
+            "timestamps --profile kafka-4.0 --condition clock-back --max-clock 1",
+            "log-append-time-holds",
+        ),
+        (
+            "timestamps --profile kafka-4.0 --condition overflow --records 1",
             "create-time-within-limits",
         ),
-        ("mirror-lag --profile corrected-14112", "monotone"),
+        (
+            "mirror-lag --profile corrected-14112 --condition restart",
+            "monotone",
+        ),
         (
             "mirror-lag --rule end_offset-lro-1 --condition gaps",
             "reaches-zero",
@@ -83,7 +92,10 @@ fn two_faults_have_the_excuses_of_both_and_no_others() {
 #[test]
 fn a_survey_expects_its_stored_violations_unless_they_are_named() {
     let check = |options| run_in(&Lab::new(), &format!("check mirror-lag {options}"));
-    check("").code(0).out_has("these violations are known");
+    // A property that holds everywhere leaves the known violations of the others alone.
+    check("--require unknown-until-known")
+        .code(0)
+        .out_has("these violations are known");
     check("--property never-negative").code(1);
     check("--require never-negative")
         .code(1)

@@ -32,11 +32,11 @@ fn a_rule_fails_by_the_guarantees_that_it_violates() {
         ("post-4485 --strict", ""),
         ("equal-leo --strict", ""),
         (
-            "hybrid --rule hybrid --writes 1 --set replica.lag.time.max.ms=10s",
+            "hybrid --rule hybrid --writes 1 --set replica.lag.time.max.ms=10s --set rule.records=2",
             "commits-resume leaves-isr",
         ),
         (
-            "equal-leo --gap 3",
+            "equal-leo --gap 2",
             "new-leader-keeps-isr no-flapping rejoins-isr stays-in-isr",
         ),
         ("proposed-4485 --allow rejoins-isr", ""),
@@ -48,7 +48,7 @@ fn a_rule_fails_by_the_guarantees_that_it_violates() {
     ] {
         let expected = ((!expected.is_empty()).into(), expected.to_owned());
         assert_eq!(
-            failures(&lab, &format!("--profile {options}")),
+            failures(&lab, &format!("--lag 2 --profile {options}")),
             expected,
             "{options}"
         );
@@ -77,7 +77,7 @@ fn a_rule_fails_by_the_guarantees_that_it_violates() {
     ] {
         lab.write("mine.toml", rule);
         assert_eq!(
-            failures(&lab, "--rule mine.toml"),
+            failures(&lab, "--lag 2 --rule mine.toml"),
             (1, expected.to_owned()),
             "{rule}"
         );
@@ -86,7 +86,7 @@ fn a_rule_fails_by_the_guarantees_that_it_violates() {
 
 #[test]
 fn a_new_leader_removes_a_follower_only_if_it_has_two() {
-    let results = results("isr --profile post-4485 --start election --behaviour diligent");
+    let results = results("isr --profile post-4485 --lag 2 --start election --behaviour diligent");
     let cells = results
         .matrix
         .iter()
@@ -102,7 +102,7 @@ fn an_untested_guarantee_is_not_green() {
     for options in ["--start election --behaviour diligent", "--behaviour any"] {
         for (gate, expected) in [("", 0), ("--strict", 3), ("--require stays-in-isr", 3)] {
             let (code, out, _) = run(&format!(
-                "isr --profile post-4485 --followers 1 {options} {gate}"
+                "isr --profile post-4485 --followers 1 --lag 2 {options} {gate}"
             ));
             assert!(
                 code == expected && out.contains("? not tested") && !out.contains("\n\n✓"),
@@ -160,7 +160,7 @@ const ESTABLISHED: &str = "--start established --behaviour returning";
 #[test]
 fn an_own_rule_mixes_with_a_built_in_one() {
     let line = format!(
-        "{PATIENT} {ESTABLISHED} {AT_10_S} --profile post-4485 --profile rejoin-wait --rule rejoin-wait --set rule.wait=20s --verbose"
+        "{PATIENT} {ESTABLISHED} {AT_10_S} --followers 1 --profile post-4485 --profile rejoin-wait --rule rejoin-wait --set rule.wait=20s --verbose"
     );
     (Lab::new().run_line(&line).code(0))
         .out_has("✓ 10 s ✓ 22.5 s")
@@ -169,25 +169,23 @@ fn an_own_rule_mixes_with_a_built_in_one() {
 
 #[test]
 fn the_summary_says_what_the_model_leaves_out() {
-    let line =
-        format!("{PATIENT} {ESTABLISHED} {AT_10_S} --rule rejoin-wait --set rule.wait=2500ms");
+    // With two ticks in the lag time, nothing happens during a wait of 5 s.
+    let line = format!("{PATIENT} {ESTABLISHED} {AT_10_S} --rule rejoin-wait --set rule.wait=5s");
     let lab = Lab::new();
-    let out = lab.run_line(&line).code(0).out;
-    assert!(
-        out.contains("Bounds: any number of followers") && !out.contains("Warning"),
-        "{out}"
-    );
-    (lab.run_line(&format!("{line} --lag 4")).code(0))
-        .out_has("Warning: at --lag 4 no event happens at");
+    (lab.run_line(&line).code(0))
+        .out_has("Bounds: any number of followers")
+        .out_lacks("Warning");
+    (lab.run_line(&format!("{line} --lag 2")).code(0))
+        .out_has("Warning: at --lag 2 no event happens at");
 }
 
 #[test]
 fn a_violation_with_a_slow_follower_replays() {
     let lab = Lab::new();
     lab.write("part.toml", "joins = 'base || offset < previous_leo'");
-    let options = "--start established --behaviour any --rule part.toml --save saved.toml";
+    let options = "--lag 2 --start established --behaviour any --rule part.toml --save saved.toml";
     lab.run_line(&format!("{PATIENT} {options}")).code(1);
-    lab.run_line("isrlab replay saved.toml").code(1);
+    lab.run_line("isrlab replay saved.toml --no-files").code(1);
 }
 
 #[test]
@@ -218,19 +216,20 @@ fn a_counterexample_of_an_own_rule_replays() {
     let lab = Lab::new();
     for (options, property) in [
         (
-            "hybrid --start election --behaviour any --writes 1 --set rule.max_time=15s --allow leaves-isr --allow commits-resume",
+            "hybrid --start election --behaviour any --writes 1 --set rule.max_time=15s --set rule.records=2 --allow leaves-isr --allow commits-resume",
             "leaves-isr",
         ),
         (
-            "rejoin-wait --start established --set rule.wait=20s",
+            "rejoin-wait --start established --behaviour returning --set rule.wait=20s",
             "rejoins-isr",
         ),
     ] {
-        let line =
-            format!("{PATIENT} {AT_10_S} --rule {options} --property {property} --save saved.toml");
+        let line = format!(
+            "{PATIENT} {AT_10_S} --followers 1 --lag 2 --rule {options} --property {property} --save saved.toml"
+        );
         lab.run_line(&line).code(0);
         assert!(lab.read("saved.toml").contains("[[rule]]"));
-        lab.run_line("isrlab replay saved.toml").code(0);
+        lab.run_line("isrlab replay saved.toml --no-files").code(0);
     }
 }
 
@@ -248,7 +247,8 @@ fn an_invariant_is_a_guarantee_of_a_built_in_rule() {
             .code(code))
         .out_has("has been false for 5 s");
         assert_eq!(lab.read("saved.toml").contains("[[invariant]]"), code == 1);
-        lab.run_line("isrlab replay saved.toml").code(code);
+        lab.run_line("isrlab replay saved.toml --no-files")
+            .code(code);
     }
 }
 
@@ -272,7 +272,8 @@ fn a_limit_stops_a_huge_number_of_elections() {
 fn a_rule_runs_on_top_of_the_profile() {
     let lab = Lab::new();
     lab.write("same.toml", "joins = 'base'");
-    let line = format!("{PATIENT} --rule same.toml --start established --behaviour diligent");
+    let line =
+        format!("{PATIENT} --rule same.toml --lag 2 --start established --behaviour diligent");
     lab.run_line(&line).code(0);
     lab.run_line(&format!("{line} --profile pre-4485 --save run.toml"))
         .code(1);
@@ -307,8 +308,9 @@ fn only_a_rule_that_reads_the_minimum_may_stop_commits_below_it() {
 #[test]
 fn a_version_has_its_own_rule_and_lag_time() {
     let lab = Lab::new();
-    let line =
-        format!("{PATIENT} {ESTABLISHED} --followers 1 --profile kafka-2.0.1 --profile kafka-4.4");
+    let line = format!(
+        "{PATIENT} {ESTABLISHED} --followers 1 --lag 2 --profile kafka-2.0.1 --profile kafka-4.4"
+    );
     (lab.run_line(&format!("{line} --verbose")).code(0))
         .out_has("epoch-start")
         .out_has("For kafka-2.0.1: A follower may stay behind for 10 s")
@@ -335,7 +337,7 @@ fn a_version_has_its_own_rule_and_lag_time() {
 #[test]
 fn a_comparison_with_one_value_is_not_tested() {
     let lab = Lab::new();
-    let line = format!("{PATIENT} --followers 1 --rule");
+    let line = format!("{PATIENT} --followers 1 --lag 2 --rule");
     for (rule, named) in [
         (
             "high.watermark.waits = 'base && isr_size <= 3'",
@@ -364,8 +366,9 @@ fn only_a_built_in_rule_promises_whom_the_high_watermark_waits_for() {
         "mine.toml",
         "high.watermark.waits = 'in_isr || base && offset >= 0'",
     );
-    let line =
-        format!("{PATIENT} --followers 1 --rule mine.toml --profile mine --profile equal-leo");
+    let line = format!(
+        "{PATIENT} --followers 1 --lag 2 --rule mine.toml --profile mine --profile equal-leo"
+    );
     lab.run_line(&format!("{line} --strict --verbose"))
         .code(0)
         .out_has("high-watermark-advances");
@@ -387,7 +390,7 @@ fn a_search_that_cannot_test_commits_does_not_pass_them() {
     ] {
         lab.write("mine.toml", format!("high.watermark.waits = {waits}"));
         lab.run_line(&format!(
-            "{PATIENT} --rule mine.toml --followers 1 {options}"
+            "{PATIENT} --rule mine.toml --followers 1 --lag 2 {options}"
         ))
         .code(code);
     }
@@ -407,7 +410,7 @@ fn a_rule_can_keep_a_majority_when_all_followers_fall_behind_together() {
             format!("base = 'pre-4485'\nleaves = '{leaves}'"),
         );
         lab.run_line(&format!(
-            "isrlab replay kafka-4485 --duration 31s --no-files {options}"
+            "isrlab replay kafka-4485 --set replica.lag.time.max.ms=2s --duration 7s --no-files {options}"
         ))
         .code(code);
     }
@@ -429,5 +432,5 @@ fn a_rule_that_removes_just_one_healthy_follower_fails() {
         "two.toml",
         "base = 'post-4485'\nleaves = 'base || isr_size > 2'",
     );
-    lab.run_line("isrlab check isr --rule two.toml --start established --behaviour diligent --allow all --require stays-in-isr").code(1);
+    lab.run_line("isrlab check isr --rule two.toml --lag 2 --start established --behaviour diligent --allow all --require stays-in-isr").code(1);
 }

@@ -122,12 +122,8 @@ fn a_violation_counts_even_if_the_junit_report_cannot_be_written() {
 #[test]
 fn the_action_runs_all_commands_and_writes_a_summary() {
     let lab = Lab::new();
-    let good = lab.run(&["show", "broker-killed"]).out;
-    lab.write("good.toml", &good);
-    lab.write(
-        "bad.toml",
-        good + "[[expect]]\nthat = 'x'\nholds = 'isr_shrinks == 0'",
-    );
+    lab.write("good.toml", SMALL);
+    lab.write("bad.toml", WRONG);
     let program = std::path::PathBuf::from(env!("CARGO_BIN_EXE_isrlab"));
     let path = std::env::join_paths(
         std::iter::once(program.parent().unwrap().to_owned())
@@ -138,8 +134,8 @@ fn the_action_runs_all_commands_and_writes_a_summary() {
         .env("PATH", path.unwrap())
         .env("REPLAY", "bad.toml\n\n'good.toml'\n$(touch injected)")
         .env("SWEEP", "good.toml --seeds 2")
-        .env("CHECK", "mirror-lag --rule 'end_offset - lro'")
-        .env("FUZZ", "good.toml --seeds 1 --no-shrink")
+        .env("CHECK", "mirror-lag --records 2 --rule 'end_offset - lro'")
+        .env("FUZZ", "good.toml --seeds 1 --no-shrink --no-files")
         .env("GITHUB_STEP_SUMMARY", lab.path("summary.md"))
         .env("GITHUB_ACTIONS", "true")
         .output()
@@ -156,4 +152,13 @@ fn the_action_runs_all_commands_and_writes_a_summary() {
         lab.names("isrlab-junit").join(" "),
         "check-1.xml fuzz-1.xml replay-1.xml replay-2.xml sweep-1.xml"
     );
+    for (name, has_failed) in [
+        ("replay-1", true),
+        ("replay-2", false),
+        ("sweep-1", false),
+        ("check-1", true),
+    ] {
+        let junit = lab.read(&format!("isrlab-junit/{name}.xml"));
+        assert_eq!(junit.contains("<failure"), has_failed, "{junit}");
+    }
 }

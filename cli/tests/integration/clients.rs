@@ -59,7 +59,8 @@ fn requests_without_responses_are_counted_and_told_apart() {
 
 #[test]
 fn a_wait_for_a_connection_names_its_setting() {
-    let replay = "replay zone-cut.toml --set broker.session.timeout.ms=4s";
+    let replay = "replay zone-cut.toml --duration 85s --set producer.app.rate=25/s \
+                  --set broker.session.timeout.ms=4s";
     // With acks=all, the request for metadata can wait behind a write until the election.
     run(&format!(
         "{replay} --set producer.app.request.timeout.ms=2s --set producer.app.acks=1"
@@ -88,8 +89,8 @@ fn a_duplicate_after_the_end_of_the_load_counts() {
     "#;
     let lab = Lab::new();
     lab.write("s.toml", text);
-    run_in(&lab, "replay s.toml").code(1);
-    run_in(&lab, "replay s.toml --duration 20s")
+    run_in(&lab, "replay s.toml --no-files").code(1);
+    run_in(&lab, "replay s.toml --no-files --duration 20s")
         .code(1)
         .out_has("got records_duplicated = 1");
 }

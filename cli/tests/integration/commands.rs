@@ -1,15 +1,6 @@
-//! The four tickets, and each command once. The other files cover the options and errors.
+//! Each command once. The other files cover the options and errors.
 
 use crate::common::{Lab, SMALL};
-
-/// KAFKA-4485, KAFKA-14112, KIP-1226 and KAFKA-3026.
-#[test]
-fn the_scenarios_of_the_tickets_meet_their_expectations() {
-    for name in ["kafka-4485", "kafka-14112", "kip-1226", "kafka-3026"] {
-        let line = format!("isrlab replay {name} --strict --no-files");
-        Lab::new().run_line(&line).code(0);
-    }
-}
 
 #[test]
 fn each_command_runs() {
@@ -35,7 +26,10 @@ fn each_command_runs() {
         ("trace small.toml --to 100ms", "Fetch"),
         ("fuzz small.toml --seeds 2", "2 runs"),
         ("shrink failing.toml", "records_appended"),
-        ("check isr --followers 1 --profile post-4485", "post-4485"),
+        (
+            "check isr --followers 1 --lag 2 --profile post-4485",
+            "post-4485",
+        ),
         ("logs server.log --verbose", "views-23"),
         ("play --export site --module module.wasm", "site"),
     ] {

@@ -137,33 +137,35 @@ fn a_part_of_a_name_gets_suggestions() {
         .err_has("did you mean unavailable_ms_max");
 }
 
-/// Returns the lines of the verdict of a check, which is the paragraph after the question.
-fn verdict_lines(output: &str) -> usize {
-    output.split("\n\n").nth(1).unwrap().lines().count()
+/// Asserts that a check prints its question, a verdict of up to three lines and then a table, on one screen.
+#[track_caller]
+pub(crate) fn assert_starts_with_verdict(output: &str) {
+    let paragraphs: Vec<&str> = output.split("\n\n").collect();
+    assert!(paragraphs[1].lines().count() <= 3, "{output}");
+    assert!(paragraphs[2].contains('─'), "{output}");
+    assert!(output.lines().count() <= 35, "{output}");
+}
+
+/// The tests of the findings run the other models without a selection.
+#[test]
+#[ignore = "slow: .ci/run"]
+fn the_default_check_of_a_cluster_passes_and_starts_with_its_verdict() {
+    let got = Lab::new().run_line("isrlab check cluster --strict").code(0);
+    assert_starts_with_verdict(&got.out);
 }
 
 #[test]
-fn a_check_starts_with_a_short_verdict_and_its_table() {
+fn a_selected_check_starts_with_a_short_verdict_and_its_table() {
     for arguments in [
-        "isr",
-        "mirror-lag",
-        "share-lag",
-        "timestamps",
-        "cluster",
         "replication --replicas 2",
-        "isr --rule hybrid --followers 1 --timeout 1h",
-        "mirror-lag --profile corrected-14112",
-        "share-lag --rule end_offset-start_offset --condition deletion",
+        "isr --rule hybrid --followers 1 --lag 2 --timeout 1h",
+        "mirror-lag --profile corrected-14112 --records 1",
+        "share-lag --rule end_offset-start_offset --condition deletion --records 1",
     ] {
-        let output = Lab::new()
-            .run_line(&format!("isrlab check {arguments}"))
-            .out;
-        let table = output.split("\n\n").nth(2).unwrap();
-        assert!(
-            verdict_lines(&output) <= 3 && table.contains('─'),
-            "{output}"
-        );
-        assert!(output.lines().count() <= 35, "{output}");
+        let got = Lab::new().run_line(&format!("isrlab check {arguments}"));
+        assert_ne!(got.code, 2, "{}", got.shown());
+        let output = got.out;
+        assert_starts_with_verdict(&output);
 
         let names_ticket = output.contains("KAFKA-4485")
             || output.contains("KIP-1226")

@@ -19,6 +19,7 @@ fn an_expectation_that_fails_says_what_came_and_how_to_repeat_it() {
         "5",
         "--duration",
         "3001ms",
+        "--no-files",
     ]);
     // In a run that is longer than the file says, a number that is too small stays so.
     let got = got
@@ -29,7 +30,7 @@ fn an_expectation_that_fails_says_what_came_and_how_to_repeat_it() {
     let got = got.out_has("small.toml:15");
     let command = "isrlab replay small.toml --profile post-4485 --set duration=3001ms --seed 5";
     let got = got.out_has(&format!("{command}\n"));
-    let again = lab.run_line(command).code(1);
+    let again = lab.run_line(&format!("{command} --no-files")).code(1);
     assert!(
         again.out.contains("got isr_shrinks = 0"),
         "{}\n{}",
@@ -73,13 +74,15 @@ fn a_violation_shows_its_time_its_cause_and_the_command_that_repeats_it() {
     let lab = Lab::new();
     lab.write("kafka-13141.toml", KAFKA_13141);
     let got = lab
-        .run(&["replay", "kafka-13141.toml", "--seed", "3"])
+        .run(&["replay", "kafka-13141.toml", "--seed", "3", "--no-files"])
         .code(1);
     let evidence = "in orders-0, found at 4.211 s; cause: KAFKA-13141";
     let got = got.out_has(evidence);
     let line = "isrlab replay kafka-13141.toml --profile kafka-3.9-zk --seed 3";
     got.out_has(line).out_has("no-divergence is violated");
-    lab.run_line(line).code(1).out_has(evidence);
+    lab.run_line(&format!("{line} --no-files"))
+        .code(1)
+        .out_has(evidence);
 }
 
 #[test]

@@ -138,7 +138,7 @@ fn a_counterexample_can_be_followed_page_by_page() {
 }
 
 #[test]
-#[ignore = "takes over 25 s: .ci/run"]
+#[ignore = "slow: .ci/run"]
 fn the_model_with_the_violation_is_opened_and_named() {
     let lab = Lab::new();
     lab.write(
@@ -147,14 +147,20 @@ fn the_model_with_the_violation_is_opened_and_named() {
     );
     lab.write(
         "fresh.toml",
-        "[[invariant]]\nname = 'fresh'\npremise = 'in_isr'\ncondition = 'since_caught_up <= 12s'",
+        "[[invariant]]\nname = 'fresh'\npremise = 'in_isr'\ncondition = 'since_caught_up <= 10s'",
     );
     let [rule, fresh] =
         ["rule.toml", "fresh.toml"].map(|name| lab.path(name).display().to_string());
     for (options, property) in [
-        (&*format!("isr --rule {rule} --invariants {fresh}"), "fresh"),
+        (
+            &*format!("isr --rule {rule} --invariants {fresh} --lag 2"),
+            "fresh",
+        ),
         // Its later searches are far too large for a test.
-        ("isr --lag 20", "stays-in-isr"),
+        (
+            "isr --lag 20 --profile pre-4485 --start established",
+            "stays-in-isr",
+        ),
         ("cluster --search last-replica", "committed-is-kept"),
         ("isr --profile proposed-4485 --followers 1", "rejoins-isr"),
         ("isr --profile post-4485 --followers 1 --require g2", "g2"),

@@ -71,23 +71,34 @@ fn a_replay_equals_the_command() {
 #[test]
 fn a_sweep_equals_the_command() {
     let vary = "replica.lag.time.max.ms=10s,30s";
-    let results = pause().seeds(2).sweep(&[vary]).unwrap();
+    let scenario = pause().profile("post-4485").seeds(2);
+    let results = scenario.sweep(&[vary]).unwrap();
     assert_same(
         &results,
-        &format!("isrlab sweep follower-pause --seeds 2 --vary {vary}"),
+        &format!("isrlab sweep follower-pause --profile post-4485 --seeds 2 --vary {vary}"),
     );
-    assert_eq!(results.runs[8].settings["replica.lag.time.max.ms"], "30s");
+    assert_eq!(results.runs[2].settings["replica.lag.time.max.ms"], "30s");
 }
 
 #[test]
 fn a_model_check_equals_the_command() {
-    let check = ModelCheck::new("isr").parameter("rule", "hybrid");
-    let check = check.parameter("followers", "1").parameter("writes", "1");
-    let results = check.require("g2").allow("leaves-isr").run().unwrap();
-    let line = "isrlab check isr --rule hybrid --followers 1 --writes 1 --require g2 --allow leaves-isr --format json";
-    let got = Lab::new()
-        .run_line(line)
-        .code(results.outcome.exit_code() as i32);
+    let mut check = ModelCheck::new("isr").require("g2").allow("leaves-isr");
+    let mut line = "isrlab check isr --require g2 --allow leaves-isr --format json".to_owned();
+    for (name, value) in [
+        ("rule", "hybrid"),
+        ("followers", "1"),
+        ("writes", "1"),
+        ("lag", "2"),
+        ("start", "established"),
+        ("behaviour", "any"),
+    ] {
+        check = check.parameter(name, value);
+        line += &format!(" --{name} {value}");
+    }
+
+    let results = check.run().unwrap();
+    assert_eq!(results.outcome.exit_code() as i32, 1);
+    let got = Lab::new().run_line(&line).code(1);
     assert_eq!(got.json()["checks"], json!(results.checks));
 }
 

@@ -131,19 +131,19 @@ fn a_new_leader_inherits_a_stall_and_a_fault_on_its_new_link() {
     // The election takes less than 12 s, but the first commit follows 8 s later.
     for text in [text, &delayed] {
         lab.write("s.toml", text);
-        run_in(&lab, "replay s.toml --strict")
+        run_in(&lab, "replay s.toml --strict --no-files")
             .code(1)
             .out_has("writable = false");
         lab.write(
             "s.toml",
             text.replace(r#"within = "12s""#, "within = '20s'"),
         );
-        run_in(&lab, "replay s.toml --strict").code(0);
+        run_in(&lab, "replay s.toml --strict --no-files").code(0);
     }
     lab.write("s.toml", text);
     run_in(
         &lab,
-        "sweep s.toml --seeds 1 --vary fault.slow.extra=100ms,8s --vary replica.lag.time.max.ms=10s,20s",
+        "sweep s.toml --no-files --seeds 1 --vary fault.slow.extra=100ms,8s --vary replica.lag.time.max.ms=10s,20s",
     )
     .code(1).out_has("2 of 4 combinations pass");
 }
@@ -230,10 +230,10 @@ fn a_setting_of_controllers_counts_only_in_their_file() {
         controller.quorum.fetch.timeout.ms=2000\ncontroller.quorum.election.timeout.ms=1000";
     lab.write("broker", defaults);
     run_in(&lab, strict).code(0);
-    let fuzz = "isrlab fuzz --seeds 8 --no-files --strict --allow all --properties broker";
-    assert!(!lab.run_line(fuzz).out.contains("is not used"));
-    let unclean =
-        "replay unclean-election --profile kafka-4.4 --no-files --strict --properties broker";
+    let fuzz = "isrlab fuzz --no-files --strict --allow all --properties broker";
+    lab.run_line(&format!("{fuzz} --seeds 8"))
+        .out_lacks("is not used");
+    let unclean = "replay unclean-election --profile kafka-4.4 --set producer.app.rate=5/s --no-files --strict --properties broker";
     run_in(&lab, unclean)
         .code(3)
         .out_has("this node is only a broker");
@@ -244,7 +244,9 @@ fn a_setting_of_controllers_counts_only_in_their_file() {
     run_in(&lab, strict)
         .code(3)
         .out_has("this node is only a broker");
-    lab.run_line(fuzz).code(3).out_has("is not used");
+    lab.run_line(&format!("{fuzz} --seeds 1"))
+        .code(3)
+        .out_has("is not used");
     lab.write("controller", format!("node.id=9\n{slow}"));
     run_in(&lab, &format!("{strict} --properties controller")).code(1);
     lab.write("controller", "node.id=9\nbroker.session.timeout.ms=8000");

@@ -58,17 +58,22 @@ fn the_labels_tell_removed_replicas_from_isr_changes() {
 
 #[test]
 fn separate_periods_out_of_sync_are_counted() {
-    let got = run("replay backup-every-minute.toml --no-files")
+    let scenario = "backup-every-minute.toml --no-files \
+                    --set topic.payments.partitions=12 --set producer.app.rate=1MB/s";
+    let got = run(&format!("replay {scenario}"))
+        .out_has("13.204 s")
         .out_has("Periods with replicas out of sync: 3; the longest took ");
     assert!(!got.out.contains("in sync after"), "{}", got.shown());
 
-    // The periods are the 13.117 s with a reduced ISR.
+    // The periods are the 13.204 s with a reduced ISR.
     let (_, rest) = got.out.split_once("the longest took ").unwrap();
     let longest_s: f64 = rest.split(' ').next().unwrap().parse().unwrap();
-    assert!((13.117 / 3.0..13.117).contains(&longest_s), "{longest_s}");
+    assert!((13.204 / 3.0..13.204).contains(&longest_s), "{longest_s}");
 
-    run("sweep backup-every-minute.toml --vary replica.lag.time.max.ms=10s,30s --seeds 1 --duration 100s --no-files")
-        .out_has("replicas removed (isr_shrinks)");
+    run(&format!(
+        "sweep {scenario} --vary replica.lag.time.max.ms=10s,30s --seeds 1 --duration 100s"
+    ))
+    .out_has("replicas removed (isr_shrinks)");
 }
 
 #[test]

@@ -7,21 +7,21 @@ use crate::common::*;
 fn results_of_another_scenario_are_replaced_by_force() {
     let lab = Lab::new();
     lab.write("small.toml", SMALL);
-    lab.run(&["replay", "kafka-4485-stall", "--out", "out"])
-        .code(0);
+    lab.write("earlier.toml", SMALL.replace("small", "earlier"));
+    lab.run(&["replay", "earlier.toml", "--out", "out"]).code(0);
     lab.write("out/notes.txt", "mine");
     let refused = lab.run(&["replay", "small.toml", "--out", "out"]).code(2);
     refused
-        .err_has("replay kafka-4485-stall")
+        .err_has("replay earlier.toml")
         .err_has("nothing was changed")
         .err_has("--force");
-    assert!(lab.read("out/summary.csv").contains("kafka-4485-stall"));
+    assert!(lab.read("out/summary.csv").contains("earlier"));
     lab.run(&["replay", "small.toml", "--out", "out", "--force"])
         .code(0);
     assert_eq!(lab.read("out/notes.txt"), "mine");
     assert!(
         lab.read("out/summary.csv").contains("small")
-            && !lab.read("out/summary.csv").contains("kafka-4485-stall")
+            && !lab.read("out/summary.csv").contains("earlier")
     );
 }
 
@@ -97,22 +97,21 @@ fn links_are_followed_to_folders_and_replaced_as_files() {
 }
 
 #[test]
-fn thousands_of_faults_are_drawn_in_no_time() {
+fn overlapping_faults_do_not_make_a_figure_large() {
     let lab = Lab::new();
     let fault = |number: usize| {
-        let at = number % 2_900;
+        let at = number * 3;
         format!(
             "[[fault]]\nname = \"f{number}\"\nkind = \"pause\"\nbroker = 2\nat = \"{at}ms\"\nfor = \"50ms\"\n"
         )
     };
-    let faults: String = (0..5_000).map(fault).collect();
+    let faults: String = (0..900).map(fault).collect();
     lab.write("small.toml", format!("{SMALL}{faults}"));
     lab.run(&["replay", "small.toml", "--out", "out"]).code(0);
-    assert!(
-        lab.bytes("out/timeline.svg").len() < 500_000,
-        "{}",
-        lab.bytes("out/timeline.svg").len()
-    );
+
+    // It has about 45 kB. A shape for each fault would more than double that.
+    let size = lab.bytes("out/timeline.svg").len();
+    assert!(size < 75_000, "{size}");
 }
 
 #[test]

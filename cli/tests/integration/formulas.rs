@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use serde_json::Value;
+
 use crate::common::{Lab, unwrapped};
 
 const MIRROR: &str = "end_offset - lro - 1";
@@ -11,11 +13,15 @@ const SHARE: &str = "end_offset - start_offset - delivery_complete_count";
 fn a_copy_of_the_recommended_formula_reports_the_same_lags() {
     for (scenario, text, recommended) in [
         ("kafka-14112", MIRROR, "corrected-14112"),
-        ("mirror-lag-source-recreated", MIRROR, "corrected-14112"),
+        (
+            "mirror-lag-source-recreated --duration 35s",
+            MIRROR,
+            "corrected-14112",
+        ),
         ("share-lag-failed-writes", SHARE, "kip-1226"),
     ] {
         let lab = Lab::new();
-        lab.run(&["replay", scenario, "--rule", text, "--out", "o"])
+        lab.run_line(&format!("isrlab replay {scenario} --rule '{text}' --out o"))
             .code(0)
             .out_has("custom");
         let mut by_formula = BTreeMap::<_, Vec<_>>::new();
@@ -83,26 +89,34 @@ fn a_violation_names_the_formula_and_the_guarantee() {
         ),
         ("kip-1226", SHARE, "delivery_complete_count", "monotone"),
     ] {
-        let lab = Lab::new();
-        let got = lab
-            .run(&[
-                "replay", scenario, "--rule", good, "--rule", bad, "--out", "o",
-            ])
-            .code(1);
-        assert!(
-            unwrapped(&got.out).contains("formula custom-2"),
-            "{}",
-            got.out
+        let line = format!(
+            "isrlab replay {scenario} --rule '{good}' --rule '{bad}' --no-files --format json"
         );
-        let checks = lab.read("o/checks.csv");
-        let is_named = |line: &str| line.contains(property) && line.contains("; formula custom-2");
-        assert!(checks.lines().any(is_named), "{bad}: {checks}");
+        let output = Lab::new().run_line(&line).code(1).json();
+        let text = output["text"].as_str().unwrap();
+        assert!(unwrapped(text).contains("formula custom-2"), "{text}");
+
+        let checks = output["checks"].as_array().unwrap().iter();
+        let mut checks = checks.map(|total| &total["check"]);
+        let is_named = |check: &Value| {
+            let evidence = check["evidence"].as_str().unwrap();
+            check["name"] == property
+                && check["status"] == "violated"
+                && evidence.contains("formula custom-2")
+        };
+        assert!(checks.any(is_named), "{bad}: {}", output["checks"]);
     }
 }
 
 #[test]
 fn the_report_of_a_wrong_formula_omits_the_cluster() {
-    let got = Lab::new().run(&["replay", "kafka-14112", "--rule", "end_offset - lro"]);
+    let got = Lab::new().run(&[
+        "replay",
+        "kafka-14112",
+        "--rule",
+        "end_offset - lro",
+        "--no-files",
+    ]);
     let out = got.code(1).out_has("stays at 1").out;
     assert!(!out.contains("appended"), "{out}");
     assert_eq!(out.matches("repeat it:").count(), 1, "{out}");
@@ -149,7 +163,7 @@ fn a_shown_formula_runs_and_the_stored_command_repeats_it() {
         "corrected-14112.toml",
         lab.run(&["show", "corrected-14112"]).code(0).out,
     );
-    lab.run_line("isrlab replay kafka-14112 --rule corrected-14112.toml --out first")
+    lab.run_line("isrlab replay kafka-14112 --duration 5s --rule corrected-14112.toml --out first")
         .code(0);
     let command = lab.json("first/manifest.json")["command"].take();
     lab.run_line(&format!("{} --out again", command.as_str().unwrap()))
@@ -169,6 +183,7 @@ fn a_formula_without_its_inputs_is_not_tested() {
         "--rule",
         SHARE,
         "--strict",
+        "--no-files",
     ]);
     got.code(3).out_has("its inputs were never all known");
 }
@@ -189,9 +204,14 @@ fn only_flushed_is_reported_while_the_task_is_stopped() {
 }
 
 #[test]
+#[ignore = "slow: .ci/run"]
 fn a_formula_has_one_verdict_however_it_is_selected() {
-    let corrected = ("mirror-lag", "corrected-14112", MIRROR);
-    let proposed = ("mirror-lag", "proposed-14112", "end_offset - lro");
+    let corrected = ("mirror-lag --records 2", "corrected-14112", MIRROR);
+    let proposed = (
+        "mirror-lag --records 2",
+        "proposed-14112",
+        "end_offset - lro",
+    );
     let kip = ("share-lag --records 1", "kip-1226", SHARE);
     let from_start = (
         "share-lag --records 1",
@@ -290,8 +310,9 @@ fn a_part_is_untested_only_if_other_inputs_would_change_it() {
             .code(code);
     }
 
-    let line =
-        format!("isrlab check share-lag --rule 'max({SHARE}, 0)' --condition no-fault --strict");
+    let line = format!(
+        "isrlab check share-lag --rule 'max({SHARE}, 0)' --condition no-fault --records 1 --strict"
+    );
     Lab::new().run_line(&line).code(0);
 }
 

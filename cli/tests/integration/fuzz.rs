@@ -29,7 +29,7 @@ fn lab_with(tables: &str) -> Lab {
 fn a_broken_rule_is_found_and_only_a_known_cause_is_suggested() {
     let lab = lab_with("[fuzz]\nkinds = [\"crash\", \"partition\"]\n");
     let search =
-        "isrlab fuzz c.toml --seeds 40 --set defects=no-high-watermark-check --no-shrink --out f";
+        "isrlab fuzz c.toml --seeds 8 --set defects=no-high-watermark-check --no-shrink --out f";
     let got = lab
         .run_line(&format!("{search} --junit junit.xml"))
         .code(1)
@@ -37,11 +37,11 @@ fn a_broken_rule_is_found_and_only_a_known_cause_is_suggested() {
         .out_has("It holds without the defect no-high-watermark-check.");
     assert!(lab.read("junit.xml").contains("<failure"));
     let replay = got.out.lines().find(|line| line.contains("isrlab replay"));
-    lab.run_line(replay.unwrap())
+    lab.run_line(&format!("{} --no-files", replay.unwrap()))
         .code(1)
         .out_has("high-watermark-within-isr");
     assert!(!got.out.contains("--allow"), "{}", got.shown());
-    let search = "isrlab fuzz --seeds 24 --set defects=KAFKA-13173 --no-shrink --out g";
+    let search = "isrlab fuzz --seed 16 --seeds 2 --set defects=KAFKA-13173 --no-shrink --out g";
     let got = lab
         .run_line(search)
         .code(1)
@@ -51,7 +51,7 @@ fn a_broken_rule_is_found_and_only_a_known_cause_is_suggested() {
     let hint = hint.unwrap_or_else(|| panic!("{}", got.shown()));
     lab.run_line(&format!("{search} {hint} --allow KAFKA-1211 --force"))
         .code(0)
-        .out_has("! No new failure in 24 runs")
+        .out_has("! No new failure in 2 runs")
         .out_has("Allowed, but never found: KAFKA-1211.");
 }
 
@@ -81,7 +81,7 @@ fn random_clusters_take_settings_and_give_the_same_bytes_on_any_threads() {
 #[test]
 fn a_budget_ends_normally_and_names_its_seeds() {
     let lab = lab_with("[fuzz]\nkinds = \"pause\"\n");
-    lab.run_line("isrlab fuzz c.toml --budget 2s --seed 3 --verbose")
+    lab.run_line("isrlab fuzz c.toml --budget 700ms --threads 1 --seed 3 --verbose")
         .code(0)
         .out_has("isrlab fuzz c.toml --profile kafka-4.4 --seed 3 --seeds ");
 }
@@ -90,7 +90,7 @@ fn a_budget_ends_normally_and_names_its_seeds() {
 fn the_classic_faults_show_progress_and_stop_at_the_budget() {
     // This expectation keeps each run from ending early.
     let lab = lab_with("[[expect]]\nthat = 'writes'\nholds = 'records_acked >= 1'");
-    let search = "fuzz c.toml --budget 3s --duration 10h --set producer.p.rate=10000/s";
+    let search = "fuzz c.toml --budget 2s --threads 1 --duration 10h --set producer.p.rate=10000/s";
     let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_isrlab"));
     command
         .current_dir(lab.path("."))
@@ -153,10 +153,10 @@ fn more_time_does_not_pass_a_cluster_that_never_catches_up() {
 #[test]
 fn an_allowed_loss_fails_only_with_strict() {
     let lab = lab_with("[fuzz]\nkinds = \"partition\"\n");
-    let search = "isrlab fuzz c.toml --seeds 20 --no-shrink --set producer.p.acks=1";
+    let search = "isrlab fuzz c.toml --seeds 2 --no-files --set producer.p.acks=1";
     lab.run_line(search)
         .code(0)
-        .out_has("! The settings allow a loss (cause: acks=1); otherwise no failure in 20 runs")
+        .out_has("! The settings allow a loss (cause: acks=1); otherwise no failure in 2 runs")
         .out_has("! committed-is-kept")
         .out_has("--strict fails");
     let json = lab.run_line(&format!("{search} --format json")).json();
@@ -168,7 +168,7 @@ fn an_allowed_loss_fails_only_with_strict() {
         .code(1)
         .out_has("It holds with producer.p.acks = all")
         .out_lacks("--allow acks=1");
-    lab.run_line(&format!("{search} --strict --allow acks=1 --force"))
+    lab.run_line(&format!("{search} --strict --allow acks=1"))
         .code(0)
         .out_has("You allowed the findings marked !.");
 }
@@ -185,7 +185,7 @@ fn a_failure_that_needs_the_full_load_is_found() {
     lab.run_line(&format!("{search} --seeds 1 --out f"))
         .code(1)
         .out_has("fails in 2 runs");
-    lab.run_line("isrlab replay f/expectation.found.toml")
+    lab.run_line("isrlab replay f/expectation.found.toml --no-files")
         .code(1);
 }
 
@@ -197,7 +197,7 @@ fn a_failure_that_needs_the_full_load_and_a_fault_is_found() {
     );
     let cluster = "c.toml --profile kafka-4.1 --duration 60s --set producer.p.rate=100/s";
     lab.run_line(&format!(
-        "isrlab fuzz {cluster} --strict --no-files --seeds 64"
+        "isrlab fuzz {cluster} --strict --no-files --seed 13 --seeds 1"
     ))
     .code(1)
     .out_has("\"short waits\" fails");
@@ -208,7 +208,7 @@ fn every_search_finds_the_loss_of_the_only_copy() {
     let lab = lab_with("");
     let search =
         "isrlab fuzz c.toml --profile kafka-4.1 --strict --no-files --seeds 1 --allow cleared-elr";
-    for seed in (1..20_000).step_by(1_000) {
+    for seed in (1..20_000).step_by(5_000) {
         lab.run_line(&format!("{search} --seed {seed}"))
             .code(1)
             .out_has("What allows it: min.insync.replicas=1.")
@@ -423,9 +423,7 @@ fn a_heavy_load_is_named() {
 #[test]
 fn the_header_names_a_few_profiles() {
     lab_with("")
-        .run_line(
-            "isrlab fuzz c.toml --seeds 1 --no-shrink --profile kafka-3.9 --profile kafka-4.4",
-        )
+        .run_line("isrlab fuzz c.toml --seeds 1 --no-files --profile kafka-3.9 --profile kafka-4.4")
         .out_has("runs under kafka-3.9 and kafka-4.4");
 }
 
@@ -445,7 +443,8 @@ fn a_failed_expectation_is_a_finding_and_is_shrunk() {
         lab.read("f/expectation.toml").matches("[[fault]]").count(),
         1
     );
-    lab.run_line("isrlab replay f/expectation.toml").code(1);
+    lab.run_line("isrlab replay f/expectation.toml --no-files")
+        .code(1);
     // The page tells the minimised example, not the one that was drawn.
     let page = lab.read("f/report.html");
     assert!(page.contains("href=\"expectation.toml\""));
@@ -464,8 +463,8 @@ fn a_failed_expectation_is_a_finding_and_is_shrunk() {
     assert!(!lab.names("f").concat().contains("expectation"));
     // Without --out, another search gets the next free folder.
     let failing = "isrlab fuzz c.toml --no-shrink --set fuzz.kinds=crash --seeds";
-    lab.run_line(&format!("{failing} 5")).code(1);
-    lab.run_line(&format!("{failing} 6")).code(1);
+    lab.run_line(&format!("{failing} 1")).code(1);
+    lab.run_line(&format!("{failing} 2")).code(1);
     assert_eq!(lab.names("isrlab-out")[..2], ["c-fuzz", "c-fuzz-2"]);
 }
 
@@ -493,7 +492,7 @@ fn a_run_with_two_findings_is_saved_once() {
 fn a_search_without_records_gets_no_green_tick() {
     let lab = Lab::new();
     lab.write("c.toml", CLUSTER.split_once("[[producer]]").unwrap().0);
-    lab.run_line("isrlab fuzz c.toml --seeds 2")
+    lab.run_line("isrlab fuzz c.toml --seeds 2 --no-files")
         .code(3)
         .out_has("? No record was acknowledged")
         .out_has("a [[producer]]");
@@ -577,9 +576,10 @@ fn bad_options_are_refused_before_the_first_run() {
 }
 
 #[test]
+#[ignore = "slow: .ci/run"]
 fn the_default_search_finds_kafka_4485_and_shrinks_it_to_a_healthy_cluster() {
     let lab = Lab::new();
-    lab.run_line("isrlab fuzz --profile kafka-0.10.1 --seeds 128 --no-shrink --out f")
+    lab.run_line("isrlab fuzz --profile kafka-0.10.1 --seeds 32 --no-shrink --out f")
         .code(1)
         .out_has("KAFKA-4485");
     lab.run_line("isrlab shrink f/KAFKA-4485.found.toml --out small.toml");

@@ -23,8 +23,36 @@ fn replay(name: &str, edits: &[(&str, &str)], options: &str) -> Got {
     )
 }
 
+/// Runs the commands of `cases.tsv` for which `is_selected` holds, and compares their exit codes.
+fn assert_listed_codes(lab: &Lab, is_selected: impl Fn(&str) -> bool) {
+    let mut wrong = Vec::new();
+    for line in lab.read("cases.tsv").lines() {
+        let (codes, command) = line.split_once('\t').unwrap();
+        if !is_selected(command) {
+            continue;
+        }
+
+        // A refused command has no mark to compare.
+        let got = match codes {
+            "2" => lab.run_line(&format!("isrlab {command}")),
+            _ => run_in(lab, command),
+        };
+        let got = got.code.to_string();
+        if !codes.split(',').any(|code| code == got) {
+            wrong.push(format!("{command}: {got}"));
+        }
+    }
+    assert!(wrong.is_empty(), "{wrong:#?}");
+}
+
 #[test]
-fn each_listed_command_has_its_exit_code() {
+fn each_listed_replay_has_its_exit_code() {
+    assert_listed_codes(&lab(), |command| command.starts_with("replay "));
+}
+
+#[test]
+#[ignore = "slow: .ci/run"]
+fn each_listed_sweep_and_search_has_its_exit_code() {
     let lab = lab();
     std::fs::create_dir(lab.path("edited-results")).unwrap();
     for path in files(&root().join("cli/tests/edited-results")) {
@@ -39,20 +67,7 @@ fn each_listed_command_has_its_exit_code() {
     lab.run_line("isrlab fuzz one-required-copy.toml --seeds 1 --out edited-results --strict")
         .err_has("disk-loss.toml was edited");
 
-    let mut wrong = Vec::new();
-    for line in lab.read("cases.tsv").lines() {
-        let (codes, command) = line.split_once('\t').unwrap();
-        // A refused command has no mark to compare.
-        let got = match codes {
-            "2" => lab.run_line(&format!("isrlab {command}")),
-            _ => run_in(&lab, command),
-        };
-        let got = got.code.to_string();
-        if !codes.split(',').any(|code| code == got) {
-            wrong.push(format!("{command}: {got}"));
-        }
-    }
-    assert!(wrong.is_empty(), "{wrong:#?}");
+    assert_listed_codes(&lab, |command| !command.starts_with("replay "));
 }
 
 #[test]
@@ -403,24 +418,47 @@ fn the_classic_faults_meet_a_slow_producer_that_a_weak_setting_harms() {
 #[test]
 fn only_force_replaces_an_edited_result_or_a_folder_named_parts() {
     let lab = lab();
-    let replay =
-        |options: &str| lab.run_line(&format!("isrlab replay records-of-5-kb.toml{options}"));
+    let replay = |options: &str| {
+        lab.run_line(&format!(
+            "isrlab replay records-of-5-kb.toml --duration 1s{options}"
+        ))
+    };
     for (folder, out) in [("r", " --out r"), ("isrlab-out/records-of-5-kb", "")] {
         replay(out).code(0);
+        let assert_protected = |name: &str| {
+            let file = format!("{folder}/{name}");
+            lab.write(&file, "mine");
+            replay(out).code(2).err_has("--force");
+            assert_eq!(lab.read(&file), "mine");
+        };
+
+        // Each edit is undone, so that it cannot cause the next refusal.
+        for name in ["summary.csv", "report.html"] {
+            let file = format!("{folder}/{name}");
+            let original = lab.bytes(&file);
+            assert_protected(name);
+            lab.write(&file, original);
+        }
+        let parts = lab.path(folder).join("parts");
+        for name in ["parts/notes.txt", "parts/1.json"] {
+            std::fs::create_dir(&parts).unwrap();
+            assert_protected(name);
+            std::fs::remove_dir_all(&parts).unwrap();
+        }
         replay(out).code(0);
 
+        std::fs::create_dir(&parts).unwrap();
         for name in [
             "summary.csv",
             "report.html",
             "parts/notes.txt",
             "parts/1.json",
         ] {
-            let file = format!("{folder}/{name}");
-            std::fs::create_dir_all(lab.path(&file).parent().unwrap()).unwrap();
-            lab.write(&file, "mine");
-            replay(out).code(2).err_has("--force");
-            assert_eq!(lab.read(&file), "mine");
-            replay(&format!("{out} --force")).code(0);
+            assert_protected(name);
+        }
+        replay(&format!("{out} --force")).code(0);
+        for name in ["summary.csv", "report.html"] {
+            assert_ne!(lab.read(&format!("{folder}/{name}")), "mine");
         }
     }
 }

@@ -110,8 +110,24 @@ fn pairs_of_changes() -> Vec<String> {
         .collect()
 }
 
+/// A test of a rule in the simulator.
+#[derive(Clone, Copy)]
+enum Trial {
+    /// A follower joins a leader whose high watermark is old.
+    StaleHighWatermark,
+    /// Random faults, from this many seeds.
+    Fuzz(u32),
+    /// The fault of this scenario lasts longer and longer. No wait may last as long as the fault.
+    LongFault(&'static str),
+}
+
+/// The appends go on during this fault.
+const SLOW_FOLLOWER: Trial = Trial::LongFault("slow-follower.toml");
+/// The appends stop during this fault.
+const BLOCKED_PRODUCER: Trial = Trial::LongFault("blocked-producer.toml");
+
 /// Simulates the rule in `mine.toml`, and describes each harm.
-fn harms(lab: &Lab, seeds: u32) -> Vec<String> {
+fn harms(lab: &Lab, trial: Trial) -> Vec<String> {
     let mut harms = Vec::new();
     let mut simulate = |command: &str| -> Value {
         let got = lab.run_line(&format!("isrlab {command} {RULE} --no-files"));
@@ -125,28 +141,29 @@ fn harms(lab: &Lab, seeds: u32) -> Vec<String> {
         output
     };
 
-    simulate("replay stale-high-watermark.toml --profile kafka-3.9");
-    simulate(&format!(
-        "fuzz --profile kafka-4.4 --seeds {seeds} --no-shrink"
-    ));
-
-    // In the first scenario the appends go on, and in the second they stop. No wait may last as long as the fault.
-    let longest_waits = ["slow-follower.toml", "blocked-producer.toml"].map(|scenario| {
-        let waits_ms = [200, 800].map(|fault_s| {
-            let duration_s = fault_s + 100;
-            let options = format!("--set fault.f1.for={fault_s}s --duration {duration_s}s");
-            let output = simulate(&format!("replay {scenario} --profile kafka-3.9 {options}"));
-            output["cells"][0]["metrics"]["produce_wait_ms_max"]["max"]
-                .as_f64()
-                .unwrap()
-        });
-        (scenario, waits_ms)
-    });
-    for (scenario, [short_ms, long_ms]) in longest_waits {
-        if long_ms > short_ms {
-            harms.push(format!(
-                "{scenario}: the longest wait grows from {short_ms} ms to {long_ms} ms"
+    match trial {
+        Trial::StaleHighWatermark => {
+            simulate("replay stale-high-watermark.toml --profile kafka-3.9");
+        }
+        Trial::Fuzz(seeds) => {
+            simulate(&format!(
+                "fuzz --profile kafka-4.4 --seeds {seeds} --no-shrink"
             ));
+        }
+        Trial::LongFault(scenario) => {
+            let [short_ms, long_ms] = [200, 800].map(|fault_s| {
+                let duration_s = fault_s + 100;
+                let options = format!("--set fault.f1.for={fault_s}s --duration {duration_s}s");
+                let output = simulate(&format!("replay {scenario} --profile kafka-3.9 {options}"));
+                output["cells"][0]["metrics"]["produce_wait_ms_max"]["max"]
+                    .as_f64()
+                    .unwrap()
+            });
+            if long_ms > short_ms {
+                harms.push(format!(
+                    "{scenario}: the longest wait grows from {short_ms} ms to {long_ms} ms"
+                ));
+            }
         }
     }
     harms
@@ -154,6 +171,12 @@ fn harms(lab: &Lab, seeds: u32) -> Vec<String> {
 
 /// Checks the rules, and simulates those that pass. Returns how many have each exit code.
 fn compare(rules: &[String], seeds: u32) -> BTreeMap<i32, usize> {
+    let trials = [
+        Trial::StaleHighWatermark,
+        Trial::Fuzz(seeds),
+        SLOW_FOLLOWER,
+        BLOCKED_PRODUCER,
+    ];
     let judge = |index: usize| {
         let lab = lab();
         lab.write("mine.toml", &rules[index]);
@@ -163,7 +186,10 @@ fn compare(rules: &[String], seeds: u32) -> BTreeMap<i32, usize> {
         Ok(Some((
             code,
             if code == 0 {
-                harms(&lab, seeds)
+                trials
+                    .iter()
+                    .flat_map(|&trial| harms(&lab, trial))
+                    .collect()
             } else {
                 Vec::new()
             },
@@ -187,22 +213,32 @@ fn compare(rules: &[String], seeds: u32) -> BTreeMap<i32, usize> {
 #[test]
 fn the_simulations_notice_harmful_rules() {
     let lab = lab();
-    for (rule, harm) in [
-        ("caught.up.now = 'offset >= hw'", "slow-follower.toml"),
+    for (rule, trial, harm) in [
+        (
+            "caught.up.now = 'offset >= hw'",
+            SLOW_FOLLOWER,
+            "the longest wait grows",
+        ),
         (
             "high.watermark.waits = 'base || lag <= 500'",
-            "blocked-producer.toml",
+            BLOCKED_PRODUCER,
+            "the longest wait grows",
         ),
-        ("joins = 'offset >= hw'", "replay stale-high-watermark.toml"),
+        (
+            "joins = 'offset >= hw'",
+            Trial::StaleHighWatermark,
+            "committed-is-kept",
+        ),
         (
             "caught.up.now = 'base && since_caught_up <= lag_time_max'",
-            "fuzz",
+            Trial::Fuzz(32),
+            "stays-in-isr",
         ),
     ] {
         lab.write("mine.toml", rule);
-        let found = harms(&lab, 64);
+        let found = harms(&lab, trial);
         assert!(
-            found.iter().any(|text| text.starts_with(harm)),
+            found.iter().any(|text| text.contains(harm)),
             "{rule}: {found:?}"
         );
     }
@@ -214,25 +250,23 @@ fn the_simulations_notice_harmful_rules() {
 fn a_harm_that_needs_a_controller_is_left_to_the_fuzzer() {
     let lab = lab();
     lab.write("mine.toml", "joins = 'base && offset > previous_offset'");
-    lab.run_line(&format!("{CHECK} --rule mine.toml --strict"))
+    lab.run_line(&format!("{CHECK} --rule mine.toml --lag 2 --strict"))
         .code(0)
         .out_has("test the rule with a controller and a network")
         .out_has("isrlab fuzz --rule mine.toml");
 
-    let found = harms(&lab, 256);
+    let found = harms(&lab, Trial::Fuzz(8));
     assert!(
-        found
-            .iter()
-            .any(|harm| harm.starts_with("fuzz") && harm.contains("recovers")),
+        found.iter().any(|harm| harm.contains("recovers")),
         "{found:?}"
     );
 }
 
 #[test]
-#[ignore = "takes over 25 s: .ci/run"]
+#[ignore = "slow: .ci/run"]
 fn some_rules_that_pass_the_model_do_no_harm() {
-    let rules = Vec::from_iter(single_changes().into_iter().skip(6).step_by(10));
-    assert_eq!(compare(&rules, 64), [(0, 5), (1, 24), (3, 1)].into());
+    let rules = Vec::from_iter(single_changes().into_iter().skip(6).step_by(60));
+    assert_eq!(compare(&rules, 64), [(0, 1), (1, 4)].into());
 }
 
 #[test]

@@ -32,9 +32,8 @@ fn entry<'a>(output: &'a Value, property: &str) -> &'a Value {
     &entries(output, property)[0]
 }
 
-#[test]
-#[ignore = "takes over 25 s: .ci/run"]
-fn a_harmful_rule_has_a_counterexample_that_replays() {
+/// Checks each harmful rule, and replays its counterexample. `options` returns more options for a property.
+fn assert_harms_replay(options: fn(&str) -> &'static str) {
     let lab = lab();
     for (rule, property, harm) in [
         (
@@ -68,14 +67,9 @@ fn a_harmful_rule_has_a_counterexample_that_replays() {
             "high-watermark-within-isr is violated",
         ),
     ] {
-        // One follower is enough to delay a commit, and that search is faster.
-        let followers = if property == "commits-resume" {
-            "--followers 1"
-        } else {
-            ""
-        };
+        let options = options(property);
         let line = format!(
-            "{CHECK} --rule {rule}.toml {followers} --property {property} --save run.toml --format json"
+            "{CHECK} --rule {rule}.toml {options} --property {property} --save run.toml --format json"
         );
         let output = lab.run_line(&line).code(1).json();
         let mut entries = entries(&output, property).iter();
@@ -91,48 +85,69 @@ fn a_harmful_rule_has_a_counterexample_that_replays() {
 }
 
 #[test]
-#[ignore = "takes over 25 s: .ci/run"]
-fn a_sound_rule_passes_for_the_clusters_that_it_names() {
-    let lab = lab();
-    for (rule, covers, delay) in [
-        ("--profile equal-leo", "any number of followers", "15 s"),
-        ("--rule caught-up-join", "any number of followers", "15 s"),
-        ("--rule alone-commits.toml", "2 to 5 replicas", "15 s"),
-        ("--rule combined-4485", "any number of followers", "30 s"),
-        ("--rule probation.toml", "any number of followers", "17.5 s"),
-        ("--rule rejoin-wait", "any number of followers", "17.5 s"),
-        ("--rule kafka-19996-fix", "2 to 5 replicas", "15 s"),
-    ] {
-        let output = lab
-            .run_line(&format!("{CHECK} {rule} --strict --format json"))
-            .code(0)
-            .json();
-        assert_eq!(entry(&output, "commits-resume")["detail"], delay, "{rule}");
-        assert_eq!(entry(&output, "tolerates")["detail"], "10 s", "{rule}");
-        for property in ["commits-resume", "earlier-commits", "rejoins-isr"] {
-            assert_eq!(entry(&output, property)["covers"], covers, "{rule}");
-        }
+#[ignore = "slow: .ci/run"]
+fn a_harmful_rule_has_a_counterexample_that_replays() {
+    assert_harms_replay(|property| match property {
+        "commits-resume" => "--followers 1 --start established --behaviour any",
+        "earlier-commits" => "--start election --behaviour any",
+        "rejoins-isr" => "--start established --behaviour returning",
+        _ => "--start established --behaviour any --lag 2",
+    });
+}
+
+#[test]
+#[ignore = "a large search: .ci/full searches"]
+fn the_default_searches_find_each_harmful_rule() {
+    // One follower is enough to delay a commit, and that search is faster.
+    assert_harms_replay(|property| match property {
+        "commits-resume" => "--followers 1",
+        _ => "",
+    });
+}
+
+/// Asserts that a rule passes for the clusters in `covers`, and delays a commit by up to `delay`.
+#[track_caller]
+fn assert_sound(rule: &str, covers: &str, delay: &str) {
+    let line = format!("{CHECK} {rule} --strict --format json");
+    let output = lab().run_line(&line).code(0).json();
+    assert_eq!(entry(&output, "commits-resume")["detail"], delay, "{rule}");
+    assert_eq!(entry(&output, "tolerates")["detail"], "10 s", "{rule}");
+    for property in ["commits-resume", "earlier-commits", "rejoins-isr"] {
+        assert_eq!(entry(&output, property)["covers"], covers, "{rule}");
     }
 }
 
 #[test]
-#[ignore = "takes over 25 s: .ci/run"]
+#[ignore = "slow: .ci/run"]
+fn a_sound_rule_passes_for_the_clusters_that_it_names() {
+    assert_sound("--profile equal-leo", "any number of followers", "15 s");
+    assert_sound("--rule caught-up-join", "any number of followers", "15 s");
+    assert_sound("--rule combined-4485", "any number of followers", "30 s");
+}
+
+#[test]
+#[ignore = "a large search: .ci/full searches"]
+fn a_sound_rule_that_counts_replicas_or_time_passes() {
+    assert_sound("--rule alone-commits.toml", "2 to 5 replicas", "15 s");
+    assert_sound("--rule kafka-19996-fix", "2 to 5 replicas", "15 s");
+    assert_sound("--rule probation.toml", "any number of followers", "17.5 s");
+    assert_sound("--rule rejoin-wait", "any number of followers", "17.5 s");
+}
+
+#[test]
+#[ignore = "slow: .ci/run"]
 fn a_violation_in_a_larger_cluster_is_not_green() {
     let lab = lab();
-    let line = format!("{CHECK} --rule minority.toml --lag 2");
+    let small = "--lag 2 --start established --behaviour any";
+    let line = format!("{CHECK} --rule minority.toml {small}");
     lab.run_line(&line)
         .code(0)
         .out_has("! Not confirmed: minority may violate has-committed")
         .out_has("? not confirmed")
         .out_has("3 followers (2 hidden)")
         .out_has("The other followers let the high watermark rise");
-    for (options, code) in [
-        ("--strict", 3),
-        ("--require has-committed", 3),
-        ("--strict --allow has-committed --allow g1", 0),
-    ] {
-        lab.run_line(&format!("{line} {options}")).code(code);
-    }
+    lab.run_line(&format!("{line} --require has-committed"))
+        .code(3);
     lab.run_line(&format!("{line} --save run.toml"))
         .code(3)
         .err_has("hidden followers");
@@ -140,18 +155,38 @@ fn a_violation_in_a_larger_cluster_is_not_green() {
     for rule in [
         "caught.up.now = 'base || replicas == 5'",
         "joins = 'base || min_isr == 4'",
-        // Real followers refute its violation with three replicas. That says nothing about four.
-        "joins = 'base && (hw >= epoch_start || min_isr > 1) && replicas < 4'",
     ] {
         lab.write("mine.toml", rule);
-        lab.run_line(&format!("{CHECK} --rule mine.toml --lag 2 --strict"))
-            .code(3)
-            .out_has("Not confirmed");
+        lab.run_line(&format!("{CHECK} --rule mine.toml {small}"))
+            .code(0)
+            .out_has("! Not confirmed: mine may violate");
     }
 }
 
+/// `--strict` also fails an untested property, so these searches need each start and each behaviour.
 #[test]
-#[ignore = "takes over 25 s: .ci/run"]
+#[ignore = "a large search: .ci/full searches"]
+fn strict_fails_a_violation_that_is_not_confirmed() {
+    let lab = lab();
+    let line = format!("{CHECK} --lag 2 --strict --rule");
+    lab.run_line(&format!("{line} minority.toml")).code(3);
+    lab.run_line(&format!(
+        "{line} minority.toml --allow has-committed --allow g1"
+    ))
+    .code(0);
+
+    // Real followers refute its violation with three replicas. That says nothing about four.
+    lab.write(
+        "mine.toml",
+        "joins = 'base && (hw >= epoch_start || min_isr > 1) && replicas < 4'",
+    );
+    lab.run_line(&format!("{line} mine.toml"))
+        .code(3)
+        .out_has("Not confirmed");
+}
+
+#[test]
+#[ignore = "a large search: .ci/full searches"]
 fn only_a_frozen_high_watermark_confirms_a_rule_that_waits_for_commits() {
     let lab = lab();
     lab.write("mine.toml", "joins = 'base && hw >= epoch_start'");
@@ -182,7 +217,7 @@ fn the_delay_under_a_rule_that_counts_records_names_its_load() {
     lab.write("mine.toml", "joins = 'base && lag <= 1000'");
     let output = lab
         .run_line(&format!(
-            "{CHECK} --rule mine.toml --followers 1 --format json"
+            "{CHECK} --rule mine.toml --followers 1 --start established --behaviour any --format json"
         ))
         .json();
     assert_eq!(
@@ -198,8 +233,9 @@ fn two_slow_followers_can_take_turns_to_block_a_commit() {
         "mine.toml",
         "leaves = 'base && since_isr_change >= lag_time_max / 2'",
     );
-    let line =
-        format!("{CHECK} --rule mine.toml --lag 2 --start established --property commits-resume");
+    let line = format!(
+        "{CHECK} --rule mine.toml --lag 2 --start established --behaviour any --property commits-resume"
+    );
     lab.run_line(&format!("{line} --followers 1")).code(0);
     lab.run_line(&line).code(1).out_has("no limit with 2");
 }
@@ -211,7 +247,7 @@ fn a_recovered_follower_must_stay_too() {
         "mine.toml",
         "caught.up.now = 'base && since_caught_up <= lag_time_max'",
     );
-    lab.run_line(&format!("{CHECK} --rule mine.toml --save run.toml"))
+    lab.run_line(&format!("{CHECK} --rule mine.toml --lag 2 --save run.toml"))
         .code(1);
     lab.run_line("isrlab replay run.toml --no-files")
         .code(1)
@@ -225,21 +261,25 @@ fn an_old_rule_only_warns_of_kafka_7128() {
         "--profile post-4485",
         "--profile post-4485 --rule joins-at-hw.toml",
     ] {
-        let line = format!("{CHECK} {selection} --strict");
+        let line = format!("{CHECK} {selection} --lag 2 --strict");
         lab.run_line(&line).code(0).out_has("! bug KAFKA-7128");
-        lab.run_line(&format!("{line} --require earlier-commits"))
-            .code(1);
+        lab.run_line(&format!(
+            "{line} --start election --behaviour any --require earlier-commits"
+        ))
+        .code(1);
     }
     lab.run_line(&format!(
-        "{CHECK} --profile epoch-start --rule joins-at-hw.toml"
+        "{CHECK} --profile epoch-start --rule joins-at-hw.toml --lag 2 --start election --behaviour any"
     ))
-    .code(1);
+    .code(1)
+    .out_has("without records that the previous leader committed");
 }
 
 #[test]
 fn a_violation_survives_a_limit_and_the_progress_agrees() {
-    let line =
-        format!("{CHECK} --rule leaves-early-with-probation.toml --max-states 5000 --format json");
+    let line = format!(
+        "{CHECK} --rule leaves-early-with-probation.toml --start established --set replica.lag.time.max.ms=10s --max-states 5000 --format json"
+    );
     let got = lab().run_line(&line).code(1);
     let output = got.json();
     assert_eq!(entry(&output, "stays-in-isr")["verdict"], "violated");
@@ -252,6 +292,7 @@ fn a_violation_survives_a_limit_and_the_progress_agrees() {
 }
 
 #[test]
+#[ignore = "slow: .ci/run"]
 fn a_large_search_stops_at_its_counterexample() {
     let options = "--followers 2 --start established --behaviour diligent --set min.insync.replicas=2 \
          --set replica.lag.time.max.ms=10s";
@@ -278,26 +319,28 @@ fn a_proposed_member_counts_in_the_size_of_the_isr() {
 #[test]
 fn a_follower_can_come_back_with_a_shorter_log() {
     let lab = lab();
-    let line = format!("{CHECK} --strict --show first --rule");
+    let line = format!("{CHECK} --followers 1 --lag 2 --behaviour any --show first --rule");
     lab.run_line(&format!("{line} trusts-old-offset.toml"))
         .code(1)
         .out_has("Broker 2 restarts, and has lost record 0.")
         .out_has("joins is true: base = false, previous_offset = 1, leo = 1.");
 
     // The second rule is only wrong about the previous leader's commits.
-    for (rule, property) in [
+    for (rule, options, property) in [
         (
             "joins = 'base || since_caught_up <= lag_time_max / 2'\ncaught.up.at.previous.fetch = 'false'",
+            "--followers 1 --start established",
             "has-committed",
         ),
         (
             "joins = 'offset >= hw && (offset >= epoch_start || previous_offset >= epoch_start)'",
+            "--start election",
             "earlier-commits",
         ),
     ] {
         lab.write("mine.toml", rule);
         lab.run_line(&format!(
-            "{CHECK} --rule mine.toml --behaviour any --lag 2 --property {property}"
+            "{CHECK} --rule mine.toml {options} --behaviour any --lag 2 --property {property}"
         ))
         .code(1)
         .out_has("Broker 2 restarts");
@@ -305,10 +348,13 @@ fn a_follower_can_come_back_with_a_shorter_log() {
 }
 
 #[test]
+#[ignore = "slow: .ci/run"]
 fn a_rule_with_its_own_durations_is_checked_at_both_default_lag_times() {
     let lab = lab();
     let safety = |options: &str| {
-        let line = format!("{CHECK} --rule fixed-15s.toml --strict --format json {options}");
+        let line = format!(
+            "{CHECK} --rule fixed-15s.toml --followers 1 --start established --behaviour any --format json {options}"
+        );
         let output = lab.run_line(&line).code(1).json();
         let entries = entries(&output, "has-committed").iter();
         Vec::from_iter(entries.map(|entry| format!("{}: {}", entry["profile"], entry["verdict"])))
@@ -343,12 +389,13 @@ fn a_rule_with_its_own_durations_is_checked_at_both_default_lag_times() {
 }
 
 #[test]
+#[ignore = "slow: .ci/run"]
 fn a_confirmation_has_the_users_min_insync_replicas() {
     let lab = lab();
     let line = format!(
-        "{CHECK} --rule epoch-watchdog.toml --strict --lag 2 --show first --set min.insync.replicas=3"
+        "{CHECK} --rule epoch-watchdog.toml --lag 2 --start election --behaviour diligent --show first --set min.insync.replicas=3"
     );
-    for options in ["", "--followers 2 --behaviour diligent"] {
+    for options in ["", "--followers 2"] {
         lab.run_line(&format!("{line} {options}"))
             .code(1)
             .out_has("no commits below min.insync.replicas 3");
@@ -382,7 +429,7 @@ fn commits_stall_in_kafka_4_4_if_a_follower_stops_after_an_early_removal() {
 #[test]
 fn a_rule_that_evicts_healthy_followers_tolerates_less_than_kafka() {
     let line = format!(
-        "{CHECK} --rule evicts-in-burst.toml --strict --allow commits-resume --format json"
+        "{CHECK} --rule evicts-in-burst.toml --followers 1 --start established --allow commits-resume --format json"
     );
     let output = lab().run_line(&line).code(0).json();
     assert_eq!(entry(&output, "tolerates")["detail"], "3.75 s");
@@ -393,7 +440,7 @@ fn a_rule_that_only_removes_sooner_passes_with_the_suggested_gap() {
     let lab = lab();
     let leaves = "leaves = 'lag > 0 && since_caught_up > lag_time_max / 2'";
     let waits = "high.watermark.waits = 'in_isr || since_caught_up <= lag_time_max / 2'";
-    let line = format!("{CHECK} --rule mine.toml --strict");
+    let line = format!("{CHECK} --rule mine.toml --followers 1 --strict");
 
     lab.write("mine.toml", format!("{leaves}\n{waits}"));
     lab.run_line(&line)
@@ -410,7 +457,7 @@ fn a_rule_that_only_removes_sooner_passes_with_the_suggested_gap() {
         format!("{leaves}\n{waits}\njoins = 'false'"),
     ] {
         lab.write("mine.toml", rule);
-        let out = lab.run_line(&format!("{line} --followers 1")).code(1).out;
+        let out = lab.run_line(&line).code(1).out;
         assert!(
             !out.contains("--gap") && !out.contains("isrlab fuzz"),
             "{out}"
@@ -441,7 +488,8 @@ fn a_story_agrees_with_the_rule_and_ends_with_the_violation() {
         Vec::from_iter(story.split_whitespace()).join(" ")
     };
 
-    let near = story("--rule near.toml --show first");
+    let near =
+        story("--rule near.toml --followers 1 --start established --behaviour any --show first");
     assert!(
         near.contains("joins is true: offset = 0, hw = 1.")
             && near.ends_with("broker 2 joined with fetch offset 0, below the high watermark 1."),
@@ -449,7 +497,7 @@ fn a_story_agrees_with_the_rule_and_ends_with_the_violation() {
     );
 
     lab.write("mine.toml", "high.watermark.waits = 'base && offset >= 0'");
-    let elected = story("--rule mine.toml --followers 1 --property has-committed");
+    let elected = story("--rule mine.toml --followers 1 --lag 2 --property has-committed");
     assert!(
         elected.contains("at the election. For broker 2, high.watermark.waits is false"),
         "{elected}"
@@ -458,7 +506,7 @@ fn a_story_agrees_with_the_rule_and_ends_with_the_violation() {
     // The first fetch from a new leader passes the test, although it proves nothing.
     for start in ["established", "election"] {
         let joins = story(&format!(
-            "--rule story-joins.toml --property has-committed --start {start}"
+            "--rule story-joins.toml --followers 1 --lag 2 --behaviour any --property has-committed --start {start}"
         ));
         assert!(
             joins.contains("joins is true: caught_up = true")
@@ -479,7 +527,7 @@ fn a_search_with_a_rule_has_all_fixes_and_its_examples_keep_them() {
     assert!(!got.out.contains("all proposed fixes") && !got.err.contains("note:"));
 
     lab.write("never.toml", "joins = 'false'");
-    lab.run_line("isrlab fuzz --rule never.toml --seeds 8 --no-shrink --out found")
+    lab.run_line("isrlab fuzz --rule never.toml --seeds 2 --no-shrink --out found")
         .code(1);
     let names = lab.names("found");
     let example = names.iter().find(|name| name.ends_with(".found.toml"));

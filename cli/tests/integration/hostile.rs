@@ -46,7 +46,9 @@ fn counterexamples_and_shrunk_scenarios_replace_links() {
         symlink(lab.path("precious"), lab.path(file)).unwrap();
     }
     lab.run_line("isrlab check isr --profile pre-4485 --followers 1 --property stays-in-isr --save lost.toml --force").code(1);
-    lab.run_line("isrlab shrink kip-966-last-replica --out small.toml --force")
+    let expect = "[[expect]]\nthat = 'idle'\nholds = 'records_appended == 0'";
+    lab.write("failing.toml", format!("{SMALL}{expect}"));
+    lab.run_line("isrlab shrink failing.toml --out small.toml --force")
         .code(0);
     assert_eq!(lab.read("precious"), "mine");
     for file in files {
@@ -84,7 +86,7 @@ fn results_replace_links_and_do_not_wait_for_pipes() {
     for (file, command) in [
         (
             "junit.xml",
-            "isrlab replay small.toml --out other --junit junit.xml",
+            "isrlab replay small.toml --no-files --junit junit.xml",
         ),
         ("trace.txt", "isrlab trace small.toml --out trace.txt"),
         (

@@ -54,7 +54,9 @@ fn a_violation_shows_its_event_and_state_and_a_trace() {
         .code(0);
     lab.run_line("isrlab trace s.toml --from 24s --to 25s")
         .code(0);
-    let json = lab.run_line("isrlab replay s.toml --format json").json();
+    let json = lab
+        .run_line("isrlab replay s.toml --format json --no-files")
+        .json();
     assert_eq!(
         total(&json, "full")["check"]["violation"]["invariant"]["follower"],
         3
@@ -75,11 +77,12 @@ fn an_untested_invariant_fails_only_with_strict() {
             "[[invariant]]\nname = 'i'\ncondition = 'time < 44s'\n",
             keys,
         ]);
-        lab.run_line("isrlab replay s.toml")
+        lab.run_line("isrlab replay s.toml --no-files")
             .code(0)
             .out_has(message);
-        lab.run_line("isrlab replay s.toml --strict").code(3);
-        lab.run_line("isrlab sweep s.toml --seeds 2 --strict")
+        lab.run_line("isrlab replay s.toml --strict --no-files")
+            .code(3);
+        lab.run_line("isrlab sweep s.toml --seeds 2 --strict --no-files")
             .code(3)
             .out_has(message);
     }
@@ -88,12 +91,13 @@ fn an_untested_invariant_fails_only_with_strict() {
 #[test]
 fn a_violation_can_be_expected() {
     let lab = lab_with(&[FULL, "[[expect]]\nthat = 'it leaves'\nviolates = 'full'\n"]);
-    lab.run_line("isrlab replay s.toml --strict").code(0);
-    lab.run_line("isrlab sweep s.toml --seeds 2 --strict")
+    lab.run_line("isrlab replay s.toml --strict --no-files")
+        .code(0);
+    lab.run_line("isrlab sweep s.toml --seeds 2 --strict --no-files")
         .code(0);
     lab.run_line("isrlab trace s.toml --around violation")
         .code(0);
-    lab.run_line("isrlab replay s.toml --set fault.stall.for=1s")
+    lab.run_line("isrlab replay s.toml --set fault.stall.for=1s --no-files")
         .code(1)
         .out_has("no violation of it");
 }
@@ -102,7 +106,7 @@ fn a_violation_can_be_expected() {
 fn a_sweep_checks_invariants_in_each_cell() {
     let lab = lab_with(&[]);
     lab.write("i.toml", [FULL, ORDERED].concat());
-    let sweep = "isrlab sweep s.toml --invariants i.toml --vary fault.stall.for=1s,20s";
+    let sweep = "isrlab sweep s.toml --invariants i.toml --vary fault.stall.for=1s,20s --no-files";
     let got = lab
         .run_line(sweep)
         .code(1)
@@ -120,7 +124,7 @@ fn the_fuzzer_finds_and_shrinks_a_violation() {
         .code(1)
         .out_has("1 invariant and")
         .out_has("\"named\" does not apply");
-    lab.run_line("isrlab replay f/full.toml")
+    lab.run_line("isrlab replay f/full.toml --no-files")
         .code(1)
         .out_has("full is violated");
     let allowed = format!("{search}2 --no-shrink --allow full");
@@ -144,7 +148,7 @@ fn shrinking_keeps_the_invariant_and_the_fault_that_it_names() {
         !small.contains("blip") && !small.contains("ordered"),
         "{small}"
     );
-    lab.run_line("isrlab replay small.toml")
+    lab.run_line("isrlab replay small.toml --no-files")
         .code(0)
         .out_has("named is violated as expected");
 }
@@ -153,7 +157,7 @@ fn shrinking_keeps_the_invariant_and_the_fault_that_it_names() {
 fn a_rule_brings_its_invariants() {
     let lab = lab_with(&[]);
     lab.write("r.toml", FULL);
-    lab.run_line("isrlab replay s.toml --rule r.toml")
+    lab.run_line("isrlab replay s.toml --rule r.toml --no-files")
         .code(1)
         .out_has("The invariant full is violated")
         .out_has("kafka-4.4+r: in a-0");

@@ -79,7 +79,11 @@ fn only_a_stall_under_the_premise_counts_and_no_other_outage_hides_it() {
                 &format!("premise = '{premise}', condition ="),
             );
         lab.write("s.toml", text);
-        run_in(&lab, "replay s.toml --strict --set rule.wait=15s").code(code);
+        run_in(
+            &lab,
+            "replay s.toml --strict --no-files --set rule.wait=15s",
+        )
+        .code(code);
     }
 }
 
@@ -98,9 +102,12 @@ fn a_stall_counts_with_a_following_outage_at_the_end_and_in_a_premise() {
         ),
     ] {
         lab.write("s.toml", text);
-        run_in(&lab, "replay s.toml --strict --set rule.wait=15s")
-            .code(1)
-            .out_has("writable = false");
+        run_in(
+            &lab,
+            "replay s.toml --strict --no-files --set rule.wait=15s",
+        )
+        .code(1)
+        .out_has("writable = false");
     }
 }
 
@@ -110,7 +117,7 @@ fn the_output_says_what_was_not_tested_of_a_rule() {
         .out_has("Not tested under kafka-4.4+own: high-watermark-advances, leaves-in-time");
     let lab = lab();
     lab.write("r.toml", "high.watermark.waits = 'base || isr_size > 2'");
-    lab.run_line("isrlab check isr --rule r.toml --followers 1")
+    lab.run_line("isrlab check isr --rule r.toml --followers 1 --lag 2")
         .out_has("r counts replicas")
         .out_has("Never tested: comparison \"isr_size > 2\"");
 }

@@ -127,7 +127,9 @@ fn replay_witness(witness: &Witness) -> Vec<String> {
 }
 
 /// Replays the worst case of each property under each rule, and returns their number.
-fn replay_all(followers: u8, lag: u8, tick_ms: i64) -> usize {
+/// The searches take the lengths of their ticks from `ticks_ms`, in turn.
+fn replay_all(followers: u8, lag: u8, ticks_ms: &[i64]) -> usize {
+    let mut ticks_ms = ticks_ms.iter().copied().cycle();
     let mut replayed = 0;
     for rule in IsrProfile::ALL {
         for start in Start::ALL {
@@ -142,7 +144,7 @@ fn replay_all(followers: u8, lag: u8, tick_ms: i64) -> usize {
                     start,
                     behaviour,
                     focus,
-                    tick_ms,
+                    tick_ms: ticks_ms.next().unwrap(),
                     gap: lag / 2,
                     ..Setting::of(rule).with_lag(lag)
                 };
@@ -176,17 +178,25 @@ fn replay_all(followers: u8, lag: u8, tick_ms: i64) -> usize {
     replayed
 }
 
+const TICKS_MS: [i64; 3] = [1, 2_500, 7_500];
+
 #[test]
 fn the_simulator_follows_each_worst_case_of_one_follower() {
-    for tick_ms in [1, 2_500, 7_500] {
-        assert!(replay_all(1, 4, tick_ms) > 80);
+    assert!(replay_all(1, 4, &TICKS_MS) > 80);
+}
+
+#[test]
+#[ignore = "a large search: .ci/full searches"]
+fn the_simulator_follows_each_worst_case_with_each_tick() {
+    for tick_ms in TICKS_MS {
+        assert!(replay_all(1, 4, &[tick_ms]) > 80);
     }
 }
 
 #[test]
 #[ignore = "a large search: .ci/full searches"]
 fn the_simulator_follows_each_worst_case_of_two_followers() {
-    assert!(replay_all(2, 2, 5_000) > 80);
+    assert!(replay_all(2, 2, &[5_000]) > 80);
 }
 
 #[test]
@@ -211,7 +221,7 @@ fn a_saved_counterexample_replays_and_a_changed_one_does_not() {
 #[test]
 fn a_property_without_a_counterexample_saves_nothing() {
     let lab = Lab::new();
-    let line = "isrlab check isr --profile equal-leo --followers 1 --property g1 --save saved.toml";
+    let line = "isrlab check isr --profile equal-leo --followers 1 --lag 2 --property g1 --save saved.toml";
     lab.run_line(line)
         .code(3)
         .err_has("there is no counterexample");

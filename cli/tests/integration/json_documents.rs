@@ -90,8 +90,10 @@ fn schema() {
 #[test]
 fn replay() {
     let lab = Lab::new();
+    let expect = "[[expect]]\nthat = 'it writes'\nholds = 'records_acked >= 1'";
+    lab.write("small.toml", format!("{SMALL}{expect}"));
     let json = lab
-        .run(&["replay", "kafka-4485-stall", "--format", "json"])
+        .run(&["replay", "small.toml", "--format", "json"])
         .code(0)
         .err_is("")
         .json();
@@ -115,7 +117,7 @@ fn replay() {
             "event_limit_reached_ns",
         ],
     );
-    assert_eq!(json["text"], lab.run(&["replay", "kafka-4485-stall"]).out);
+    assert_eq!(json["text"], lab.run(&["replay", "small.toml"]).out);
     let cell = &json["cells"][0];
     has_fields(
         cell,
@@ -151,15 +153,8 @@ fn replay() {
 #[test]
 fn the_json_is_whole_whatever_quiet_says() {
     let lab = Lab::new();
-    let args = [
-        "replay",
-        "healthy",
-        "--duration",
-        "1s",
-        "--no-files",
-        "--format",
-        "json",
-    ];
-    let loud = lab.run(&args).out;
+    lab.write("small.toml", SMALL);
+    let args = ["replay", "small.toml", "--no-files", "--format", "json"];
+    let loud = lab.run(&args).code(0).out;
     assert_eq!(lab.run(&[&args[..], &["--quiet"]].concat()).out, loud);
 }

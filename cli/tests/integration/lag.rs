@@ -11,7 +11,7 @@ fn the_lag_of_a_dead_follower_grows() {
     // It misses 20 records per second for 110 s.
     let lag = metric("dead-replica-lag.toml", "lag_messages_max");
     assert!((2_200.0..=2_201.0).contains(&lag), "{lag}");
-    run_in(&lab(), "replay dead-replica-lag.toml --strict")
+    run_in(&lab(), "replay dead-replica-lag.toml --strict --no-files")
         .code(1)
         .out_has("lag = 501");
 }
@@ -22,7 +22,7 @@ fn the_lag_of_a_consumer_grows_while_it_is_cut_off() {
         let case = format!("cut-consumer.toml --set fault.f1.at={cut_at}");
         let lag = metric(&case, "consumer_lag_max");
         assert!((missed..=missed + 1.0).contains(&lag), "{lag}");
-        run_in(&lab(), &format!("replay {case} --strict")).code(1);
+        run_in(&lab(), &format!("replay {case} --strict --no-files")).code(1);
     }
 }
 
@@ -99,11 +99,14 @@ fn a_short_peak_of_a_backlog_counts() {
 }
 
 #[test]
+#[ignore = "slow: .ci/run"]
 fn the_backlog_is_that_of_all_twelve_partitions() {
     let (lab, command) = (lab(), "replay twelve-partitions.toml --strict --verbose");
     run_in(&lab, &format!("{command} --out run")).code(1);
     // Four members process at most 80 of 14,400 records per second, for 120 s.
-    assert!(metric("twelve-partitions.toml", "share_backlog_last") >= 4_800.0);
+    let summary = lab.rows("run/summary.csv").remove(0);
+    let backlog: f64 = summary["share_backlog_last"].parse().unwrap();
+    assert!(backlog >= 4_800.0, "{backlog}");
     assert!(
         !run(&format!("{command} --set topic.src.partitions=1"))
             .out

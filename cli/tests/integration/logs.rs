@@ -18,7 +18,7 @@ fn logs_fill_the_tables_of_a_replay() {
     brief.out_has("Next, add --verbose");
     lab.run_line("isrlab logs server.log --verbose")
         .out_has("Truncations");
-    lab.run_line("isrlab replay broker-killed --duration 30s --out simulated");
+    lab.run_line("isrlab replay broker-killed --profile kafka-4.4 --duration 1s --out simulated");
     for (table, columns, row) in [
         (
             "isr_changes",

@@ -361,7 +361,9 @@ fn a_failed_record_waits_until_its_own_failure() {
         topic = [{ name = 'orders', partitions = 12, replication.factor = 3 }]
         producer = [{ name = 'app', rate = '20/s', count = 4 }]
         fault = [{ name = 'f1', kind = 'power-loss', broker = 1, at = '10s', restart.after = '60s' }]";
-    let results = replay(scenario, "--seeds 20 --format json").json();
+    // Records expire in about a third of the seeds.
+    let results = replay(scenario, "--seed 3 --format json").json();
+    assert!(results["cells"][0]["metrics"]["records_failed"]["max"].as_f64() > Some(0.0));
 
     let wait_s = seconds(&results, "produce_wait_ms_max");
     assert!((120.0..121.0).contains(&wait_s), "{wait_s}");

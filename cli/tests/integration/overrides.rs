@@ -209,7 +209,7 @@ fn a_value_that_does_something_else_than_expected_is_noted() {
         "--duration",
         "1s",
     ];
-    lab.run(&[&["sweep", "healthy", "--quiet"], &vary[..]].concat())
+    lab.run(&[&["sweep", "healthy", "--quiet", "--no-files"], &vary[..]].concat())
         .err_has("note: broker.session.timeout.ms has no effect under pre-4485");
     let sweep = "\n[sweep]\nvary = [\"replica.lag.max.messages=1,2\"]\n";
     lab.write("idle.toml", format!("{SMALL}{sweep}"));
@@ -242,7 +242,8 @@ fn overrides_are_checked_only_under_the_profiles_that_run() {
     run("trace t.toml --profile kafka-4.4 --set KEY=3d").code(0);
     run("trace t.toml --set KEY=3d").code(0);
     run("sweep t.toml --profile kafka-4.4 --vary KEY=3d,4d").code(0);
-    run("sweep t.toml --profile kafka-4.4 --set KEY=3d --vary producer.p.rate=5/s,9/s").code(0);
+    run("sweep t.toml --no-files --profile kafka-4.4 --set KEY=3d --vary producer.p.rate=5/s,9/s")
+        .code(0);
 }
 
 #[test]
@@ -278,7 +279,9 @@ fn a_version_ignores_the_properties_that_it_lacks() {
 
     let manifest: serde_json::Value = serde_json::from_str(&lab.read("r/manifest.json")).unwrap();
     let command = manifest["command"].as_str().unwrap();
-    let again = lab.run_line(&format!("{command} --format json")).code(0);
+    let again = lab
+        .run_line(&format!("{command} --no-files --format json"))
+        .code(0);
     assert_eq!(accepts(&again), [false, true]);
 
     lab.run_line(&format!("{replay} --properties p --set {old}=1d"))
@@ -291,7 +294,7 @@ fn a_setting_that_a_topic_replaces_changes_nothing() {
     let key = "message.timestamp.after.max.ms";
     lab_with_fast_clock()
         .run_line(&format!(
-            "isrlab replay t.toml --profile kafka-4.4 --set log.{key}=1d --set topic.t.{key}=3d"
+            "isrlab replay t.toml --no-files --profile kafka-4.4 --set log.{key}=1d --set topic.t.{key}=3d"
         ))
         .err_has(&format!(
             "log.{key}=1d changes nothing: the runs are the same without it"

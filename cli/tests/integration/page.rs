@@ -10,6 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::ops::Range;
 
+use isrlab_scenarios::library;
 use snapbox::{Data, assert_data_eq};
 
 use crate::common::{Lab, root, split_words, unwrapped};
@@ -216,14 +217,17 @@ impl Reader {
     }
 }
 
-/// Checks the options and built-in scenarios of the commands in `text`, and returns their number.
-pub(crate) fn parse_commands(text: &str) -> usize {
+/// Checks the options and built-in scenarios of the commands in `texts`, and returns the number of distinct commands.
+pub(crate) fn parse_commands(texts: &[String]) -> usize {
+    let mut lines = BTreeSet::new();
+    for step in texts.iter().flat_map(|text| steps(text)) {
+        if let Step::Command(command) = step {
+            lines.insert(command.line);
+        }
+    }
+
     let lab = Lab::new();
-    let mut count = 0;
-    for step in steps(text) {
-        let Step::Command(Command { line, .. }) = step else {
-            continue;
-        };
+    for line in &lines {
         // clap rejects an unknown option or an invalid value before it reaches `--help`.
         lab.run_line(&format!("{line} --help")).code(0);
         if let [
@@ -234,12 +238,13 @@ pub(crate) fn parse_commands(text: &str) -> usize {
         ] = Vec::from_iter(line.split(' '))[..]
             && !name.starts_with('-')
             && !name.ends_with(".toml")
+            && library().iter().all(|entry| entry.name != name)
         {
+            // It may be a rule or a profile.
             lab.run(&["show", name]).code(0);
         }
-        count += 1;
     }
-    count
+    lines.len()
 }
 
 #[test]
@@ -248,7 +253,7 @@ fn a_wrong_page_fails() {
         std::panic::catch_unwind(|| {
             let mut reader = Reader::new(&[]);
             reader.lab.write("page.md", text);
-            parse_commands(text);
+            parse_commands(&[text.to_owned()]);
             reader.follow(reader.lab.path("page.md").to_str().unwrap());
             // With `SNAPSHOTS=overwrite`, wrong output changes the page.
             assert_eq!(reader.lab.read("page.md"), text);

@@ -103,6 +103,7 @@ fn replays_and_sweeps_continue_after_a_signal() {
 }
 
 #[test]
+#[ignore = "a large search: .ci/full searches"]
 fn a_search_continues_with_its_corpus_after_signals() {
     let (lab, whole) = (lab(), uninterrupted(FUZZ));
     let runs_of = |part: usize| {
@@ -154,25 +155,27 @@ fn damaged_parts_are_done_again() {
 
 #[test]
 fn a_part_with_a_changed_digit_is_done_again() {
-    for (line, file, from, to) in [
-        (SWEEP, "0.json", "\"duration_ns\":3", "\"duration_ns\":4"),
-        (REPLAY, "timeline-0-1.csv", "00", "01"),
-    ] {
-        let (lab, file) = (lab(), format!("out/parts/{file}"));
-        interrupt(&lab, line, "-KILL", "out");
-        lab.write(&file, lab.read(&file).replacen(from, to, 1));
-        assert_continues(&lab, line, saved_parts(&lab) - 1, &uninterrupted(line));
-    }
+    let lab = lab();
+    interrupt(&lab, SWEEP, "-KILL", "out");
+    let file = "out/parts/0.json";
+    lab.write(
+        file,
+        lab.read(file)
+            .replacen("\"duration_ns\":3", "\"duration_ns\":4", 1),
+    );
+    assert_continues(&lab, SWEEP, saved_parts(&lab) - 1, &uninterrupted(SWEEP));
 }
 
 #[test]
-fn runs_with_missing_or_cut_rows_are_done_again() {
+fn runs_with_missing_cut_or_changed_rows_are_done_again() {
     let (lab, line) = (lab(), &format!("{REPLAY} --seed 1"));
     interrupt(&lab, line, "-KILL", "out");
     std::fs::remove_file(lab.path("out/parts/timeline-0-1.csv")).unwrap();
     let cut = "out/parts/timeline-0-2.csv";
     lab.write(cut, lab.read(cut).split_inclusive('\n').next().unwrap());
-    assert_continues(&lab, line, saved_parts(&lab) - 2, &uninterrupted(line));
+    let changed = "out/parts/timeline-0-3.csv";
+    lab.write(changed, lab.read(changed).replacen("00", "01", 1));
+    assert_continues(&lab, line, saved_parts(&lab) - 3, &uninterrupted(line));
 }
 
 #[test]

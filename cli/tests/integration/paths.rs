@@ -9,8 +9,17 @@ const PYTEST_REPORT: &str =
     "<?xml version=\"1.0\"?>\n<testsuites name=\"pytest tests\"></testsuites>\n";
 const SAVE: &str =
     "check isr --profile pre-4485 --followers 1 --property stays-in-isr --save x.toml";
-const SHRINK: &str = "shrink kip-966-last-replica --out x.toml";
+const SHRINK: &str = "shrink failing.toml --out x.toml";
 const EXPORT: &str = "play --export . --module s.toml";
+
+/// Returns a folder with a scenario that passes, and one that fails and is quick to shrink.
+fn lab() -> Lab {
+    let lab = Lab::new();
+    let expectation = "[[expect]]\nthat = 'idle'\nholds = 'records_appended == 0'";
+    lab.write("s.toml", SMALL);
+    lab.write("failing.toml", format!("{SMALL}{expectation}"));
+    lab
+}
 
 #[test]
 fn only_force_replaces_a_file_that_isrlab_did_not_write() {
@@ -26,8 +35,7 @@ fn only_force_replaces_a_file_that_isrlab_did_not_write() {
         (EXPORT, "worker.js", 0),
         (EXPORT, "isrlab.wasm", 0),
     ] {
-        let lab = Lab::new();
-        lab.write("s.toml", SMALL);
+        let lab = lab();
         lab.write(file, PYTEST_REPORT);
         let line = format!("isrlab {command}");
 
@@ -36,7 +44,7 @@ fn only_force_replaces_a_file_that_isrlab_did_not_write() {
             .err_has(&format!("{file} exists"))
             .err_has("--force");
         assert_eq!(lab.read(file), PYTEST_REPORT, "{line}");
-        assert_eq!(lab.names(".").len(), 2, "{line}");
+        assert_eq!(lab.names(".").len(), 3, "{line}");
 
         lab.run_line(&format!("{line} --force")).code(code);
         assert_ne!(lab.read(file), PYTEST_REPORT, "{line}");
@@ -67,7 +75,7 @@ fn a_report_replaces_no_scenario_even_if_isrlab_wrote_it() {
 
 #[test]
 fn an_edited_scenario_belongs_to_the_user() {
-    let lab = Lab::new();
+    let lab = lab();
     lab.run_line(&format!("isrlab {SAVE}")).code(1);
     let saved = lab.read("x.toml");
 

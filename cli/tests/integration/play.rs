@@ -135,8 +135,11 @@ fn the_text_of_the_page_runs_like_a_replay_with_the_same_options() {
         "server.properties",
         "min.insync.replicas=3\nlog.message.timestamp.after.max.ms=5\n",
     );
-    let options = "broker-killed --properties server.properties --set broker.session.timeout.ms=4s --seed 7 \
-                   --profile kafka-3.3.2 --rule hybrid --set rule.records=9";
+    let scenario = "broker-killed --set producer.app.rate=5/s";
+    let options = format!(
+        "{scenario} --properties server.properties --set broker.session.timeout.ms=4s --seed 7 \
+         --profile kafka-3.3.2 --rule hybrid --set rule.records=9"
+    );
     let export = format!("isrlab play {options} --export site --module module.wasm");
     lab.run_line(&export).code(0);
     let page = lab.read("site/index.html");
@@ -151,15 +154,13 @@ fn the_text_of_the_page_runs_like_a_replay_with_the_same_options() {
         text = text.replace(entity, plain);
     }
     lab.write("page.toml", text);
-    let cells = |input| {
+    let cells = |input: &str| {
         let line = format!("isrlab replay {input} --no-files --format json");
         lab.run_line(&line).code(0).json()["cells"][0]["metrics"].take()
     };
-    assert_eq!(cells("page.toml"), cells(options));
-    assert_ne!(
-        cells("page.toml"),
-        cells("broker-killed --profile kafka-3.3")
-    );
+    let of_page = cells("page.toml");
+    assert_eq!(of_page, cells(&options));
+    assert_ne!(of_page, cells(&format!("{scenario} --profile kafka-3.3")));
     lab.run_line(&format!("{export} --profile kafka-4.4"))
         .code(2)
         .err_has("choose one with --profile");

@@ -4,6 +4,7 @@ use crate::cases::{lab, run};
 
 #[test]
 fn no_limit_holds_without_something_to_measure() {
+    let lab = lab();
     for case in [
         "fine-limit-in-premise.toml",
         "fine-limits-joined.toml",
@@ -20,7 +21,7 @@ fn no_limit_holds_without_something_to_measure() {
         "fine-limit-in-arithmetic.toml",
     ] {
         let command = format!("isrlab replay {case} --strict --no-files --format json");
-        let results = lab().run_line(&command).code(3).json();
+        let results = lab.run_line(&command).code(3).json();
         for total in results["checks"].as_array().unwrap() {
             let check = &total["check"];
             if check["kind"] == "expectation" || check["kind"] == "invariant" {

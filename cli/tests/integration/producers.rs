@@ -14,10 +14,10 @@ fn column(lab: &Lab, name: &str) -> Vec<f64> {
 #[test]
 fn only_the_producer_in_the_lost_zone_breaks_the_limit() {
     let lab = lab();
-    let command =
-        "isrlab replay limit-for-one-producer.toml --properties fast.properties --out out --force";
+    let command = "isrlab replay limit-for-one-producer.toml --properties fast.properties --duration 85s \
+         --set topic.orders.partitions=6";
     let results = lab
-        .run_line(&format!("{command} --format json"))
+        .run_line(&format!("{command} --out out --format json"))
         .code(0)
         .json();
     assert_eq!(
@@ -36,7 +36,9 @@ fn only_the_producer_in_the_lost_zone_breaks_the_limit() {
             "limit-for-one-producer.toml",
             text.replace("producer pb", subject),
         );
-        lab.run_line(command).code(1).out_has(subject);
+        lab.run_line(&format!("{command} --no-files"))
+            .code(1)
+            .out_has(subject);
     }
 }
 
@@ -115,12 +117,12 @@ fn an_override_can_address_all_producers() {
         ))
         .code(0);
         lab.run_line(&format!(
-            "isrlab sweep clients.toml --vary {prefix}.rate=1/s,2/s --seeds 1 --out out --force"
+            "isrlab sweep clients.toml --vary {prefix}.rate=1/s,2/s --seeds 1 --duration 10s --out out --force"
         ))
-        .code(1);
+        .code(0);
         assert_eq!(
             column(&lab, "records_offered"),
-            [150.0, 150.0, 150.0, 300.0, 300.0, 300.0]
+            [10.0, 10.0, 10.0, 20.0, 20.0, 20.0]
         );
     }
 }
@@ -162,7 +164,10 @@ fn a_table_of_all_producers_says_whom_a_limit_applies_to() {
         ),
         ("replay clients.toml", false),
     ] {
-        let got = lab().run_line(&format!("isrlab {command}")).code(1);
+        let small = "--duration 85s --set topic.orders.partitions=6 --set producer.rate=2/s";
+        let got = lab()
+            .run_line(&format!("isrlab {command} {small} --no-files"))
+            .code(1);
         let out = crate::common::unwrapped(&got.out);
         for part in [
             "of all producers.",

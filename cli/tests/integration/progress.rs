@@ -15,7 +15,14 @@ fn isrlab(arguments: &[&str]) -> (i32, String) {
 #[test]
 fn every_check_tells_progress_unless_it_is_to_be_quiet() {
     let checks: [&[&str]; 4] = [
-        &["check", "timestamps", "--profile", "proposed-3026"],
+        &[
+            "check",
+            "timestamps",
+            "--max-clock",
+            "1",
+            "--profile",
+            "proposed-3026",
+        ],
         &[
             "check",
             "mirror-lag",
@@ -45,7 +52,7 @@ fn every_check_tells_progress_unless_it_is_to_be_quiet() {
             "2",
         ],
     ];
-    for check in checks {
+    for (check, quiet) in checks.into_iter().zip(["--quiet", "-q"].repeat(2)) {
         let (code, told) = isrlab(check);
         assert!([0, 1].contains(&code), "{check:?}: {code}, {told}");
         assert!(
@@ -56,9 +63,7 @@ fn every_check_tells_progress_unless_it_is_to_be_quiet() {
             !told.contains('\r'),
             "{check:?}: a pipe is no terminal: {told}"
         );
-        for quiet in ["--quiet", "-q"] {
-            let (again, told) = isrlab(&[check, &[quiet]].concat());
-            assert_eq!((again, told.as_str()), (code, ""), "{check:?}");
-        }
+        let (again, told) = isrlab(&[check, &[quiet]].concat());
+        assert_eq!((again, told.as_str()), (code, ""), "{check:?}");
     }
 }

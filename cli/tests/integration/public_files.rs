@@ -73,6 +73,12 @@ fn the_lines_of_controllers_are_read() {
 #[test]
 fn a_file_with_prefixes_has_one_note_and_is_named() {
     let lab = lab();
+    lab.write(
+        "prod.toml",
+        lab.read("prod.toml")
+            .replace("50/s", "2/s")
+            .replace("partitions = 24", "partitions = 3"),
+    );
     let got = lab
         .run_line("isrlab replay prod.toml --properties fast.properties --out r")
         .out_has("prod.toml --properties fast.properties --verbose");

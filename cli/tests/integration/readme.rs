@@ -7,6 +7,7 @@ use snapbox::{assert_data_eq, file};
 
 use crate::cases::run_in;
 use crate::common::{Lab, root, unwrapped};
+use crate::default_output::assert_starts_with_verdict;
 use crate::links::pages;
 use crate::page::{Reader, parse_commands};
 
@@ -19,13 +20,14 @@ fn assert_fits_screen(output: &str, lines_max: usize) {
 #[test]
 fn the_commands_of_all_pages_parse() {
     let texts = pages(root()).into_iter().map(std::fs::read_to_string);
-    let count: usize = texts.map(|text| parse_commands(&text.unwrap())).sum();
+    let texts: Vec<String> = texts.map(Result::unwrap).collect();
+    let count = parse_commands(&texts);
     assert!(count > 100, "only {count} commands were found");
 }
 
 #[test]
-fn the_readme_and_the_findings_on_the_isr_work() {
-    let mut reader = Reader::new(&[("isrlab check isr", "--junit survey.xml")]);
+fn the_readme_works() {
+    let mut reader = Reader::new(&[]);
     reader.follow("README.md");
     reader.assert_drew(
         "isrlab-out/kafka-4485/timeline.svg",
@@ -33,6 +35,26 @@ fn the_readme_and_the_findings_on_the_isr_work() {
     );
     let figure = reader.lab.read("isrlab-out/kafka-4485/timeline.svg");
     assert!(figure.contains(">proposed-4485, post-4485<"));
+    assert_fits_screen(&reader.outputs["isrlab replay kafka-4485"], 30);
+}
+
+/// These pages share their most expensive commands, and one reader runs each command once.
+#[test]
+#[ignore = "slow: .ci/run"]
+fn the_pages_on_the_four_models_work() {
+    let mut reader = Reader::new(&[("isrlab check isr", "--junit survey.xml")]);
+    follow_findings_on_isr(&mut reader);
+    follow_findings_on_lags(&mut reader);
+    follow_findings_on_timestamps(&mut reader);
+    reader.follow("docs/findings/sources.md");
+    reader.follow("docs/guides/models.md");
+
+    for model in ["isr", "mirror-lag", "share-lag", "timestamps"] {
+        assert_starts_with_verdict(&reader.outputs[&format!("isrlab check {model}")]);
+    }
+}
+
+fn follow_findings_on_isr(reader: &mut Reader) {
     reader.follow("docs/findings/isr.md");
     reader.assert_printed(
         "isrlab check isr",
@@ -50,10 +72,38 @@ fn the_readme_and_the_findings_on_the_isr_work() {
         "isrlab check isr --profile equal-leo --property g2",
         &["Broker 2 does not fetch for 12.5 s"],
     );
-    assert_fits_screen(&reader.outputs["isrlab replay kafka-4485"], 30);
     assert_fits_screen(&reader.outputs["isrlab check isr"], 35);
     let xml = reader.lab.read("survey.xml");
     assert!(xml.contains("stays-in-isr is violated as expected") && !xml.contains("<failure"));
+}
+
+fn follow_findings_on_lags(reader: &mut Reader) {
+    reader.follow("docs/findings/lag.md");
+    reader.assert_printed("isrlab check mirror-lag", &["limits: 3 records."]);
+    reader.assert_printed(
+        "isrlab check share-lag",
+        &["limits: 2 records, 2 writes in flight, delivery limit 2, Kafka 4.4."],
+    );
+    for name in ["kafka-14112", "kip-1226"] {
+        assert_fits_screen(&reader.outputs[&format!("isrlab replay {name}")], 30);
+        reader.assert_drew(
+            &format!("isrlab-out/{name}/lag.svg"),
+            &format!("docs/findings/{name}.svg"),
+        );
+    }
+}
+
+fn follow_findings_on_timestamps(reader: &mut Reader) {
+    reader.follow("docs/findings/timestamps.md");
+    reader.assert_printed(
+        "isrlab check timestamps",
+        &["limits: 2 records, clocks 0 to 2, leader epochs 0 to 1."],
+    );
+    reader.assert_drew(
+        "isrlab-out/kafka-3026/timestamps.svg",
+        "docs/findings/timestamps.svg",
+    );
+    assert_fits_screen(&reader.outputs["isrlab replay kafka-3026"], 30);
 }
 
 #[test]
@@ -137,6 +187,7 @@ fn a_changed_setting_gives_the_full_report() {
 }
 
 #[test]
+#[ignore = "slow: .ci/run"]
 fn the_examples_of_the_four_crates_work() {
     for folder in ["sim", "models", "scenarios", "reports"] {
         Reader::new(&[]).follow(&format!("{folder}/README.md"));
@@ -144,7 +195,7 @@ fn the_examples_of_the_four_crates_work() {
 }
 
 #[test]
-#[ignore = "takes over 25 s: .ci/run"]
+#[ignore = "slow: .ci/run"]
 fn the_tutorial_works() {
     let mut reader = Reader::new(&[]);
     reader.follow("docs/tutorial.md");
@@ -192,6 +243,7 @@ fn a_limit_on_the_lag_alone_passes_a_group_that_does_not_keep_up() {
 }
 
 #[test]
+#[ignore = "slow: .ci/run"]
 fn the_guide_to_timeouts_works() {
     let mut reader = Reader::new(&[]);
     reader.follow("docs/guides/timeouts.md");
@@ -227,6 +279,7 @@ fn the_recommended_timeouts_hold_in_a_thousand_seeds() {
 }
 
 #[test]
+#[ignore = "slow: .ci/run"]
 fn the_guides_to_scenarios_and_their_gate_work() {
     let mut reader = Reader::new(&[]);
     reader.follow("docs/guides/scenario.md");
@@ -244,7 +297,7 @@ fn the_guides_to_scenarios_and_their_gate_work() {
 }
 
 #[test]
-#[ignore = "takes over 25 s: .ci/run"]
+#[ignore = "slow: .ci/run"]
 fn the_guide_to_ci_works() {
     let mut reader = Reader::new(&[]);
     reader.follow("docs/guides/ci.md");
@@ -274,9 +327,9 @@ fn the_guide_to_ci_works() {
 }
 
 #[test]
-#[ignore = "takes over 25 s: .ci/run"]
+#[ignore = "slow: .ci/run"]
 fn the_guides_to_sweeps_and_searches_work() {
-    for guide in ["sweep", "fuzzing", "models", "own-formula"] {
+    for guide in ["sweep", "fuzzing", "own-formula"] {
         // The test of the formula below runs the whole map.
         Reader::new(&[("isrlab sweep flapping-map", "--seeds 1 --duration 1s")])
             .follow(&format!("docs/guides/{guide}.md"));
@@ -284,6 +337,7 @@ fn the_guides_to_sweeps_and_searches_work() {
 }
 
 #[test]
+#[ignore = "slow: .ci/run"]
 fn the_guide_to_your_own_rule_works() {
     let mut reader = Reader::new(&[]);
     reader
@@ -311,6 +365,7 @@ fn the_guide_to_your_own_rule_works() {
 }
 
 #[test]
+#[ignore = "slow: .ci/run"]
 fn the_guide_to_your_cluster_works() {
     let mut reader = Reader::new(&[("isrlab replay large.toml", "--duration 1s --no-files")]);
     reader.follow("docs/guides/your-cluster.md");
@@ -322,44 +377,6 @@ fn the_guide_to_your_cluster_works() {
         "throttles/lines-produce_latency_p99_ms.svg",
         "docs/guides/throttles.svg",
     );
-}
-
-#[test]
-fn the_findings_on_lags_work() {
-    let mut reader = Reader::new(&[]);
-    reader.follow("docs/findings/lag.md");
-    reader.assert_printed("isrlab check mirror-lag", &["limits: 3 records."]);
-    reader.assert_printed(
-        "isrlab check share-lag",
-        &["limits: 2 records, 2 writes in flight, delivery limit 2, Kafka 4.4."],
-    );
-    for name in ["kafka-14112", "kip-1226"] {
-        assert_fits_screen(&reader.outputs[&format!("isrlab replay {name}")], 30);
-        reader.assert_drew(
-            &format!("isrlab-out/{name}/lag.svg"),
-            &format!("docs/findings/{name}.svg"),
-        );
-    }
-}
-
-#[test]
-fn the_commands_that_trace_the_source_documents_work() {
-    Reader::new(&[]).follow("docs/findings/sources.md");
-}
-
-#[test]
-fn the_findings_on_timestamps_work() {
-    let mut reader = Reader::new(&[]);
-    reader.follow("docs/findings/timestamps.md");
-    reader.assert_printed(
-        "isrlab check timestamps",
-        &["limits: 2 records, clocks 0 to 2, leader epochs 0 to 1."],
-    );
-    reader.assert_drew(
-        "isrlab-out/kafka-3026/timestamps.svg",
-        "docs/findings/timestamps.svg",
-    );
-    assert_fits_screen(&reader.outputs["isrlab replay kafka-3026"], 30);
 }
 
 /// The request rate at which the old rule begins to remove followers: ln(T / r) / r, where T is 10 s.

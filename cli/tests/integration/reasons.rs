@@ -15,7 +15,8 @@ fn replay_fast(args: &str, code: i32) -> (String, String) {
     let lab = lab();
     let got = lab
         .run_line(&format!(
-            "isrlab replay {args} --properties fast.properties --out o"
+            "isrlab replay {args} --properties fast.properties --duration 85s \
+             --set topic.orders.partitions=6 --out o"
         ))
         .code(code);
     (
@@ -53,13 +54,15 @@ fn a_producer_inside_a_lost_zone_is_named_and_its_wait_comes_first() {
 
 #[test]
 fn the_lag_limit_ends_the_outage_of_a_cut_between_two_zones() {
-    let (out, _) = replay_fast("two-zones.toml", 1);
-    assert_has(
-        &out,
-        "on broker 4. Another partition of its leader was blocked.",
-    );
-
-    replay_fast("two-zones.toml --set replica.lag.time.max.ms=5s", 0);
+    let replay =
+        "isrlab replay two-zones.toml --properties fast.properties --duration 85s --no-files";
+    lab()
+        .run_line(replay)
+        .code(1)
+        .out_has("on broker 4. Another partition of its leader was blocked.");
+    lab()
+        .run_line(&format!("{replay} --set replica.lag.time.max.ms=5s"))
+        .code(0);
 }
 
 #[test]
@@ -113,8 +116,15 @@ fn the_step_of_an_outage_without_an_obstacle_names_its_fault() {
 #[test]
 fn the_step_of_each_election_has_the_time_and_the_old_leader_of_its_event() {
     let lab = lab();
-    lab.run_line("isrlab replay prod.toml --out o").code(1);
-    let steps = steps(&lab.read("prod.toml"));
+    // Elections need no load, and a failed expectation would be repeated by experiments.
+    let text = lab
+        .read("prod.toml")
+        .replace("50/s", "2/s")
+        .replace("150s", "100s");
+    let (scenario, _) = text.split_once("expect =").unwrap();
+    lab.write("s.toml", scenario);
+    lab.run_line("isrlab replay s.toml --out o").code(0);
+    let steps = steps(scenario);
 
     let mut elections = lab.rows("o/events.csv");
     elections.retain(|row| row["event"] == "election");
@@ -151,7 +161,7 @@ fn the_step_of_each_election_has_the_time_and_the_old_leader_of_its_event() {
 #[test]
 fn no_timeout_gets_the_credit_for_the_end_of_a_cut() {
     let got = lab()
-        .run_line("isrlab replay clients.toml --set producer.request.timeout.ms=3s")
+        .run_line("isrlab replay clients.toml --set producer.request.timeout.ms=3s --duration 85s --no-files")
         .code(1);
     let out = unwrapped(&got.out);
     assert_has(
@@ -168,7 +178,8 @@ fn a_rule_is_not_blamed_if_its_base_fails_too() {
         "eager.toml",
         "leaves = \"lag > 0\"\ncheck.period = \"100ms\"",
     );
-    let command = "isrlab replay kafka-4485 --rule eager.toml --profile pre-4485+eager";
+    let command = "isrlab replay kafka-4485 --rule eager.toml --profile pre-4485+eager \
+                   --duration 25s --no-files";
     lab.run_line(command)
         .code(1)
         .out_has("No single change helps. Tried: removing the rule eager")

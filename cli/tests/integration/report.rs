@@ -258,11 +258,16 @@ fn only_runs_that_rest_on_an_unvalidated_part_say_so() {
             Some("network cards faster than 5 MB/s"),
         ),
     ];
-    for (index, (command, part)) in cases.into_iter().enumerate() {
+    for (command, part) in cases {
         let json = lab
-            .run_line(&format!("isrlab {command} --format json --out o{index}"))
+            .run_line(&format!("isrlab {command} --format json --no-files"))
             .json();
         assert_eq!(json["not_validated"][0].as_str(), part, "{command}");
+    }
+
+    // Pages are slow to draw. The last three cases have both commands, and a run without the line.
+    for (index, (command, part)) in cases.into_iter().rev().take(3).enumerate() {
+        lab.run_line(&format!("isrlab {command} --out o{index}"));
         let line = format!(
             "Not validated against real Kafka: {}",
             part.unwrap_or_default()

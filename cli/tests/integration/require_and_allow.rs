@@ -19,8 +19,8 @@ fuzz = { kinds = 'pause', 'faults.max' = 2, 'length.max' = '1s', triggers = fals
 const RUNS: [&str; 4] = [
     "replay c.toml --no-files --seeds 2",
     "replay c.toml --no-files --set replica.lag.time.max.ms=9s",
-    "sweep c.toml --no-files --vary replica.lag.time.max.ms=9s,20s",
-    "fuzz c.toml --no-files --seeds 4",
+    "sweep c.toml --no-files --seeds 1 --vary replica.lag.time.max.ms=9s,20s",
+    "fuzz c.toml --no-files --seeds 1",
 ];
 
 fn lab(allow: &str) -> Lab {
@@ -87,7 +87,7 @@ fn a_requirement_overrides_each_excuse_and_is_in_the_printed_command() {
     for scenario in [
         "kafka-1211",
         "kafka-1211 --allow KAFKA-1211",
-        "zombie-leader --set producer.app.acks=1",
+        "zombie-leader --profile kafka-4.4 --set producer.app.acks=1 --set producer.app.rate=5/s",
     ] {
         let line = format!("isrlab replay {scenario} --no-files");
         lab.run_line(&line).code(0);
@@ -95,8 +95,8 @@ fn a_requirement_overrides_each_excuse_and_is_in_the_printed_command() {
             .run_line(&format!("{line} --require committed-is-kept"))
             .code(1);
         let start = got.out.find("isrlab replay").unwrap();
-        lab.run_line(got.out[start..].lines().next().unwrap())
-            .code(1);
+        let printed = got.out[start..].lines().next().unwrap();
+        lab.run_line(&format!("{printed} --no-files")).code(1);
     }
 }
 
@@ -130,14 +130,14 @@ fn a_folder_repeats_the_options_and_is_not_reused_with_others() {
 fn a_shrunk_scenario_fails_although_its_source_allows_that() {
     let lab = lab("'small'");
     lab.run_line("isrlab shrink c.toml --out s.toml").code(0);
-    lab.run_line("isrlab replay s.toml").code(1);
+    lab.run_line("isrlab replay s.toml --no-files").code(1);
 }
 
 #[test]
 fn a_skipped_expectation_still_allows_its_violation() {
     run_in(
         &Lab::new(),
-        "replay kafka-1211 --set replica.lag.time.max.ms=9s",
+        "replay kafka-1211 --no-files --set replica.lag.time.max.ms=9s",
     )
     .code(0)
     .out_has("committed-is-kept is violated as expected");
@@ -151,7 +151,7 @@ fn a_bug_that_is_put_back_into_another_version_is_not_expected() {
     ] {
         run_in(
             &Lab::new(),
-            &format!("replay {options} --profile kafka-4.4 --no-files"),
+            &format!("replay {options} --profile kafka-4.4 --duration 30s --no-files"),
         )
         .code(1);
     }

@@ -35,7 +35,7 @@ fn a_rule_or_key_without_effect_gets_a_note() {
         "s.toml",
         lab.run(&["show", "healthy"]).out + "[[rule]]\nname = 'own'\ncheck.period = '1s'",
     );
-    lab.run_line("isrlab replay s.toml --duration 1s --rule hybrid --profile kafka-4.4+own --set isr.check.period=2s")
+    lab.run_line("isrlab replay s.toml --duration 1s --rule hybrid --profile kafka-4.4+own --set isr.check.period=2s --no-files")
         .out_has("kafka-4.4+own")
         .err_has("the rule hybrid does not run")
         .err_has("isr.check.period replaces check.period of the rule own");
@@ -49,10 +49,12 @@ fn the_invariants_of_a_scenario_can_be_checked_elsewhere() {
         lab.run(&["show", "healthy"]).out
             + "[[invariant]]\nname = 'full'\ncondition = 'isr_size == replicas'",
     );
-    lab.run_line("isrlab replay follower-pause --invariants s.toml")
-        .code(1);
-    lab.run_line("isrlab check isr --followers 1 --invariants s.toml")
-        .code(1);
+    lab.run_line("isrlab replay follower-pause --profile post-4485 --invariants s.toml --no-files")
+        .code(1)
+        .out_has("The invariant full is violated");
+    lab.run_line("isrlab check isr --followers 1 --lag 2 --invariants s.toml")
+        .code(1)
+        .out_has("can violate full");
 }
 
 #[test]
@@ -62,8 +64,7 @@ fn a_sweep_varies_a_parameter_and_its_command_repeats_it() {
         "r.toml",
         "leaves = 'since_caught_up > limit'\nparameters = { limit = '1s' }",
     );
-    let sweep =
-        "isrlab sweep follower-pause --rule r.toml --vary rule.limit=1s,1h --allow stays-in-isr";
+    let sweep = "isrlab sweep follower-pause --rule r.toml --profile r --vary rule.limit=1s,1h --allow stays-in-isr";
     lab.run_line(&format!("{sweep} --out whole")).code(0);
     let command = lab.json("whole/manifest.json")["command"].take();
     lab.run_line(&format!("{} --out again", command.as_str().unwrap()))
@@ -87,7 +88,7 @@ fn a_trace_shows_the_run_of_the_rule() {
 fn the_fuzzer_finds_an_unsafe_rule_and_its_example_needs_no_other_file() {
     let lab = Lab::new();
     lab.write("eager.toml", "joins = 'true'");
-    lab.run_line("isrlab fuzz --profile kafka-4.4 --rule eager.toml --seeds 8 --no-shrink --out o")
+    lab.run_line("isrlab fuzz --profile kafka-4.4 --rule eager.toml --seeds 2 --no-shrink --out o")
         .code(1)
         .out_has("kafka-4.4+eager");
     let example = lab
@@ -136,11 +137,11 @@ fn a_release_selects_its_profile_in_options_and_files() {
         "[[expect]]\nthat = 'false'\nunder = 'kafka-3.9.0'\nholds = 'isr_shrinks > 100000'";
     lab.write("s.toml", SMALL.replace("post-4485", "kafka-3.9.1") + expect);
     for command in ["replay", "fuzz --seeds 1 --no-shrink"] {
-        lab.run_line(&format!("isrlab {command} s.toml"))
+        lab.run_line(&format!("isrlab {command} s.toml --no-files"))
             .code(1)
             .err_has("kafka-3.9.1 selects the profile kafka-3.9,");
     }
-    lab.run_line("isrlab replay s.toml --rule hybrid --profile kafka-3.8.1-zk+hybrid")
+    lab.run_line("isrlab replay s.toml --rule hybrid --profile kafka-3.8.1-zk+hybrid --no-files")
         .out_has("kafka-3.8-zk+hybrid");
     lab.run_line("isrlab replay s.toml --set compare=kafka-2.9.0")
         .code(2)
@@ -171,7 +172,7 @@ fn a_part_that_was_never_tested_is_listed_once() {
         "r.toml",
         include_str!("../../../scenarios/tests/new-users/awaits-calm-outsiders.toml"),
     );
-    let got = lab.run_line("isrlab check isr --rule r.toml --set rule.fast=5s --set min.insync.replicas=2 --gap 1 --followers 1 --allow all");
+    let got = lab.run_line("isrlab check isr --rule r.toml --set rule.fast=10s --set min.insync.replicas=2 --gap 1 --followers 1 --start established --behaviour diligent --allow all");
     let text = crate::common::unwrapped(&got.out);
     assert_eq!(
         text.matches("comparison \"isr_size > min_isr\"").count(),

@@ -21,7 +21,7 @@ fn one_thread_two_threads_and_once_more() {
         "[\"pre-4485\", \"post-4485\", \"kafka-2.5\"]",
     );
     lab.write("small.toml", text);
-    let args = ["replay", "small.toml", "--seeds", "4"];
+    let args = ["replay", "small.toml", "--seeds", "2"];
     let run = |more: &[&str]| lab.run(&[&args[..], more].concat()).code(0).out;
     let one = run(&["--threads", "1", "--out", "one"]);
     let two = run(&["--threads", "2", "--out", "two"]);

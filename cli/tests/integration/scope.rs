@@ -11,9 +11,9 @@ fn lab(expect: &str) -> Lab {
 }
 
 const WHAT_IFS: [&str; 5] = [
-    "replay s.toml --no-files --profile kafka-3.9",
-    "replay s.toml --no-files --set compare=kafka-3.9",
-    "replay s.toml --no-files --set replica.lag.time.max.ms=7s",
+    "replay s.toml --profile kafka-3.9",
+    "replay s.toml --set compare=kafka-3.9",
+    "replay s.toml --set replica.lag.time.max.ms=7s",
     "sweep s.toml --seeds 1 --vary replica.lag.time.max.ms=6s,7s",
     "sweep s.toml --seeds 1 --vary replica.lag.time.max.ms=7s,10s --profile kafka-3.9",
 ];
@@ -21,7 +21,9 @@ const WHAT_IFS: [&str; 5] = [
 #[test]
 fn an_expectation_applies_to_every_run() {
     for command in WHAT_IFS {
-        lab("").run_line(&format!("isrlab {command}")).code(1);
+        lab("")
+            .run_line(&format!("isrlab {command} --no-files"))
+            .code(1);
     }
 }
 
@@ -48,7 +50,7 @@ fn a_suspended_property_is_not_tested_and_says_why() {
         ("kafka-12751", "leaves-in-time", "is pending"),
         ("kafka-2729", "leaves-in-time", "ZooKeeper"),
     ] {
-        let line = format!("isrlab replay {scenario} --format json");
+        let line = format!("isrlab replay {scenario} --no-files --format json");
         let json = Lab::new().run_line(&line).json();
         let check = &total(&json, property)["check"];
         assert_eq!(check["status"], "not-tested", "{scenario}");
@@ -73,7 +75,9 @@ fn the_defects_of_a_share_group_do_not_suspend_the_guarantees_of_a_mirror() {
         share-group = [{ name = 'g', topic = 'a' }]
     ";
     lab.write("s.toml", scenario);
-    let json = lab.run_line("isrlab replay s.toml --format json").json();
+    let json = lab
+        .run_line("isrlab replay s.toml --no-files --format json")
+        .json();
     for (name, status) in [
         ("never-understated", "held"),
         ("never-negative", "held"),

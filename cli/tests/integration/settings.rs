@@ -34,13 +34,20 @@ fn lab() -> Lab {
 
 fn replay(lab: &Lab, file: &str) -> Got {
     lab.run_line(&format!(
+        "isrlab replay t.toml --properties {file} --no-files"
+    ))
+}
+
+/// Replays, and writes the results to the folder `r`.
+fn replay_with_files(lab: &Lab, file: &str) -> Got {
+    lab.run_line(&format!(
         "isrlab replay t.toml --properties {file} --out r --force"
     ))
 }
 
 /// Returns the overrides that a file adds to the stored plan.
 fn applied(lab: &Lab, file: &str) -> String {
-    replay(lab, file).code(0);
+    replay_with_files(lab, file).code(0);
     let plan: Value = serde_json::from_str(&lab.read("r/plan.json")).unwrap();
     let overrides = &plan["layers"].as_array().unwrap()[1..];
     Vec::from_iter(
@@ -125,7 +132,7 @@ fn a_shared_setting_says_who_got_it() {
     lab.write("broker", "node.id=1\nrequest.timeout.ms=9000");
     lab.write("client", "acks=all\nrequest.timeout.ms=9000");
     let run = |line| {
-        lab.run_line(&format!("isrlab {line} t.toml --force"))
+        lab.run_line(&format!("isrlab {line} t.toml --no-files"))
             .code(0)
     };
     for line in [
@@ -246,7 +253,7 @@ fn secrets_reach_no_output() {
         ("env:\n  password: \"hunter2\n  a: *hunter2\n".into(), 2),
     ] {
         lab.write("file", &text);
-        let mut shown = replay(&lab, "file").code(code).shown();
+        let mut shown = replay_with_files(&lab, "file").code(code).shown();
         for command in ["replay", "validate", "replay t.toml --rule", "logs"] {
             shown += &lab
                 .run_line(&format!("isrlab {command} file"))
@@ -448,8 +455,15 @@ fn a_scenario_names_a_reassignment_plan() {
 fn fuzz_and_shrink_ignore_a_property_that_the_profile_lacks() {
     let lab = Lab::new();
     lab.write("server.properties", "log.message.timestamp.after.max.ms=5");
+    // The crash loses a record, and little is left to shrink.
+    let scenario = "title = 't'\nduration = '2s'\nbrokers = 2\ncompare = 'kafka-4.4'
+        topic = [{ name = 't', replicas = [1, 2] }]
+        producer = [{ name = 'p', acks = 1, rate = '5/s' }]
+        link.follower.latency = '200ms'
+        fault = [{ name = 'f', kind = 'crash', broker = 1, at = '1s' }]";
+    lab.write("s.toml", scenario);
     for command in ["fuzz --seeds 1 --no-files", "shrink"] {
-        let options = "acks-one-loses --profile kafka-3.3 --properties server.properties";
+        let options = "s.toml --profile kafka-3.3 --properties server.properties";
         lab.run_line(&format!("isrlab {command} {options}")).code(0);
     }
 }
@@ -459,7 +473,8 @@ fn a_setting_takes_effect_or_is_named() {
     run("replay gate.toml --strict --properties min-isr-3.properties")
         .code(1)
         .out_has("up to 33.5");
-    run("replay broker-killed --properties min-isr-3.properties").out_has("33.5");
+    run("replay broker-killed --profile kafka-3.9 --properties min-isr-3.properties")
+        .out_has("33.5");
     let typo = "replay gate.toml --properties typo.properties";
     run(&format!("{typo} --strict"))
         .code(3)
@@ -486,27 +501,33 @@ fn a_setting_takes_effect_or_is_named() {
 
 #[test]
 fn a_printed_command_has_the_exit_code_that_the_files_gave() {
-    let lab = cases::lab();
-    for (more, code) in [
-        ("", 0),
-        ("producer.metadata.recovery.strategy=none", 0),
-        ("replica.lag.time.max.m=9000", 3),
-        ("producer.reconnect.backoff.ms=7", 3),
-        ("producer.metadata.recovery.strategy=rebootstrap", 3),
-        ("process.roles=broker\nbroker.session.timeout.ms=8000", 3),
+    let lab = Lab::new();
+    lab.write("t.toml", SCENARIO.replace("kafka-4.4", "kafka-3.9"));
+
+    // Both commands read the file in the same way, so they take turns.
+    let replay = "replay";
+    let sweep = "sweep --seeds 2";
+    for (verb, more, code) in [
+        (replay, "", 0),
+        (sweep, "producer.metadata.recovery.strategy=none", 0),
+        (replay, "replica.lag.time.max.m=9000", 3),
+        (sweep, "producer.reconnect.backoff.ms=7", 3),
+        (replay, "producer.metadata.recovery.strategy=rebootstrap", 3),
+        (
+            sweep,
+            "process.roles=broker\nbroker.session.timeout.ms=8000",
+            3,
+        ),
     ] {
         lab.write("file", format!("min.insync.replicas=2\n{more}"));
-        for verb in ["replay", "sweep --seeds 2"] {
-            let line =
-                format!("isrlab {verb} gate.toml --strict --properties file --force --out r");
-            let got = lab.run_line(&line).code(code);
-            let (_, next) = got.out.split_once("\nNext, ").unwrap();
-            let manifest: Value = serde_json::from_str(&lab.read("r/manifest.json")).unwrap();
-            let stored = manifest["command"].as_str().unwrap();
-            for command in [next.split_once(':').unwrap().1, stored] {
-                assert!(command.contains("--properties file"), "{command}");
-                lab.run_line(&format!("{command} --no-files")).code(code);
-            }
+        let line = format!("isrlab {verb} t.toml --strict --properties file --force --out r");
+        let got = lab.run_line(&line).code(code);
+        let (_, next) = got.out.split_once("\nNext, ").unwrap();
+        let manifest: Value = serde_json::from_str(&lab.read("r/manifest.json")).unwrap();
+        let stored = manifest["command"].as_str().unwrap();
+        for command in [next.split_once(':').unwrap().1, stored] {
+            assert!(command.contains("--properties file"), "{command}");
+            lab.run_line(&format!("{command} --no-files")).code(code);
         }
     }
 }

@@ -69,9 +69,21 @@ fn a_healthy_cluster_acknowledges_its_last_record() {
     run("replay healthy.toml --strict").code(0);
 }
 
+const OUTAGE_SEARCH: &str = "fuzz allowed-outage.toml --strict --allow stuck-reassignment \
+                             --allow cleared-elr --allow removed-replica-elected";
+
 #[test]
+fn a_search_only_counts_a_run_that_is_cut_short() {
+    // With this seed, a shutdown ends after the load.
+    run(&format!("{OUTAGE_SEARCH} --seed 49 --seeds 1 --verbose"))
+        .code(0)
+        .out_has("runs that were cut short");
+}
+
+#[test]
+#[ignore = "a large search: .ci/full searches"]
 fn a_search_does_not_fail_for_a_run_that_ends_in_an_allowed_outage() {
-    run("fuzz allowed-outage.toml --strict --no-shrink --seeds 600 --allow stuck-reassignment --allow cleared-elr --allow removed-replica-elected").code(0);
+    run(&format!("{OUTAGE_SEARCH} --seeds 600")).code(0);
 }
 
 #[test]
@@ -130,20 +142,29 @@ fn records_that_outlast_the_limit_cut_a_run_short() {
 
 #[test]
 fn a_limit_that_a_longer_run_breaks_does_not_pass() {
-    for (file, reason) in [
+    for (file, reason, longer) in [
         (
             "dead-follower-gauge",
             "under_replicated_clock_ms was still rising",
+            "90s",
         ),
-        ("pause-at-end", "the fault \"f\" ends at 65.000 s"),
-        ("fenced-after-load", "brokers_fenced was still rising"),
-        ("late-until-end", "an outage of t-0 did not end"),
-        ("slow-consumer", "consumer c was still falling behind"),
+        ("pause-at-end", "the fault \"f\" ends at 65.000 s", "70s"),
+        (
+            "fenced-after-load",
+            "brokers_fenced was still rising",
+            "75s",
+        ),
+        ("late-until-end", "an outage of t-0 did not end", "90s"),
+        (
+            "slow-consumer",
+            "consumer c was still falling behind",
+            "600s",
+        ),
     ] {
         let replay = format!("replay {file}.toml --strict --seed 2");
         run(&replay).code(3).out_has(reason);
         run(&format!("{replay} --set open.ended=true")).code(0);
-        run(&format!("{replay} --duration 600s")).code(1);
+        run(&format!("{replay} --duration {longer}")).code(1);
     }
 }
 
@@ -176,23 +197,17 @@ fn a_limit_does_not_hold_because_the_run_or_the_producer_gave_up() {
     let lab = lab();
     let cluster = lab.read("no-expectation.toml");
     let blocked = "--set min.insync.replicas=3 --duration 30s";
+    let open_ended = format!("{blocked} --set open.ended=true");
+    let impatient = format!("{blocked} --set producer.app.delivery.timeout.ms=31s");
     let expired = "--set min.insync.replicas=3 --set producer.app.delivery.timeout.ms=900ms \
                    --set producer.app.request.timeout.ms=500ms";
     let unreplicated = "--set producer.app.acks=1 --set link.follower.latency=200ms --duration 15s";
     let longer = "--set min.insync.replicas=3 --duration 121s";
-    for (condition, options, code) in [
+    let cases = [
         // The broker returns only while the run settles.
         ("records_failed == 0", blocked, 3),
-        (
-            "records_failed == 0",
-            &format!("{blocked} --set open.ended=true"),
-            0,
-        ),
-        (
-            "records_failed == 0",
-            &format!("{blocked} --set producer.app.delivery.timeout.ms=31s"),
-            1,
-        ),
+        ("records_failed == 0", &open_ended, 0),
+        ("records_failed == 0", &impatient, 1),
         ("records_lost == 0", blocked, 3),
         ("records_lost == 0", unreplicated, 1),
         ("under_min_isr_ms == 0", "--duration 12s", 3),
@@ -207,13 +222,19 @@ fn a_limit_does_not_hold_because_the_run_or_the_producer_gave_up() {
         ),
         ("produce_wait_ms_max <= 12s", expired, 1),
         ("produce_wait_ms_max <= 12s", longer, 1),
-    ] {
-        let expectation = format!("[[expect]]\nthat = 'x'\nholds = '{condition}'");
-        lab.write("s.toml", format!("{cluster}\n{expectation}"));
-        run_in(&lab, "replay s.toml --strict --no-files").code(0);
+    ];
+    let table = |condition: &str| format!("\n[[expect]]\nthat = 'x'\nholds = '{condition}'");
+
+    // Without the options, every condition holds.
+    let tables = String::from_iter(cases.map(|(condition, ..)| table(condition)));
+    lab.write("s.toml", format!("{cluster}{tables}"));
+    run_in(&lab, "replay s.toml --strict --no-files").code(0);
+
+    for (condition, options, code) in cases {
+        lab.write("s.toml", format!("{cluster}{}", table(condition)));
         run_in(
             &lab,
-            format!("replay s.toml --strict --no-files {options}").trim(),
+            &format!("replay s.toml --strict --no-files {options}"),
         )
         .code(code);
     }

@@ -63,6 +63,7 @@ fn shrunk(text: &str) -> Shrunk {
 }
 
 #[test]
+#[ignore = "slow: .ci/run"]
 fn ten_faults_become_five_with_a_story() {
     let lab = Lab::new();
     lab.write("found.toml", TEN_FAULTS);
@@ -192,20 +193,13 @@ expect = [{ that = "waits are short", holds = "produce_wait_ms_max <= 15s" }]
 "#;
 
 #[test]
-fn only_the_failed_clause_is_shrunk() {
+fn a_failed_expectation_keeps_its_question_and_only_the_failed_clause() {
     let limit = "produce_wait_ms_max <= 15s";
     let result = shrunk(&WAITS.replace(limit, &format!("records_delayed >= 1 && {limit}")));
-    assert!(!result.fails_without_faults);
-    assert_eq!(
-        result.scenario.file().expectations[0].holds.as_deref(),
-        Some(limit)
-    );
-}
-
-#[test]
-fn a_failed_expectation_keeps_its_question() {
-    let result = shrunk(WAITS);
     let (file, text) = (result.scenario.file(), result.scenario.source_text());
+    assert!(!result.fails_without_faults);
+    assert_eq!(file.expectations[0].holds.as_deref(), Some(limit));
+
     assert_eq!(file.topics[0].replicas, [[2, 3, 1]], "{text}");
     assert!(
         result.after.settings == 2 && text.contains("linger.ms"),

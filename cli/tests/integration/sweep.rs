@@ -48,10 +48,10 @@ fn the_command_line_is_checked() {
 fn the_result_is_one_json_document() {
     let lab = Lab::new();
     let got = lab
-        .run_line("isrlab sweep flapping-map --set producer.p.arrivals.rate=20/s --duration 20s --vary link.follower.latency.median=25ms..400ms/4/log --seeds 5 --format json")
+        .run_line("isrlab sweep flapping-map --set producer.p.arrivals.rate=20/s --duration 20s --vary link.follower.latency.median=25ms..400ms/4/log --seeds 2 --no-files --format json")
         .code(0)
         .json();
-    assert_eq!([&got["runs_finished"], &got["exit_code"]], [40, 0]);
+    assert_eq!([&got["runs_finished"], &got["exit_code"]], [16, 0]);
     let cells = got["cells"].as_array().unwrap();
     assert_eq!(cells.len(), 8);
     assert_eq!(

@@ -9,6 +9,10 @@ fn lab() -> Lab {
         let path = root().join("scenarios/tests/new-users").join(name);
         std::fs::copy(path, lab.path(name)).unwrap();
     }
+    // A tenth of the recorded load is enough, and each cell parses it again. The first line is the header.
+    let trace = lab.read("trace.csv");
+    let rows = trace.split_inclusive('\n').step_by(10);
+    lab.write("trace.csv", String::from_iter(rows));
     lab
 }
 
@@ -20,16 +24,16 @@ fn a_grid_over_a_rule_has_one_baseline_and_paired_differences() {
     let lab = lab();
     let keys = "--vary rule.fast=1s,2s,4s --vary fault.gc.for=1500ms,3s,6s";
     let got = lab
-        .run_line(&format!("{GRAY} {keys} --seeds 8 --out o"))
+        .run_line(&format!("{GRAY} {keys} --duration 60s --seeds 4 --out o"))
         .code(0)
-        .out_has("9 of 12 combinations pass, and 3 were cut short")
-        .out_has("96 runs (kafka-4.4 ignores rule.fast, so it runs once for all values)")
+        .out_has("11 of 12 combinations pass, and 1 was cut short")
+        .out_has("48 runs (kafka-4.4 ignores rule.fast, so it runs once for all values)")
         .out_has("profile rule.fast 1.5 s")
-        .out_has("kafka-4.4 any 13.6 ± 0.5 s, pass")
-        .out_has("5.1 ± 1.1 s, cut short")
+        .out_has("kafka-4.4 any 6.0 ± 1.2 s, pass")
+        .out_has("307 ms (0 to 1,286 ms), cut")
         .out_has("lower in 6, no clear difference in 3 of 9 combinations");
     assert!(!got.out.contains("untested"), "{}", got.out);
-    assert_eq!(lab.rows("o/summary.csv").len(), 96);
+    assert_eq!(lab.rows("o/summary.csv").len(), 48);
     assert!(lab.read("o/report.html").contains("no clear difference"));
 }
 
@@ -103,7 +107,7 @@ fn a_heat_map_names_the_colour_of_failures() {
     let lab = lab();
     let keys =
         "--vary broker.session.timeout.ms=6s,12s --vary producer.app.request.timeout.ms=2s,3s";
-    lab.run_line(&format!("isrlab sweep prod.toml {keys} --seeds 1 --out o"))
+    lab.run_line(&format!("isrlab sweep prod.toml {keys} --set topic.orders.partitions=6 --duration 90s --seeds 1 --out o"))
         .code(1);
     assert!(
         lab.read("o/heat-map-unavailable_ms_max.svg")

@@ -6,7 +6,8 @@ use crate::common::{Lab, SMALL, unwrapped};
 #[test]
 fn a_loss_is_shown_even_if_it_is_equal_in_all_cells() {
     let lab = Lab::new();
-    let command = "isrlab sweep acks-one-loses --vary sample.every=100ms,200ms --plot fetches --profile kafka-2.8 --profile kafka-4.4";
+    let command = "isrlab sweep acks-one-loses --vary sample.every=100ms,200ms --plot fetches --profile kafka-2.8 --profile kafka-4.4 \
+                   --set producer.careless.rate=100/s --set producer.careful.rate=1/s --no-files";
     let got = lab.run_line(command).code(0).out_has("records were lost");
     assert_eq!(got.out.matches("with loss").count(), 4, "{}", got.shown());
     got.out_has("fetches");
@@ -25,7 +26,7 @@ fn a_loss_is_shown_even_if_it_is_equal_in_all_cells() {
         json["cells"][0]["metrics"]["fetches"]["mean"].is_number(),
         "{json}"
     );
-    lab.run_line("isrlab sweep acks-one-loses --seeds 2")
+    lab.run_line("isrlab sweep acks-one-loses --seeds 2 --profile kafka-4.4 --no-files")
         .out_has("records lost");
 }
 
@@ -34,7 +35,7 @@ fn without_plot_the_metrics_that_differ_are_shown() {
     let lab = Lab::new();
     lab.write("s.toml", SMALL);
     let got = lab
-        .run_line("isrlab sweep s.toml --vary link.producer.latency=1ms,5ms")
+        .run_line("isrlab sweep s.toml --vary link.producer.latency=1ms,5ms --no-files")
         .code(0);
     let out = got.out_has("\n✓ ").out_has("produce_latency_p99_ms").out;
     assert!(!out.contains("records_lost"), "{out}");
@@ -60,7 +61,7 @@ fn with_a_fault_the_map_of_regions_must_be_asked_for() {
 fn a_single_pause_is_not_called_flapping() {
     let lab = Lab::new();
     lab.write("s.toml", ONE_PAUSE);
-    lab.run_line("isrlab sweep s.toml --seeds 1 --vary fault.gc.for=20s,25s")
+    lab.run_line("isrlab sweep s.toml --seeds 1 --vary fault.gc.for=20s,25s --no-files")
         .code(0)
         .out_has("left the ISR and came back")
         .out_has("2 of 2 combinations pass");
@@ -91,7 +92,7 @@ fn one_key_gives_one_table_with_a_row_for_each_profile() {
     let lab = Lab::new();
     lab.write("s.toml", text);
     let got = lab.run_line(
-        "isrlab sweep s.toml --profile kafka-2.4 --profile kafka-4.4 --vary duration=8s,20s --seeds 1 --verbose",
+        "isrlab sweep s.toml --profile kafka-2.4 --profile kafka-4.4 --vary duration=8s,20s --seeds 1 --verbose --no-files",
     );
     let table = "(isr_shrinks): profile 8 s 20 s kafka-2.4 1 1 kafka-4.4 0 1";
     assert!(
@@ -103,7 +104,8 @@ fn one_key_gives_one_table_with_a_row_for_each_profile() {
 
 #[test]
 fn the_longest_wait_of_a_sweep_is_a_maximum() {
-    run("sweep zone-cut.toml --vary broker.session.timeout.ms=5s,5250ms --set producer.app.request.timeout.ms=5s --seeds 10")
+    run("sweep zone-cut.toml --vary broker.session.timeout.ms=5s,5250ms --set producer.app.request.timeout.ms=5s --seeds 10 \
+         --set fault.zone.for=20s --duration 45s")
         .code(1)
         .out_has("longest wait, maximum of 10 seeds")
         .out_has("15.105 s")
@@ -113,14 +115,21 @@ fn the_longest_wait_of_a_sweep_is_a_maximum() {
 #[test]
 fn a_sweep_names_the_passing_cells_and_draws_the_metric_of_the_expectation() {
     let lab = lab();
-    let keys = "--vary broker.session.timeout.ms=4s,6s,9s --vary producer.app.request.timeout.ms=2s,5s,8s,30s";
+    let keys =
+        "--vary broker.session.timeout.ms=4s,6s --vary producer.app.request.timeout.ms=8s,30s";
+    let smaller = "--set topic.orders.partitions=6 --set producer.app.rate=20/s \
+                   --set fault.zone.for=20s --duration 45s";
     let got = run_in(
         &lab,
-        &format!("sweep zone-cut.toml {keys} --set producer.app.acks=1 --seeds 8 --out o"),
+        &format!(
+            "sweep zone-cut.toml {keys} {smaller} --set producer.app.acks=1 --seeds 2 --out o"
+        ),
     )
     .code(1)
-    .out_has("3 of 12 combinations pass");
-    assert_eq!(got.out.matches("Passes: ").count(), 3);
+    .out_has("2 of 4 combinations pass")
+    .out_has("Passes: broker.session.timeout.ms=4s, producer.app.request.timeout.ms=8s")
+    .out_has("Passes: broker.session.timeout.ms=6s, producer.app.request.timeout.ms=8s");
+    assert_eq!(got.out.matches("Passes: ").count(), 2);
     assert!(
         lab.read("o/heat-map-produce_wait_ms_max.svg")
             .contains("kafka-")

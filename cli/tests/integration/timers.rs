@@ -7,23 +7,27 @@ use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{Change, Event, Interest, Observer, RecordEvent};
 use isrlab_sim::{RunOptions, Simulation};
 
-use crate::cases::{lab, metrics, run_in};
+use crate::cases::lab;
 use crate::common::Lab;
 
-/// Returns the lowest and the highest value of a metric in 20 seeds.
-fn range(arguments: &str, name: &str) -> [f64; 2] {
-    let all = metrics(&format!("{arguments} --seeds 20"));
-    ["min", "max"].map(|statistic| all[name][statistic].as_f64().unwrap())
+/// Returns the lowest and the highest value of a metric in a replay that exits with `code`.
+#[track_caller]
+fn range(arguments: &str, code: i32, name: &str) -> [f64; 2] {
+    let replay = format!("isrlab replay {arguments} --no-files --format json");
+    let results = lab().run_line(&replay).code(code).json();
+    let metric = &results["cells"][0]["metrics"][name];
+    ["min", "max"].map(|statistic| metric[statistic].as_f64().unwrap())
 }
 
 #[test]
 fn seeds_move_the_isr_check() {
-    let [min, max] = range("follower-cut.toml", "produce_wait_ms_max");
+    let case = "follower-cut.toml --strict --duration 75s";
+    let [min, max] = range(&format!("{case} --seeds 20"), 1, "produce_wait_ms_max");
     assert!((29_900.0..33_000.0).contains(&min), "{min}");
     assert!((42_000.0..45_100.0).contains(&max), "{max}");
-    run_in(&lab(), "replay follower-cut.toml --strict --seeds 20").code(1);
     let pinned = range(
-        "follower-cut.toml --set timer.phases=fixed",
+        &format!("{case} --seeds 4 --set timer.phases=fixed"),
+        0,
         "produce_wait_ms_max",
     );
     assert_eq!(pinned.map(|ms| (ms / 1e3).round()), [35.0; 2]);
@@ -31,9 +35,14 @@ fn seeds_move_the_isr_check() {
 
 #[test]
 fn a_metadata_refresh_ends_a_loss_early_in_some_seeds() {
-    let [min, max] = range("timer-phases.toml", "records_lost");
+    let case = "timer-phases.toml --seeds 6";
+    let [min, max] = range(case, 0, "records_lost");
     assert!(min < 100.0 && max > 240.0, "{min} to {max}");
-    let [min, _] = range("timer-phases.toml --set timer.phases=fixed", "records_lost");
+    let [min, _] = range(
+        &format!("{case} --set timer.phases=fixed"),
+        0,
+        "records_lost",
+    );
     assert!(min > 240.0, "{min}");
 }
 
@@ -155,41 +164,43 @@ fn seeds_move_bursts_and_ramps() {
     }
 }
 
-/// Returns in how many of 200 seeds the crash of a leader loses a record with `acks=1`.
+/// Returns in how many of `seeds` runs the crash of a leader loses a record with `acks=1`.
 /// A record needs 10 ms to reach the followers.
-fn seeds_with_a_loss(phases: &str, load: &str) -> usize {
+fn seeds_with_a_loss(phases: &str, load: &str, seeds: u32) -> u32 {
     let scenario = format!(
-        "title = 't'\nduration = '25s'\nbrokers = 3\ntimer.phases = '{phases}'
+        "title = 't'\nduration = '2s'\nbrokers = 3\ntimer.phases = '{phases}'
          topic = [{{ name = 'orders', replication.factor = 3 }}]
          producer = [{{ name = 'app', acks = 1, {load} }}]
          link.follower.latency = '10ms'
-         fault = [{{ name = 'f', kind = 'crash', broker = 1, at = '5s' }}]"
+         fault = [{{ name = 'f', kind = 'crash', broker = 1, at = '1s' }}]"
     );
     let lab = Lab::new();
     lab.write("s.toml", scenario);
-    lab.run_line("isrlab sweep s.toml --seeds 200 --out out")
-        .code(0);
+    let sweep = format!("isrlab sweep s.toml --seeds {seeds} --no-files --format json");
+    let results = lab.run_line(&sweep).code(0).json();
 
-    let runs = lab.rows("out/summary.csv");
-    runs.iter().filter(|run| run["records_lost"] != "0").count()
+    // No run loses two records, so the mean is the share of runs with a loss.
+    let lost = &results["cells"][0]["metrics"]["records_lost"];
+    assert!(lost["max"].as_f64().unwrap() <= 1.0, "{lost}");
+    (lost["mean"].as_f64().unwrap() * f64::from(seeds)).round() as u32
 }
 
-/// A record has one copy for 10 of every 50 ms. That gives 40 seeds, with a standard deviation of 5.7.
+/// A record has one copy for 10 of every 50 ms. That gives 20 of 100 seeds, with a standard deviation of 4.
 #[test]
 fn seeds_move_a_constant_rate() {
     for load in ["rate = '20/s'", "arrivals.interval = '50ms'"] {
-        let seeds = seeds_with_a_loss("random", load);
-        assert!((26..=54).contains(&seeds), "{seeds} with {load}");
+        let seeds = seeds_with_a_loss("random", load, 100);
+        assert!((11..=29).contains(&seeds), "{seeds} with {load}");
     }
 }
 
 #[test]
 fn fixed_timers_or_a_first_time_pin_a_constant_rate() {
-    assert_eq!(seeds_with_a_loss("fixed", "rate = '20/s'"), 0);
+    assert_eq!(seeds_with_a_loss("fixed", "rate = '20/s'", 20), 0);
 
     // The second load sends 10 ms before the crash, and its record lingers for 5 ms.
-    for (first, seeds) in [("0s", 0), ("40ms", 200)] {
+    for (first, seeds) in [("0s", 0), ("40ms", 20)] {
         let load = format!("arrivals = {{ rate = '20/s', first = '{first}' }}");
-        assert_eq!(seeds_with_a_loss("random", &load), seeds, "{first}");
+        assert_eq!(seeds_with_a_loss("random", &load, 20), seeds, "{first}");
     }
 }

@@ -13,7 +13,7 @@ fn a_limit_on_timestamps_does_not_pass_before_an_election() {
     );
     run_in(
         &lab,
-        "replay s.toml --duration 22s --set topic.t.message.timestamp.type=LogAppendTime",
+        "replay s.toml --no-files --duration 22s --set topic.t.message.timestamp.type=LogAppendTime",
     )
     .out_has("cut short");
 }
@@ -42,7 +42,7 @@ fn the_table_has_the_time_of_each_wrapper() {
 #[test]
 fn the_answer_follows_the_limit() {
     let got = lab().run_line(
-        "isrlab replay kafka-3026 --set topic.create-time.max.message.time.difference.ms=14s",
+        "isrlab replay kafka-3026 --no-files --set topic.create-time.max.message.time.difference.ms=14s",
     );
     got.out_has("CreateTime with a limit of 14 s rejected 60 of 135 records");
 }

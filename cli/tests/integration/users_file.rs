@@ -29,11 +29,12 @@ fn an_expectation_in_a_copy_applies_to_every_cell() {
     let copy = lab.run_line("isrlab show availability-zone-lost").out;
     let mine = "[[expect]]\nthat = 'mine'\nholds = 'produce_wait_ms_max <= 10s'";
     lab.write("az.toml", copy + mine);
-    let sweep = "sweep az.toml --profile kafka-4.4 --vary broker.session.timeout.ms=6s,9s,18s";
+    let sweep = "sweep az.toml --profile kafka-4.4 --vary broker.session.timeout.ms=6s,18s \
+                 --set producer.app.rate=5/s --duration 100s";
     let got = run_in(&lab, &format!("{sweep} --seeds 1 --no-files"))
         .code(1)
-        .out_has("0 of 3 combinations pass")
-        .out_has("\"mine\" failed in 3 combinations");
+        .out_has("0 of 2 combinations pass")
+        .out_has("\"mine\" failed in 2 combinations");
     assert!(!got.out.contains("Passes"), "{}", got.shown());
 }
 
@@ -42,12 +43,8 @@ fn an_exact_copy_is_a_file_like_any_other() {
     let lab = Lab::new();
     let copy = lab.run_line("isrlab show kafka-7164").out;
     std::fs::create_dir(lab.path("library")).unwrap();
-    let run = |name| {
-        json(
-            &lab,
-            &format!("replay {name} --set link.follower.latency=7ms"),
-        )
-    };
+    let options = "--set link.follower.latency=7ms --set producer.app.rate=50/s --duration 25s";
+    let run = |name| json(&lab, &format!("replay {name} {options}"));
     let file = "library/kafka-7164.toml";
     let [exact, commented] = ["", "# Mine."].map(|comment| {
         lab.write(file, format!("{copy}{comment}"));
@@ -75,10 +72,12 @@ fn a_changed_built_in_scenario_says_that_it_dropped_its_expectations() {
             .out_has("dropped expectations");
         run_in(&lab, &format!("{command} --strict")).code(3);
     }
+
+    // These options change nothing, so they cannot shorten the run. This scenario has a light load.
     for same in ["--seed 2", "--set replica.fetch.backoff.ms=1000"] {
         run_in(
             &lab,
-            &format!("replay flapping-map {same} --no-files --strict"),
+            &format!("replay follower-pause {same} --no-files --strict"),
         )
         .code(0);
     }
@@ -89,7 +88,7 @@ fn an_untested_cell_is_not_called_a_pass() {
     let lab = expecting("records_lost == 0");
     lab.write("s.toml", lab.read("s.toml") + "under = 'post-4485'");
     let vary = "--no-files --seeds 1 --vary replica.lag.time.max.ms=7s,10s";
-    for scenario in ["flapping-map", "s.toml --profile kafka-4.4"] {
+    for scenario in ["follower-pause", "s.toml --profile kafka-4.4"] {
         let got = run_in(&lab, &format!("sweep {scenario} {vary}"))
             .code(0)
             .out_has("not tested");
@@ -122,7 +121,7 @@ fn a_sweep_with_expectations_has_20_seeds_by_default() {
         ("own.toml --vary duration=1s", 3),
         ("own.toml --seeds 2", 2),
         ("none.toml", 1),
-        ("healthy --vary duration=1s", 1),
+        ("healthy --vary duration=1s --profile post-4485", 1),
     ] {
         let results = json(&lab, &format!("sweep {arguments}"));
         assert_eq!(results["cells"][0]["runs"], seeds, "{arguments}");
@@ -136,13 +135,14 @@ fn a_pass_says_how_weak_it_is() {
         "zone.toml",
         include_str!("../../../scenarios/tests/cases/verdicts/zone.toml"),
     );
-    let sweep = "sweep zone.toml --seeds 10 --set broker.session.timeout.ms=6s \
+    let sweep = "sweep zone.toml --seeds 10 --duration 60s --set topic.orders.partitions=6 \
+                 --set producer.app.rate=5/s --set broker.session.timeout.ms=6s \
                  --set producer.app.socket.connection.setup.timeout.ms=1s \
                  --set producer.app.socket.connection.setup.timeout.max.ms=1s \
-                 --vary producer.app.request.timeout.ms=2s,30s";
+                 --vary producer.app.request.timeout.ms=2s";
     let longest = &json(&lab, sweep)["cells"][0]["metrics"]["produce_wait_ms_max"]["max"];
     let longest = isrlab_reports::human::duration(longest.as_f64().unwrap());
-    let got = run_in(&lab, &format!("{sweep} --no-files --verbose"))
+    let got = run_in(&lab, &format!("{sweep},30s --no-files --verbose"))
         .code(1)
         .out_has("0 of 10 seeds failed. The true failure rate may be up to 28 %")
         .out_has("Which settings pass in 10 seeds")

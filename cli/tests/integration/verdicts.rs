@@ -184,6 +184,7 @@ fn only_a_condition_that_requires_a_loss_expects_it() {
     let lab = Lab::new();
     let scenario = isrlab_scenarios::Scenario::from_library("acks-one-loses").unwrap();
     let (cluster, _) = scenario.source_text().split_once("[[expect]]").unwrap();
+    let cluster = cluster.replace("500/s", "100/s");
     for (condition, code) in [
         ("!(records_lost == 0)", 0),
         ("records_lost >= 0", 1),
@@ -195,7 +196,7 @@ fn only_a_condition_that_requires_a_loss_expects_it() {
             "s.toml",
             format!("{cluster}[[expect]]\nthat = 'x'\nholds = '{condition}'"),
         );
-        lab.run_line("isrlab replay s.toml --no-files --strict")
+        lab.run_line("isrlab replay s.toml --no-files --strict --profile kafka-4.4")
             .code(code);
     }
 }
@@ -214,7 +215,7 @@ fn a_shorter_run_excuses_no_expectation_of_a_file() {
             "s.toml",
             format!("{cluster}[[expect]]\nthat = 'x'\nholds = '{condition}'"),
         );
-        lab.run_line("isrlab replay s.toml --no-files --strict --duration 5s")
+        lab.run_line("isrlab replay s.toml --no-files --strict --duration 5s --profile post-4485")
             .code(1);
     }
 }
@@ -237,7 +238,8 @@ fn more_seeds_do_not_hide_a_fault_that_never_happened() {
     let lab = lab();
     let fault = "[[fault]]\nname = 'second'\nkind = 'crash'\nbroker = 2\nat = '1s'\nuntil = '18s'\n\
                  after = 'isr-shrink'\nrestart.after = '1s'";
-    lab.write("s.toml", lab.read("no-expectation.toml") + "\n" + fault);
+    let cluster = lab.read("no-expectation.toml").replace("50/s", "5/s");
+    lab.write("s.toml", cluster + "\n" + fault);
     let run = |options: &str| run_in(&lab, &format!("sweep s.toml --strict --no-files {options}"));
     let missed = (1..=8)
         .filter(|seed| run(&format!("--seed {seed} --seeds 1")).code == 3)
@@ -259,9 +261,10 @@ fn a_missing_junit_file_and_an_early_timeout_are_incomplete() {
 fn a_strict_search_does_not_spare_weak_settings() {
     for min_isr in [1, 2] {
         run(&format!(
-            "fuzz no-expectation.toml --seeds 100 --strict --set min.insync.replicas={min_isr}"
+            "fuzz no-expectation.toml --seeds 1 --strict --set min.insync.replicas={min_isr}"
         ))
-        .code(1);
+        .code(1)
+        .out_has("then destroy the leader's disk violates committed-is-kept");
     }
 }
 
@@ -394,7 +397,7 @@ fn an_expected_risk_does_not_excuse_the_loss() {
 
 #[test]
 fn a_search_tells_expectations_with_one_sentence_apart() {
-    run("fuzz same-sentence-holds.toml --seeds 12 --strict").code(0);
+    run("fuzz same-sentence-holds.toml --seeds 1 --strict").code(0);
 
     // The search drops the first expectation in the second file, so the failing one moves.
     let lab = lab();
@@ -406,7 +409,7 @@ fn a_search_tells_expectations_with_one_sentence_apart() {
     for name in ["same-sentence", "moved"] {
         run_in(
             &lab,
-            &format!("fuzz {name}.toml --seeds 12 --strict --out {name}"),
+            &format!("fuzz {name}.toml --seeds 1 --set fuzz.kinds=crash --strict --out {name}"),
         )
         .code(1)
         .out_has(&format!("It is written at {name}.toml:12."));

@@ -28,7 +28,7 @@ impl Field {
     /// Returns `word` with this field replaced by `value`.
     #[inline]
     pub(crate) fn set(self, word: u128, value: u32) -> u128 {
-        debug_assert!(
+        assert!(
             value <= self.mask,
             "{value} does not fit in {:b}",
             self.mask

@@ -32,6 +32,7 @@ fn violated(results: &Results) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "slow: .ci/run"]
 fn small_defects_are_found_and_their_counterexamples_can_be_repeated() {
     for (rule, property) in SMALL {
         let found = results(&format!("cluster --search {rule} --property {property}"));

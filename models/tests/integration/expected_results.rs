@@ -9,13 +9,17 @@ use isrlab_models::replication::{Constants, History, Replication, ReplicationPro
 
 use crate::command::results;
 
-/// Checks that take seconds, and the number of rows that the tables have for them.
-const SMALL: [(&str, usize); 6] = [
+/// Checks with a few thousand states, and the number of rows that the tables have for them.
+const TINY: [(&str, usize); 2] = [
     (
         "replication --log-size 2 --replicas 2 --max-leader-epoch 1",
         20,
     ),
     ("replication --log-size 2 --replicas 2", 20),
+];
+
+/// Checks that take seconds.
+const SMALL: [(&str, usize); 4] = [
     ("replication --log-size 2 --replicas 2 --crashes 1", 20),
     ("replication --replicas 2 --log-size 3 --records 3", 20),
     ("replication --log-size 2 --max-leader-epoch 1", 20),
@@ -69,6 +73,12 @@ fn assert_as_expected(checks: &[(&str, usize)]) {
 }
 
 #[test]
+fn tiny_models_give_the_expected_results() {
+    assert_as_expected(&TINY);
+}
+
+#[test]
+#[ignore = "slow: .ci/run"]
 fn small_models_give_the_expected_results() {
     assert_as_expected(&SMALL);
 }
@@ -103,11 +113,13 @@ fn the_tables_have_no_row_that_no_test_asks_for() {
     assert_eq!(keys.len(), table.len(), "a row stands twice");
     // `cluster.rs` counts its own rows.
     table.retain(|row| !row.model.starts_with("cluster"));
-    let asked: usize = SMALL.iter().chain(&LARGE).map(|(_, rows)| rows).sum();
+    let checks = TINY.iter().chain(&SMALL).chain(&LARGE);
+    let asked: usize = checks.map(|(_, rows)| rows).sum();
     assert_eq!(table.len(), asked + 3);
 }
 
 #[test]
+#[ignore = "a large search: .ci/full searches"]
 fn each_excuse_is_for_a_violation_that_occurs() {
     for row in include_str!("../../expected/excuses.csv").lines().skip(1) {
         let fields = Vec::from_iter(row.splitn(5, ','));

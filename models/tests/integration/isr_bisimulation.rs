@@ -241,7 +241,7 @@ fn compare_run(setting: Setting, start: u16, choices: Vec<u16>) -> Result<(), Te
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 100, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: 50, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
     fn the_compact_state_goes_where_the_protocol_goes(

@@ -108,25 +108,51 @@ fn small_setting(followers: u8, largest: u8) -> impl Strategy<Value = Setting> {
     )
 }
 
+/// Compares each bound that has a formula, in all searches of a default check.
+fn compare_with_formulas(setting: &Setting) -> Result<(), TestCaseError> {
+    for (start, (behaviour, focus)) in iproduct!(Start::ALL, SEARCHES) {
+        let setting = Setting {
+            start,
+            behaviour,
+            focus,
+            ..setting.clone()
+        };
+        let graph = graph(&setting);
+        for counter in properties::ALL
+            .into_iter()
+            .filter(|counter| counter.applies_to(&setting))
+        {
+            let name = counter.info.name;
+            if let Some(expected) = formula(&setting, name) {
+                let bound = exact_bound(&graph, counter, &Budget::unlimited()).unwrap();
+                prop_assert_eq!(bound.size(), Some(expected), "{} in {}", name, setting);
+            }
+        }
+    }
+    Ok(())
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 24, failure_persistence: None, ..ProptestConfig::default() })]
+
+    #[test]
+    fn one_follower_has_the_bounds_of_the_formulas(setting in small_setting(1, 3)) {
+        compare_with_formulas(&setting)?;
+    }
+}
+
 proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    #[ignore = "takes over 25 s: .ci/run"]
+    #[ignore = "a large search: .ci/full searches"]
     fn the_bounds_follow_their_formulas(setting in prop_oneof![4 => small_setting(1, 6), 1 => small_setting(2, 2)]) {
-        for (start, (behaviour, focus)) in iproduct!(Start::ALL, SEARCHES) {
-            let setting = Setting { start, behaviour, focus, ..setting.clone() };
-            let graph = graph(&setting);
-            for counter in properties::ALL.into_iter().filter(|counter| counter.applies_to(&setting)) {
-                if let Some(expected) = formula(&setting, counter.info.name) {
-                    prop_assert_eq!(exact_bound(&graph, counter, &Budget::unlimited()).unwrap().size(), Some(expected), "{} in {}", counter.info.name, setting);
-                }
-            }
-        }
+        compare_with_formulas(&setting)?;
     }
 }
 
 #[test]
+#[ignore = "slow: .ci/run"]
 fn the_documented_results_are_those_of_all_rules() {
     let results = results("isr --all");
     let mut table = csv::Writer::from_writer(Vec::new());
@@ -193,6 +219,7 @@ fn compare_hidden_with_real(rules: &[IsrProfile], lag: u8) -> usize {
 }
 
 #[test]
+#[ignore = "a large search: .ci/full searches"]
 fn hidden_followers_have_the_bounds_of_real_ones_with_long_ticks() {
     assert_eq!(compare_hidden_with_real(&[Pre4485, EqualLeo], 2), 31 + 32);
 }

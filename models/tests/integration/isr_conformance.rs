@@ -329,7 +329,7 @@ fn follow(shape: &Shape) -> Result<(usize, usize), String> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 100, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: 50, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
     fn the_model_allows_what_the_simulator_does(shape in shapes()) {

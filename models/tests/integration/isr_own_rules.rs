@@ -63,12 +63,15 @@ fn bound(rule: &str, options: &str, counter: &Counter) -> u16 {
     bounds(setting.expect("a search has the property"), &[counter])[0].expect("tested")
 }
 
-#[test]
-#[ignore = "takes over 25 s: .ci/run"]
-fn each_printed_rule_has_the_bounds_of_the_built_in_one() {
+/// Compares all bounds of each printed rule with those of the built-in one, in the settings that `is_wanted` selects.
+fn compare_printed_with_built_in(is_wanted: fn(&Setting) -> bool) {
     for isr_profile in IsrProfile::ALL {
         let values = values(library(isr_profile.name()), "writes=1");
-        for own in settings(&values).expect("the model has the rule") {
+        let mut settings = settings(&values).expect("the model has the rule");
+        settings.retain(is_wanted);
+        assert!(!settings.is_empty(), "{isr_profile}");
+
+        for own in settings {
             let built_in = Setting {
                 restarts: own.restarts,
                 tick_ms: own.tick_ms,
@@ -90,6 +93,17 @@ fn each_printed_rule_has_the_bounds_of_the_built_in_one() {
             assert_eq!(own_bounds, expected, "{own}");
         }
     }
+}
+
+#[test]
+fn each_printed_rule_has_the_built_in_bounds_with_one_follower() {
+    compare_printed_with_built_in(|setting| setting.hidden == 0 && !setting.restarts);
+}
+
+#[test]
+#[ignore = "a large search: .ci/full searches"]
+fn each_printed_rule_has_the_bounds_of_the_built_in_one() {
+    compare_printed_with_built_in(|_| true);
 }
 
 const RETURNING: &str = "start=established behaviour=returning";
@@ -172,9 +186,9 @@ fn only_a_rule_that_a_shorter_log_can_affect_gets_restarts() {
     }
 }
 
-/// Checks a rule file, and returns the verdict and the detail of a property.
-fn verdict(rule: &str, options: &str, property: &str) -> (Verdict, String) {
-    let request = Request {
+/// Returns the request that checks a rule file.
+fn request(rule: &str, options: &str) -> Request {
+    Request {
         values: values(rule, options),
         threads: Some(1),
         // The default limit would make the result depend on the speed of the machine.
@@ -183,8 +197,12 @@ fn verdict(rule: &str, options: &str, property: &str) -> (Verdict, String) {
             ..Limits::default()
         },
         ..Request::default()
-    };
-    let results = CHECK.run(&request, &mut |_| ()).expect("a valid request");
+    }
+}
+
+/// Runs the check, and returns the verdict and the detail of a property.
+fn verdict(request: &Request, property: &str) -> (Verdict, String) {
+    let results = CHECK.run(request, &mut |_| ()).expect("a valid request");
     let sentence = results
         .sentences
         .iter()
@@ -195,7 +213,7 @@ fn verdict(rule: &str, options: &str, property: &str) -> (Verdict, String) {
 }
 
 #[test]
-#[ignore = "takes over 25 s: .ci/run"]
+#[ignore = "slow: .ci/run"]
 fn unsafe_rules_violate_a_guarantee() {
     for rule in [
         "high.watermark.waits = 'false'",
@@ -208,7 +226,13 @@ fn unsafe_rules_violate_a_guarantee() {
         // This needs a minimum that an ISR can be below.
         "joins = 'base || min_isr > 1'",
     ] {
-        let found = verdict(rule, "start=established behaviour=any", "has-committed");
+        // The searches after the counterexample are the large ones.
+        let request = Request {
+            properties: vec!["has-committed".into()],
+            stops_at_counterexample: true,
+            ..request(rule, "start=established behaviour=any")
+        };
+        let found = verdict(&request, "has-committed");
         assert_eq!(found.0, Verdict::Violated, "{rule}");
     }
 }
@@ -295,7 +319,7 @@ fn invariants_have_exact_bounds() {
             .split_once(" base=")
             .unwrap_or((options, "equal-leo"));
         let rule = format!("base = '{base}'\n{rule}");
-        let found = verdict(&rule, options, "own");
+        let found = verdict(&request(&rule, options), "own");
         assert!(
             found.0 == expected && found.1.contains(detail),
             "{rule}: {found:?}"

@@ -206,6 +206,7 @@ fn more_writes_or_deliveries_give_more_states() {
 }
 
 #[test]
+#[ignore = "a large search: .ci/full searches"]
 fn only_kafka_19859_moves_the_start_offset_back_while_a_record_is_in_flight() {
     let is_violated = ["bug-19859", "kafka-4.4"].map(|profile| {
         let line =

@@ -116,7 +116,8 @@ fn assert_steps(line: &[Point], rows: &[&Record], value: impl Fn(&Record) -> Opt
 #[test]
 fn the_timeline_and_the_overview_of_a_cut_zone_equal_their_tables() {
     let text = include_str!("../../../scenarios/tests/cases/verdicts/zone-cut.toml");
-    let report = run(&plan_of(text, "zone-cut", &["kafka-4.1"], 1));
+    let text = format!("sample.every = '2s'\n{text}");
+    let report = run(&plan_of(&text, "zone-cut", &["kafka-4.1"], 1));
     let [leader_cut, _follower_cut] = panels(&report, "timeline") else {
         panic!("the 24 partitions have two kinds of history")
     };

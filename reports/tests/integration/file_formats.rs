@@ -85,19 +85,32 @@ fn column_names_are_unique_and_described() {
 
 #[test]
 fn the_limit_of_the_log_is_reported_and_cuts_no_changes_from_the_tables() {
-    let report = scripted(&plan(&["pre-4485"], 1), |_, _, observer| {
+    // The logs of several profiles divide the limit. Five get the smallest share.
+    let profiles = [
+        "pre-4485",
+        "proposed-4485",
+        "post-4485",
+        "epoch-start",
+        "equal-leo",
+    ];
+    let limit = EVENTS_MAX / profiles.len();
+    let report = scripted(&plan(&profiles, 1), |spec, _, observer| {
         let event = Change::Broker(BrokerChange {
             broker: 1,
             kind: BrokerChangeKind::Registered,
         })
         .into();
-        (0..EVENTS_MAX).for_each(|_| observer.event(SimTime::ZERO, &event));
+        if spec.profile.name() == profiles[0] {
+            (0..limit).for_each(|_| observer.event(SimTime::ZERO, &event));
+        }
         short_run(observer)
     });
-    assert_eq!(report.rows("isr_changes.csv").len(), 2);
+
+    let isr_changes = 2 * profiles.len();
+    assert_eq!(report.rows("isr_changes.csv").len(), isr_changes);
     assert_eq!(
         report.read("events.csv").lines().count(),
-        1 + EVENTS_MAX + 2
+        1 + limit + isr_changes
     );
     assert_has(&report.read("timeline.svg"), &["Incomplete:"]);
     for text in [report.document.text(), report.document.page()] {

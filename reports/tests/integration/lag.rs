@@ -72,7 +72,7 @@ fn a_healthy_mirror_is_green_and_its_lags_precede_the_results() {
 fn the_scenarios_of_the_tickets_pass_with_other_seeds() {
     for (name, mark) in [("kafka-14112", Mark::Warning), ("kip-1226", Mark::Ok)] {
         let mut plan = library(name);
-        plan.seeds.count = 5;
+        plan.seeds.count = 3;
         assert_reads(&run(&plan).document, mark, &["details show seed"]);
     }
 }
@@ -385,6 +385,7 @@ fn the_worst_of_many_readers_leads_under_several_profiles_and_seeds() {
         "1h",
         &format!("{}{GROUP}{SLOW}", healthy.collect::<String>()),
     );
+    let text = format!("sample.every = '1s'\n{text}");
     let document = replay_under(&text, &["kafka-4.3", "kafka-4.4"], 2);
     let parts = ["crew jobs-0 101", "falls further behind", "20 of 22 rows"];
     assert_reads(&document, Mark::Warning, &parts);
@@ -403,7 +404,8 @@ fn lag_csv_has_the_start_offset() {
 
 /// `jobs` has four partitions, and the producer stops at `until`.
 fn four_partitions(until: &str, readers: &str) -> String {
-    scenario(until, readers).replacen("replicas = [1]", "replicas = [1]\npartitions = 4", 1)
+    let text = format!("sample.every = '250ms'\n{}", scenario(until, readers));
+    text.replacen("replicas = [1]", "replicas = [1]\npartitions = 4", 1)
 }
 
 #[test]

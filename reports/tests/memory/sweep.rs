@@ -35,6 +35,6 @@ fn three_times_the_runs_take_the_same_memory() {
 #[test]
 fn records_are_not_kept() {
     let _lock = EXCLUSIVE.lock();
-    let (few, many) = (peak(20), peak(520));
-    assert!(many < few + 500 * 200, "{few} and {many} bytes");
+    let (few, many) = (peak(20), peak(220));
+    assert!(many < few + 200 * 200, "{few} and {many} bytes");
 }

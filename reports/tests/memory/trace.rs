@@ -7,11 +7,11 @@ use isrlab_sim::engine::SimTime;
 use crate::{EXCLUSIVE, allocator};
 
 /// The lines of a window of the same run, and the most bytes beyond those at the start.
-fn peak(scenario: &Scenario, from_s: u64) -> (u64, usize) {
+fn peak(scenario: &Scenario, from_ms: u64) -> (u64, usize) {
     let spec = scenario.cluster_spec(&scenario.profiles()[0]).unwrap();
     let until = spec.end_of_load();
     let filter = Filter {
-        window: SimTime::from_secs(from_s)..=until,
+        window: SimTime::from_millis(from_ms)..=until,
         only_changes: false,
         partitions: Vec::new(),
         brokers: Vec::new(),
@@ -30,7 +30,8 @@ fn peak(scenario: &Scenario, from_s: u64) -> (u64, usize) {
 fn a_window_ten_times_as_long_takes_no_more() {
     let _lock = EXCLUSIVE.lock();
     let scenario = Scenario::from_library("kafka-4485-stall").unwrap();
-    let (few_lines, short) = peak(&scenario, 68);
+    let scenario = scenario.with_overrides(&[("duration", "5.5s")]).unwrap();
+    let (few_lines, short) = peak(&scenario, 5_000);
     let (many_lines, long) = peak(&scenario, 0);
     assert!(
         many_lines > 9 * few_lines,

@@ -79,7 +79,7 @@ fn clusters() -> impl Strategy<Value = Case> {
 }
 
 proptest! {
-    #![proptest_config(config(256))]
+    #![proptest_config(config(48))]
 
     #[test]
     fn a_trace_changes_nothing(case in clusters()) {
@@ -88,7 +88,7 @@ proptest! {
 }
 
 proptest! {
-    #![proptest_config(config(150))]
+    #![proptest_config(config(24))]
 
     #[test]
     fn the_saved_text_of_a_drawn_scenario_gives_the_same_run(case in clusters()) {

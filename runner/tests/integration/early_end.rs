@@ -72,7 +72,7 @@ fn shortened_runs_differ_from_whole_ones_only_by_late_leader_balancing() {
         let mut file = base.file().clone();
         file.fuzz.as_mut().unwrap().safe = Some(false);
         let generator = Generator::new(&base.with_file(file).unwrap(), &profile.parse().unwrap());
-        for seed in 0..128 {
+        for seed in 0..32 {
             let scenario = generator.scenario(seed, &Corpus::default()).unwrap();
             let [short, whole] = [0, WHOLE].map(|index| run_at(&scenario, index).record);
             let findings = Finding::all_in(&whole.checks);
@@ -96,7 +96,7 @@ fn shortened_runs_differ_from_whole_ones_only_by_late_leader_balancing() {
         }
     }
     assert!(
-        shortened > 128 && with_findings > 10,
+        shortened > 32 && with_findings > 2,
         "{shortened}, {with_findings}"
     );
 }

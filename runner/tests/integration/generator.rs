@@ -76,7 +76,11 @@ fn the_lag_of_a_share_group_is_tested_with_offset_resets_and_failing_jobs() {
     let (mut with_reset, mut with_failing_job) = (0, 0);
     for seed in 0..2_000 {
         let case = Case::draw(&base, &base.profiles()[0], seed);
-        if let [group] = &case.file().share_groups[..] {
+        // Most seeds have nothing new to show, and need no run.
+        if let [group] = &case.file().share_groups[..]
+            && (with_reset == 0 && !group.alter_at.is_empty()
+                || with_failing_job == 0 && group.release_times == Some(5))
+        {
             let history = case.run(&mut NoObserver, None).history;
             if history.evaluations.get(Property::LagExact) == Some(true.into()) {
                 with_reset += u32::from(!group.alter_at.is_empty());
@@ -103,19 +107,22 @@ fn a_seed_gives_the_same_scenario_again() {
 fn by_default_every_profile_runs_and_most_runs_test_recovery() {
     let base = random_cluster();
     let (mut undrawn, mut tested) = (Generator::new(&base, &base.profiles()[0]).kinds(), 0);
-    for (profile, seed) in Vec::from_iter(Profile::all()).iter().cycle().zip(0..300) {
+    for (profile, seed) in Vec::from_iter(Profile::all()).iter().cycle().zip(0..60) {
         let case = Case::draw(&base, profile, seed);
         undrawn.retain(|kind| case.file().faults.iter().all(|fault| fault.kind != *kind));
         let recovery = case.run(&mut NoObserver, None).history.recovery;
         tested += u32::from(matches!(recovery, Recovery::Held | Recovery::Violated));
     }
     // Few profiles have share groups.
-    for seed in 0..300 {
+    for seed in 0..600 {
+        if undrawn.is_empty() {
+            break;
+        }
         let case = Case::draw(&base, &base.profiles()[0], seed);
         undrawn.retain(|kind| case.file().faults.iter().all(|fault| fault.kind != *kind));
     }
     assert_eq!(undrawn, []);
-    assert!(tested >= 270, "{tested} of 300 runs tested recovery");
+    assert!(tested >= 54, "{tested} of 60 runs tested recovery");
 }
 
 /// The properties whose premises the simulator reports.
@@ -153,18 +160,20 @@ const WITH_PREMISE: [Property; 25] = {
 #[test]
 fn by_default_some_runs_meet_each_premise_and_reject_timestamps() {
     let base = random_cluster();
-    let run = |seed| Case::draw(&base, &base.profiles()[0], seed).run(&mut NoObserver, None);
-    let runs = Vec::from_iter((0..200).map(run));
-    for property in WITH_PREMISE {
-        let tested = runs
-            .iter()
-            .filter(|run| run.history.evaluations.ever_held().contains(property));
-        assert!((1..runs.len()).contains(&tested.count()), "{property:?}");
+    let mut never_met = WITH_PREMISE.to_vec();
+    let mut always_met = WITH_PREMISE.to_vec();
+    let mut has_rejection = false;
+    for seed in 0..200 {
+        let run = Case::draw(&base, &base.profiles()[0], seed).run(&mut NoObserver, None);
+        let met = run.history.evaluations.ever_held();
+        never_met.retain(|&property| !met.contains(property));
+        always_met.retain(|&property| met.contains(property));
+        has_rejection |= run.timestamps.batches_rejected > 0 && run.timestamps.batches_accepted > 0;
+        if never_met.is_empty() && always_met.is_empty() && has_rejection {
+            return;
+        }
     }
-    assert!(
-        runs.iter()
-            .any(|run| run.timestamps.batches_rejected > 0 && run.timestamps.batches_accepted > 0)
-    );
+    panic!("never met: {never_met:?}, always met: {always_met:?}, rejection: {has_rejection}");
 }
 
 /// Returns the properties of [`WITH_PREMISE`] that a run violates, with their causes.
@@ -210,6 +219,10 @@ proptest! {
         }
         prop_assert_eq!(violated, []);
     }
+}
+
+proptest! {
+    #![proptest_config(config(24))]
 
     #[test]
     fn any_profile_that_fits_the_base_gives_valid_scenarios(

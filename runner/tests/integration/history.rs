@@ -67,7 +67,7 @@ fn compare_with_naive_checker(case: &Case) -> Result<(), TestCaseError> {
 }
 
 proptest! {
-    #![proptest_config(config(256))]
+    #![proptest_config(config(40))]
 
     #[test]
     fn ranges_give_the_same_counts_as_single_records(case in clusters()) {

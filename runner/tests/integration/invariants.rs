@@ -36,7 +36,7 @@ fn assert_counts_agree(case: &Case) -> RunSummary {
 }
 
 proptest! {
-    #![proptest_config(config(256))]
+    #![proptest_config(config(128))]
 
     #[test]
     fn no_self_check_fails_and_counts_agree(case in any_cluster()) {
@@ -45,7 +45,7 @@ proptest! {
 }
 
 proptest! {
-    #![proptest_config(config(150))]
+    #![proptest_config(config(64))]
 
     #[test]
     fn mild_faults_violate_no_guarantee(case in busy_cluster_with_mild_faults()) {

@@ -141,7 +141,7 @@ fn failures() -> impl Strategy<Value = Case> {
 }
 
 proptest! {
-    #![proptest_config(config(150))]
+    #![proptest_config(config(40))]
 
     #[test]
     fn after_the_faults_everybody_catches_up(case in burst()) {

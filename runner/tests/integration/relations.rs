@@ -26,6 +26,9 @@ use proptest::test_runner::{TestRunner, contextualize_config};
 use crate::common::*;
 use crate::naive::{NaiveChecker, NaiveLags};
 
+/// A relation gets further cases, up to this number, until each of its situations has occurred.
+const CASES_FOR_RARE_SITUATIONS: u32 = 200;
+
 /// Tests a relation on many cases. It returns a list of situations, and whether the case had each.
 /// At least 2 % of the cases must have each situation, or a pass would mean nothing.
 fn relation<T: std::fmt::Debug, const N: usize>(
@@ -33,10 +36,14 @@ fn relation<T: std::fmt::Debug, const N: usize>(
     inputs: impl Strategy<Value = (Case, T)>,
     test: impl Fn(&Case, T) -> Result<[(&'static str, bool); N], TestCaseError>,
 ) {
-    let mut runner = TestRunner::new(contextualize_config(config(200)));
+    let mut runner = TestRunner::new(contextualize_config(config(40)));
     let cases = runner.config().cases;
     let (mut situations, mut failures) = (BTreeMap::<_, u32>::new(), Vec::new());
-    for number in 0..cases {
+    for number in 0..cases.max(CASES_FOR_RARE_SITUATIONS) {
+        if number >= cases && situations.values().all(|&count| count > 0) {
+            break;
+        }
+
         let (case, choice) = inputs.new_tree(&mut runner).unwrap().current();
         match test(&case, choice) {
             Ok(found) => found.into_iter().for_each(|(name, occurred)| {

@@ -1,4 +1,4 @@
-//! The regression scenarios in `tests/cases`.
+//! The regression scenarios in `tests/cases`. `cli/tests/guard.rs` checks the expectations of each.
 
 use std::path::{Path, PathBuf};
 
@@ -30,25 +30,6 @@ pub(crate) fn load(name: &str, tables: &str) -> Scenario {
 pub(crate) fn set(scenario: &Scenario, pairs: &str) -> Scenario {
     let pairs = pairs.split(' ').filter_map(|pair| pair.split_once('='));
     scenario.with_overrides(&Vec::from_iter(pairs)).unwrap()
-}
-
-/// Only the cases about verdicts may have an expectation that is violated or not tested.
-#[test]
-fn every_case_behaves_like_kafka() {
-    let scenarios = files()
-        .filter(|file| file.extension() == Some("toml".as_ref()))
-        .filter(|file| !file.parent().unwrap().ends_with("verdicts"))
-        .map(|file| {
-            Scenario::from_path(file, OutsideFiles::Refuse)
-                .unwrap_or_else(|error| panic!("{error}"))
-        });
-    let mut wrong = String::new();
-    for scenario in scenarios.filter(|scenario| !scenario.expectations().is_empty()) {
-        for profile in scenario.profiles() {
-            wrong += &unmet_expectations(&scenario, profile, scenario.seed());
-        }
-    }
-    assert!(wrong.is_empty(), "\n{wrong}");
 }
 
 #[test]

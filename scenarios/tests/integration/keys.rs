@@ -142,6 +142,7 @@ fn outcome(loaded: Result<Scenario, LoadError>) -> Result<ScenarioFile, String> 
 }
 
 #[test]
+#[ignore = "slow: .ci/run"]
 fn every_key_works_quoted_unquoted_and_through_set() {
     let root = schema();
     let base = load(0, &BTreeMap::new(), "").unwrap_or_else(|error| panic!("{error}"));

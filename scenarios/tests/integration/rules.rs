@@ -128,8 +128,11 @@ fn each_printed_rule_gives_the_results_of_the_built_in_one() {
             };
             align(&mut printed.1, ReadAt::Settled);
             align(printed.1.end_of_load.as_mut().unwrap(), ReadAt::EndOfLoad);
-            let text = |results| format!("{isr_profile}, {}: {results:#?}", scenario.name());
-            snapbox::assert_data_eq!(text(&printed), text(&built_in).raw());
+            // The texts are long, and serve only to show a difference.
+            if printed != built_in {
+                let text = |results| format!("{isr_profile}, {}: {results:#?}", scenario.name());
+                snapbox::assert_data_eq!(text(&printed), text(&built_in).raw());
+            }
             shrinks += built_in.0.shrinks.len();
         }
         assert!(shrinks > 0, "{isr_profile}");

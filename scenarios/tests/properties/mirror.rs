@@ -33,6 +33,8 @@ impl Observer for LastSample {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig::with_cases(64))]
+
     #[test]
     fn the_target_has_every_record_but_for_the_counted_skips_and_duplicates(
         faults in prop::collection::vec((select(&FAULTS), 1..30_000), 0..6),

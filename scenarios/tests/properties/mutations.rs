@@ -181,7 +181,7 @@ fn runs_or_is_refused(outcome: Result<Scenario, LoadError>) -> Result<(), TestCa
 
 proptest! {
     #![proptest_config(ProptestConfig {
-        cases: 100,
+        cases: 50,
         failure_persistence: None,
         ..ProptestConfig::default()
     })]

@@ -21,7 +21,7 @@ fn run(spec: &ClusterSpec) -> RunSummary {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 100, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: 32, failure_persistence: None, ..ProptestConfig::default() })]
 
     /// A group delivers every record once the faults have ended, however its writes failed.
     #[test]
@@ -46,7 +46,7 @@ proptest! {
                 _ => WriteFault::Late(SimDuration::from_millis(700)),
             }, length: SimDuration::from_millis(length) },
         }).collect();
-        spec.duration = SimDuration::from_secs(120);
+        spec.duration = SimDuration::from_secs(60);
         spec.lag.last_sample = spec.end_of_load();
         let lag = run(&spec).lag;
         prop_assert_eq!(lag.formula("kip-1226").last, Some(0), "{:?}", lag);

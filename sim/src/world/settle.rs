@@ -147,12 +147,17 @@ impl Cluster {
 
     /// Whether nothing is left to wait for, apart from the records of producers.
     fn is_settled(&self, now: SimTime) -> bool {
-        !self
+        let is_operating = self
             .operators
             .values()
-            .any(|operator| operator.has_next_poll)
-            && self.unsettled().next().is_none()
-            && !self.has_silent_member(now)
+            .any(|operator| operator.has_next_poll);
+        let waits_for_node = is_operating
+            || self.quorum.lacks_majority()
+            || self.stopping_broker().is_some()
+            || self.silent_broker(self.spec.end_of_load()).is_some();
+
+        // This runs at each poll, so the checks that scan every partition come last.
+        !waits_for_node && self.unsettled().next().is_none() && !self.has_silent_member(now)
     }
 
     /// Returns the partitions, readers and brokers that the run still waits for.

@@ -134,18 +134,18 @@ fn jitter(min: u64, max: u64) -> Distribution {
 
 #[test]
 fn constant_latencies() {
-    for profile in [
-        "max-messages",
-        "pre-4485",
-        "proposed-4485",
-        "post-4485",
-        "equal-leo",
-        "kafka-3.9",
+    for (profile, acks) in [
+        ("max-messages", Acks::None),
+        ("pre-4485", Acks::Leader),
+        ("proposed-4485", Acks::All),
+        ("post-4485", Acks::None),
+        ("equal-leo", Acks::Leader),
+        ("kafka-3.9", Acks::All),
     ] {
-        for acks in [Acks::None, Acks::Leader, Acks::All] {
-            let counts = assert_steady(profile, &busy(profile, acks), 20);
-            assert!(counts.steps > 10_000 && counts.samples > 1_000 && counts.produced > 10_000);
-        }
+        let mut spec = busy(profile, acks);
+        spec.producers[0].arrivals = every_ms(5, 10);
+        let counts = assert_steady(profile, &spec, 20);
+        assert!(counts.steps > 10_000 && counts.samples > 1_000 && counts.produced > 10_000);
     }
 }
 
@@ -168,7 +168,7 @@ fn random_latencies_service_times_and_arrivals() {
         mean: ms(2),
         until: None,
     };
-    assert_steady_but_for(8, "drawn", &spec, 300);
+    assert_steady_but_for(8, "drawn", &spec, 60);
 }
 
 #[test]
@@ -226,7 +226,7 @@ fn timestamps() {
     let mut spec = busy("kafka-3.9", Acks::All);
     spec.topics[0].timestamps = Some(TimestampPolicy::new(TimestampRules::V3_6));
     spec.producers[0].records_per_arrival = 4;
-    let counts = assert_steady("timestamps", &spec, 60);
+    let counts = assert_steady("timestamps", &spec, 20);
     assert!(counts.timestamped > 100_000);
 }
 

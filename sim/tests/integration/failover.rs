@@ -41,6 +41,15 @@ fn six_partitions(profile: &str, seconds: u64) -> ClusterSpec {
     spec
 }
 
+/// Like [`six_partitions`], with one record every 250 ms. It suits many or long runs that measure no short gap.
+fn six_quiet_partitions(profile: &str, seconds: u64) -> ClusterSpec {
+    let mut spec = six_partitions(profile, seconds);
+    for producer in &mut spec.producers {
+        producer.arrivals = every_ms(5, 250);
+    }
+    spec
+}
+
 #[derive(Default)]
 struct Recorder {
     lines: Vec<String>,
@@ -334,6 +343,7 @@ fn kafka_15021_needs_a_follower_that_catches_up_outside_the_isr() {
 }
 
 #[test]
+#[ignore = "a large run: .ci/full searches"]
 fn a_run_ends_before_requests_to_a_frozen_broker_fill_the_memory() {
     let mut spec = six_partitions("kafka-3.9", 1_000);
     spec.producers.truncate(1);
@@ -639,7 +649,7 @@ fn with_zookeeper_a_healthy_cluster_changes_nothing() {
 #[test]
 fn with_zookeeper_a_killed_leader_is_replaced_when_its_session_ends() {
     for profile in WITH_ZOOKEEPER {
-        let mut spec = six_partitions(profile, 90);
+        let mut spec = six_quiet_partitions(profile, 90);
         let session = spec.replication.zookeeper_session_timeout.as_millis();
         let restart_after = Some(ms(30_000));
         spec.faults = vec![fault(stop(1, Stop::Crash, restart_after))];
@@ -714,7 +724,7 @@ fn with_zookeeper_every_fault_heals() {
         .iter()
         .flat_map(|profile| kinds.iter().map(move |kind| (profile, kind)))
     {
-        let mut spec = six_partitions(profile, 120);
+        let mut spec = six_quiet_partitions(profile, 120);
         spec.faults = vec![fault(kind.clone())];
         let (recorder, summary) = simulate(&spec, 1);
         assert!(
@@ -740,7 +750,7 @@ fn with_zookeeper_sessions_end_without_a_controller_and_the_next_one_acts_on_it(
         (true, 25_000, 39_000),
         (true, 4_000, 37_000),
     ] {
-        let mut spec = six_partitions("kafka-1.0", 450);
+        let mut spec = six_quiet_partitions("kafka-1.0", 450);
         let crash = stop(1, Stop::Crash, Some(ms(60_000)));
         let controller = named_fault(
             "controller",

@@ -1,9 +1,10 @@
 //! An operator moves partitions to other brokers.
 
 use isrlab_protocol::profile::Defect;
+use isrlab_protocol::properties::Property;
 use isrlab_protocol::{Acks, Profile};
 use isrlab_sim::engine::SimTime;
-use isrlab_sim::event::{Change, Event, Observer};
+use isrlab_sim::event::{Cause, Change, Event, Observer};
 use isrlab_sim::spec::{ClusterSpec, *};
 use isrlab_sim::summary::RunSummary;
 
@@ -171,8 +172,11 @@ fn partitions_move_while_brokers_fail() {
         "kafka-3.5",
         "kafka-4.4",
     ] {
-        for seed in 0..20 {
+        let mut has_moved = false;
+        for seed in 0..5 {
             let mut spec = cluster(profile);
+            // An unclean election would allow a loss.
+            spec.replication.unclean_leader_election = false;
             let crash = |broker: i32| {
                 let effect = stop(broker, Stop::Crash, Some(ms(7_000)));
                 let mut fault = named_fault(&format!("{broker}"), 10_000, effect);
@@ -185,8 +189,20 @@ fn partitions_move_while_brokers_fail() {
                 fault
             });
             spec.faults = moved.into_iter().chain((1..=5).map(crash)).collect();
-            let (_, summary) = simulate(&spec, seed);
-            assert!(summary.requests_acked > 0);
+
+            let (recorder, summary) = simulate(&spec, seed);
+            let history = &summary.history;
+            let run = format!("{profile}, seed {seed}");
+            has_moved |= recorder.isrs.iter().flatten().any(|&broker| broker > 2);
+            assert_eq!(history.records.lost, 0, "{run}");
+            assert_eq!(history.records.kept, history.records.offered, "{run}");
+            for violation in &history.violations {
+                // Before Kafka 0.11, every election can put records at risk. None may be lost here.
+                let is_known_risk = violation.property == Property::CandidatesComplete
+                    && violation.cause == Cause::Defect(Defect::Kafka1211);
+                assert!(is_known_risk, "{run}: {violation:?}");
+            }
         }
+        assert!(has_moved, "{profile}: no new replica joined the ISR");
     }
 }

@@ -1,8 +1,5 @@
 //! `--out` and write errors.
 
-use std::io::Read;
-use std::process::Stdio;
-
 use super::refused;
 use crate::common::{Got, Lab};
 
@@ -85,25 +82,23 @@ fn an_existing_file_is_replaced_atomically() {
 
 #[test]
 fn a_broken_pipe_is_not_an_error() {
+    // The reader is gone before the first write, so a short trace is enough.
+    let (reader, writer) = std::io::pipe().unwrap();
+    drop(reader);
+
     let lab = Lab::new();
-    let mut child = lab
+    let output = lab
         .command(&[
             "trace",
             "kafka-4485-stall",
-            "--from",
-            "0s",
+            "--to",
+            "500ms",
             "--profile",
             "pre-4485",
         ])
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped())
-        .spawn()
+        .stdout(writer)
+        .output()
         .unwrap();
-    let mut out = child.stdout.take().unwrap();
-    let mut first = [0u8; 64];
-    out.read_exact(&mut first).unwrap();
-    drop(out);
-    let output = child.wait_with_output().unwrap();
     Got::of("trace … | head".to_owned(), output)
         .code(0)
         .err_is("");

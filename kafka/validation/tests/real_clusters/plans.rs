@@ -1,5 +1,7 @@
 //! The harness refuses the features and the builds that it cannot run, and names them.
 
+use std::collections::BTreeMap;
+
 use isrlab_scenarios::Scenario;
 use isrlab_validation::{Build, Plan, write};
 
@@ -49,11 +51,15 @@ fn assert_refused<T>(result: isrlab_validation::Result<T>, wanted: &str) {
 
 #[test]
 fn unsupported_features_are_named() {
+    // Many lines share a scenario, which is loaded once.
+    let mut scenarios = BTreeMap::new();
     for line in REFUSED.lines() {
         let (words, wanted) = line.split_once(" => ").unwrap();
         let words = Vec::from_iter(words.split(' '));
-        let (scenario, version) = (crate::harness_scenario(words[0]), words[1].parse().unwrap());
-        Plan::new(&scenario, &version).unwrap();
+        let load = || crate::harness_scenario(words[0]);
+        let scenario = scenarios.entry(words[0]).or_insert_with(load);
+        let version = words[1].parse().unwrap();
+        Plan::new(scenario, &version).unwrap();
         let overrides = Vec::from_iter(words.iter().filter_map(|word| word.split_once('=')));
         let changed = scenario.with_overrides(&overrides).unwrap();
         assert_refused(Plan::new(&changed, &version), wanted);

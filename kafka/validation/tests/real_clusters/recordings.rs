@@ -211,12 +211,11 @@ fn the_summary_has_the_tally_of_every_table() {
     }
 }
 
-/// These runs cover the parts of the simulator that `new` and `outcomes` do not.
+/// These runs cover different parts of the simulator. `.ci/full` checks all runs.
 #[test]
+#[ignore = "slow: .ci/run"]
 fn samples_of_the_slow_folders_have_their_stored_rows() {
     for (group, id) in [
-        ("faults", "small-requests-0.10.1.1-1"),
-        ("faults", "small-requests-0.10.2.2-1"),
         ("faults", "mirror-restarts-4.3.2-1"),
         ("faults", "share-lag-4.4.0-1"),
         ("faults", "share-release-4.4.0-1"),
@@ -232,21 +231,25 @@ fn samples_of_the_slow_folders_have_their_stored_rows() {
 }
 
 #[test]
+#[ignore = "slow: .ci/full searches"]
 fn new_runs_have_their_documented_results() {
     assert_is_documented("new");
 }
 
 #[test]
+#[ignore = "slow: .ci/full searches"]
 fn misses_have_their_documented_results() {
     assert_is_documented("misses");
 }
 
 #[test]
+#[ignore = "slow: .ci/full searches"]
 fn runs_with_and_without_a_rule_have_their_documented_results() {
     assert_is_documented("rule");
 }
 
 #[test]
+#[ignore = "slow: .ci/full searches"]
 fn outcomes_have_their_documented_results() {
     assert_is_documented("outcomes");
 }
@@ -298,6 +301,7 @@ fn recorded_clusters_and_capacity_runs_are_imported() {
 }
 
 #[test]
+#[ignore = "slow: .ci/full searches"]
 fn wrong_settings_give_differences() {
     for (group, id, key, value, row) in [
         (
@@ -333,7 +337,14 @@ fn wrong_settings_give_differences() {
 #[test]
 fn removed_brokers_are_compared_for_each_partition() {
     let mut run = load("new", "overlapping-pauses-4.4.0");
-    assert!(run.row("isr_removed_brokers").agrees);
+    let prediction = run.predict(1, false).unwrap();
+    let agrees = |run: &Run| {
+        let rows = prediction.compare(&run.recording.observed);
+        let is_wanted = |row: &&Row| row.name.starts_with("isr_removed_brokers");
+        rows.iter().find(is_wanted).unwrap().agrees
+    };
+
+    assert!(agrees(&run));
     for (_, event) in run.recording.observed.events.as_mut().unwrap() {
         if let RecordedEvent::Isr {
             partition: 1, to, ..
@@ -342,7 +353,7 @@ fn removed_brokers_are_compared_for_each_partition() {
             to.insert(2);
         }
     }
-    assert!(!run.row("isr_removed_brokers").agrees);
+    assert!(!agrees(&run));
 }
 
 #[test]

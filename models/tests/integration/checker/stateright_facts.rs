@@ -124,7 +124,8 @@ fn with_two_properties_a_path_is_not_the_shortest_in_stateright_and_is_here() {
 
 #[test]
 fn the_time_limit_is_ignored_on_one_thread_in_stateright_and_holds_here() {
-    let side = 700;
+    // This search takes several times as long as its limit.
+    let side = 250;
     let checker = Walks::new(side, &[("true", yes)])
         .checker()
         .timeout(Duration::from_millis(50))
