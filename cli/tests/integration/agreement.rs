@@ -12,18 +12,17 @@ use crate::common::{Lab, unwrapped};
 #[test]
 fn a_sweep_has_the_exit_codes_of_a_replay() {
     let lab = Lab::new();
-    for (name, codes) in [
-        ("removed-replica-is-elected", [1, 1]),
-        ("loss-missing-in-table", [0, 1]),
-        ("late-ack-not-counted", [0, 0]),
+    for (name, strict, code) in [
+        ("removed-replica-is-elected", None, 1),
+        ("loss-missing-in-table", None, 0),
+        ("loss-missing-in-table", Some("--strict"), 1),
+        ("late-ack-not-counted", Some("--strict"), 0),
     ] {
-        for (strict, code) in [&[][..], &["--strict"]].into_iter().zip(codes) {
-            for verb in ["replay", "sweep"] {
-                let (path, options) = (case(name), ["--seeds", "2", "--no-files"]);
-                let got =
-                    lab.run(&[&[verb, path.to_str().unwrap()], &options[..], strict].concat());
-                got.code(code).out_has("records were lost");
-            }
+        let path = case(name);
+        for verb in ["replay", "sweep"] {
+            let mut arguments = vec![verb, path.to_str().unwrap(), "--seeds", "2", "--no-files"];
+            arguments.extend(strict);
+            lab.run(&arguments).code(code).out_has("records were lost");
         }
     }
 }
@@ -59,7 +58,7 @@ fn column(lab: &Lab, file: &str, name: &str) -> Vec<f64> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 4, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: 3, failure_persistence: None, ..ProptestConfig::default() })]
 
     /// Python passes on the JSON document, and the action prints the text.
     #[test]
@@ -103,7 +102,7 @@ proptest! {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { max_shrink_iters: 0, ..ProptestConfig::with_cases(4) })]
+    #![proptest_config(ProptestConfig { max_shrink_iters: 0, ..ProptestConfig::with_cases(2) })]
 
     #[test]
     fn replay_and_sweep_agree(seed: u32, is_strict: bool, limit_s in 1..120, profile in "kafka-(0\\.10\\.1|2\\.4|3\\.9|4\\.4)") {

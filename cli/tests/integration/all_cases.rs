@@ -1,5 +1,6 @@
 //! Tests that cover every regression case, and the events of five runs. `../guard.rs` pins the results of each case.
 
+use std::collections::HashSet;
 use std::path::{Path, PathBuf};
 
 use isrlab_scenarios::{OutsideFiles, Scenario};
@@ -44,20 +45,23 @@ fn source_of_tests() -> String {
 #[test]
 fn every_case_has_an_expectation_or_a_test_that_names_it() {
     let source = source_of_tests();
-    let is_named = |name: &str| {
-        let is_file = |before| source.contains(&format!("{before}{name}.toml"));
-        source.contains(&format!("\"{name}\"")) || ['"', ' ', '/'].into_iter().any(is_file)
-    };
+    let quoted = source.split('"');
+    let file_stems = source
+        .split(".toml")
+        .filter_map(|before| before.rsplit(['"', ' ', '/']).next());
+    let named = HashSet::<&str>::from_iter(quoted.chain(file_stems));
 
     let mut unchecked = Vec::new();
     for path in scenarios(cases::FOLDER) {
         let name = path.file_stem().unwrap().to_str().unwrap();
+        if named.contains(name) {
+            continue;
+        }
         let scenario = Scenario::from_path(&path, OutsideFiles::Refuse);
         let has_expectation = scenario.is_ok_and(|scenario| !scenario.expectations().is_empty());
 
         // In a case that may fail, a violated expectation only changes the table.
-        let checks_itself = has_expectation && must_pass(&path);
-        if !checks_itself && !is_named(name) {
+        if !(has_expectation && must_pass(&path)) {
             unchecked.push(name.to_owned());
         }
     }

@@ -49,14 +49,27 @@ pub(crate) fn run_in(lab: &Lab, command: &str) -> Got {
     }
 }
 
+/// Returns a folder with only the files that a command names. Copying all takes as long as a short run.
+fn lab_for(command: &str) -> Lab {
+    let lab = Lab::new();
+    let words = Vec::from_iter(command.split([' ', '=']));
+    for path in files(&root().join(FOLDER)) {
+        let name = path.file_name().unwrap().to_str().unwrap();
+        if words.contains(&name) {
+            std::fs::copy(&path, lab.path(name)).unwrap();
+        }
+    }
+    lab
+}
+
 #[track_caller]
 pub(crate) fn run(command: &str) -> Got {
-    run_in(&lab(), &format!("{command} --no-files"))
+    run_in(&lab_for(command), &format!("{command} --no-files"))
 }
 
 /// Returns the statistics of each metric of a replay.
 pub(crate) fn metrics(arguments: &str) -> Value {
-    let got = lab().run_line(&format!(
+    let got = lab_for(arguments).run_line(&format!(
         "isrlab replay {arguments} --no-files --format json"
     ));
     got.json()["cells"][0]["metrics"].take()
@@ -65,7 +78,7 @@ pub(crate) fn metrics(arguments: &str) -> Value {
 /// Returns the maximum of a metric in the first cell.
 pub(crate) fn metric(command: &str, name: &str) -> f64 {
     let line = format!("isrlab {command} --no-files --format json");
-    lab().run_line(&line).json()["cells"][0]["metrics"][name]["max"]
+    lab_for(command).run_line(&line).json()["cells"][0]["metrics"][name]["max"]
         .as_f64()
         .unwrap()
 }

@@ -72,8 +72,8 @@ fn a_violated_probe_does_not_fail() {
 
 #[test]
 fn no_result_depends_on_threads_or_the_clock() {
-    let timestamps = "timestamps --records 1 --profile kafka-4.0";
-    let isr = "isr --followers 1 --lag 2 --gap 1 --start established";
+    let timestamps = "timestamps --records 1 --max-clock 1 --profile kafka-4.0";
+    let isr = "isr --followers 1 --lag 2 --gap 1 --start established --profile pre-4485 --profile post-4485";
     for check in [
         "replication --replicas 2 --log-size 2 --profile kip-101 --profile kip-320",
         timestamps,
@@ -390,7 +390,7 @@ fn a_search_that_runs_out_of_memory_does_not_stop_the_others() {
 #[test]
 #[cfg(target_os = "linux")]
 fn a_search_ends_before_it_exceeds_a_ulimit() {
-    for limit in ["-v 500000", "-d 200000"] {
+    for limit in ["-v 500000", "-d 120000"] {
         let check = "check replication --profile kip-320 --replicas 5 --threads 64";
         let output = std::process::Command::new("sh")
             .args(["-c", &format!("ulimit {limit} && exec \"$0\" {check}")])
@@ -490,7 +490,7 @@ fn a_ticket_selects_its_model() {
 fn a_huge_number_of_records_is_incomplete() {
     for model in ["mirror-lag", "share-lag"] {
         let (code, out, _) = run(&format!(
-            "{model} --records {} --max-states 2000 --allow all",
+            "{model} --records {} --max-states 300 --allow all",
             u32::MAX
         ));
         assert_eq!(code, ExitCode::Inconclusive as u8, "{out}");
@@ -532,7 +532,10 @@ fn a_secondary_property_is_shown_on_request() {
         ("--max-states 100 --verbose", true),
         ("--max-states 100 --require lro-never-back", true),
         // This selection violates it.
-        ("--profile flushed --condition source-recreated", true),
+        (
+            "--profile flushed --condition source-recreated --records 2",
+            true,
+        ),
     ] {
         let (_, out, _) = run(&format!("mirror-lag {options}"));
         assert_eq!(out.contains("\nlro-never-back:"), has_row, "{out}");

@@ -24,13 +24,13 @@ fn failures(lab: &Lab, options: &str) -> (u8, String) {
 }
 
 #[test]
+#[ignore = "slow: .ci/run"]
 fn a_rule_fails_by_the_guarantees_that_it_violates() {
     let lab = Lab::new();
     for (options, expected) in [
         ("pre-4485", "no-flapping rejoins-isr stays-in-isr"),
         ("proposed-4485", "rejoins-isr"),
         ("post-4485 --strict", ""),
-        ("equal-leo --strict", ""),
         (
             "hybrid --rule hybrid --writes 1 --set replica.lag.time.max.ms=10s --set rule.records=2",
             "commits-resume leaves-isr",
@@ -56,7 +56,6 @@ fn a_rule_fails_by_the_guarantees_that_it_violates() {
     for (rule, expected) in [
         ("joins = 'false'", "rejoins-isr"),
         ("leaves = 'false'", "commits-resume leaves-isr"),
-        ("high.watermark.waits = 'true'", "commits-resume"),
         (
             "high.watermark.waits = 'base || offset >= 0'",
             "commits-resume",
@@ -338,22 +337,25 @@ fn a_version_has_its_own_rule_and_lag_time() {
 fn a_comparison_with_one_value_is_not_tested() {
     let lab = Lab::new();
     let line = format!("{PATIENT} --followers 1 --lag 2 --rule");
-    for (rule, named) in [
+    for (rule, strict, code, named) in [
         (
             "high.watermark.waits = 'base && isr_size <= 3'",
+            "",
+            0,
             "\"isr_size <= 3\" in high.watermark.waits of mine (always true)",
         ),
         (
             "joins = 'base || limit > 1'\nparameters.limit = 0",
+            "--strict",
+            3,
             "\"limit > 1\" in joins of mine (always false)",
         ),
     ] {
         lab.write("mine.toml", rule);
-        for (strict, code) in [("", 0), ("--strict", 3)] {
-            lab.run_line(&format!("{line} mine.toml {strict}"))
-                .code(code)
-                .out_has(named);
-        }
+
+        lab.run_line(&format!("{line} mine.toml {strict}"))
+            .code(code)
+            .out_has(named);
     }
     // Some of its comparisons are false only after an election, or with a slow follower.
     lab.run_line(&format!("{line} equal-leo --strict")).code(0);

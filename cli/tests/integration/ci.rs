@@ -67,8 +67,7 @@ fn a_sweep_has_a_test_case_for_each_expectation_in_each_cell() {
         "ci/wrong.toml",
         "--vary",
         vary,
-        "--out",
-        "s",
+        "--no-files",
         "--junit",
         "out.xml",
     ];
@@ -133,7 +132,7 @@ fn the_action_runs_all_commands_and_writes_a_summary() {
         .current_dir(lab.path(""))
         .env("PATH", path.unwrap())
         .env("REPLAY", "bad.toml\n\n'good.toml'\n$(touch injected)")
-        .env("SWEEP", "good.toml --seeds 2")
+        .env("SWEEP", "good.toml --seeds 2 --no-files")
         .env("CHECK", "mirror-lag --records 2 --rule 'end_offset - lro'")
         .env("FUZZ", "good.toml --seeds 1 --no-shrink --no-files")
         .env("GITHUB_STEP_SUMMARY", lab.path("summary.md"))

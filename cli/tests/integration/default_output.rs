@@ -22,8 +22,8 @@ fn tables(got: &Got) -> usize {
 fn a_failure_has_one_table_and_a_next_command_that_shows_more() {
     let lab = lab_with(CRASH);
     for line in [
-        "isrlab replay s.toml",
-        "isrlab sweep s.toml --seeds 2 --vary broker.session.timeout.ms=6s,9s",
+        "isrlab replay s.toml --no-files",
+        "isrlab sweep s.toml --seeds 2 --vary broker.session.timeout.ms=6s,9s --no-files",
     ] {
         let got = lab
             .run_line(line)
@@ -44,7 +44,10 @@ fn a_failure_has_one_table_and_a_next_command_that_shows_more() {
 
 #[test]
 fn the_list_begins_with_the_tickets_and_has_one_line_for_each_scenario() {
-    let list = Lab::new().run(&["list"]).out;
+    let list = Lab::new().run(&["list"]).code(0).err_is("").out;
+    for name in ["kafka-4485-stall", "follower-pause", "healthy"] {
+        assert!(list.contains(&format!("\n{name}  ")), "{list}");
+    }
     let names = list
         .lines()
         .skip(1)
@@ -122,7 +125,9 @@ fn unprocessed_records_have_a_reason() {
         let lab = lab_with(&format!(
             "{retention}\nshare-group = [{{ name = 'g', {keys} }}]"
         ));
-        let got = lab.run_line("isrlab replay s.toml").out_has(reason);
+        let got = lab
+            .run_line("isrlab replay s.toml --no-files")
+            .out_has(reason);
         assert!(!got.out.contains("keeps up"), "{}", got.shown());
     }
 }
@@ -157,8 +162,8 @@ fn the_default_check_of_a_cluster_passes_and_starts_with_its_verdict() {
 #[test]
 fn a_selected_check_starts_with_a_short_verdict_and_its_table() {
     for arguments in [
-        "replication --replicas 2",
-        "isr --rule hybrid --followers 1 --lag 2 --timeout 1h",
+        "replication --replicas 2 --log-size 2",
+        "isr --rule hybrid --followers 1 --lag 2 --start established --timeout 1h",
         "mirror-lag --profile corrected-14112 --records 1",
         "share-lag --rule end_offset-start_offset --condition deletion --records 1",
     ] {
@@ -176,25 +181,26 @@ fn a_selected_check_starts_with_a_short_verdict_and_its_table() {
 
 #[test]
 fn the_verdict_of_a_failed_check_says_that_a_search_was_stopped() {
-    let got =
-        Lab::new().run_line("isrlab check isr --rule hybrid --followers 1 --all --max-states 5000");
+    let got = Lab::new()
+        .run_line("isrlab check isr --profile pre-4485 --followers 1 --all --max-states 300")
+        .code(1);
     let verdict = got.out.split("\n\n").nth(1).unwrap();
     assert!(verdict.contains("a search was stopped"), "{}", got.shown());
 }
 
 #[test]
 fn the_bounds_of_a_check_name_the_options_that_narrow_it() {
-    let check = "isrlab check isr --profile equal-leo --followers 1";
-    for (option, bound) in [
-        ("--start established", "Runs start in sync."),
-        ("--steady", "Every tick has an append."),
-    ] {
-        let says_bound = |line: &str| unwrapped(&Lab::new().run_line(line).out).contains(bound);
-        assert!(
-            says_bound(&format!("{check} {option}")) && !says_bound(check),
-            "{option}"
-        );
-    }
+    let check = |options: &str| {
+        Lab::new().run_line(&format!(
+            "isrlab check isr --profile equal-leo --followers 1 --lag 2 {options}"
+        ))
+    };
+    let in_sync = "Runs start in sync.";
+    let steady = "Every tick has an append.";
+    check("--start established")
+        .out_has(in_sync)
+        .out_lacks(steady);
+    check("--steady").out_has(steady).out_lacks(in_sync);
 }
 
 #[test]
@@ -210,7 +216,7 @@ fn only_a_run_that_goes_as_its_scenario_expects_is_called_as_expected() {
     for (arguments, sentence) in [
         ("mine.toml", "As expected."),
         (
-            "kafka-4485 --duration 31s --profile kafka-0.10.1 --allow KAFKA-4485",
+            "kafka-4485 --set replica.lag.time.max.ms=2s --duration 7s --profile kafka-0.10.1 --allow KAFKA-4485",
             "Passed with a warning",
         ),
         ("acks-one-loses", "As expected."),
@@ -286,7 +292,7 @@ fn a_figure_omits_differences_that_are_all_0() {
     for (baseline, has_differences) in [("kafka-4.3", false), ("kafka-2.8", true)] {
         lab.run_line(&format!(
             "isrlab sweep mine.toml --profile {baseline} --profile kafka-4.4 --vary fault.crash.restart.after=1s,4s \
-             --seeds 2 --plot unavailable_ms_max --out {baseline}"
+             --set producer.rate=5/s --seeds 2 --plot unavailable_ms_max --out {baseline}"
         ));
         let figure = lab.read(&format!("{baseline}/differences-unavailable_ms_max.svg"));
         assert_eq!(figure.contains("paired by seed"), has_differences);

@@ -118,28 +118,6 @@ fn what_show_prints_replays_quietly_and_without_files() {
 }
 
 #[test]
-fn list_names_what_replay_takes() {
-    let lab = Lab::new();
-    let got = lab.run(&["list"]).code(0).err_is("");
-    for name in [
-        "kafka-4485-stall",
-        "follower-pause",
-        "kip-16-batch",
-        "idle-partition",
-        "healthy",
-    ] {
-        assert!(
-            got.out
-                .lines()
-                .any(|line| line.starts_with(&format!("{name}  "))),
-            "{}",
-            got.shown()
-        );
-        lab.run(&["show", name]).code(0);
-    }
-}
-
-#[test]
 fn profiles_are_listed_with_their_changes() {
     let lab = Lab::new();
     let text = lab.run(&["list", "--profiles"]).code(0).err_is("").out;

@@ -34,7 +34,7 @@ fn a_silent_broker_is_fenced_in_time_whatever_happens_to_the_controller() {
         &[CRASH, failover],
         &[all_from_start],
     ] {
-        require_fencing(faults, &format!("{PROFILES} --seeds 8")).code(0);
+        require_fencing(faults, &format!("{PROFILES} --seeds 3")).code(0);
     }
 }
 

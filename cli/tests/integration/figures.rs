@@ -50,7 +50,7 @@ fn an_axis_counts_requests_only_if_each_send_is_one() {
 #[test]
 fn the_labels_tell_removed_replicas_from_isr_changes() {
     let lab = lab();
-    lab.run_line("isrlab replay kafka-4485 --duration 31s --out r")
+    lab.run_line("isrlab replay kafka-4485 --profile pre-4485 --set replica.lag.time.max.ms=2s --duration 7s --out r")
         .code(0);
     let report = lab.read("r/report.html");
     assert!(report.contains("replicas removed") && report.contains("ISR shrinks by leaders"));

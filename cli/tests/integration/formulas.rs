@@ -14,11 +14,15 @@ fn a_copy_of_the_recommended_formula_reports_the_same_lags() {
     for (scenario, text, recommended) in [
         ("kafka-14112", MIRROR, "corrected-14112"),
         (
-            "mirror-lag-source-recreated --duration 35s",
+            "mirror-lag-source-recreated --duration 35s --set sample.every=500ms",
             MIRROR,
             "corrected-14112",
         ),
-        ("share-lag-failed-writes", SHARE, "kip-1226"),
+        (
+            "share-lag-failed-writes --set sample.every=50ms",
+            SHARE,
+            "kip-1226",
+        ),
     ] {
         let lab = Lab::new();
         lab.run_line(&format!("isrlab replay {scenario} --rule '{text}' --out o"))
@@ -64,10 +68,14 @@ fn each_reported_lag_follows_from_the_inputs_in_its_row() {
 
 #[test]
 fn a_violation_names_the_formula_and_the_guarantee() {
-    for (scenario, good, bad, property) in [
+    for (scenario, good, bad, properties) in [
         ("kafka-14112", MIRROR, "end_offset - lro", "reaches-zero"),
-        ("kafka-14112", MIRROR, "lro - end_offset", "never-negative"),
-        ("kafka-14112", MIRROR, "lro - end_offset", "rise-is-real"),
+        (
+            "kafka-14112",
+            MIRROR,
+            "lro - end_offset",
+            "never-negative rise-is-real",
+        ),
         (
             "kafka-14112",
             MIRROR,
@@ -97,14 +105,16 @@ fn a_violation_names_the_formula_and_the_guarantee() {
         assert!(unwrapped(text).contains("formula custom-2"), "{text}");
 
         let checks = output["checks"].as_array().unwrap().iter();
-        let mut checks = checks.map(|total| &total["check"]);
-        let is_named = |check: &Value| {
-            let evidence = check["evidence"].as_str().unwrap();
-            check["name"] == property
-                && check["status"] == "violated"
-                && evidence.contains("formula custom-2")
-        };
-        assert!(checks.any(is_named), "{bad}: {}", output["checks"]);
+        let checks = checks.map(|total| &total["check"]);
+        for property in properties.split(' ') {
+            let is_named = |check: &Value| {
+                let evidence = check["evidence"].as_str().unwrap();
+                check["name"] == property
+                    && check["status"] == "violated"
+                    && evidence.contains("formula custom-2")
+            };
+            assert!(checks.clone().any(is_named), "{bad}: {}", output["checks"]);
+        }
     }
 }
 
@@ -163,7 +173,7 @@ fn a_shown_formula_runs_and_the_stored_command_repeats_it() {
         "corrected-14112.toml",
         lab.run(&["show", "corrected-14112"]).code(0).out,
     );
-    lab.run_line("isrlab replay kafka-14112 --duration 5s --rule corrected-14112.toml --out first")
+    lab.run_line("isrlab replay kafka-14112 --duration 2s --rule corrected-14112.toml --out first")
         .code(0);
     let command = lab.json("first/manifest.json")["command"].take();
     lab.run_line(&format!("{} --out again", command.as_str().unwrap()))
@@ -258,11 +268,11 @@ fn a_cap_is_never_tested_until_the_model_reaches_it() {
     lab.write("share.toml", include_str!("../formulas/capped-share.toml"));
     for (options, part) in [
         (
-            "mirror-lag --rule mirror.toml",
+            "mirror-lag --rule mirror.toml --condition no-fault",
             "min(end_offset - lro - 1, 1000)",
         ),
         (
-            "share-lag --rule share.toml --condition deletion --records 2",
+            "share-lag --rule share.toml --condition deletion --records 1",
             "min(delivery_complete_count, 200)",
         ),
     ] {
@@ -280,7 +290,7 @@ fn a_cap_is_never_tested_until_the_model_reaches_it() {
     );
     for (options, code) in [("", 3), ("--records 4", 1), ("--set rule.cap=1", 1)] {
         lab.run_line(&format!(
-            "isrlab check mirror-lag --rule cap.toml --strict {options}"
+            "isrlab check mirror-lag --rule cap.toml --condition no-fault --strict {options}"
         ))
         .code(code);
     }
@@ -365,16 +375,16 @@ fn a_share_formula_reads_the_log_start_offset() {
         "--rule 'end_offset - max(start_offset + delivery_complete_count, log_start_offset)'";
 
     let check = format!("isrlab check share-lag {rule} --strict");
-    lab.run_line(&format!("{check} --condition no-fault"))
+    lab.run_line(&format!("{check} --condition no-fault --records 1"))
         .code(3);
-    let deletion = format!("{check} --condition deletion --records 2");
-    lab.run_line(&deletion).code(0);
-    lab.run_line(&format!("{deletion} --property exact"))
+    let deletion = format!("{check} --condition deletion");
+    lab.run_line(&format!("{deletion} --records 1")).code(0);
+    lab.run_line(&format!("{deletion} --records 2 --property exact"))
         .code(1)
         .out_has("offset 1, and reports");
 
     lab.run_line(&format!(
-        "isrlab replay share-lag-moves-back {rule} --out o"
+        "isrlab replay share-lag-moves-back {rule} --set sample.every=100ms --out o"
     ))
     .code(0);
     let mut rows = lab.rows("o/lag.csv");

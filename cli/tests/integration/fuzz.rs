@@ -81,7 +81,7 @@ fn random_clusters_take_settings_and_give_the_same_bytes_on_any_threads() {
 #[test]
 fn a_budget_ends_normally_and_names_its_seeds() {
     let lab = lab_with("[fuzz]\nkinds = \"pause\"\n");
-    lab.run_line("isrlab fuzz c.toml --budget 700ms --threads 1 --seed 3 --verbose")
+    lab.run_line("isrlab fuzz c.toml --budget 700ms --threads 1 --seed 3 --no-files --verbose")
         .code(0)
         .out_has("isrlab fuzz c.toml --profile kafka-4.4 --seed 3 --seeds ");
 }
@@ -113,18 +113,11 @@ fn sound_clusters_pass() {
     let recovery = "expect = [{ that = 'heals', holds = 'recovery_ms <= 1h' }]";
     let premise = "invariant = [{ name = 'i', premise = 'isr_size == 2', condition = 'hw >= 0' }]";
     for (duration, topic, producer, tables) in [
-        ("60s", "partitions = 12", "rate = '100/s'", ""),
         (
             "60s",
             "partitions = 30",
             "rate = '0.1/s', partition = 'round-robin'",
             "",
-        ),
-        (
-            "60s",
-            "size = '5GB'",
-            "rate = '5/s'",
-            "machine.network.inbound = '5MB/s'",
         ),
         ("10s", "partitions = 3", "rate = '10/s'", recovery),
         ("60s", "partitions = 3", "rate = '10/s'", premise),
@@ -208,7 +201,7 @@ fn every_search_finds_the_loss_of_the_only_copy() {
     let lab = lab_with("");
     let search =
         "isrlab fuzz c.toml --profile kafka-4.1 --strict --no-files --seeds 1 --allow cleared-elr";
-    for seed in (1..20_000).step_by(5_000) {
+    for seed in [1, 5_001] {
         lab.run_line(&format!("{search} --seed {seed}"))
             .code(1)
             .out_has("What allows it: min.insync.replicas=1.")

@@ -46,6 +46,7 @@ fn assert_listed_codes(lab: &Lab, is_selected: impl Fn(&str) -> bool) {
 }
 
 #[test]
+#[ignore = "slow: .ci/run"]
 fn each_listed_replay_has_its_exit_code() {
     assert_listed_codes(&lab(), |command| command.starts_with("replay "));
 }
@@ -447,15 +448,11 @@ fn only_force_replaces_an_edited_result_or_a_folder_named_parts() {
         }
         replay(out).code(0);
 
-        std::fs::create_dir(&parts).unwrap();
-        for name in [
-            "summary.csv",
-            "report.html",
-            "parts/notes.txt",
-            "parts/1.json",
-        ] {
-            assert_protected(name);
+        for name in ["summary.csv", "report.html"] {
+            lab.write(&format!("{folder}/{name}"), "mine");
         }
+        std::fs::create_dir(&parts).unwrap();
+        assert_protected("parts/notes.txt");
         replay(&format!("{out} --force")).code(0);
         for name in ["summary.csv", "report.html"] {
             assert_ne!(lab.read(&format!("{folder}/{name}")), "mine");

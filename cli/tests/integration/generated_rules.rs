@@ -250,10 +250,12 @@ fn the_simulations_notice_harmful_rules() {
 fn a_harm_that_needs_a_controller_is_left_to_the_fuzzer() {
     let lab = lab();
     lab.write("mine.toml", "joins = 'base && offset > previous_offset'");
-    lab.run_line(&format!("{CHECK} --rule mine.toml --lag 2 --strict"))
-        .code(0)
-        .out_has("test the rule with a controller and a network")
-        .out_has("isrlab fuzz --rule mine.toml");
+    lab.run_line(&format!(
+        "{CHECK} --rule mine.toml --followers 1 --lag 2 --strict"
+    ))
+    .code(0)
+    .out_has("test the rule with a controller and a network")
+    .out_has("isrlab fuzz --rule mine.toml");
 
     let found = harms(&lab, Trial::Fuzz(8));
     assert!(

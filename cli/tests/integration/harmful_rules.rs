@@ -257,28 +257,30 @@ fn a_recovered_follower_must_stay_too() {
 #[test]
 fn an_old_rule_only_warns_of_kafka_7128() {
     let lab = lab();
-    for selection in [
-        "--profile post-4485",
-        "--profile post-4485 --rule joins-at-hw.toml",
-    ] {
-        let line = format!("{CHECK} {selection} --lag 2 --strict");
-        lab.run_line(&line).code(0).out_has("! bug KAFKA-7128");
-        lab.run_line(&format!(
-            "{line} --start election --behaviour any --require earlier-commits"
-        ))
-        .code(1);
-    }
-    lab.run_line(&format!(
-        "{CHECK} --profile epoch-start --rule joins-at-hw.toml --lag 2 --start election --behaviour any"
+    let check = |options: &str| lab.run_line(&format!("{CHECK} --lag 2 {options}"));
+    let election = "--start election --behaviour any";
+
+    check("--profile post-4485 --strict")
+        .code(0)
+        .out_has("! bug KAFKA-7128");
+    check(&format!(
+        "--profile post-4485 {election} --require earlier-commits"
     ))
-    .code(1)
-    .out_has("without records that the previous leader committed");
+    .code(1);
+
+    let own_rule = format!("--rule joins-at-hw.toml {election}");
+    check(&format!("--profile post-4485 {own_rule}"))
+        .code(0)
+        .out_has("! bug KAFKA-7128");
+    check(&format!("--profile epoch-start {own_rule}"))
+        .code(1)
+        .out_has("without records that the previous leader committed");
 }
 
 #[test]
 fn a_violation_survives_a_limit_and_the_progress_agrees() {
     let line = format!(
-        "{CHECK} --rule leaves-early-with-probation.toml --start established --set replica.lag.time.max.ms=10s --max-states 5000 --format json"
+        "{CHECK} --rule leaves-early-with-probation.toml --start established --set replica.lag.time.max.ms=10s --max-states 2000 --format json"
     );
     let got = lab().run_line(&line).code(1);
     let output = got.json();
@@ -319,7 +321,9 @@ fn a_proposed_member_counts_in_the_size_of_the_isr() {
 #[test]
 fn a_follower_can_come_back_with_a_shorter_log() {
     let lab = lab();
-    let line = format!("{CHECK} --followers 1 --lag 2 --behaviour any --show first --rule");
+    let line = format!(
+        "{CHECK} --followers 1 --lag 2 --start established --behaviour any --show first --rule"
+    );
     lab.run_line(&format!("{line} trusts-old-offset.toml"))
         .code(1)
         .out_has("Broker 2 restarts, and has lost record 0.")
@@ -441,9 +445,10 @@ fn a_rule_that_only_removes_sooner_passes_with_the_suggested_gap() {
     let leaves = "leaves = 'lag > 0 && since_caught_up > lag_time_max / 2'";
     let waits = "high.watermark.waits = 'in_isr || since_caught_up <= lag_time_max / 2'";
     let line = format!("{CHECK} --rule mine.toml --followers 1 --strict");
+    let in_sync = format!("{line} --start established");
 
     lab.write("mine.toml", format!("{leaves}\n{waits}"));
-    lab.run_line(&line)
+    lab.run_line(&in_sync)
         .code(1)
         .out_has("mine removes followers sooner than Kafka: after 5 s instead of 10 s")
         .out_has("--gap 2.5s");
@@ -457,7 +462,7 @@ fn a_rule_that_only_removes_sooner_passes_with_the_suggested_gap() {
         format!("{leaves}\n{waits}\njoins = 'false'"),
     ] {
         lab.write("mine.toml", rule);
-        let out = lab.run_line(&line).code(1).out;
+        let out = lab.run_line(&in_sync).code(1).out;
         assert!(
             !out.contains("--gap") && !out.contains("isrlab fuzz"),
             "{out}"
@@ -488,8 +493,9 @@ fn a_story_agrees_with_the_rule_and_ends_with_the_violation() {
         Vec::from_iter(story.split_whitespace()).join(" ")
     };
 
-    let near =
-        story("--rule near.toml --followers 1 --start established --behaviour any --show first");
+    let near = story(
+        "--rule near.toml --followers 1 --lag 2 --start established --behaviour any --show first",
+    );
     assert!(
         near.contains("joins is true: offset = 0, hw = 1.")
             && near.ends_with("broker 2 joined with fetch offset 0, below the high watermark 1."),
@@ -497,7 +503,9 @@ fn a_story_agrees_with_the_rule_and_ends_with_the_violation() {
     );
 
     lab.write("mine.toml", "high.watermark.waits = 'base && offset >= 0'");
-    let elected = story("--rule mine.toml --followers 1 --lag 2 --property has-committed");
+    let elected = story(
+        "--rule mine.toml --followers 1 --lag 2 --start election --behaviour any --property has-committed",
+    );
     assert!(
         elected.contains("at the election. For broker 2, high.watermark.waits is false"),
         "{elected}"
@@ -519,7 +527,7 @@ fn a_story_agrees_with_the_rule_and_ends_with_the_violation() {
 #[test]
 fn a_search_with_a_rule_has_all_fixes_and_its_examples_keep_them() {
     let lab = lab();
-    let search = "isrlab fuzz --rule joins-at-hw.toml --seeds 2 --no-files";
+    let search = "isrlab fuzz --rule joins-at-hw.toml --seeds 1 --no-shrink --no-files";
     lab.run_line(search)
         .out_has("with all proposed fixes")
         .err_has("--set fixed=none keeps the bugs");

@@ -143,7 +143,7 @@ fn no_input_becomes_a_workflow_command() {
         "a\n ::error::x.toml",
         "##[error]x.toml",
     ] {
-        lab.write(name, SMALL);
+        lab.write(name, SMALL.replace("3s", "100ms"));
         for command in ["replay", "validate", "shrink"] {
             let got = lab.run(&[command, name]);
             for line in got.out.lines().chain(got.err.lines()) {

@@ -119,19 +119,17 @@ fn a_sweep_checks_invariants_in_each_cell() {
 #[test]
 fn the_fuzzer_finds_and_shrinks_a_violation() {
     let lab = lab_with(&[FULL, ORDERED, NAMED]);
-    let search = "isrlab fuzz s.toml --seeds 6 --set fuzz.kinds=crash --out f";
-    lab.run_line(search)
+    let search = "isrlab fuzz s.toml --seeds 6 --set fuzz.kinds=crash";
+    lab.run_line(&format!("{search} --out f"))
         .code(1)
         .out_has("1 invariant and")
         .out_has("\"named\" does not apply");
     lab.run_line("isrlab replay f/full.toml --no-files")
         .code(1)
         .out_has("full is violated");
-    let allowed = format!("{search}2 --no-shrink --allow full");
-    lab.run_line(&allowed).code(0);
-    lab.run_line(&format!("{allowed} --strict --force")).code(0);
-    lab.run_line(&format!("{allowed} --require named --force"))
-        .code(3);
+    let allowed = format!("{search} --no-files --no-shrink --allow full");
+    lab.run_line(&format!("{allowed} --strict")).code(0);
+    lab.run_line(&format!("{allowed} --require named")).code(3);
 }
 
 #[test]

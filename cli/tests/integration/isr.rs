@@ -41,13 +41,14 @@ fn a_removed_leader_was_not_behind() {
 #[test]
 fn an_outage_lasts_as_long_as_the_rule_waits_for_a_follower() {
     // After 20 s, only the retry at `request.timeout.ms` makes the leader recompute its high watermark.
+    let lab = lab();
     for (wait, seconds, code) in [("10s", 14.0, 0), ("20s", 30.0, 1), ("1h", 40.0, 1)] {
-        let command = format!("replay cut-follower.toml --strict --set rule.wait={wait}");
-        assert_eq!(
-            (metric(&command, "unavailable_ms_max") / 1e3).round(),
-            seconds
+        let line = format!(
+            "isrlab replay cut-follower.toml --strict --set rule.wait={wait} --no-files --format json"
         );
-        run(&command).code(code);
+        let results = lab.run_line(&line).code(code).json();
+        let outage_ms = &results["cells"][0]["metrics"]["unavailable_ms_max"]["max"];
+        assert_eq!((outage_ms.as_f64().unwrap() / 1e3).round(), seconds);
     }
 }
 

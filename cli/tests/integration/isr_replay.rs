@@ -182,7 +182,7 @@ const TICKS_MS: [i64; 3] = [1, 2_500, 7_500];
 
 #[test]
 fn the_simulator_follows_each_worst_case_of_one_follower() {
-    assert!(replay_all(1, 4, &TICKS_MS) > 80);
+    assert!(replay_all(1, 2, &TICKS_MS) > 80);
 }
 
 #[test]

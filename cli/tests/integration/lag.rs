@@ -30,7 +30,7 @@ fn the_lag_of_a_consumer_grows_while_it_is_cut_off() {
 fn followers_do_not_lag_behind_a_leader_that_lost_its_log() {
     let lab = lab();
     lab.run_line(
-        "isrlab replay broker-killed --profile kafka-4.4 --set fault.killed.kind=disk-loss --out o",
+        "isrlab replay broker-killed --profile kafka-4.4 --set fault.killed.kind=disk-loss --set sample.every=1s --out o",
     );
     let rows = lab.rows("o/timeline.csv").into_iter();
     let complete =

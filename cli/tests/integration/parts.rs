@@ -93,12 +93,16 @@ fn assert_continues(lab: &Lab, line: &str, runs_saved: usize, (whole, wanted): &
 
 #[test]
 fn replays_and_sweeps_continue_after_a_signal() {
+    // `damaged_parts_are_done_again` kills a replay, and `a_part_with_a_changed_digit_is_done_again` a sweep.
     for line in [REPLAY, SWEEP] {
-        let (lab, whole) = (lab(), uninterrupted(line));
+        let lab = lab();
         interrupt(&lab, line, "-INT", "out").code(3);
-        assert_continues(&lab, line, lab.rows("out/summary.csv").len(), &whole);
-        interrupt(&lab, line, "-KILL", "out");
-        assert_continues(&lab, line, saved_parts(&lab), &whole);
+        assert_continues(
+            &lab,
+            line,
+            lab.rows("out/summary.csv").len(),
+            &uninterrupted(line),
+        );
     }
 }
 

@@ -7,8 +7,7 @@ use crate::common::{Lab, SMALL};
 
 const PYTEST_REPORT: &str =
     "<?xml version=\"1.0\"?>\n<testsuites name=\"pytest tests\"></testsuites>\n";
-const SAVE: &str =
-    "check isr --profile pre-4485 --followers 1 --property stays-in-isr --save x.toml";
+const SAVE: &str = "check isr --profile pre-4485 --followers 1 --lag 2 --start established --property stays-in-isr --save x.toml";
 const SHRINK: &str = "shrink failing.toml --out x.toml";
 const EXPORT: &str = "play --export . --module s.toml";
 
@@ -24,10 +23,14 @@ fn lab() -> Lab {
 #[test]
 fn only_force_replaces_a_file_that_isrlab_did_not_write() {
     for (command, file, code) in [
-        ("replay s.toml --junit x", "x", 0),
-        ("check timestamps --max-clock 1 --junit x", "x", 0),
-        ("trace s.toml --out x", "x", 0),
-        ("trace s.toml --format jsonl --out x", "x", 0),
+        ("replay s.toml --no-files --junit x", "x", 0),
+        (
+            "check timestamps --max-clock 1 --records 1 --profile kafka-4.0 --junit x",
+            "x",
+            0,
+        ),
+        ("trace s.toml --to 100ms --out x", "x", 0),
+        ("trace s.toml --to 100ms --format jsonl --out x", "x", 0),
         (SAVE, "x.toml", 1),
         (SHRINK, "x.toml", 0),
         (SHRINK, "x.story.md", 0),

@@ -68,7 +68,7 @@ fn expect(of: &str, holds: &str) -> Got {
 
 #[test]
 fn values_and_premises_are_those_of_the_subject() {
-    for (of, holds, status) in [
+    let cases = [
         ("producer app", "records_offered == 240", "held"),
         ("producer app-1", "records_offered == 120", "held"),
         ("topic hit", "records_offered == 241", "held"),
@@ -81,9 +81,18 @@ fn values_and_premises_are_those_of_the_subject() {
         ("producer app", "unavailable_ms_max < 50s", "held"),
         ("producer early", "unavailable_ms_max < 50s", "not-tested"),
         ("topic safe", "unavailable_ms_max < 50s", "not-tested"),
-    ] {
-        let results = expect(of, holds).json();
-        let check = &total(&results, "limit")["check"];
+    ];
+    let tables = cases.map(|(of, holds, _)| {
+        format!("[[expect]]\nthat = '{of}: {holds}'\nof = '{of}'\nholds = '{holds}'\n")
+    });
+    let lab = Lab::new();
+    lab.write("s.toml", format!("{TOPICS}{}", tables.concat()));
+    let results = lab
+        .run_line("isrlab replay s.toml --strict --no-files --format json")
+        .json();
+
+    for (of, holds, status) in cases {
+        let check = &total(&results, &format!("{of}: {holds}"))["check"];
         assert_eq!(check["status"], status, "{of}, {holds}: {check}");
     }
 }

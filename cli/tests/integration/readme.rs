@@ -148,21 +148,24 @@ fn the_flapping_fails_unless_it_is_expected_or_allowed() {
         .split("[[expect]]")
         .filter(|table| !table.contains("violates ="));
     lab.write("copy.toml", Vec::from_iter(kept).join("[[expect]]"));
-    for (arguments, code) in [
-        ("copy.toml", 1),
-        ("copy.toml --allow KAFKA-4485", 0),
-        ("kafka-4485", 0),
-        ("kafka-4485 --require stays-in-isr", 1),
-        ("kafka-4485 --set replica.lag.time.max.ms=5s", 0),
-        ("kafka-4485 --seeds 2", 0),
-        ("kafka-4485 --profile kafka-0.10.1", 1),
+    for (arguments, profile, duration, code) in [
+        ("copy.toml", "pre-4485", "31s", 1),
+        ("copy.toml --allow KAFKA-4485", "pre-4485", "31s", 0),
+        ("kafka-4485 --require stays-in-isr", "pre-4485", "31s", 1),
+        (
+            "kafka-4485 --set replica.lag.time.max.ms=2s",
+            "pre-4485",
+            "7s",
+            0,
+        ),
+        ("kafka-4485 --seeds 2", "pre-4485", "31s", 0),
+        ("kafka-4485", "kafka-0.10.1", "31s", 1),
     ] {
-        run_in(
-            &lab,
-            &format!("replay {arguments} --duration 31s --no-files"),
-        )
-        .code(code)
-        .out_has("cause: KAFKA-4485");
+        let command =
+            format!("replay {arguments} --profile {profile} --duration {duration} --no-files");
+        run_in(&lab, &command)
+            .code(code)
+            .out_has("cause: KAFKA-4485");
     }
 }
 
@@ -175,7 +178,9 @@ fn a_changed_setting_gives_the_full_report() {
             "--no-files",
             "--verbose",
             "--set",
-            "replica.lag.time.max.ms=9s",
+            "replica.lag.time.max.ms=2s",
+            "--duration",
+            "7s",
         ])
         .out;
     assert!(

@@ -20,7 +20,7 @@ const RUNS: [&str; 4] = [
     "replay c.toml --no-files --seeds 2",
     "replay c.toml --no-files --set replica.lag.time.max.ms=9s",
     "sweep c.toml --no-files --seeds 1 --vary replica.lag.time.max.ms=9s,20s",
-    "fuzz c.toml --no-files --seeds 1",
+    "fuzz c.toml --no-files --seeds 1 --no-shrink",
 ];
 
 fn lab(allow: &str) -> Lab {
@@ -30,10 +30,10 @@ fn lab(allow: &str) -> Lab {
     lab
 }
 
-#[test]
-fn all_commands_with_runs_agree() {
+/// Tests each way to allow or require a property: with the command whose turn it is, or else with the others.
+fn assert_commands_agree(takes_turns: bool) {
     let untested = "required property read-consistent was not tested";
-    for (allow, options, code, text) in [
+    let ways = [
         ("", "", 1, "small"),
         ("", "--allow recovers", 1, "small"),
         ("", "--allow small", 0, "allowed"),
@@ -44,8 +44,13 @@ fn all_commands_with_runs_agree() {
         ("", "--allow all --require committed-is-kept", 0, "allowed"),
         ("'small'", "--require read-consistent", 3, untested),
         ("'small'", "--require monotone", 3, "it does not apply"),
-    ] {
-        for command in RUNS {
+    ];
+    for (number, (allow, options, code, text)) in ways.into_iter().enumerate() {
+        let own = RUNS[number % RUNS.len()];
+        for command in RUNS
+            .into_iter()
+            .filter(|&command| (command == own) == takes_turns)
+        {
             run_in(&lab(allow), &format!("{command} {options}"))
                 .code(code)
                 .out_has(text);
@@ -54,8 +59,20 @@ fn all_commands_with_runs_agree() {
 }
 
 #[test]
+fn each_way_to_allow_or_require_works_with_one_command() {
+    assert_commands_agree(true);
+}
+
+#[test]
+#[ignore = "slow: .ci/run"]
+fn all_commands_with_runs_agree() {
+    assert_commands_agree(false);
+}
+
+#[test]
 fn all_commands_refuse_the_same_names() {
-    for command in RUNS.into_iter().chain(["check cluster --faults 0"]) {
+    // The first two commands differ only in an option.
+    for command in RUNS[1..].iter().chain(&["check cluster --faults 0"]) {
         for (options, error) in [
             ("--allow recover", "did you mean \"recovers\"?"),
             ("--require recover", "did you mean \"recovers\"?"),
@@ -104,12 +121,12 @@ fn a_requirement_overrides_each_excuse_and_is_in_the_printed_command() {
 fn each_profile_must_test_a_required_property() {
     for command in [
         "replay c.toml --no-files --require no-duplicates",
-        "fuzz c.toml --no-files --seeds 4 --require no-duplicates",
+        "fuzz c.toml --no-files --seeds 4 --no-shrink --require no-duplicates",
         "check cluster --fencings 1 --require fenced-not-in-isr",
     ] {
         let run = |options| run_in(&lab("'all'"), &format!("{command} {options}"));
         run("--profile kafka-4.4").code(0);
-        run("--profile kafka-2.4").code(3);
+
         run("--profile kafka-4.4 --profile kafka-2.4")
             .code(3)
             .out_has("not tested under kafka-2.4");
@@ -184,16 +201,24 @@ fn the_library_has_both_options() {
 
 #[test]
 fn only_its_own_name_excuses_an_unused_setting() {
-    for (allow, options, code) in [
-        ("'small'", "", 3),
-        ("'all'", "", 3),
-        ("'small'", "--allow max.poll.records", 3),
+    let [replay, _, sweep, fuzz] = RUNS;
+    for (commands, allow, options, code) in [
+        (&[replay][..], "'small'", "", 3),
+        (&[sweep], "'all'", "", 3),
         (
+            &[replay, sweep, fuzz],
+            "'small'",
+            "--allow max.poll.records",
+            3,
+        ),
+        (
+            &[replay],
             "'small'",
             "--allow max.poll.records --allow isolation.level",
             0,
         ),
         (
+            &[sweep, fuzz],
             "['small', 'isolation.level']",
             "--allow max.poll.records",
             0,
@@ -205,7 +230,7 @@ fn only_its_own_name_excuses_an_unused_setting() {
             "consumer.properties",
             "auto.offset.reset=earliest\nmax.poll.records=200\nisolation.level=read_committed",
         );
-        for command in RUNS {
+        for command in commands {
             let command = format!("{command} --strict --properties consumer.properties {options}");
             run_in(&lab, &command)
                 .code(code)

@@ -9,7 +9,7 @@ fn a_rule_runs_beside_the_scenarios_profiles_or_on_top_of_the_given_ones() {
     lab.run(&["list", "--rules"]).code(0).out_has("rejoin-wait");
     let profiles = |options: &str| {
         lab.run_line(&format!(
-            "isrlab replay kafka-4485 --duration 1s --out o --force {options}"
+            "isrlab replay kafka-4485 --duration 10ms --out o --force {options}"
         ))
         .code(0);
         serde_json::from_value::<Vec<String>>(lab.json("o/plan.json")["profiles"].take()).unwrap()

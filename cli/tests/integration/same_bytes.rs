@@ -20,7 +20,7 @@ fn one_thread_two_threads_and_once_more() {
         "[\"post-4485\"]",
         "[\"pre-4485\", \"post-4485\", \"kafka-2.5\"]",
     );
-    lab.write("small.toml", text);
+    lab.write("small.toml", text.replace("3s", "1s"));
     let args = ["replay", "small.toml", "--seeds", "2"];
     let run = |more: &[&str]| lab.run(&[&args[..], more].concat()).code(0).out;
     let one = run(&["--threads", "1", "--out", "one"]);

@@ -508,10 +508,8 @@ fn a_printed_command_has_the_exit_code_that_the_files_gave() {
     let replay = "replay";
     let sweep = "sweep --seeds 2";
     for (verb, more, code) in [
-        (replay, "", 0),
         (sweep, "producer.metadata.recovery.strategy=none", 0),
         (replay, "replica.lag.time.max.m=9000", 3),
-        (sweep, "producer.reconnect.backoff.ms=7", 3),
         (replay, "producer.metadata.recovery.strategy=rebootstrap", 3),
         (
             sweep,

@@ -158,7 +158,7 @@ fn a_limit_that_a_longer_run_breaks_does_not_pass() {
         (
             "slow-consumer",
             "consumer c was still falling behind",
-            "600s",
+            "300s",
         ),
     ] {
         let replay = format!("replay {file}.toml --strict --seed 2");

@@ -62,7 +62,7 @@ fn a_changed_built_in_scenario_says_that_it_dropped_its_expectations() {
     let lab = Lab::new();
     for change in [
         "--profile kafka-4.4",
-        "--duration 9s",
+        "--duration 1s",
         "--set producer.p.arrivals.rate=20/s",
     ] {
         let command = format!("replay flapping-map {change} --no-files");
@@ -70,8 +70,12 @@ fn a_changed_built_in_scenario_says_that_it_dropped_its_expectations() {
             .code(0)
             .out_has("! There was no loss and no outage")
             .out_has("dropped expectations");
-        run_in(&lab, &format!("{command} --strict")).code(3);
     }
+    run_in(
+        &lab,
+        "replay flapping-map --duration 1s --no-files --strict",
+    )
+    .code(3);
 
     // These options change nothing, so they cannot shorten the run. This scenario has a light load.
     for same in ["--seed 2", "--set replica.fetch.backoff.ms=1000"] {

@@ -118,6 +118,7 @@ const CASES: [(&str, i32, &[&str]); 20] = [
 ];
 
 #[test]
+#[ignore = "slow: .ci/run"]
 fn every_case_has_its_verdict() {
     let lab = Lab::new();
     for (name, code, parts) in CASES {
@@ -261,7 +262,7 @@ fn a_missing_junit_file_and_an_early_timeout_are_incomplete() {
 fn a_strict_search_does_not_spare_weak_settings() {
     for min_isr in [1, 2] {
         run(&format!(
-            "fuzz no-expectation.toml --seeds 1 --strict --set min.insync.replicas={min_isr}"
+            "fuzz no-expectation.toml --seeds 1 --no-shrink --strict --set min.insync.replicas={min_isr}"
         ))
         .code(1)
         .out_has("then destroy the leader's disk violates committed-is-kept");

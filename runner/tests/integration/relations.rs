@@ -30,7 +30,7 @@ use crate::naive::{NaiveChecker, NaiveLags};
 const CASES_FOR_RARE_SITUATIONS: u32 = 200;
 
 /// Tests a relation on many cases. It returns a list of situations, and whether the case had each.
-/// At least 2 % of the cases must have each situation, or a pass would mean nothing.
+/// Each situation must occur, and at least once for every 50 planned cases. Otherwise a pass would mean nothing.
 fn relation<T: std::fmt::Debug, const N: usize>(
     name: &str,
     inputs: impl Strategy<Value = (Case, T)>,

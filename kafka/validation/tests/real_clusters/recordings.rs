@@ -231,7 +231,7 @@ fn samples_of_the_slow_folders_have_their_stored_rows() {
 }
 
 #[test]
-#[ignore = "slow: .ci/full searches"]
+#[ignore = "slow: .ci/run"]
 fn new_runs_have_their_documented_results() {
     assert_is_documented("new");
 }
@@ -249,7 +249,7 @@ fn runs_with_and_without_a_rule_have_their_documented_results() {
 }
 
 #[test]
-#[ignore = "slow: .ci/full searches"]
+#[ignore = "slow: .ci/run"]
 fn outcomes_have_their_documented_results() {
     assert_is_documented("outcomes");
 }
