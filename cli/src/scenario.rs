@@ -43,7 +43,12 @@ pub(crate) struct ScenarioArgs {
     #[arg(long, value_name = "FILE")]
     pub properties: Vec<PathBuf>,
     /// Virtual time per run, such as 70s or 10m [default: the scenario's]
-    #[arg(long, value_name = "DURATION", allow_hyphen_values = true)]
+    #[arg(
+        long,
+        value_name = "DURATION",
+        allow_hyphen_values = true,
+        overrides_with = "duration"
+    )]
     pub duration: Option<String>,
     /// Allow the scenario to read recorded files outside its folder
     #[arg(long)]

@@ -29,7 +29,8 @@ pub fn write_junit(path: &Path, name: &str, checks: &[CheckTotal]) -> Result<(),
 
     let checks = checks
         .iter()
-        .filter(|total| total.check.kind != CheckKind::Harm && !total.check.is(Fact::RunsCutShort));
+        .filter(|total| total.check.kind != CheckKind::Harm && !total.check.is(Fact::RunsCutShort))
+        .filter(|total| !total.check.is(Fact::RunsWithAllowedViolation));
     for (profile, checks) in grouped(checks.map(|total| (total.profile.as_str(), total))) {
         // A check about the whole command has no profile.
         let profile = if profile.is_empty() {

@@ -3,11 +3,12 @@
 //! The sentences state facts, and give no advice on settings. For example:
 //!
 //! ```text
-//! It holds with broker.session.timeout.ms = 9 s (the default). You set 45 s in server.properties:1.
+//! With seed 1, it holds with broker.session.timeout.ms = 9 s (the default). You set 45 s in server.properties:1.
 //! ```
 
-use isrlab_runner::{Change, Check, Explanation, Remedy};
+use isrlab_runner::{Change, Check, Explanation, Remedy, page_of};
 use isrlab_scenarios::SettingValue;
+use isrlab_sim::event::Cause;
 use itertools::Itertools;
 
 use crate::human::{self, counted, listed};
@@ -23,7 +24,11 @@ pub(crate) fn paragraphs(check: &Check) -> Vec<String> {
         return Vec::new();
     };
 
-    let mut paragraphs = Vec::from_iter(explanation.holds_with.iter().map(remedy));
+    let mut paragraphs = Vec::new();
+    for helpful in &explanation.holds_with {
+        paragraphs.push(remedy(helpful));
+        paragraphs.extend(offer(helpful));
+    }
     if paragraphs.is_empty() {
         paragraphs.extend(without_remedy(explanation));
     }
@@ -37,9 +42,9 @@ pub(crate) fn paragraphs(check: &Check) -> Vec<String> {
 }
 
 fn remedy(remedy: &Remedy) -> String {
-    let scope = match remedy.unconfirmed_by {
-        Some(_) => format!("With seed {}, it", remedy.seeds[0]),
-        None => "It".to_owned(),
+    let scope = match remedy.seeds[..] {
+        [seed] => format!("With seed {seed}, it"),
+        _ => "It".to_owned(),
     };
     let mut text = format!("{scope} holds {}", condition(&remedy.change));
 
@@ -49,8 +54,8 @@ fn remedy(remedy: &Remedy) -> String {
         let seeds = listed(remedy.seeds.iter().sorted());
         text += &format!(" Seeds {seeds} were repeated.");
     }
-    if let Some(bug) = &remedy.needs_allowed_bug {
-        text += &format!(" It also needs the fix of {bug}, which you allow.");
+    if let Some(duration) = longer_duration(remedy) {
+        text += &format!(" Only a longer run tests that ({duration}).");
     }
     if !remedy.breaks.is_empty() {
         let names = listed(remedy.breaks.iter().map(|name| format!("\"{name}\"")));
@@ -64,11 +69,33 @@ fn remedy(remedy: &Remedy) -> String {
     text
 }
 
+/// Returns the options that apply a remedy, if it fixes bugs.
+fn offer(remedy: &Remedy) -> Option<String> {
+    let Change::Fixes { fixed, .. } = &remedy.change else {
+        return None;
+    };
+    let duration = longer_duration(remedy).unwrap_or_default();
+    let options = human::joined(&format!("--set fixed={fixed}"), " ", &duration);
+    Some(format!("To simulate that, add: {options}"))
+}
+
+/// Returns the option `--duration`, if the check was tested only in a longer run.
+fn longer_duration(remedy: &Remedy) -> Option<String> {
+    let seconds = remedy.longer_duration_ns? as f64 / 1e9;
+    Some(format!("--duration {seconds}s"))
+}
+
 /// Completes the sentence "It holds". For a setting, a second sentence says where the user set it.
 fn condition(change: &Change) -> String {
     match change {
-        Change::Setting { key, from, to } => {
+        Change::Setting {
+            key,
+            from,
+            to,
+            is_lowered,
+        } => {
             let earlier = match to {
+                Some(to) if *is_lowered => format!("with {key} = {}", to.text),
                 Some(to) => {
                     let place = to.place.as_ref();
                     let origin =
@@ -90,10 +117,15 @@ fn condition(change: &Change) -> String {
         }
         Change::WithoutRule(name) => format!("without the rule {name}."),
         Change::WithoutDefect(name) => format!("without the defect {name}."),
-        Change::AllFixes => {
-            "with the fixes of all known bugs of this Kafka version together.".to_owned()
+        Change::Fixes { bugs, .. } => {
+            let pages = bugs
+                .iter()
+                .map(|&bug| format!("{bug} ({})", page_of(Cause::Defect(bug))));
+            match bugs.len() {
+                1 => format!("with the fix of the Kafka bug {}.", listed(pages)),
+                _ => format!("with the fixes of the Kafka bugs {}.", listed(pages)),
+            }
         }
-        Change::Fix { bug, page } => format!("with the fix of the Kafka bug {bug} ({page})."),
     }
 }
 
@@ -115,11 +147,17 @@ fn without_remedy(explanation: &Explanation) -> Option<String> {
     let mut others = Vec::new();
     for change in &explanation.fails_with {
         match change {
+            Change::Setting {
+                key,
+                is_lowered: true,
+                ..
+            } => others.push(format!("lowering {key} by one")),
             Change::Setting { key, .. } => keys.push(key),
             Change::WithoutRule(name) => others.push(format!("removing the rule {name}")),
             Change::WithoutDefect(name) => others.push(format!("removing the defect {name}")),
-            Change::AllFixes => others.push("fixing Kafka's known bugs".to_owned()),
-            Change::Fix { .. } => {}
+            Change::Fixes { .. } => {
+                others.push("the fixes of bugs that may have occurred".to_owned())
+            }
         }
     }
 

@@ -171,11 +171,7 @@ fn verb(check: &Check) -> &'static str {
         (CheckKind::Setting, _) => " is not used",
         (_, Status::Held) => " held",
         (_, Status::NotTested) => " was not tested",
-        (_, Status::Allowed)
-            if matches!(check.policy, Some(Policy::Allowed | Policy::AllowedBug)) =>
-        {
-            " is violated but allowed"
-        }
+        (_, Status::Allowed) if check.policy == Some(Policy::Allowed) => " is violated but allowed",
         (_, Status::Allowed) if check.policy == Some(Policy::KnownRisk) => {
             " is violated by a known bug"
         }
@@ -219,11 +215,7 @@ pub(crate) fn evidence(check: &Check) -> String {
         ..
     }) = check.violation.as_deref()
     else {
-        let cause = check
-            .cause
-            .filter(|_| check.policy == Some(Policy::AllowedBug));
-        let cause = cause.map_or(String::new(), |bug| format!("cause: {}", bug.name()));
-        return human::joined(&check.evidence, "; ", &cause);
+        return check.evidence.clone();
     };
 
     let others = match partitions.saturating_sub(1) {

@@ -1,10 +1,14 @@
 //! Undoes the user's settings one at a time, for the experiments that explain a failure.
 //!
-//! For example, a file has `min.insync.replicas = 2`, and `--set` makes that 3. This setting has two *reversals*:
-//! to the file's 2, and to Kafka's default of 1.
+//! For example, a file has `broker.session.timeout.ms = 18000`, and `--set` makes that 45 s. This setting has two
+//! *reversals*: to the file's 18 s, and to Kafka's default of 9 s.
+//!
+//! A reader takes the result of an experiment as advice. So no reversal weakens durability.
 //!
 //! A *setting* is a key that Kafka has too. Any other key of a broker, topic or client counts only if an override
 //! has changed it, because it has no default in Kafka.
+
+use std::iter::zip;
 
 use isrlab_protocol::Profile;
 use isrlab_sim::spec::ClusterSpec;
@@ -19,6 +23,10 @@ use crate::layer::{LayerKind, TableKey};
 use crate::scenario::Scenario;
 
 const SETTINGS: &str = "settings";
+const MIN_ISR: &str = "min.insync.replicas";
+
+/// With a lower `min.insync.replicas`, one lost disk can destroy acknowledged records.
+const SAFE_MIN_ISR: u32 = 2;
 
 /// The default of `offsets.topic.replication.factor`.
 const INTERNAL_REPLICATION_FACTOR: u32 = 3;
@@ -39,7 +47,7 @@ const SECTIONS: [&str; 7] = [
 pub struct SettingValue {
     /// The value without quotes. It is a plain number of milliseconds if the key ends with `.ms`.
     pub text: String,
-    /// `FILE:LINE`, or an option such as `--set`. Commas separate several; `None` for a default.
+    /// `FILE:LINE`, or an option such as `--set`. Commas separate several; `None` if the user did not write it.
     pub place: Option<String>,
 }
 
@@ -53,6 +61,8 @@ pub struct Reversal {
     pub from: SettingValue,
     /// The value in `scenario`; `None` if the key is absent there, and its default is not a single known value.
     pub to: Option<SettingValue>,
+    /// Whether `to` is just one less than the user's value, and neither an earlier value nor a default.
+    pub is_lowered: bool,
     /// The changed scenario.
     pub scenario: Scenario,
 }
@@ -81,8 +91,8 @@ impl Scenario {
     /// Returns the reversals of all settings that the user changed, those of the latest layers first.
     ///
     /// The reversals of one setting are consecutive, and end with its default. They omit a value that is invalid with
-    /// the other settings, or that does not change the cluster under `profile`. The values in the file of a built-in
-    /// scenario are not the user's. Each step of the iterator loads the scenario again.
+    /// the other settings, that weakens durability, or that does not change the cluster under `profile`. The values in
+    /// the file of a built-in scenario are not the user's. Each step of the iterator loads the scenario again.
     pub fn reversals<'a>(&'a self, profile: &'a Profile) -> impl Iterator<Item = Reversal> + 'a {
         let mut groups: Vec<Vec<Entry>> = Vec::new();
         for entry in self.users_entries() {
@@ -114,14 +124,18 @@ impl Scenario {
         let mut reversals = Vec::new();
         let mut clusters = Vec::from_iter(self.cluster_spec(profile));
 
-        let mut add = |scenario: &Scenario, known: Option<SettingValue>| {
+        let mut add = |scenario: &Scenario, known: Option<SettingValue>, is_lowered: bool| {
             if let Ok(cluster) = scenario.cluster_spec(profile)
                 && !clusters.contains(&cluster)
+                && clusters
+                    .first()
+                    .is_some_and(|own| keeps_durability(own, &cluster))
             {
                 reversals.push(Reversal {
                     key: display_key(&paths),
                     from: from.clone(),
                     to: known.or_else(|| scenario.common_value(&paths, &cluster)),
+                    is_lowered,
                     scenario: scenario.clone(),
                 });
                 clusters.push(cluster);
@@ -132,7 +146,7 @@ impl Scenario {
         while !entries.is_empty()
             && let Ok(earlier) = current.without(&entries)
         {
-            add(&earlier, None);
+            add(&earlier, None, false);
             entries = earlier.users_entries();
             entries.retain(|entry| paths.contains(&entry.path));
             current = earlier;
@@ -140,20 +154,39 @@ impl Scenario {
 
         // Without its own value, a topic still has that of the user's brokers. So its default must be set.
         if let Some(default) = topic_default(&paths[0], profile).filter(|_| !self.is_built_in()) {
-            let overrides = paths.iter().map(|TableKey { table, key, .. }| {
-                (format!("topic.{table}.{key}"), default.text.clone())
-            });
             let has_default = |cluster| {
                 let value = current.common_value(&paths, &cluster);
                 value.is_some_and(|value| value.text == default.text)
             };
             if !current.cluster_spec(profile).is_ok_and(has_default)
-                && let Ok(scenario) = current.with_overrides(&Vec::from_iter(overrides))
+                && let Ok(scenario) = current.with_value(&paths, &default.text)
             {
-                add(&scenario, Some(default));
+                add(&scenario, Some(default), false);
             }
         }
+
+        // The default of 1 is never tried, but a high minimum may fall by one.
+        if paths[0].key == MIN_ISR
+            && let Ok(minimum) = from.text.parse::<u32>()
+            && minimum > SAFE_MIN_ISR
+            && let Ok(scenario) = self.with_value(&paths, &(minimum - 1).to_string())
+        {
+            let lowered = SettingValue {
+                text: (minimum - 1).to_string(),
+                place: None,
+            };
+            add(&scenario, Some(lowered), true);
+        }
         reversals
+    }
+
+    /// Loads the scenario with one value for all these keys.
+    fn with_value(&self, paths: &[TableKey], value: &str) -> Result<Scenario, LoadError> {
+        let overrides: Vec<_> = paths
+            .iter()
+            .map(|path| (display_key(std::slice::from_ref(path)), value.to_owned()))
+            .collect();
+        self.with_overrides(&overrides)
     }
 
     /// Loads the scenario without these values.
@@ -307,6 +340,41 @@ impl Scenario {
             .ok_or_else(|| LoadError::in_file(self.name(), "lacks a required key", None))?;
         self.with_file(file)
     }
+}
+
+/// Whether the `changed` cluster protects acknowledged records as well as the user's `own`.
+///
+/// It compares the values that take effect, because one setting can change the default of another.
+fn keeps_durability(own: &ClusterSpec, changed: &ClusterSpec) -> bool {
+    let keeps_minimum = |old: u32, new: u32| new >= old || (new + 1 == old && new >= SAFE_MIN_ISR);
+
+    // The brokers' values also count alone, because the fuzzer can add topics.
+    let keeps_brokers = keeps_minimum(
+        own.replication.min_insync_replicas,
+        changed.replication.min_insync_replicas,
+    ) && (own.replication.unclean_leader_election
+        || !changed.replication.unclean_leader_election)
+        && (changed.profile.has_elr() || !own.profile.has_elr());
+
+    let keeps_partitions = zip(&own.topics, &changed.topics)
+        .flat_map(|(old, new)| zip(&old.partitions, &new.partitions))
+        .all(|(old, new)| {
+            let was_unclean = old.allows_unclean_election(&own.replication);
+            let is_unclean = new.allows_unclean_election(&changed.replication);
+            new.replicas.len() >= old.replicas.len()
+                && keeps_minimum(
+                    old.min_isr(&own.replication),
+                    new.min_isr(&changed.replication),
+                )
+                && (was_unclean || !is_unclean)
+        });
+
+    let keeps_producers = zip(&own.producers, &changed.producers).all(|(old, new)| {
+        new.settings.acks >= old.settings.acks
+            && (new.settings.enable_idempotence || !old.settings.enable_idempotence)
+    });
+
+    keeps_brokers && keeps_partitions && keeps_producers
 }
 
 /// Returns the tables of a section with their names or ids. `[settings]` has an empty name.

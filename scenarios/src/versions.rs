@@ -44,7 +44,7 @@ pub(crate) fn versions_with(has: impl Fn(&Profile) -> bool) -> Option<String> {
 
 fn append_defects(page: &mut String) {
     page.push_str(
-        "\n## Known bugs\n\nEach profile has the bugs of its version. `--set fixed=NAME` removes one, and `--set defects=NAME` adds one. \
+        "\n## Known bugs\n\nEach profile has the bugs of its version. `--set fixed=NAME` removes one, with the bugs whose fixes that builds on, and `--set defects=NAME` adds one. \
          `--set fixed=all` applies all [our proposed fixes](../findings/fuzzing.md). \
          The ranges omit the `-zk` profiles.\n",
     );

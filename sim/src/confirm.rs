@@ -1,249 +1,261 @@
-//! Confirms the causes of violations by repeating the run with their fixes.
+//! Decides by repeating a run whether a change removes a failure, and which bugs the failure depends on.
 //!
-//! The history checker names a defect if the events show its mechanism. That can be a coincidence, and a
-//! new bug would then pass as a known one. So the violation must also go away with the defect's fix.
+//! A *suspect* is a bug that has occurred in the run. That can be a coincidence, and a new bug would then pass as a
+//! known one. So a suspect is named only if the failed check holds with its fix.
 //!
-//! For a partition that does not recover, the checker only lists the defects that have stalled it at some time.
-//! The repetitions decide which of them are the cause.
+//! [`duration_that_helps`] and [`needed_fixes`] are the rules. [`confirm_causes`] applies them to each violation of a
+//! guarantee, because `--allow` needs its cause. The runner applies them to other failed checks, and to settings.
 
 use std::collections::BTreeMap;
 
+use crate::engine::SimDuration;
 use crate::event::{Cause, PartitionIndex};
 use crate::history::{Findings, Recovery, Violation};
-use isrlab_protocol::membership::{IsrProfile, JoinRule};
 use isrlab_protocol::profile::{Defect, Profile};
 use isrlab_protocol::properties::Property;
 
-/// What a repetition of the run has found. The fields are those of [`Findings`].
-struct Repetition {
+/// The result of a failed check in a repetition of its run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Retest {
+    /// The check was tested, and held.
+    Held,
+    /// The check was not tested, and a longer run may test it.
+    TooShort,
+    /// The check failed again, or the repetition cannot test it.
+    Failed,
+}
+
+/// Returns the length of the load with which a change removes a failure; `None` if the change does not help.
+///
+/// `duration` and `quiet_time` are those of the failed run. `repeat` runs the changed cluster with a load of the given
+/// length. A repetition that is too short is lengthened once.
+///
+/// # Errors
+/// The first error of `repeat`.
+pub fn duration_that_helps<E>(
+    duration: SimDuration,
+    quiet_time: SimDuration,
+    mut repeat: impl FnMut(SimDuration) -> Result<Retest, E>,
+) -> Result<Option<SimDuration>, E> {
+    let longer = duration * 2 + quiet_time;
+    for duration in [duration, longer] {
+        match repeat(duration)? {
+            Retest::Held => return Ok(Some(duration)),
+            Retest::Failed => break,
+            Retest::TooShort => {}
+        }
+    }
+    Ok(None)
+}
+
+/// Returns the `suspects` whose fixes are needed to remove a failure; none if it stays with all of them.
+///
+/// `helps` repeats the run with some fixes. If either of two fixes is enough, the earlier suspect is returned.
+///
+/// # Errors
+/// The first error of `helps`.
+pub fn needed_fixes<E>(
+    suspects: &[Defect],
+    mut helps: impl FnMut(&[Defect]) -> Result<bool, E>,
+) -> Result<Vec<Defect>, E> {
+    if suspects.is_empty() || !helps(suspects)? {
+        return Ok(Vec::new());
+    }
+
+    let mut needed = suspects.to_vec();
+    for suspect in suspects.iter().rev() {
+        let mut others = needed.clone();
+        others.retain(|other| other != suspect);
+        if !others.is_empty() && helps(&others)? {
+            needed = others;
+        }
+    }
+    Ok(needed)
+}
+
+/// What a run has found. The fields are those of [`Findings`].
+struct Results {
     violations: Vec<Violation>,
     recovery: Recovery,
     stalled_by: BTreeMap<PartitionIndex, Vec<Cause>>,
 }
 
-impl Repetition {
+impl Results {
+    fn of(findings: &Findings) -> Self {
+        Results {
+            violations: findings.violations.clone(),
+            recovery: findings.recovery,
+            stalled_by: findings.stalled_by.clone(),
+        }
+    }
+
     /// Returns the violations with the same partition, property and allowance as `original`.
-    fn violations_like(&self, original: &Violation) -> Vec<Violation> {
-        let is_alike = |other: &Violation| {
+    fn violations_like(&self, original: &Violation) -> impl Iterator<Item = &Violation> {
+        self.violations.iter().filter(|other| {
             other.partition == original.partition
                 && other.property == original.property
                 && other.allowed_by == original.allowed_by
+        })
+    }
+
+    /// Returns the bugs of `profile` that the events blame for a violation, the likeliest first.
+    fn suspects(&self, violation: &Violation, profile: &Profile) -> Vec<Defect> {
+        let causes = match self.stalled_by.get(&violation.partition) {
+            Some(stalled_by) if violation.property == Property::Recovers => &stalled_by[..],
+            _ => &[violation.cause],
         };
-        self.violations.iter().copied().filter(is_alike).collect()
+        let bugs = causes.iter().rev().filter_map(|cause| cause.defect());
+        bugs.filter(|&bug| profile.defects.contains(bug)).collect()
     }
-}
 
-/// Repeats a run under other profiles. Violations that need the same fixes share one repetition.
-struct Repetitions<F> {
-    repeat: F,
-    done: Vec<(Profile, Option<Repetition>)>,
-}
-
-impl<E, F: FnMut(Profile) -> Result<Option<Findings>, E>> Repetitions<F> {
-    /// Returns the repetition under `profile`; `None` if it has no valid result.
-    fn under(&mut self, profile: &Profile) -> Result<Option<&Repetition>, E> {
-        if let Some(index) = self.done.iter().position(|(done, _)| done == profile) {
-            return Ok(self.done[index].1.as_ref());
-        }
-
-        let repetition = (self.repeat)(profile.clone())?.map(|findings| Repetition {
-            violations: findings.violations,
-            recovery: findings.recovery,
-            stalled_by: findings.stalled_by,
+    /// Returns the fault or setting that does exactly the harm of `original` in this run.
+    fn same_harm(&self, original: &Violation) -> Option<Cause> {
+        let same = self.violations_like(original).find(|other| {
+            is_certain(other.cause) && other.at == original.at && other.records == original.records
         });
-        let (_, repetition) = self.done.push_mut((profile.clone(), repetition));
-        Ok(repetition.as_ref())
+        same.map(|other| other.cause)
+    }
+}
+
+/// Whether a cause has no fix to try, as a fault or a setting has none.
+fn is_certain(cause: Cause) -> bool {
+    !matches!(cause, Cause::Defect(_) | Cause::Unknown)
+}
+
+/// The parts of a run's specification that a repetition changes or needs.
+#[derive(Clone, Copy)]
+pub(crate) struct Original<'a> {
+    pub profile: &'a Profile,
+    pub duration: SimDuration,
+    pub quiet_time: SimDuration,
+}
+
+/// Repeats one run with fixes. Violations that need the same fixes share a repetition.
+struct Repetitions<'a, F> {
+    original: Original<'a>,
+    repeat: F,
+    done: Vec<(Profile, SimDuration, Option<Results>)>,
+}
+
+impl<E, F: FnMut(&Profile, SimDuration) -> Result<Option<Findings>, E>> Repetitions<'_, F> {
+    /// Returns the results under `profile` with a load of this length; `None` if they are not valid.
+    fn run(&mut self, profile: &Profile, duration: SimDuration) -> Result<Option<&Results>, E> {
+        let earlier = self
+            .done
+            .iter()
+            .position(|(other, length, _)| other == profile && *length == duration);
+        if let Some(index) = earlier {
+            return Ok(self.done[index].2.as_ref());
+        }
+
+        let findings = (self.repeat)(profile, duration)?;
+        let results = findings.as_ref().map(Results::of);
+        let (.., results) = self.done.push_mut((profile.clone(), duration, results));
+        Ok(results.as_ref())
     }
 
-    /// Returns the defects with whose fixes a partition recovers, or only [`Cause::Unknown`].
-    /// `suspects` have stalled it; the latest is last.
+    /// Tests the property of a `violation` again under the profile `fixed`. `suspects` are those of the first run.
     ///
-    /// Other fixes are not tried. They can help only by moving the timing, and a new bug would then pass as a known one.
-    fn find_stalling_defects(
+    /// Another bug can violate it once the first is gone. That is then fixed too, because it could mask a new bug.
+    fn retest(
         &mut self,
-        partition: PartitionIndex,
-        suspects: &[Cause],
-        profile: &Profile,
-    ) -> Result<Vec<Cause>, E> {
-        let mut helps = |bugs: &[Cause]| self.recovers_with(bugs, partition, suspects, profile);
-        for &suspect in suspects.iter().rev() {
-            if helps(&[suspect])? {
-                return Ok(vec![suspect]);
-            }
+        violation: &Violation,
+        suspects: &[Defect],
+        fixed: &Profile,
+        duration: SimDuration,
+    ) -> Result<Retest, E> {
+        let Some(results) = self.run(fixed, duration)? else {
+            return Ok(Retest::Failed);
+        };
+        if results.same_harm(violation).is_some() {
+            return Ok(Retest::Failed);
         }
-        if !helps(suspects)? {
+
+        // A different harm by a fault or a setting is a violation of its own.
+        let remaining = results.violations_like(violation);
+        let mut new_bugs = Vec::new();
+        for other in remaining.filter(|other| !is_certain(other.cause)) {
+            let mut bugs = results.suspects(other, fixed);
+            bugs.retain(|bug| !suspects.contains(bug));
+            if bugs.is_empty() {
+                return Ok(Retest::Failed);
+            }
+            new_bugs.extend(bugs);
+        }
+
+        // Only `recovers` needs time. Any other guarantee forbids an event, and a fix may prevent even its premise.
+        let is_too_short =
+            violation.property == Property::Recovers && !results.recovery.has_judged_partitions();
+        if !new_bugs.is_empty() {
+            let fixed = fixed.with_defects(&[], &new_bugs);
+            self.retest(violation, suspects, &fixed, duration)
+        } else if is_too_short {
+            Ok(Retest::TooShort)
+        } else {
+            Ok(Retest::Held)
+        }
+    }
+
+    /// Returns the causes of one violation among the `first` results. Only a stall can have several.
+    fn causes(&mut self, violation: &Violation, first: &Results) -> Result<Vec<Cause>, E> {
+        let Original {
+            profile,
+            duration,
+            quiet_time,
+        } = self.original;
+
+        // KAFKA-4485 is the ISR rule itself, so the events prove it, unless the user has changed that rule.
+        let is_old_rule =
+            violation.cause == Cause::Defect(Defect::Kafka4485) && profile.custom_rule().is_none();
+        if is_certain(violation.cause) || is_old_rule {
+            return Ok(vec![violation.cause]);
+        }
+
+        let suspects = first.suspects(violation, profile);
+        if suspects.is_empty() {
             return Ok(vec![Cause::Unknown]);
         }
-
-        // Each of several defects is enough to stall it.
-        let mut needed = suspects.to_vec();
-        for suspect in suspects {
-            let mut others = needed.clone();
-            others.retain(|other| other != suspect);
-            if helps(&others)? {
-                needed = others;
-            }
-        }
-        Ok(needed)
-    }
-
-    /// Whether a repetition with the fixes of `bugs` judges a partition, and finds no stall.
-    ///
-    /// A defect that is not among the original run's `suspects` can stall it in the repetition. That is then fixed too.
-    fn recovers_with(
-        &mut self,
-        bugs: &[Cause],
-        partition: PartitionIndex,
-        suspects: &[Cause],
-        profile: &Profile,
-    ) -> Result<bool, E> {
-        let fixed = with_fixes(profile, bugs);
-        if fixed == *profile {
-            return Ok(false);
+        let needed = needed_fixes(&suspects, |bugs| {
+            let fixed = profile.with_defects(&[], bugs);
+            let retest = |duration| self.retest(violation, &suspects, &fixed, duration);
+            Ok(duration_that_helps(duration, quiet_time, retest)?.is_some())
+        })?;
+        if !needed.is_empty() {
+            return Ok(needed.into_iter().map(Cause::Defect).collect());
         }
 
-        let Some(repetition) = self.under(&fixed)? else {
-            return Ok(false);
-        };
-        let Some(stalled_by) = repetition.stalled_by.get(&partition) else {
-            return Ok(repetition.recovery.has_judged_partitions());
-        };
-
-        let mut new_bugs = stalled_by.clone();
-        new_bugs.retain(|bug| !suspects.contains(bug));
-        self.recovers_with(&new_bugs, partition, suspects, &fixed)
+        let fixed = profile.with_defects(&[], &suspects);
+        let results = self.run(&fixed, duration)?;
+        let other_cause = results.and_then(|results| results.same_harm(violation));
+        Ok(vec![other_cause.unwrap_or(Cause::Unknown)])
     }
 }
 
 /// Replaces each cause in `findings` that its fix does not confirm, and names the causes of stalls.
 ///
-/// `repeat` returns the findings of the same run under another profile; `None` if that run has no valid
-/// result, which confirms nothing. It is called once for each profile, and only if a suspect has a fix.
+/// `repeat` returns the findings of the same run under another profile, with a load of the given length;
+/// `None` if that run has no valid result, which confirms nothing.
 ///
 /// # Errors
 /// The first error of `repeat`. No repetition follows it, and `findings` is unchanged.
 pub(crate) fn confirm_causes<E>(
     findings: &mut Findings,
-    profile: &Profile,
-    repeat: impl FnMut(Profile) -> Result<Option<Findings>, E>,
+    original: Original<'_>,
+    repeat: impl FnMut(&Profile, SimDuration) -> Result<Option<Findings>, E>,
 ) -> Result<(), E> {
+    let first = Results::of(findings);
     let mut repetitions = Repetitions {
+        original,
         repeat,
         done: Vec::new(),
     };
 
     let mut causes = Vec::new();
-    for violation in &findings.violations {
-        let confirmed = match findings.stalled_by.get(&violation.partition) {
-            Some(suspects) if violation.property == Property::Recovers => {
-                repetitions.find_stalling_defects(violation.partition, suspects, profile)?
-            }
-            _ => vec![confirmed_cause(violation, profile.clone(), |fixed| {
-                let repetition = repetitions.under(&fixed)?;
-                Ok(repetition.map(|repetition| repetition.violations_like(violation)))
-            })?],
-        };
-        causes.push(confirmed);
+    for violation in &first.violations {
+        causes.push(repetitions.causes(violation, &first)?);
     }
-
     findings.replace_causes(causes);
     Ok(())
-}
-
-/// Returns the cause of one violation. `violations_under` returns the violations like it under another profile.
-///
-/// A second defect can violate the same property once the first is fixed. It is then fixed too, and so on,
-/// because each of them could mask a new bug.
-fn confirmed_cause<E>(
-    violation: &Violation,
-    mut profile: Profile,
-    mut violations_under: impl FnMut(Profile) -> Result<Option<Vec<Violation>>, E>,
-) -> Result<Cause, E> {
-    let mut unresolved = vec![*violation];
-    while let Some(fixed) = unresolved
-        .iter()
-        .find_map(|other| with_fix(profile.clone(), other.cause))
-    {
-        // An unchanged profile does not have the defect that the events suggest.
-        if fixed == profile {
-            return Ok(Cause::Unknown);
-        }
-
-        let Some(found) = violations_under(fixed.clone())? else {
-            return Ok(Cause::Unknown);
-        };
-        if found.iter().any(|other| other.cause == Cause::Unknown) {
-            return Ok(Cause::Unknown);
-        }
-        profile = fixed;
-        unresolved = found;
-    }
-
-    // Only faults and settings are left. One that does the same harm without the defect is the true cause.
-    let is_same =
-        |other: &&Violation| other.at == violation.at && other.records == violation.records;
-    Ok(unresolved.iter().find(is_same).unwrap_or(violation).cause)
-}
-
-/// Returns the profile without a bug; `None` if the cause is not a known bug.
-fn with_fix(mut profile: Profile, cause: Cause) -> Option<Profile> {
-    use Defect::{Kafka1211, Kafka6361, Kafka7395, Kafka7415};
-    match cause {
-        // The truncation of KIP-320 builds on those of KIP-101 and KIP-279, and on the fix of KAFKA-7415.
-        Cause::Defect(Kafka7395) => {
-            Some(profile.with_defects(&[], &[Kafka1211, Kafka6361, Kafka7415, Kafka7395]))
-        }
-        Cause::Defect(defect) => Some(profile.with_defects(&[], &[defect])),
-        // KAFKA-7128 has no switch. Its fix is the ISR profile of Kafka 2.0.1.
-        Cause::JoinedEarly => {
-            if profile.isr_profile.rules().join != JoinRule::AtHighWatermarkAndEpochStart {
-                profile.isr_profile = IsrProfile::EpochStart;
-            }
-            Some(profile)
-        }
-        _ => None,
-    }
-}
-
-/// Returns the known bugs of a profile that [`with_fixes`] can remove one by one.
-pub fn known_bugs(profile: &Profile) -> Vec<Cause> {
-    // These two have no switch. The fix of each is the next ISR profile.
-    let of_isr_profile = match profile.isr_profile {
-        IsrProfile::Pre4485 => Some(Cause::MovingLogEnd),
-        IsrProfile::Post4485 => Some(Cause::JoinedEarly),
-        _ => None,
-    };
-    let defects = profile.defects.iter();
-    let defects = defects.filter(|defect| defect.is_released() && defect.occurs_in(profile));
-    of_isr_profile
-        .into_iter()
-        .chain(defects.map(Cause::Defect))
-        .collect()
-}
-
-/// Returns the profile without some of its [`known_bugs`].
-pub fn with_fixes(profile: &Profile, bugs: &[Cause]) -> Profile {
-    let mut fixed = profile.clone();
-    for &bug in bugs {
-        match bug {
-            Cause::Defect(defect) => fixed = fixed.with_defects(&[], &[defect]),
-            Cause::MovingLogEnd => fixed.isr_profile = IsrProfile::Post4485,
-            Cause::JoinedEarly => fixed.isr_profile = IsrProfile::EpochStart,
-            _ => {}
-        }
-    }
-    fixed
-}
-
-/// Returns the bugs that `original` has and `fixed` lacks.
-pub(crate) fn fixes(original: &Profile, fixed: &Profile) -> Vec<Cause> {
-    let defects = original.defects.iter();
-    let removed = defects.filter(|&defect| !fixed.defects.contains(defect));
-    let mut bugs: Vec<Cause> = removed.map(Cause::Defect).collect();
-    if original.isr_profile != fixed.isr_profile {
-        bugs.push(Cause::JoinedEarly);
-    }
-    bugs
 }
 
 #[cfg(test)]
@@ -269,6 +281,27 @@ mod tests {
         }))
     }
 
+    const DURATION: SimDuration = SimDuration::from_secs(100);
+
+    /// Confirms the causes of a run under the latest version. `repeat` gets the fixed bugs, and the length of the load.
+    fn confirm<E>(
+        findings: &mut Findings,
+        mut repeat: impl FnMut(&[Cause], SimDuration) -> Result<Findings, E>,
+    ) -> Result<(), E> {
+        let profile = Profile::latest(None, None);
+        let original = Original {
+            profile: &profile,
+            duration: DURATION,
+            quiet_time: SimDuration::from_secs(60),
+        };
+        confirm_causes(findings, original, |fixed, duration| {
+            let bugs = profile.defects.iter();
+            let removed = bugs.filter(|&bug| !fixed.defects.contains(bug));
+            let removed: Vec<Cause> = removed.map(Cause::Defect).collect();
+            repeat(&removed, duration).map(Some)
+        })
+    }
+
     /// Asserts the result under the latest version, and that it takes exactly these repetitions.
     #[track_caller]
     fn check(run: Run<'_>, repetitions: &[Run<'_>], expected: Run<'_>) {
@@ -277,11 +310,11 @@ mod tests {
             ..Findings::default()
         };
         let mut repetitions = repetitions.iter();
-        confirm_causes(&mut findings, &Profile::latest(None, None), |_| {
-            Ok::<_, ()>(Some(Findings {
+        confirm(&mut findings, |_, _| {
+            Ok::<_, ()>(Findings {
                 violations: violations(repetitions.next().expect("no further run")),
                 ..Findings::default()
-            }))
+            })
         })
         .unwrap();
         assert_eq!(findings.violations, violations(expected));
@@ -313,12 +346,11 @@ mod tests {
         suspects: &[Cause],
         repeat: impl Fn(&[Cause]) -> Findings,
     ) -> (Vec<Cause>, usize) {
-        let profile = Profile::latest(None, None);
         let mut findings = stalled(suspects);
         let mut repetitions = 0;
-        confirm_causes(&mut findings, &profile, |fixed| {
+        confirm(&mut findings, |fixed, _| {
             repetitions += 1;
-            Ok::<_, ()>(Some(repeat(&fixes(&profile, &fixed))))
+            Ok::<_, ()>(repeat(fixed))
         })
         .unwrap();
 
@@ -342,10 +374,10 @@ mod tests {
         let harmless = Cause::Defect(Defect::ClearedElr);
         let both = &[FIRST, SECOND][..];
         for (suspects, bugs, causes, repetitions) in [
-            (both, &[SECOND][..], &[SECOND][..], 1),
-            (both, &[FIRST], &[FIRST], 2),
-            (both, both, both, 3),
-            (&[FIRST, SECOND, harmless], both, both, 7),
+            (both, &[SECOND][..], &[SECOND][..], 2),
+            (both, &[FIRST], &[FIRST], 3),
+            (both, both, &[SECOND, FIRST], 3),
+            (&[FIRST, SECOND, harmless], both, &[SECOND, FIRST], 4),
             (&[FIRST], both, &[FIRST], 2),
         ] {
             let explained = explain_stall(suspects, stalls_until_fixed(bugs));
@@ -359,7 +391,7 @@ mod tests {
         assert_eq!(explain_stall(&[FIRST], always_stalls), (vec![Unknown], 1));
         assert_eq!(
             explain_stall(&[FIRST, SECOND], always_stalls),
-            (vec![Unknown], 3)
+            (vec![Unknown], 1)
         );
 
         let any_fix_helps = |_: &[Cause]| without_violation(Recovery::Held);
@@ -376,6 +408,23 @@ mod tests {
         ] {
             let (causes, _) = explain_stall(&[FIRST], |_| without_violation(recovery));
             assert_eq!(causes, [cause], "{recovery:?}");
+        }
+    }
+
+    #[test]
+    fn a_repetition_that_is_too_short_is_lengthened_once() {
+        for (needed, cause) in [(DURATION * 2, FIRST), (DURATION * 3, Unknown)] {
+            let mut findings = stalled(&[FIRST]);
+            confirm(&mut findings, |_, duration| {
+                let recovery = if duration >= needed {
+                    Recovery::Held
+                } else {
+                    Recovery::TooShort
+                };
+                Ok::<_, ()>(without_violation(recovery))
+            })
+            .unwrap();
+            assert_eq!(findings.violations[0].cause, cause);
         }
     }
 
@@ -407,24 +456,12 @@ mod tests {
             ..Findings::default()
         };
         let mut calls = 0;
-        let result = confirm_causes(&mut findings, &Profile::latest(None, None), |_| {
+        let result = confirm(&mut findings, |_, _| {
             calls += 1;
             Err("stopped")
         });
         assert_eq!((result, calls), (Err("stopped"), 1));
         assert_eq!(findings.violations, violations(run));
-    }
-
-    #[test]
-    fn a_repetition_knows_all_its_fixes() {
-        let old: Profile = "kafka-1.0".parse().unwrap();
-        for (profile, causes) in [
-            (Profile::latest(None, None), &[FIRST, SECOND][..]),
-            (old, &[Cause::JoinedEarly]),
-        ] {
-            let fixed = causes.iter().copied().try_fold(profile.clone(), with_fix);
-            assert_eq!(fixes(&profile, &fixed.unwrap()), causes);
-        }
     }
 
     #[test]
@@ -437,8 +474,8 @@ mod tests {
 
     #[test]
     fn a_bug_that_the_version_does_not_have_is_no_cause() {
-        for cause in [Cause::JoinedEarly, Cause::Defect(Defect::Kafka7395)] {
-            check(&[(cause, 0, 1)], &[], &[(Unknown, 0, 1)]);
+        for bug in [Defect::Kafka7128, Defect::Kafka7395] {
+            check(&[(Cause::Defect(bug), 0, 1)], &[], &[(Unknown, 0, 1)]);
         }
     }
 }

@@ -6,7 +6,7 @@
 //! A *repetition* is a further run with the same seed, which the caller's observer does not see. It confirms the
 //! cause of a violation, or evaluates an invariant that must know the outages in advance.
 
-use crate::confirm::{confirm_causes, fixes};
+use crate::confirm::{Original, confirm_causes};
 use crate::engine::{SimDuration, SimTime};
 use crate::event::{NoObserver, Observer, PartitionIndex, Tee};
 use crate::history::{CheckerConfig, Findings, HistoryChecker, Outages, Violation};
@@ -91,9 +91,14 @@ impl Simulation {
         }
 
         let spec = &self.cluster.spec;
-        let confirmed = confirm_causes(&mut summary.history, &spec.profile, |profile| {
+        let original = Original {
+            profile: &spec.profile,
+            duration,
+            quiet_time: spec.quiet_time(),
+        };
+        let confirmed = confirm_causes(&mut summary.history, original, |profile, duration| {
             let fixed = ClusterSpec {
-                profile,
+                profile: profile.clone(),
                 invariants: Vec::new(),
                 duration,
                 ends_after_recovery: false,
@@ -126,7 +131,9 @@ impl Simulation {
             Ok((RunEnd::Interrupted, _)) => Err(Abort::Interrupted),
             Ok((RunEnd::Overloaded(_), _)) => Ok(None),
             Err(mut failure) => {
-                failure.summary.history.fixes = fixes(&original.profile, &fixed.profile);
+                let bugs = original.profile.defects.iter();
+                let fixes = bugs.filter(|&bug| !fixed.profile.defects.contains(bug));
+                failure.summary.history.fixes = fixes.collect();
                 Err(Abort::SelfCheck(failure))
             }
         }

@@ -7,7 +7,6 @@ use serde_json::{Value, json};
 use crate::common::*;
 
 const OUTAGE: &str = "no outage lasts longer than 15 s";
-const ZONE_LIMIT: &str = "writes succeed within 70 s";
 
 /// Returns a folder with those files, and with a shorter `mine.toml` of `isrlab init`.
 fn lab() -> Lab {
@@ -37,7 +36,7 @@ fn explanations(results: &Value) -> Vec<&Value> {
 #[test]
 fn a_setting_is_named_with_its_place_in_each_format() {
     let lab = lab();
-    let sentences = "It holds with broker.session.timeout.ms = 9 s (the default). \
+    let sentences = "holds with broker.session.timeout.ms = 9 s (the default). \
         You set 45 s in long-session.properties:1.";
     let replay = "isrlab replay mine.toml --properties long-session.properties --strict";
 
@@ -72,7 +71,7 @@ fn a_setting_goes_back_to_its_earlier_layer_and_then_to_its_default() {
     let replay = "isrlab replay mine.toml --no-files";
     lab.run_line(&format!("{replay} --set min.insync.replicas=3"))
         .code(1)
-        .out_has("It holds with min.insync.replicas = 2 (from mine.toml:9). You set 3 with --set.")
+        .out_has("With seed 1, it holds with min.insync.replicas = 2 (from mine.toml:9). You set 3 with --set.")
         .out_lacks("the default");
 
     // Neither 40 s nor 45 s is short enough.
@@ -130,7 +129,7 @@ fn a_failure_that_no_single_change_removes_says_so() {
     lab.run_line(&format!("isrlab replay mine.toml --no-files {both}"))
         .code(1)
         .out_has("No single change helps")
-        .out_lacks("It holds");
+        .out_lacks("holds with");
 }
 
 #[test]
@@ -162,48 +161,178 @@ fn a_large_sweep_says_that_it_left_repetitions_out_on_any_number_of_threads() {
     assert_eq!(all[all.len() - 1]["has_left_out"], true);
 }
 
-#[test]
-fn a_bug_is_named_with_its_page_and_can_be_allowed() {
-    let lab = lab();
-    // The bug strikes with seed 5, but not with seed 4.
-    let sweep = "isrlab sweep zone.toml --seed 4 --seeds 2 --strict --no-files";
-    lab.run_line(sweep)
-        .code(1)
-        .out_has("With seed 5, the longest outage was in partition")
-        .out_has(
-            "It holds with the fix of the Kafka bug KAFKA-14359 (docs/findings/kafka-14359.md).",
-        );
-    lab.run_line(&format!("{sweep} --allow KAFKA-14359"))
-        .code(0)
-        .out_has("is violated but allowed")
-        .out_has("cause: KAFKA-14359");
-    lab.run_line(&format!("{sweep} --allow stale-min-isr"))
-        .code(1);
+/// Returns the options that an output offers for simulating a fix.
+#[track_caller]
+fn offer(got: &Got) -> &str {
+    let offer = got.out.split_once("To simulate that, add: ");
+    let (_, rest) = offer.unwrap_or_else(|| panic!("no offer in\n{}", got.shown()));
+    rest.lines().next().unwrap()
+}
+
+/// Asserts that a command fails, offers these options, and passes with them.
+#[track_caller]
+fn assert_offer_works(lab: &Lab, command: &str, options: &str) -> Got {
+    let got = lab.run_line(command).code(1);
+    assert_eq!(offer(&got), options);
+    lab.run_line(&format!("{command} {options}")).code(0);
+    got
 }
 
 #[test]
-fn an_allowed_bug_excuses_only_the_runs_that_hold_with_its_fix() {
+fn a_bug_that_fails_an_expectation_is_offered_as_a_fix_and_cannot_be_allowed() {
     let lab = lab();
-    edit(&lab, "zone.toml", "<= 70s", "<= 50s");
-    let runs_by_outcome = |options: &str| {
-        // Seed 2 fails with the fix too, and seed 5 only without it.
-        let sweep = "isrlab sweep zone.toml --seed 2 --seeds 4 --no-files --format json";
-        let results = lab.run_line(&format!("{sweep} {options}")).code(1).json();
-        ["failed", "tolerated"].map(|outcome| {
-            let mut totals = results["checks"].as_array().unwrap().iter();
-            let total = totals
-                .find(|total| total["check"]["name"] == ZONE_LIMIT && total["outcome"] == outcome);
-            total.map_or(0, |total| total["runs"].as_u64().unwrap())
-        })
-    };
-
-    let [failed, _] = runs_by_outcome("");
-    let [failed_with_fix, _] = runs_by_outcome("--set fixed=KAFKA-14359");
-    assert!(0 < failed_with_fix && failed_with_fix < failed);
-    assert_eq!(
-        runs_by_outcome("--allow KAFKA-14359"),
-        [failed_with_fix, failed - failed_with_fix]
+    // The bug strikes with seed 5, but not with seed 4.
+    let sweep = "isrlab sweep zone.toml --seed 4 --seeds 2 --strict --no-files --allow KAFKA-14359";
+    assert_offer_works(&lab, sweep, "--set fixed=KAFKA-14359").out_has(
+        "With seed 5, it holds with the fix of the Kafka bug KAFKA-14359 (docs/findings/kafka-14359.md).",
     );
+}
+
+#[test]
+fn an_offer_has_each_needed_fix_and_keeps_those_of_the_user() {
+    let lab = lab();
+    let replay = "isrlab replay two-bugs.toml --strict --no-files";
+    let both = "--set fixed=cleared-elr,stuck-reassignment";
+    assert_offer_works(&lab, replay, both);
+    assert_offer_works(&lab, &format!("{replay} --set fixed=cleared-elr"), both);
+}
+
+/// The fix of `unregistered-leader` moves every start of a broker, and so helps these seeds.
+#[test]
+fn a_bug_that_did_not_occur_is_neither_named_nor_allowed() {
+    let lab = lab();
+    let options = "--strict --no-files --allow unregistered-leader";
+    let by_chance = format!("isrlab replay allow-by-chance.toml --seed 36 {options}");
+    lab.run_line(&by_chance).code(1).out_lacks("Kafka bug");
+    lab.run_line(&format!("{by_chance} --set fixed=unregistered-leader"))
+        .code(0);
+
+    let regression = "--set broker.session.timeout.ms=14s --seed 61 --seeds 20";
+    lab.run_line(&format!(
+        "isrlab replay roll-and-crash.toml {regression} {options}"
+    ))
+    .code(1)
+    .out_has("holds with broker.session.timeout.ms = 9 s")
+    .out_lacks("Kafka bug");
+}
+
+#[test]
+fn a_fix_includes_the_fixes_that_it_builds_on() {
+    let replay = "isrlab replay allow-7395.toml --no-files";
+    assert_offer_works(&lab(), replay, "--set fixed=KAFKA-7395")
+        .out_has("cause: KAFKA-7395")
+        .out_lacks("KAFKA-6361");
+}
+
+#[test]
+fn kafka_4485_can_be_fixed_but_is_never_the_fault_of_a_rule() {
+    let lab = lab();
+    let smaller = "--duration 20s --no-files";
+    let old_kafka = format!("isrlab replay fix-4485.toml {smaller}");
+    assert_offer_works(&lab, &old_kafka, "--set fixed=KAFKA-4485");
+
+    for (base, own) in [("kafka-4.4", ""), ("kafka-0.10.1", "+strict")] {
+        let rule = format!("--rule strict.toml --profile {base}{own} --allow KAFKA-4485");
+        lab.run_line(&format!("isrlab replay own-rule.toml {rule} {smaller}"))
+            .code(1)
+            .out_lacks("cause: KAFKA-4485")
+            .out_lacks("0.9.0");
+    }
+}
+
+#[test]
+fn a_repetition_that_is_too_short_is_lengthened() {
+    lab()
+        .run_line("isrlab replay short-repetition.toml --no-files")
+        .code(1)
+        .out_has("cause: stuck-reassignment");
+}
+
+#[test]
+fn an_offer_that_needs_a_longer_run_has_its_duration() {
+    let replay = "isrlab replay late-end.toml --duration 40s --strict --no-files";
+    let options = "--set fixed=stuck-reassignment --duration 140s";
+    assert_offer_works(&lab(), replay, options).out_has("Only a longer run tests that");
+}
+
+#[test]
+fn a_setting_that_changes_the_named_one_is_tried() {
+    let lab = lab();
+    edit(
+        &lab,
+        "keyless.toml",
+        "acks = \"1\"",
+        "client.version = '2.0'",
+    );
+    lab.run_line("isrlab replay keyless.toml --seed 3 --strict --no-files")
+        .code(1)
+        .out_has("holds without your value of producer.app.client.version")
+        .out_lacks("batch.size");
+}
+
+#[test]
+fn no_remedy_weakens_durability() {
+    let lab = lab();
+    for command in [
+        "replay loss.toml",
+        "replay two-down.toml",
+        "fuzz mine.toml --profile kafka-2.8 --seeds 1 --no-shrink",
+    ] {
+        lab.run_line(&format!("isrlab {command} --strict --no-files"))
+            .code(1)
+            .out_lacks("holds with min.insync.replicas")
+            .out_lacks("holds with producer.app.acks");
+    }
+}
+
+#[test]
+fn a_high_minimum_falls_only_by_one() {
+    let lab = lab();
+    edit(&lab, "mine.toml", "min.insync.replicas = 2", "");
+    lab.run_line("isrlab replay mine.toml --no-files --set min.insync.replicas=3")
+        .code(1)
+        .out_has("it holds with min.insync.replicas = 2. You set 3 with --set.");
+}
+
+/// With this seed, the default `batch.size` avoids the loss by chance.
+#[test]
+fn only_the_setting_that_allows_a_loss_is_tried() {
+    let lab = lab();
+    let no_loss = "\n[[expect]]\nthat = 'nothing is lost'\nholds = 'records_lost == 0'";
+    lab.write("keyless.toml", lab.read("keyless.toml") + no_loss);
+    lab.run_line("isrlab replay keyless.toml --seed 3 --strict --no-files")
+        .code(1)
+        .out_has("With seed 3, it holds with producer.app.acks = all")
+        .out_lacks("batch.size");
+}
+
+#[test]
+fn a_search_of_kafka_without_the_elr_can_allow_kip_966_but_not_a_risky_setting() {
+    let lab = lab();
+    let search =
+        "isrlab fuzz mine.toml --profile kafka-3.9 --seeds 1 --strict --no-shrink --no-files";
+    lab.run_line(search).code(1).out_has("--allow KIP-966");
+
+    let allowing = format!("{search} --allow KIP-966");
+    lab.run_line(&allowing)
+        .code(0)
+        .out_has("had a violation that you allow, and so did not test your expectations");
+    lab.run_line(&format!("{allowing} --set min.insync.replicas=1"))
+        .code(1)
+        .out_has("\"no acknowledged record is lost\" fails");
+}
+
+#[test]
+fn an_expectation_that_only_runs_with_allowed_violations_have_is_not_tested() {
+    let lab = lab();
+    let never = "\n[[invariant]]\nname = 'never'\ncondition = 'isr_size == 0'";
+    lab.write("mine.toml", lab.read("mine.toml") + never);
+
+    let search = "isrlab fuzz mine.toml --seeds 1 --no-shrink --no-files --allow never";
+    lab.run_line(search).code(0);
+    lab.run_line(&format!("{search} --strict"))
+        .code(3)
+        .out_has("the run has a violation that you allow");
 }
 
 #[test]
@@ -229,17 +358,17 @@ fn a_search_names_the_setting_and_offers_no_allowance_for_a_fault() {
 #[test]
 fn ignored_sequence_errors_are_named_even_if_nothing_fails() {
     let lab = lab();
-    let replay = "isrlab replay zone-with-producer.toml --no-files";
+    let replay = "isrlab replay zone-with-producer.toml --no-files --verbose";
     lab.run_line(replay)
         .code(0)
-        .out_has("the Kafka bug expired-first-attempt");
+        .out_has("(expired-first-attempt)");
     for options in [
         "--set fixed=expired-first-attempt",
         "--set producer.client.version=3.5",
     ] {
         lab.run_line(&format!("{replay} {options}"))
             .out_has("Records waited for up to 121")
-            .out_lacks("the Kafka bug");
+            .out_lacks("(expired-first-attempt)");
     }
 }
 
@@ -287,18 +416,6 @@ fn each_known_bug_has_a_page() {
 }
 
 #[test]
-fn an_allowed_bug_does_not_hide_a_setting() {
-    let replay = "isrlab replay zone.toml --no-files --seed 5 --allow KAFKA-14359";
-    lab()
-        .run_line(&format!(
-            "{replay} --set producer.app.request.timeout.ms=80s"
-        ))
-        .code(1)
-        .out_has("producer.app.request.timeout.ms = 30 s (the default)")
-        .out_has("It also needs the fix of KAFKA-14359, which you allow.");
-}
-
-#[test]
 fn the_earlier_value_of_a_topic_can_have_another_name_in_the_brokers() {
     let lab = lab();
     edit(
@@ -325,11 +442,11 @@ fn the_version_of_a_client_is_a_setting() {
     edit(&lab, "mine.toml", "records_lost", "records_failed");
     lab.run_line("isrlab replay mine.toml --no-files --duration 120s")
         .code(1)
-        .out_has("It holds without your value of producer.app.client.version. You set 2.0 in");
+        .out_has("holds without your value of producer.app.client.version. You set 2.0 in");
 }
 
 #[test]
-fn a_topic_gets_the_default_although_the_brokers_have_its_value_too() {
+fn a_topic_gets_a_lower_minimum_although_the_brokers_have_its_value_too() {
     let lab = lab();
     edit(
         &lab,
@@ -339,7 +456,7 @@ fn a_topic_gets_the_default_although_the_brokers_have_its_value_too() {
     );
     lab.run_line("isrlab replay mine.toml --no-files --set min.insync.replicas=3")
         .code(1)
-        .out_has("It holds with topic.orders.min.insync.replicas = 1 (the default).");
+        .out_has("holds with topic.orders.min.insync.replicas = 2. You set 3 in");
 }
 
 #[test]

@@ -63,10 +63,10 @@ fn a_wait_for_a_connection_names_its_setting() {
                   --set broker.session.timeout.ms=4s";
     // With acks=all, the request for metadata can wait behind a write until the election.
     run(&format!(
-        "{replay} --set producer.app.request.timeout.ms=2s --set producer.app.acks=1"
+        "{replay} --set producer.app.request.timeout.ms=2s --set producer.app.acks=1 --verbose"
     ))
     .code(1)
-    .out_has("socket.connection.setup.timeout.ms expired");
+    .out_has("socket.connection.setup.timeout.ms");
     run(&format!(
         "{replay} --strict --properties producer.properties"
     ))

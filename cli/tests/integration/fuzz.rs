@@ -34,7 +34,7 @@ fn a_broken_rule_is_found_and_only_a_known_cause_is_suggested() {
         .run_line(&format!("{search} --junit junit.xml"))
         .code(1)
         .out_has("✗ high-watermark-within-isr")
-        .out_has("It holds without the defect no-high-watermark-check.");
+        .out_has("it holds without the defect no-high-watermark-check.");
     assert!(lab.read("junit.xml").contains("<failure"));
     let replay = got.out.lines().find(|line| line.contains("isrlab replay"));
     lab.run_line(&format!("{} --no-files", replay.unwrap()))
@@ -159,7 +159,7 @@ fn an_allowed_loss_fails_only_with_strict() {
     assert_eq!(json["findings"][0], finding);
     lab.run_line(&format!("{search} --strict"))
         .code(1)
-        .out_has("It holds with producer.p.acks = all")
+        .out_has("it holds with producer.p.acks = all")
         .out_lacks("--allow acks=1");
     lab.run_line(&format!("{search} --strict --allow acks=1"))
         .code(0)

@@ -41,6 +41,7 @@ mod lag;
 mod links;
 mod live;
 mod logs;
+mod outage_reasons;
 mod outages;
 mod overrides;
 mod page;

@@ -120,7 +120,7 @@ fn an_invariant_is_not_tested_if_its_premise_is_shorter_than_its_limit() {
 
 #[test]
 fn a_reason_names_the_timeout_that_ended_the_wait() {
-    let out = unwrapped(&replay(&text("short-timeout-reason"), "").out);
+    let out = unwrapped(&replay(&text("short-timeout-reason"), "--verbose").out);
     assert!(
         out.contains("request.timeout.ms") && !out.contains("socket.connection"),
         "{out}"
@@ -130,8 +130,10 @@ fn a_reason_names_the_timeout_that_ended_the_wait() {
 #[test]
 fn a_wait_for_metadata_is_not_taken_for_a_full_buffer() {
     // A busy producer learns that broker 1 is the last one, so it soon rebootstraps.
-    let busy = "--set producer.app.rate=100/s";
-    let out = unwrapped(&replay(&text("real-outage-blocks-send"), busy).out);
+    let lab = Lab::new();
+    lab.write("s.toml", text("real-outage-blocks-send"));
+    lab.run_line("isrlab replay s.toml --set producer.app.rate=100/s --out o");
+    let out = lab.read("o/incidents.csv");
     assert!(
         out.contains("producer waited for metadata") && !out.contains("buffer.memory"),
         "{out}"

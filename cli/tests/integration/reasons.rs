@@ -43,7 +43,7 @@ fn a_producer_inside_a_lost_zone_is_named_and_its_wait_comes_first() {
     let (out, reasons) = replay_fast("clients.toml", 1);
     assert_has(
         &out,
-        "during fault zone. The producer was cut off from the leader by fault zone.",
+        "The producer was cut off from the leader by fault zone.",
     );
     assert_has(&out, "Only producer pa in rack a waited that long.");
     assert_has(&reasons, "only producer pa in rack a");
@@ -59,32 +59,26 @@ fn the_lag_limit_ends_the_outage_of_a_cut_between_two_zones() {
     lab()
         .run_line(replay)
         .code(1)
-        .out_has("on broker 4. Another partition of its leader was blocked.");
+        .out_has("The leader waited for its follower on broker 4.");
     lab()
         .run_line(&format!("{replay} --set replica.lag.time.max.ms=5s"))
         .code(0);
 }
 
 #[test]
-fn repeated_waits_for_a_follower_outside_the_isr_are_counted() {
+fn repeated_waits_for_a_follower_are_counted() {
     let lab = lab();
     let got = lab
         .run_line("isrlab replay stalls.toml --rule calm.toml -v --out o")
         .code(1);
     let out = unwrapped(&got.out);
-    assert_has(
-        &out,
-        "The leader waited for a follower outside the ISR, on broker 3",
-    );
+    assert_has(&out, "The leader waited for its follower on broker 3");
     assert_has(&out, "12.1–124.6 s, 10 times");
     assert_has(&out, "broker 3 paused 10 times from 12.050 s on");
 
     let rows = lab.rows("o/incidents.csv");
     assert_eq!(rows[0]["reasons"], "waits for follower 3");
-    assert_eq!(
-        rows[1]["reasons"],
-        "waits for follower 3 outside the ISR;waits for follower 3"
-    );
+    assert_eq!(rows[1]["reasons"], "waits for follower 3");
 }
 
 #[test]
@@ -95,7 +89,7 @@ fn a_custom_rule_is_the_cause_if_the_guarantee_holds_without_it() {
         .code(1);
     let out = unwrapped(&got.out);
     assert_has(&out, "(cause: the rule calm)");
-    assert_has(&out, "It holds without the rule calm.");
+    assert_has(&out, "it holds without the rule calm.");
     assert_has(&out, "fetches all new records at least every 15");
     assert!(
         !out.contains("unknown") && !out.contains("new bug"),
@@ -166,7 +160,7 @@ fn no_timeout_gets_the_credit_for_the_end_of_a_cut() {
     let out = unwrapped(&got.out);
     assert_has(
         &out,
-        "during fault zone. The producer was cut off from the leader by fault zone.",
+        "The producer was cut off from the leader by fault zone.",
     );
     assert!(!out.contains("expired"), "{out}");
 }

@@ -407,7 +407,9 @@ fn missing_feature(defect: Defect) -> Option<&'static str> {
             "idempotent producers"
         }
         Kafka19476 | Kafka20034 | DeletedInFlight => "share groups",
-        Kafka8733 | Kafka13091 | Kafka15021 | Kafka19996 | ProduceStall => "property about time",
+        Kafka4485 | Kafka8733 | Kafka13091 | Kafka15021 | Kafka19996 | ProduceStall => {
+            "property about time"
+        }
         _ => return None,
     })
 }

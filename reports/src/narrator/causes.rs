@@ -569,7 +569,8 @@ impl<'a> Causes<'a> {
         };
 
         sentence += &format!(" The leader checks every {period}.");
-        if replica.cause == IsrCause::LagTime && profile.isr_profile == IsrProfile::Pre4485 {
+        let has_old_rule = profile.isr_profile == IsrProfile::Pre4485 && profile.custom.is_none();
+        if replica.cause == IsrCause::LagTime && has_old_rule {
             sentence += &format!(
                 " In this version only a fetch that asks for the end of the leader's log counts as caught up. The \
                  last fetch was {records} short of it. KAFKA-4485 changed this rule."

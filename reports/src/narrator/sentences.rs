@@ -33,7 +33,8 @@ use super::step::{Draft, Tone, Weight};
 use crate::fields::{Field, describe};
 use crate::human::{counted, duration, listed, ms, plural, time};
 use crate::run_log::{
-    Append, Burst, LoggedWrite, Outage, Retry, StaleLeader, Write, describe_outage,
+    Append, Burst, LoggedWrite, Outage, Retry, StaleLeader, Write, blocks_isr_changes,
+    describe_outage,
 };
 
 /// Shorter phases of an outage are omitted, because every leader change causes one.
@@ -175,9 +176,7 @@ fn describe_stall(cause: Cause) -> &'static str {
         Cause::Defect(StuckReassignment) => {
             "the controller lists a replica as both added and removed"
         }
-        Cause::Defect(Kafka2729 | Kafka12751 | Kafka14144 | Kafka14154) => {
-            "the leader can no longer change the ISR"
-        }
+        _ if blocks_isr_changes(cause) => "the leader can no longer change the ISR",
         Cause::Defect(Kafka12996) => "a follower gives the partition up",
         Cause::Defect(Kafka16452) => "the elected broker fails to lead",
         Cause::Defect(ClearedElr) => "no replica is eligible to lead any more",

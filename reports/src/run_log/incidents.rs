@@ -1,26 +1,25 @@
 //! Groups what happened to clients into episodes, and episodes that are close in time into *incidents*.
 //!
-//! 1. Each burst of errors, outage, loss, duplicate and election of a partition is an [`Impact`]. So is a nearby
-//!    *obstacle*, a state of the brokers that blocked commits.
-//! 2. The impacts on one partition that are at most a second apart merge into an [`Episode`]. It starts with the
-//!    reasons that the run reported, and `reasons.rs` finds the others.
+//! 1. Each burst of errors, outage, loss, duplicate and election of a partition is an [`Impact`]. `reasons.rs` finds
+//!    the reasons for each outage.
+//! 2. The impacts on one partition that are at most a second apart merge into an [`Episode`].
 //! 3. The episodes of all partitions that are at most ten seconds apart form an [`Incident`], which also lists the
 //!    events of the brokers involved. For example, one crash causes an episode in each partition that the broker led.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use isrlab_protocol::client::Shortage;
 use isrlab_sim::event::BrokerChangeKind::{Paused, Resumed, Stopped, Unfenced};
 use isrlab_sim::event::PartitionIndex;
+use isrlab_sim::history::Timeline;
 use isrlab_sim::spec::ClusterSpec;
 use isrlab_sim::summary::RunSummary;
-use itertools::{Itertools, izip};
+use itertools::izip;
 
 use super::episode::{BrokerEvent, Episode, Impact, Reason};
+use super::facts::{PartitionFacts, RunFacts};
 use super::log::{BURST_GAP, RunLog};
 use super::partition::PartitionHistory;
-use super::reasons::{PartitionFacts, RunFacts};
 
 /// Episodes that are closer together than this form one incident.
 const INCIDENT_GAP_NS: u64 = 10_000_000_000;
@@ -28,9 +27,6 @@ const INCIDENT_GAP_NS: u64 = 10_000_000_000;
 const EPISODE_GAP_NS: u64 = BURST_GAP.as_nanos();
 /// Broker events up to this long before an incident belong to it, because a session may take that long to expire.
 const LOOKBACK_NS: u64 = 30_000_000_000;
-/// An obstacle is a reason only if it took at least one of this many parts of a blocked period.
-/// That omits brief ones, such as a new leader learning of its election.
-const REASON_PARTS: u64 = 100;
 
 /// Episodes that follow each other closely.
 #[derive(Default)]
@@ -42,7 +38,7 @@ pub(crate) struct Incident {
 }
 
 impl RunLog {
-    /// Returns the produce errors, waits, losses and duplicates of each partition.
+    /// Returns the produce errors, losses and duplicates of each partition.
     fn impacts(&self, summary: &RunSummary) -> Vec<Vec<Impact>> {
         let findings = &summary.history;
         let mut impacts = vec![Vec::new(); self.layout.partitions.len()];
@@ -51,24 +47,6 @@ impl RunLog {
                 errors: [(error, burst.count)].into(),
                 ..Impact::during(burst.from, burst.until)
             }));
-        }
-
-        for (partition, outage) in findings.outages.observed.iter() {
-            let reasons = outage
-                .blocked_by
-                .map(|shortage| match shortage {
-                    Shortage::Metadata => Reason::NoMetadata,
-                    Shortage::Memory => Reason::BufferFull,
-                })
-                .into_iter()
-                .collect();
-            let wait_ns = outage.wait_max.as_nanos();
-            impacts[partition].push(Impact {
-                unavailable_ns: outage.length().as_nanos(),
-                wait_ns,
-                reasons,
-                ..Impact::during(outage.from, outage.until)
-            });
         }
 
         for loss in &findings.losses {
@@ -90,7 +68,7 @@ impl RunLog {
     /// Combines the log of a finished run with the history checker's findings.
     pub(crate) fn incidents(&self, spec: &ClusterSpec, summary: &RunSummary) -> Vec<Incident> {
         let partitions = self.partitions(summary);
-        let facts = RunFacts::new(self, spec, summary, &partitions);
+        let facts = RunFacts::new(self, spec, summary);
         let mut incidents = group_episodes(self.episodes(summary, &partitions, &facts));
 
         let mut previous_end_ns = 0;
@@ -111,14 +89,25 @@ impl RunLog {
         facts: &'a RunFacts<'a>,
     ) -> Vec<Episode> {
         let names = &self.layout.partitions;
-        let by_partition = izip!(self.impacts(summary), partitions, names)
-            .map(|(impacts, history, name)| episodes_of(&name.to_string(), history, impacts))
-            .collect_vec();
+        let timelines = &summary.history.outages.observed;
 
         let mut episodes = Vec::new();
-        for (index, mut own, history, name) in
-            izip!((0..).map(PartitionIndex), by_partition, partitions, names)
-        {
+        for (index, mut impacts, history, name) in izip!(
+            (0..).map(PartitionIndex),
+            self.impacts(summary),
+            partitions,
+            names
+        ) {
+            let partition = PartitionFacts {
+                run: facts,
+                index,
+                history,
+            };
+            let timeline = timelines.partitions.get(index.index());
+            let outages = timeline.into_iter().flat_map(Timeline::listed);
+            impacts.extend(outages.map(|outage| partition.explain_outage(outage)));
+            let mut own = episodes_of(&name.to_string(), history, impacts);
+
             // An outage that never ended belongs to the partition's last harmful episode.
             let last_harm = own
                 .iter_mut()
@@ -132,18 +121,13 @@ impl RunLog {
                 impact.is_open = summary.history.open_outages.contains(&index);
             }
 
-            let partition = PartitionFacts {
-                run: facts,
-                index,
-                history,
-            };
             for impact in consumer_waits(summary, index, &own) {
                 let mut episode = Episode::new(&name.to_string(), history, impact);
                 partition.explain_consumer_wait(&mut episode.impact);
                 episodes.push(episode);
             }
             for mut episode in own {
-                partition.explain(&mut episode);
+                partition.explain_episode(&mut episode.impact);
                 episodes.push(episode);
             }
         }
@@ -255,40 +239,13 @@ fn events_of(all: &[BrokerEvent], time: &Range<u64>, previous_end_ns: u64) -> Ve
     events
 }
 
-/// Merges the impacts on one partition with its elections, and with the obstacles that explain them.
+/// Merges the impacts on one partition with its elections.
 fn episodes_of(name: &str, history: &PartitionHistory, mut impacts: Vec<Impact>) -> Vec<Episode> {
     // Each leader after the first was elected. An election is an impact without length or harm.
     impacts.extend(history.leaders[1..].iter().map(|&(at, _)| Impact {
         time: at..at,
         ..Impact::default()
     }));
-
-    // Adjacent obstacles form one blocked period. It counts only if something was observed near it.
-    let observed_count = impacts.len();
-    for obstacles in history
-        .obstacles
-        .chunk_by(|one, next| one.until_ns == next.from_ns)
-    {
-        let time = obstacles[0].from_ns..obstacles[obstacles.len() - 1].until_ns;
-        let is_near = |impact: &Impact| {
-            impact.time.start <= time.end + EPISODE_GAP_NS && time.start <= impact.time.end
-        };
-        if !impacts[..observed_count].iter().any(is_near) {
-            continue;
-        }
-
-        let explained_ns = time.end - time.start;
-        let reasons = obstacles
-            .iter()
-            .filter(|obstacle| obstacle.length_ns() * REASON_PARTS >= explained_ns)
-            .filter_map(|obstacle| obstacle.reason);
-        impacts.push(Impact {
-            time,
-            explained_ns,
-            reasons: reasons.unique().map(Reason::Obstacle).collect(),
-            ..Impact::default()
-        });
-    }
 
     impacts.sort_by_key(|impact| (impact.time.start, impact.wait_ns));
     let mut merged: Vec<Impact> = Vec::new();

@@ -3,16 +3,18 @@
 //! - `log.rs` collects the events, with the help of `series.rs`, `writes.rs` and `downsampler.rs`.
 //! - `partition.rs` derives each partition's leaders, ISR and outages. `observed.rs` does that for real logs.
 //! - `incidents.rs` finds the *episodes*, the periods of trouble in one partition, and groups those that are close
-//!   in time into *incidents*. `reasons.rs` explains them.
+//!   in time into *incidents*. `reasons.rs` explains them, with the help of `facts.rs` and `periods.rs`.
 //! - `details.rs` bundles all of this for a finished run.
 
 mod details;
 mod downsampler;
 mod episode;
+mod facts;
 mod incidents;
 mod log;
 pub(crate) mod observed;
 mod partition;
+mod periods;
 mod reasons;
 mod series;
 mod writes;
@@ -20,12 +22,12 @@ mod writes;
 pub use details::{Details, RunDetails};
 pub use downsampler::Downsampler;
 pub use episode::describe_outage;
-pub(crate) use episode::{Episode, Impact, Reason, Role};
+pub(crate) use episode::{Episode, Impact, Reason};
+pub(crate) use facts::oversized_topics;
 pub(crate) use incidents::Incident;
-pub(crate) use log::Burst;
+pub(crate) use log::{Burst, blocks_isr_changes};
 pub use log::{EVENTS_MAX, Message, PartitionSample, RunLog, Window};
 pub use partition::{Occurrence, Outage, PartitionHistory, StaleLeader};
-pub(crate) use reasons::oversized_topics;
 pub(crate) use series::{LagPoint, LagSeries, TimestampSeries};
 pub use series::{Series, UtilisationSeries};
 pub(crate) use writes::{Append, LoggedWrite, Retry, Write};

@@ -10,7 +10,8 @@
 use std::ops::Range;
 
 use isrlab_sim::event::{
-    Change, IsrChange, IsrChangeKind, LeaderChange, LocalRoleChange, Scope, Unavailability,
+    Change, IsrCause, IsrChange, IsrChangeKind, LeaderChange, LocalRoleChange, Scope,
+    Unavailability,
 };
 use isrlab_sim::history::Timeline;
 use isrlab_sim::summary::RunSummary;
@@ -48,6 +49,8 @@ pub struct PartitionHistory {
     pub leaders: Vec<(u64, Option<i32>)>,
     /// The times of the unclean elections.
     pub(crate) unclean_elections: Vec<u64>,
+    /// The times at which a leader removed a follower from the ISR, with the follower's id.
+    pub(super) slow_removals: Vec<(u64, i32)>,
     /// Whether the replica in each slot is in the ISR, from each time on. `None` while the broker has no replica.
     pub isr: Vec<Vec<(u64, Option<bool>)>>,
     /// The outages of the history checker, in order of time. Each is split where its reason changes.
@@ -82,23 +85,6 @@ pub struct Outage {
     pub until_ns: u64,
     /// The obstacle during the whole period; `None` if the brokers' state shows none.
     pub reason: Option<Unavailability>,
-}
-
-impl Outage {
-    pub(super) fn has_obstacle(&self) -> bool {
-        self.reason.is_some()
-    }
-
-    pub(super) fn length_ns(&self) -> u64 {
-        self.until_ns - self.from_ns
-    }
-
-    /// Returns the length of its part between two times.
-    pub(super) fn overlap_ns(&self, from_ns: u64, until_ns: u64) -> u64 {
-        self.until_ns
-            .min(until_ns)
-            .saturating_sub(self.from_ns.max(from_ns))
-    }
 }
 
 /// A period in which a replaced leader still acted as the leader.
@@ -138,16 +124,10 @@ impl PartitionHistory {
         &self.outages[first_from(time.start)..first_from(time.end)]
     }
 
-    /// Returns for how much of `phase` the replica in `slot` was not in the controller's ISR.
-    pub(super) fn outside_isr_ns(&self, slot: usize, phase: &Outage) -> u64 {
-        let steps = &self.isr[slot];
-        let ends = steps.iter().skip(1).map(|&(at, _)| at).chain([u64::MAX]);
-        steps
-            .iter()
-            .zip(ends)
-            .filter(|((_, is_in), _)| *is_in == Some(false))
-            .map(|(&(from, _), until)| phase.overlap_ns(from, until))
-            .sum()
+    /// Returns the entry of `leaders` that applies at a time.
+    pub(super) fn term_at(&self, at_ns: u64) -> (u64, Option<i32>) {
+        let later = self.leaders.partition_point(|&(since, _)| since <= at_ns);
+        self.leaders[..later].last().copied().unwrap_or_default()
     }
 
     /// Groups the outages that follow each other without a gap.
@@ -201,8 +181,11 @@ impl PartitionHistory {
                 isr.push((at, Some(is_in)));
             }
         }
-        for _ in &change.replicas {
+        for replica in &change.replicas {
             self.count(Some(at), change.kind);
+            if change.kind == IsrChangeKind::Shrink && replica.cause != IsrCause::Controller {
+                self.slow_removals.push((at, replica.broker));
+            }
         }
     }
 

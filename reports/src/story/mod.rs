@@ -334,7 +334,10 @@ fn describe_violation(check: &Check, violation: &Violation) -> (String, String) 
         0 => String::new(),
         records => format!(" for {}", counted(records, "record")),
     };
-    let is_destroyed = matches!(check.cause, Some(Cause::DiskLoss | Cause::PowerLoss));
+    let is_destroyed = matches!(
+        check.cause,
+        Some(Cause::DiskLoss | Cause::PowerLoss | Cause::LastReplicaStanding)
+    );
     let allowance = match &violation.allowed_by {
         Some(setting) => format!(" {setting} allows this."),
         None if is_destroyed && check.is(Property::AcknowledgedIsKept) => {

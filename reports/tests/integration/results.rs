@@ -84,10 +84,9 @@ fn a_failed_self_check_has_its_own_exit_code() {
 #[test]
 fn a_self_check_that_fails_in_a_repetition_names_the_fix() {
     use isrlab_protocol::profile::Defect;
-    use isrlab_sim::event::Cause;
     let report = scripted(&plan(&["kafka-0.10.1"], 1), |_, _, _| {
         let mut summary = violating(Property::HistoryIsConsistent);
-        summary.history.fixes = vec![Cause::Defect(Defect::Kafka1211)];
+        summary.history.fixes = vec![Defect::Kafka1211];
         summary
     });
     assert_has(&report.document.text(), &["repetition", "KAFKA-1211"]);

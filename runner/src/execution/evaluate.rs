@@ -81,7 +81,7 @@ pub(crate) fn checks(
 /// For example, every election before Kafka 0.11 can have one (KAFKA-1211). A loss that follows still fails the run.
 pub(crate) fn excuse_known_risk(check: &mut Check) {
     let is_risk = check.kind == CheckKind::Guarantee && check.is(Property::CandidatesComplete);
-    let is_known = check.cause.is_some_and(Cause::is_known_bug);
+    let is_known = check.cause.and_then(Cause::defect).is_some();
     if is_risk && is_known && check.status == Status::Violated && check.policy.is_none() {
         check.status = Status::Allowed;
         check.policy = Some(Policy::KnownRisk);

@@ -5,17 +5,19 @@
 
 use std::collections::BTreeSet;
 
+use isrlab_protocol::profile::Defect;
+use isrlab_protocol::properties::Property;
 use isrlab_scenarios::ExpectationObserver;
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::event::{NoObserver, Observer, Tee};
 use isrlab_sim::spec::ClusterSpec;
 use isrlab_sim::summary::{METRICS, MetricId, MetricValue, ReadAt, RunSummary, Subset};
-use isrlab_sim::{RunEnd, RunOptions, Simulation, known_bugs, with_fixes};
+use isrlab_sim::{RunEnd, RunOptions, Simulation};
 use serde::{Deserialize, Serialize};
 
 use super::{evaluate, needs_records, settling, unvalidated};
 use crate::verdicts::check::FailedRun;
-use crate::{Cell, Check, Fact, Gate, Outcome, Policy, RunError, Statistic, Status, Strictness};
+use crate::{Cell, Check, Outcome, RunError, Statistic, Strictness};
 
 /// A run that reached its end.
 pub struct Run {
@@ -56,81 +58,12 @@ impl Run {
                 .collect(),
             producers: ProducerRecord::all(cell, &summary),
             checks,
+            reported_bugs: summary.reported_bugs.iter().collect(),
             not_validated: unvalidated::parts(&cell.spec, &summary),
             not_simulated: unvalidated::not_simulated(&cell.spec, &summary),
             files: Vec::new(),
         };
         Run { record, summary }
-    }
-
-    /// Excuses each violation that is gone if the run is repeated with the fix of a bug that `gate` allows.
-    /// Returns `None` if `keep_going` stopped a repetition.
-    ///
-    /// The result decides the exit code, so unlike those of an experiment, these repetitions have no limit.
-    pub(crate) fn excuse_allowed_bugs(
-        mut self,
-        cell: &Cell,
-        gate: &Gate,
-        keep_going: &mut dyn FnMut(SimTime) -> bool,
-    ) -> Option<Self> {
-        let RunRecord {
-            seed,
-            duration_ns,
-            checks,
-            ..
-        } = &mut self.record;
-        let profile = &cell.spec.profile;
-        let has_candidate = checks.iter().any(Check::can_be_unnamed_bug);
-        let bugs = if has_candidate {
-            known_bugs(profile)
-        } else {
-            Vec::new()
-        };
-
-        for bug in bugs {
-            let is_candidate = |check: &Check| {
-                check.can_be_unnamed_bug() && !gate.allows(check) && gate.allows_bug(check, bug)
-            };
-            if !checks.iter().any(is_candidate) {
-                continue;
-            }
-
-            let mut fixed = cell.with_profile(with_fixes(profile, &[bug]));
-            fixed.end_load_at(*duration_ns);
-            // A run that cannot be simulated, or in which isrlab contradicts itself, excuses nothing.
-            let Ok(repetition) = evaluate_run(
-                &fixed,
-                *seed,
-                Sampling::ForChecks,
-                &mut NoObserver,
-                keep_going,
-            ) else {
-                continue;
-            };
-            let repetition = repetition?.record;
-            if repetition.outcome(Strictness::Lenient) == Outcome::Bug {
-                continue;
-            }
-
-            let repeated = repetition.checks;
-            let mut has_excused = false;
-            for check in checks.iter_mut().filter(|check| is_candidate(check)) {
-                if Check::holds_in(&repeated, &check.id) {
-                    check.status = Status::Allowed;
-                    check.policy = Some(Policy::AllowedBug);
-                    check.cause = Some(bug);
-                    has_excused = true;
-                }
-            }
-
-            // The bug also accounts for a run that is cut short only without its fix.
-            let long_enough = Fact::LongEnough.into();
-            if has_excused && Check::holds_in(&repeated, &long_enough) {
-                checks.retain(|check| check.id != long_enough);
-                checks.push(Check::new(long_enough, Status::Held, ""));
-            }
-        }
-        Some(self)
     }
 }
 
@@ -193,6 +126,9 @@ pub struct RunRecord {
     pub producers: Vec<ProducerRecord>,
     /// The checks of the run's properties, invariants, expectations, faults and harms.
     pub checks: Vec<Check>,
+    /// The bugs that the brokers' state has shown, although they violate no guarantee.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) reported_bugs: Vec<Defect>,
     /// The parts of the simulator that the run used, and that were not compared with real Kafka.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub(crate) not_validated: BTreeSet<String>,
@@ -232,10 +168,22 @@ impl RunRecord {
     /// Returns what an experiment must know about this run.
     pub(crate) fn as_failed(&self) -> FailedRun {
         let violated = self.checks.iter().filter(|check| check.has_violation());
+        let causes = violated.clone().filter_map(|check| check.cause?.defect());
+        let losses = violated
+            .clone()
+            .filter(|check| check.is(Property::AcknowledgedIsKept));
+        let loss_settings: Option<Vec<&str>> = losses.map(Check::allowing_setting).collect();
+
         FailedRun {
             seed: self.seed,
             events: self.events,
             violated: violated.map(|check| check.id.clone()).collect(),
+            reported_bugs: causes.chain(self.reported_bugs.clone()).collect(),
+            loss_settings: loss_settings
+                .into_iter()
+                .flatten()
+                .map(String::from)
+                .collect(),
         }
     }
 
@@ -280,23 +228,11 @@ pub enum Sampling {
     ForChecks,
 }
 
-/// Runs a cell with one seed, and evaluates its checks. A failed run is repeated with the fix of each allowed bug.
+/// Runs a cell with one seed, and evaluates its checks.
 ///
 /// # Errors
 /// As for [`simulate`], which also explains `None`.
 pub fn run(
-    cell: &Cell,
-    seed: u64,
-    sampling: Sampling,
-    observer: &mut dyn Observer,
-    keep_going: &mut dyn FnMut(SimTime) -> bool,
-) -> Result<Option<Run>, RunError> {
-    let run = evaluate_run(cell, seed, sampling, observer, keep_going)?;
-    Ok(run.and_then(|run| run.excuse_allowed_bugs(cell, &cell.gate, keep_going)))
-}
-
-/// Simulates a cell with one seed, and evaluates its checks.
-pub(crate) fn evaluate_run(
     cell: &Cell,
     seed: u64,
     sampling: Sampling,

@@ -5,26 +5,31 @@
 //!
 //! 1. a setting of the user is back at its earlier value, or at Kafka's default;
 //! 2. the user's ISR rule is gone;
-//! 3. all known bugs of the version are fixed, and if that helps, each one alone.
+//! 3. some bugs that occurred in the run are fixed.
 //!
+//! The simulator names the causes of violations by the same two rules: [`duration_that_helps`] and [`needed_fixes`].
 //! A change also moves the timing, so it can help by chance. A second failed run confirms it, if the command has one.
 //!
 //! The changed runs of a command are limited by their number and their events. So the result depends neither on the
 //! machine nor on the threads.
 
 use std::collections::BTreeMap;
-use std::ops::Range;
 
+use isrlab_protocol::profile::{Defect, Fix};
+use isrlab_protocol::properties::Property;
 use isrlab_scenarios::{Reversal, Scenario};
-use isrlab_sim::{WORK_PER_CHECK, known_bugs, with_fixes};
+use isrlab_sim::engine::SimDuration;
+use isrlab_sim::spec::ClusterSpec;
+use isrlab_sim::summary::MetricId;
+use isrlab_sim::{Retest, WORK_PER_CHECK, duration_that_helps, needed_fixes};
 use itertools::Itertools;
 
 use crate::execution::fuzz_results::Example;
 use crate::execution::panic::catch_panic;
 use crate::verdicts::check::FailedRun;
-use crate::verdicts::explanation::{Change, Explanation, Remedy, page_of};
+use crate::verdicts::explanation::{Change, Explanation, Remedy};
 use crate::{
-    Cell, Check, CheckId, CheckTotal, Control, Finding, Outcome, Plan, Policy, Results, RunError,
+    Cell, Check, CheckId, CheckTotal, Control, Fact, Finding, Outcome, Plan, Results, RunError,
     Status, parallel, run_unobserved,
 };
 
@@ -41,17 +46,30 @@ struct Variant {
     cell: Cell,
 }
 
+/// One run of a variant.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Repetition {
+    /// The index of the variant.
+    variant: usize,
+    seed: u64,
+    /// The length of the load.
+    duration: SimDuration,
+}
+
+/// A limit or an interrupt has prevented a repetition.
+struct LeftOut;
+
 /// The variants of one cell, and the repetitions so far. The failed checks of the cell share them.
 struct Variants {
+    original: Cell,
     all: Vec<Variant>,
-    /// The number of variants that change a setting or the rule. All fixes come next, and then each single fix.
-    users_count: usize,
-    /// The checks of a variant's run, by the index of the variant and the seed. Empty if it could not be simulated.
-    checks: BTreeMap<(usize, u64), Vec<Check>>,
+    /// The checks of each repetition. Empty if it could not be simulated.
+    checks: BTreeMap<Repetition, Vec<Check>>,
 }
 
 impl Variants {
-    /// Builds the variants of `cell`. The settings are those of `base`, and `reverse` applies one to the cell's scenario.
+    /// Builds the variants of `cell` that undo a change of the user. The settings are those of `base`, and `reverse`
+    /// applies one to the cell's scenario.
     fn of(
         cell: &Cell,
         base: &Scenario,
@@ -65,8 +83,12 @@ impl Variants {
         for reversal in base.reversals(profile).take(REPETITIONS_MAX + 1) {
             let reversed =
                 reverse(&reversal).and_then(|scenario| cell.with_scenario(scenario, profile));
-            let Reversal { key, from, to, .. } = reversal;
-            let change = Change::Setting { key, from, to };
+            let change = Change::Setting {
+                key: reversal.key,
+                from: reversal.from,
+                to: reversal.to,
+                is_lowered: reversal.is_lowered,
+            };
             all.extend(reversed.map(|cell| Variant { change, cell }));
         }
 
@@ -83,54 +105,137 @@ impl Variants {
         for defect in defects.filter(|defect| !defect.is_released()) {
             all.push(Variant {
                 change: Change::WithoutDefect(defect.name().to_owned()),
-                cell: cell.with_profile(own_profile.clone().with_defects(&[], &[defect])),
+                cell: cell.with_profile(own_profile.with_defects(&[], &[defect])),
             });
         }
-        let users_count = all.len();
-
-        let bugs = known_bugs(own_profile);
-        if !bugs.is_empty() {
-            all.push(Variant {
-                change: Change::AllFixes,
-                cell: cell.with_profile(with_fixes(own_profile, &bugs)),
-            });
-        }
-        all.extend(bugs.into_iter().map(|bug| Variant {
-            change: Change::Fix {
-                bug: bug.name().to_owned(),
-                page: page_of(bug),
-            },
-            cell: cell.with_profile(with_fixes(own_profile, &[bug])),
-        }));
 
         Variants {
+            original: cell.clone(),
             all,
-            users_count,
             checks: BTreeMap::new(),
         }
     }
 
-    /// Whether a check was tested and held in a variant's run; `None` if that run was left out.
-    fn holds(&self, variant: usize, seed: u64, id: &CheckId) -> Option<bool> {
-        let checks = self.checks.get(&(variant, seed))?;
-        Some(Check::holds_in(checks, id))
+    /// Returns the indexes of the variants that undo a change of the user, and that could explain `check`.
+    ///
+    /// If the events name a setting, another one could help only by chance.
+    fn undoing(&self, check: &Check, run: &FailedRun) -> Vec<usize> {
+        let named: Vec<&str> = if self.limits_losses(check) {
+            run.loss_settings.iter().map(String::as_str).collect()
+        } else {
+            check.allowing_setting().into_iter().collect()
+        };
+        let is_tried = |variant: &Variant| match &variant.change {
+            Change::Setting { .. } => {
+                let changes =
+                    |name: &&str| differ_in(name, &self.original.spec, &variant.cell.spec);
+                named.is_empty() || named.iter().any(changes)
+            }
+            Change::WithoutRule(_) | Change::WithoutDefect(_) => true,
+            Change::Fixes { .. } => false,
+        };
+        self.all.iter().positions(is_tried).collect()
     }
 
-    /// Returns the name of the allowed bug that excuses a check in a variant's run, if one does.
-    fn excusing_bug(&self, variant: usize, seed: u64, id: &CheckId) -> Option<String> {
-        let mut checks = self.checks.get(&(variant, seed))?.iter();
-        let excused =
-            checks.find(|check| check.id == *id && check.policy == Some(Policy::AllowedBug))?;
-        Some(excused.cause?.name().to_owned())
+    /// Whether `check` is an expectation that failed because records were lost.
+    fn limits_losses(&self, check: &Check) -> bool {
+        let Some(index) = check.id.expectation() else {
+            return false;
+        };
+        let expectation = &self.original.scenario.expectations()[index];
+        let failed_clause = expectation.clause_in_evidence(&check.evidence);
+        failed_clause.is_some_and(|clause| clause.contains(MetricId::RecordsLost.metric().name))
     }
 
-    /// Returns the names of the checks that are violated in a variant's run, but were not in the `original`.
-    fn broken(&self, variant: usize, original: &FailedRun) -> impl Iterator<Item = String> {
-        let checks = self.checks.get(&(variant, original.seed));
-        let broken = checks.into_iter().flatten().filter(|check| {
+    /// Returns the bugs that can have occurred in `run`.
+    ///
+    /// Most fixes change nothing until their bug occurs. If such a fix helps, the bug has occurred.
+    /// A bug whose fix has side effects counts only if the run has reported it.
+    fn suspects(&self, run: &FailedRun) -> Vec<Defect> {
+        let profile = &self.original.spec.profile;
+        let is_suspect = |bug: &Defect| {
+            let is_shown = !bug.fix_has_side_effects() || run.reported_bugs.contains(bug);
+            bug.is_released() && bug.occurs_in(profile) && is_shown
+        };
+        profile.defects.iter().filter(is_suspect).collect()
+    }
+
+    /// Returns the index of the variant with the fixes of these `bugs`, and adds it if it is new.
+    fn fixing(&mut self, bugs: &[Defect]) -> usize {
+        let own_fixes = self.original.scenario.file().fixed.iter().copied();
+        let fixes = own_fixes
+            .filter(|&fix| fix != Fix::None)
+            .chain(bugs.iter().copied().map(Fix::Of));
+        let change = Change::Fixes {
+            bugs: bugs.to_vec(),
+            fixed: fixes.map(Fix::name).join(","),
+        };
+
+        let existing = self.all.iter().position(|variant| variant.change == change);
+        existing.unwrap_or_else(|| {
+            let fixed = self.original.spec.profile.with_defects(&[], bugs);
+            let cell = self.original.with_profile(fixed);
+            self.all.push(Variant { change, cell });
+            self.all.len() - 1
+        })
+    }
+
+    /// Returns the names of the checks that are violated in a repetition, but were not in the `original` run.
+    fn broken(&self, repetition: Repetition, original: &FailedRun) -> impl Iterator<Item = String> {
+        let checks = self.checks.get(&repetition).into_iter().flatten();
+        let broken = checks.filter(|check| {
             check.status == Status::Violated && !original.violated.contains(&check.id)
         });
         broken.map(|check| check.name.clone())
+    }
+}
+
+/// Whether two clusters differ in a setting that can allow a loss.
+///
+/// It compares the values that take effect. For example, `client.version` sets the default of `acks`, and the number
+/// of replicas limits `min.insync.replicas`.
+fn differ_in(setting: &str, first: &ClusterSpec, second: &ClusterSpec) -> bool {
+    let values = |cluster: &ClusterSpec| -> Vec<u32> {
+        let brokers = &cluster.replication;
+        let partitions = cluster.topics.iter().flat_map(|topic| &topic.partitions);
+        match setting {
+            "acks" => {
+                let producers = cluster.producers.iter();
+                producers
+                    .map(|producer| producer.settings.acks as u32)
+                    .collect()
+            }
+            "min.insync.replicas" => partitions
+                .map(|partition| {
+                    partition
+                        .min_isr(brokers)
+                        .min(partition.replicas.len() as u32)
+                })
+                .collect(),
+            "unclean.leader.election.enable" => partitions
+                .map(|partition| partition.allows_unclean_election(brokers).into())
+                .collect(),
+            // An operator's request is no setting.
+            _ => Vec::new(),
+        }
+    };
+    values(first) != values(second)
+}
+
+/// Returns the result of the check with this subject, among the `checks` of a repetition.
+fn retest(checks: &[Check], id: &CheckId) -> Retest {
+    let status_of = |id: &CheckId| {
+        let same = checks.iter().filter(|check| check.id == *id);
+        same.map(|check| check.status).max()
+    };
+
+    // `recovers` needs a quiet time, even if the cluster has come to rest.
+    let can_time_help = *id == Property::Recovers.into()
+        || status_of(&Fact::LongEnough.into()) == Some(Status::NotTested);
+    match status_of(id) {
+        Some(Status::Held) => Retest::Held,
+        Some(Status::NotTested) if can_time_help => Retest::TooShort,
+        _ => Retest::Failed,
     }
 }
 
@@ -157,11 +262,20 @@ impl Experimenter<'_> {
     fn repeat(
         &mut self,
         variants: &mut Variants,
-        indexes: impl Iterator<Item = usize>,
+        indexes: &[usize],
         run: &FailedRun,
+        duration: SimDuration,
     ) {
-        let is_missing = |index: &usize| !variants.checks.contains_key(&(*index, run.seed));
-        let mut missing = Vec::from_iter(indexes.filter(is_missing));
+        let seed = run.seed;
+        let mut missing: Vec<Repetition> = indexes
+            .iter()
+            .map(|&variant| Repetition {
+                variant,
+                seed,
+                duration,
+            })
+            .filter(|repetition| !variants.checks.contains_key(repetition))
+            .collect();
 
         while !missing.is_empty() && self.room_for(run) > 0 {
             // The repetitions of a round share the remaining events equally, so that none depends on another.
@@ -169,18 +283,63 @@ impl Experimenter<'_> {
             let round = Vec::from_iter(missing.drain(..count));
             let events_max = self.events_left / count as u64;
             let results = parallel(self.threads, count, |position| {
-                let cell = &variants.all[round[position]].cell;
-                Ok(Some(repetition(cell, run.seed, events_max, self.control)))
+                let mut cell = variants.all[round[position].variant].cell.clone();
+                cell.end_load_at(duration.as_nanos());
+                Ok(Some(simulate(&cell, seed, events_max, self.control)))
             });
 
             self.repetitions_left -= count;
-            for (index, (events, checks)) in round.into_iter().zip(results.unwrap_or_default()) {
+            for (repetition, (events, checks)) in round.into_iter().zip(results.unwrap_or_default())
+            {
                 self.events_left = self.events_left.saturating_sub(events);
                 variants
                     .checks
-                    .extend(checks.map(|checks| ((index, run.seed), checks)));
+                    .extend(checks.map(|checks| (repetition, checks)));
             }
         }
+    }
+
+    /// Returns the repetition of `run` in which a variant makes `check` hold; `None` if the variant does not help.
+    fn try_variant(
+        &mut self,
+        variants: &mut Variants,
+        variant: usize,
+        check: &Check,
+        run: &FailedRun,
+    ) -> Result<Option<Repetition>, LeftOut> {
+        let repetition = |duration| Repetition {
+            variant,
+            seed: run.seed,
+            duration,
+        };
+        let spec = &variants.original.spec;
+        let duration = duration_that_helps(spec.duration, spec.quiet_time(), |duration| {
+            self.repeat(variants, &[variant], run, duration);
+            let checks = variants.checks.get(&repetition(duration)).ok_or(LeftOut)?;
+            Ok(retest(checks, &check.id))
+        })?;
+        Ok(duration.map(repetition))
+    }
+
+    /// Returns the index of the variant with the fixes that `check` needs in `run`, or else with those of all suspects.
+    /// Returns `None` without a suspect.
+    fn choose_fixes(
+        &mut self,
+        variants: &mut Variants,
+        check: &Check,
+        run: &FailedRun,
+    ) -> Result<Option<usize>, LeftOut> {
+        let suspects = variants.suspects(run);
+        if suspects.is_empty() || !check.can_be_unnamed_bug() {
+            return Ok(None);
+        }
+
+        let needed = needed_fixes(&suspects, |bugs| {
+            let variant = variants.fixing(bugs);
+            Ok(self.try_variant(variants, variant, check, run)?.is_some())
+        })?;
+        let bugs = if needed.is_empty() { suspects } else { needed };
+        Ok(Some(variants.fixing(&bugs)))
     }
 
     /// Explains a check that failed in `runs`, which are one or two.
@@ -211,44 +370,41 @@ impl Experimenter<'_> {
         run: &FailedRun,
         other: Option<&FailedRun>,
     ) -> Explanation {
-        let tried = self.try_changes(variants, check, run);
         let mut explanation = Explanation::default();
 
-        let mut helpful: Vec<usize> = Vec::new();
-        for index in tried {
-            let change = &variants.all[index].change;
-            match variants.holds(index, run.seed, &check.id) {
-                None => explanation.has_left_out = true,
-                Some(false) => explanation.fails_with.push(change.clone()),
-                Some(true) => {
-                    // A single fix says more than all together.
-                    helpful.retain(|&other| variants.all[other].change != Change::AllFixes);
-                    helpful.push(index);
-                }
-            }
+        // These are independent, so they run in parallel. Each choice of fixes depends on the one before.
+        let mut tried = variants.undoing(check, run);
+        let duration = variants.original.spec.duration;
+        self.repeat(variants, &tried, run, duration);
+        match self.choose_fixes(variants, check, run) {
+            Ok(variant) => tried.extend(variant),
+            Err(LeftOut) => explanation.has_left_out = true,
         }
 
-        if let Some(other) = other {
-            self.repeat(variants, helpful.iter().copied(), other);
-        }
-        for index in helpful {
-            let mut remedy = Remedy {
-                change: variants.all[index].change.clone(),
-                seeds: vec![run.seed],
-                unconfirmed_by: None,
-                breaks: Vec::new(),
-                needs_allowed_bug: variants.excusing_bug(index, run.seed, &check.id),
+        for variant in tried {
+            let change = variants.all[variant].change.clone();
+            let mut remedy = match self.try_variant(variants, variant, check, run) {
+                Ok(Some(repetition)) => Remedy {
+                    change,
+                    seeds: vec![run.seed],
+                    unconfirmed_by: None,
+                    breaks: variants.broken(repetition, run).unique().collect(),
+                    longer_duration_ns: (repetition.duration > duration)
+                        .then(|| repetition.duration.as_nanos()),
+                },
+                Ok(None) => {
+                    explanation.fails_with.push(change);
+                    continue;
+                }
+                Err(LeftOut) => {
+                    explanation.has_left_out = true;
+                    continue;
+                }
             };
-            let runs = [run].into_iter().chain(other);
-            let broken = runs.flat_map(|run| variants.broken(index, run));
-            remedy.breaks = broken.unique().collect();
 
             if let Some(other) = other {
-                match variants.holds(index, other.seed, &check.id) {
-                    Some(true) => remedy.seeds.push(other.seed),
-                    Some(false) => remedy.unconfirmed_by = Some(other.seed),
-                    None => explanation.has_left_out = true,
-                }
+                let confirmation = self.confirm(&mut remedy, variants, variant, check, other);
+                explanation.has_left_out |= confirmation.is_err();
             }
             explanation.holds_with.push(remedy);
         }
@@ -264,29 +420,37 @@ impl Experimenter<'_> {
         explanation
     }
 
-    /// Repeats `run` with each change that could explain `check`. Returns the indexes of those variants.
-    fn try_changes(
+    /// Tries the `remedy` of a variant in a second failed run, and adds the result to it.
+    fn confirm(
         &mut self,
+        remedy: &mut Remedy,
         variants: &mut Variants,
+        variant: usize,
         check: &Check,
         run: &FailedRun,
-    ) -> Range<usize> {
-        let all_fixes = variants.users_count;
-        let count = variants.all.len();
-        let first_round = if check.can_be_unnamed_bug() {
-            0..count.min(all_fixes + 1)
-        } else {
-            0..all_fixes
-        };
-        self.repeat(variants, first_round.clone(), run);
-
-        let do_fixes_help = first_round.contains(&all_fixes)
-            && variants.holds(all_fixes, run.seed, &check.id) == Some(true);
-        if !do_fixes_help {
-            return first_round;
+    ) -> Result<(), LeftOut> {
+        // A fix is no evidence in a run without its bug.
+        if let Change::Fixes { bugs, .. } = &remedy.change {
+            let suspects = variants.suspects(run);
+            if !bugs.iter().all(|bug| suspects.contains(bug)) {
+                return Ok(());
+            }
         }
-        self.repeat(variants, all_fixes + 1..count, run);
-        0..count
+
+        let Some(repetition) = self.try_variant(variants, variant, check, run)? else {
+            remedy.unconfirmed_by = Some(run.seed);
+            return Ok(());
+        };
+        remedy.seeds.push(run.seed);
+        if repetition.duration > variants.original.spec.duration {
+            remedy.longer_duration_ns = Some(repetition.duration.as_nanos());
+        }
+        let breaks = remedy
+            .breaks
+            .drain(..)
+            .chain(variants.broken(repetition, run));
+        remedy.breaks = breaks.unique().collect();
+        Ok(())
     }
 }
 
@@ -298,7 +462,7 @@ fn is_same_setting(first: &Change, second: &Change) -> bool {
 }
 
 /// Runs a variant. Returns about how many events that took, and its checks unless it was stopped.
-fn repetition(
+fn simulate(
     cell: &Cell,
     seed: u64,
     events_max: u64,
@@ -448,5 +612,11 @@ fn explain_example(
         reversed.ok()
     };
     let mut variants = Variants::of(&cell, &plan.scenario, plan, reverse);
-    Some(experimenter.explain(&mut variants, check, &[record.as_failed()]))
+    let mut explanation = experimenter.explain(&mut variants, check, &[record.as_failed()]);
+
+    // Users know the seed of the search. A scenario that continues an earlier one simulates with another.
+    for remedy in &mut explanation.holds_with {
+        remedy.seeds = vec![example.seed];
+    }
+    Some(explanation)
 }

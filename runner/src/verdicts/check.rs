@@ -6,6 +6,7 @@
 //!
 //! A [`CheckTotal`] adds up one check over the runs of a *cell*, which are runs that differ only in their seed.
 
+use isrlab_protocol::profile::Defect;
 use isrlab_scenarios::{Expectation, Scenario};
 pub use isrlab_scenarios::{Margin, Status};
 use isrlab_sim::event::Cause;
@@ -95,8 +96,6 @@ pub enum Policy {
     Required,
     /// The violation was not expected, but is allowed by name.
     Allowed,
-    /// The check holds if the run is repeated with the fix of a bug that is allowed. That bug is its cause.
-    AllowedBug,
     /// A known bug of this Kafka version has put records at risk. Their loss would be another check.
     KnownRisk,
     /// The check is about the scenario's own faults, which a search has replaced.
@@ -123,7 +122,7 @@ pub struct Check {
     /// Set if `--require`, `--allow` or the key `allow` applies to it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub policy: Option<Policy>,
-    /// Set if a built-in property is violated, or with [`Policy::AllowedBug`]. A real run may show none.
+    /// Set if a built-in property is violated. A real run may show none.
     #[serde(with = "cause_name")]
     pub cause: Option<Cause>,
     /// The values or the reason behind the status; may be empty. The first line is a summary.
@@ -337,7 +336,7 @@ impl Check {
         let is_about_cluster = self.kind.is_property() || self.kind == CheckKind::Expectation;
         let has_culprit = self
             .cause
-            .is_some_and(|cause| cause.is_known_bug() || cause == Cause::OwnFormula);
+            .is_some_and(|cause| cause.defect().is_some() || cause == Cause::OwnFormula);
         self.status == Status::Violated && is_about_cluster && !has_culprit
     }
 
@@ -346,14 +345,15 @@ impl Check {
         self.can_depend_on_changes() && self.cause.is_none_or(|cause| cause == Cause::Unknown)
     }
 
-    /// Whether the check with this subject was tested and held, among the `checks` of one run.
-    /// It may have held only in a repetition with the fix of an allowed bug.
-    pub(crate) fn holds_in(checks: &[Check], id: &CheckId) -> bool {
-        let mut same = checks.iter().filter(|check| check.id == *id).peekable();
-        same.peek().is_some()
-            && same.all(|check| {
-                check.status == Status::Held || check.policy == Some(Policy::AllowedBug)
-            })
+    /// Returns the name of the setting that allows its violation, such as `acks`.
+    pub(crate) fn allowing_setting(&self) -> Option<&str> {
+        let (name, _) = self
+            .violation
+            .as_ref()?
+            .allowed_by
+            .as_ref()?
+            .split_once('=')?;
+        Some(name)
     }
 
     /// Returns the changes that an experiment has confirmed.
@@ -405,6 +405,10 @@ pub struct FailedRun {
     pub events: u64,
     /// The checks that it violated, even if that is expected or allowed.
     pub violated: Vec<CheckId>,
+    /// The bugs that have caused a violation, or that the brokers' state has shown.
+    pub reported_bugs: Vec<Defect>,
+    /// The names of the settings that allow its lost records; empty unless they allow all of them.
+    pub loss_settings: Vec<String>,
 }
 
 /// One check over all runs of a cell, or a check of the whole command.

@@ -177,6 +177,7 @@ facts! {
     DroppedExpectations, Premise, "the built-in scenario dropped expectations";
     // `isrlab fuzz`.
     RunsCutShort, Premise, "runs that were cut short";
+    RunsWithAllowedViolation, Premise, "runs with an allowed violation";
     ScenarioRefused, Premise, "a scenario could not be simulated";
     ClassicUntested, Premise, "a classic fault sequence was not fully tested";
     RecoveryUntested, Premise, "no run tested recovery";

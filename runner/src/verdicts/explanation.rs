@@ -27,8 +27,8 @@ pub struct Remedy {
     pub unconfirmed_by: Option<u64>,
     /// The names of the properties, invariants and expectations that are violated only with the change.
     pub breaks: Vec<String>,
-    /// The name of an allowed bug, if the check holds only when that is fixed too.
-    pub needs_allowed_bug: Option<String>,
+    /// The length of the load in nanoseconds, if the check was tested only in a longer run.
+    pub longer_duration_ns: Option<u64>,
 }
 
 /// One difference between a run and its repetition.
@@ -43,19 +43,20 @@ pub enum Change {
         from: SettingValue,
         /// The earlier value, if it is known.
         to: Option<SettingValue>,
+        /// Whether `to` is just one less than `from`.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        is_lowered: bool,
     },
     /// The profile lacks the custom ISR rule of this name.
     WithoutRule(String),
     /// The profile lacks this defect, which the user added and no release of Kafka has.
     WithoutDefect(String),
-    /// All known bugs of the version are fixed.
-    AllFixes,
-    /// One known bug is fixed.
-    Fix {
-        /// The name of the bug, as `--allow` takes it.
-        bug: String,
-        /// The [page](page_of) about it.
-        page: String,
+    /// Some known bugs of Kafka are fixed.
+    Fixes {
+        /// The bugs; at least one.
+        bugs: Vec<Defect>,
+        /// The value for `--set fixed=`. It replaces the scenario's value, so it includes that.
+        fixed: String,
     },
 }
 
@@ -71,7 +72,8 @@ impl Explanation {
 /// Returns the page that describes a known bug, as a path in isrlab's repository. It may end with an anchor.
 pub fn page_of(bug: Cause) -> String {
     let page = match bug {
-        Cause::MovingLogEnd => "isr.md",
+        Cause::LastReplicaStanding => "kip-966.md",
+        Cause::Defect(Defect::Kafka4485) => "isr.md",
         Cause::Defect(Defect::MinIsrOfPartition0) => {
             "leads.md#partition-0-caps-the-minimum-of-the-other-partitions"
         }

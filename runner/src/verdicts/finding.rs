@@ -12,7 +12,7 @@ use isrlab_sim::event::Cause;
 use itertools::Itertools;
 use serde::{Deserialize, Serialize};
 
-use crate::{Check, CheckId, CheckKind, Policy, Status};
+use crate::{Check, CheckId, CheckKind, Status};
 
 /// A way to fail. Two runs fail in the same way if they have an equal finding.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -55,14 +55,14 @@ impl Finding {
         })
     }
 
-    /// Like [`Finding::shown_by`], but without a violation that only `violates` with `at` shows, or whose cause only a
-    /// repetition shows. A changed run cannot be searched for those.
+    /// Like [`Finding::shown_by`], but without a violation that only `violates` with `at` shows.
+    /// A changed run cannot be searched for that.
     pub fn of(check: &Check) -> Option<Finding> {
         // `evaluate::add_expected_violation` creates these checks.
         let is_momentary = check.kind == CheckKind::Guarantee
             && check.status == Status::Allowed
             && check.cause.is_none();
-        if is_momentary || check.policy == Some(Policy::AllowedBug) {
+        if is_momentary {
             None
         } else {
             Finding::shown_by(check)

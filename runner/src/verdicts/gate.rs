@@ -6,7 +6,6 @@
 
 use isrlab_protocol::properties::Property;
 use isrlab_scenarios::{ALLOW_ALL, CheckNames, Scenario, UnknownName};
-use isrlab_sim::event::Cause;
 use itertools::Itertools;
 use serde::{Deserialize, Serialize};
 
@@ -93,17 +92,6 @@ impl Gate {
         finding.kind != CheckKind::SelfCheck
             && !self.requires(&finding.property)
             && self.allow.iter().any(matches)
-    }
-
-    /// Whether a violation is excused if it turns out to depend on `bug`.
-    pub(crate) fn allows_bug(&self, check: &Check, bug: Cause) -> bool {
-        let Some(finding) = Finding::shown_by(check) else {
-            return false;
-        };
-        let with_property = format!("{}:{}", finding.property, bug.name());
-        let mut names = self.allow.iter();
-        !self.requires(&finding.property)
-            && names.any(|name| name == bug.name() || *name == with_property)
     }
 
     /// Makes a violation of a required property fail, and excuses an allowed one.

@@ -1,5 +1,6 @@
 //! No self-check fails, and the counts of a run agree with its events.
 
+use isrlab_protocol::profile::Defect;
 use isrlab_scenarios::file::FaultKind;
 use isrlab_sim::event::{Cause, IsrChangeKind, NoObserver};
 use isrlab_sim::summary::RunSummary;
@@ -51,7 +52,7 @@ proptest! {
     fn mild_faults_violate_no_guarantee(case in busy_cluster_with_mild_faults()) {
         let summary = assert_counts_agree(&case);
         // KAFKA-4485 needs no fault. Only the old rule can have that cause.
-        prop_assert_eq!(summary.history.forbidden().find(|violation| violation.cause != Cause::MovingLogEnd), None);
+        prop_assert_eq!(summary.history.forbidden().find(|violation| violation.cause != Cause::Defect(Defect::Kafka4485)), None);
         prop_assert!(summary.isr_expands <= summary.isr_shrinks);
     }
 }

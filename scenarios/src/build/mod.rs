@@ -54,7 +54,7 @@ use std::collections::{BTreeSet, HashSet};
 
 pub(crate) use expect::Origin;
 use isrlab_protocol::Profile;
-use isrlab_protocol::profile::{Defect, Fix};
+use isrlab_protocol::profile::Fix;
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::event::PartitionIndex;
 use isrlab_sim::history::OUTAGE_THRESHOLD;
@@ -245,11 +245,11 @@ impl Blueprint {
     fn adapt_profile(&self, profile: &Profile) -> Result<Profile, Problem> {
         let defects = &self.file.defects;
         if let Some(defect) = defects.iter().find(|defect| !defect.occurs_in(profile)) {
-            let accepted = if *defect == Defect::Kip320FirstTry {
-                "a version up to 2.6"
-            } else {
-                "a later version"
-            };
+            let example = Profile::VERSIONS
+                .into_iter()
+                .rfind(|version| defect.occurs_in(version));
+            let example = example.expect("each defect can occur in some version");
+            let accepted = format!("a version such as {}", example.name());
             let message = format!("{} cannot happen under {}", defect.name(), profile.name());
             return self.root.refuse("defects", message, accepted);
         }

@@ -1,5 +1,6 @@
 //! Which guarantees a run evaluates, and the premises of those of KAFKA-4485.
 
+use isrlab_protocol::profile::Defect;
 use isrlab_protocol::properties::Property::{self, *};
 use isrlab_scenarios::Scenario;
 use isrlab_sim::event::Evaluation::{self, Held, Violated};
@@ -35,7 +36,10 @@ fn result(summary: &RunSummary, property: Property) -> Option<Evaluation> {
 fn only_the_old_rule_removes_a_follower_that_keeps_up() {
     for (profile, expected) in [
         ("kafka-0.8.2", None),
-        ("kafka-0.10.1", Some(Violated(Cause::MovingLogEnd))),
+        (
+            "kafka-0.10.1",
+            Some(Violated(Cause::Defect(Defect::Kafka4485))),
+        ),
         ("proposed-4485", Some(Held)),
         ("kafka-0.10.2", Some(Held)),
         ("kafka-4.4", Some(Held)),
@@ -92,20 +96,16 @@ fn the_checks_of_an_election_count_only_after_one() {
 }
 
 #[test]
-fn a_custom_rule_is_judged_by_what_it_does_on_any_version() {
+fn a_custom_rule_is_judged_on_any_version_and_is_never_a_bug_of_kafka() {
     let old = "'caught.up.now' = 'offset >= leo', 'caught.up.at.previous.fetch' = 'false'";
-    for version in ["kafka-0.8.2", "kafka-4.4"] {
-        for (clauses, cause) in [
-            (old, Cause::MovingLogEnd),
-            ("leaves = 'true'", Cause::Unknown),
-        ] {
+    for version in ["kafka-0.8.2", "kafka-0.10.1", "kafka-4.4"] {
+        for clauses in [old, "leaves = 'true'"] {
             let rule = format!("rule = [{{ name = 'own', {clauses} }}]");
             let summary = run(&format!("{version}+own"), &rule);
-            assert_eq!(
-                result(&summary, StaysInIsr),
-                Some(Violated(cause)),
-                "{version}: {clauses}"
-            );
+            let violations = summary.history.violations.iter();
+            let removals = violations.filter(|violation| violation.property == StaysInIsr);
+            let causes: Vec<Cause> = removals.map(|violation| violation.cause).collect();
+            assert_eq!(causes, vec![Cause::Unknown], "{version}: {clauses}");
         }
     }
 }

@@ -1,5 +1,6 @@
 //! The fixes that docs/findings proposes remove the violations of their defects.
 
+use isrlab_protocol::profile::Defect;
 use isrlab_scenarios::Scenario;
 use isrlab_sim::event::NoObserver;
 
@@ -181,7 +182,7 @@ fn lost_data_is_a_cause_only_if_the_version_cannot_survive_it() {
         ["unknown"]
     );
     let without_elr = format!("settings.\"eligible.leader.replicas.version\" = 0\n{text}");
-    assert_eq!(causes(&without_elr), ["power-loss"]);
+    assert_eq!(causes(&without_elr), ["KIP-966"]);
     let no_intact_replica = text
         .replace("kind = \"pause\"", "kind = \"crash\"")
         .replace("for = ", "\"restart.after\" = ");
@@ -205,4 +206,47 @@ fn a_share_partition_that_forgets_deleted_records_does_not_stall() {
 fn a_producer_that_resolves_an_expired_first_attempt_recovers() {
     let text = include_str!("../../library/open-bugs/expired-first-attempt.toml");
     assert_fixed(text, "expired-first-attempt", "renumbered-duplicates");
+}
+
+/// Common faults, in which no bug does any harm.
+const ORDINARY: &str = r#"
+title = "ordinary faults"
+duration = "170s"
+brokers = 4
+settings = { min.insync.replicas = 2 }
+topic = [{ name = "t", replicas = [1, 2, 3] }]
+producer = [{ name = "app", rate = "2/s", acks = "all" }]
+link.follower.latency = { kind = "uniform", min = "1ms", max = "3ms" }
+fault = [
+    { name = "roll", kind = "rolling-restart", at = "5s", restart.after = "3s" },
+    { name = "crash", kind = "crash", broker = 2, at = "60s", restart.after = "25s" },
+    { name = "pause", kind = "pause", broker = 1, at = "95s", for = "12s" },
+    { name = "move", kind = "reassignment", at = "115s", replicas = [1, 2, 4] },
+    { name = "raise", kind = "min-isr-change", at = "125s", min.insync.replicas = 3 },
+    { name = "bounce", kind = "crash", broker = 4, at = "130s", restart.after = "1s" },
+    { name = "cut", kind = "partition", from = 1, at = "145s", for = "12s" },
+]
+"#;
+
+/// An experiment takes a fix that helps as proof of its bug, unless the fix is known to have side effects.
+#[test]
+fn only_a_fix_with_side_effects_changes_an_ordinary_run() {
+    let scenario = Scenario::parse(ORDINARY, "ordinary.toml").unwrap();
+    for name in ["0.10.1", "1.0", "2.7", "3.3", "3.6-zk", "4.4"] {
+        let profile = format!("kafka-{name}").parse().unwrap();
+        let spec = scenario.cluster_spec(&profile).unwrap();
+        let summary_with = |fixes: &[Defect]| {
+            let mut fixed = spec.clone();
+            fixed.profile = spec.profile.with_defects(&[], fixes);
+            let summary = simulate(&fixed, 1, &mut NoObserver);
+            (summary.events, summary.history.latency)
+        };
+
+        let original = summary_with(&[]);
+        for bug in spec.profile.defects.iter() {
+            if !bug.fix_has_side_effects() {
+                assert_eq!(summary_with(&[bug]), original, "{bug} under {name}");
+            }
+        }
+    }
 }

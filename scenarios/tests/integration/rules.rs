@@ -4,10 +4,12 @@ use std::sync::Arc;
 
 use isrlab_protocol::expression::{Expression, Unit};
 use isrlab_protocol::membership::{Clause, IsrRule};
+use isrlab_protocol::profile::Defect;
 use isrlab_protocol::properties::{Property, Subject};
 use isrlab_protocol::{IsrProfile, Profile};
 use isrlab_scenarios::{OwnRule, RuleFile, Scenario, rule_library};
 use isrlab_sim::engine::SimTime;
+use isrlab_sim::event::Cause;
 use isrlab_sim::event::{Change, Event, IsrChangeKind, Observer};
 use isrlab_sim::summary::{ReadAt, RunSummary};
 use isrlab_sim::{RunOptions, Simulation};
@@ -124,6 +126,12 @@ fn each_printed_rule_gives_the_results_of_the_built_in_one() {
                 history
                     .violations
                     .retain(|violation| is_promised || violation.property != Property::StaysInIsr);
+                // Only Kafka's own rule can be a bug of Kafka.
+                for violation in &mut history.violations {
+                    if isr_profile == IsrProfile::Pre4485 && violation.cause == Cause::Unknown {
+                        violation.cause = Cause::Defect(Defect::Kafka4485);
+                    }
+                }
                 history.evaluations = built_in.1.at(at).history.evaluations.clone();
             };
             align(&mut printed.1, ReadAt::Settled);

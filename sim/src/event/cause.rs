@@ -18,10 +18,8 @@ pub enum Cause {
     PowerLoss,
     /// A broker led without the records of its lost disk.
     DiskLoss,
-    /// Only a fetch at the log end offset counted as caught up (KAFKA-4485).
-    MovingLogEnd,
-    /// A follower joined a new leader's ISR without all committed records (KAFKA-7128).
-    JoinedEarly,
+    /// Without the ELR, the last member of the ISR led after it had lost records. No setting allows that loss.
+    LastReplicaStanding,
     /// A formula of the user computed the lag.
     OwnFormula,
     /// A known bug that the profile has.
@@ -34,14 +32,13 @@ isrlab_protocol::serialize_as! { Cause: |cause| cause.name(); }
 
 impl Cause {
     /// The causes that are not a [`Defect`].
-    pub const GENERAL: [Cause; 9] = [
+    pub const GENERAL: [Cause; 8] = [
         Cause::AcksZero,
         Cause::AcksOne,
         Cause::UncleanElection,
         Cause::PowerLoss,
         Cause::DiskLoss,
-        Cause::MovingLogEnd,
-        Cause::JoinedEarly,
+        Cause::LastReplicaStanding,
         Cause::OwnFormula,
         Cause::Unknown,
     ];
@@ -55,10 +52,15 @@ impl Cause {
 
     /// Whether it is a known bug of Kafka, and not a fault, a setting or the user's own code.
     pub fn is_known_bug(self) -> bool {
-        matches!(
-            self,
-            Cause::Defect(_) | Cause::JoinedEarly | Cause::MovingLogEnd
-        )
+        matches!(self, Cause::Defect(_) | Cause::LastReplicaStanding)
+    }
+
+    /// Returns the bug, if the simulator has a fix for it.
+    pub fn defect(self) -> Option<Defect> {
+        match self {
+            Cause::Defect(defect) => Some(defect),
+            _ => None,
+        }
     }
 
     /// Returns the name of the cause in scenarios and reports.
@@ -101,15 +103,10 @@ impl Cause {
             ),
 
             // Bugs in Kafka, or in the user's own code.
-            Cause::MovingLogEnd => (
-                "KAFKA-4485",
-                "Each fetch read all records, but new ones arrived before the next fetch. In Kafka 0.9.0 to 0.10.1, a \
-                 follower is caught up only if its fetch finds nothing new.",
-            ),
-            Cause::JoinedEarly => (
-                "KAFKA-7128",
-                "A follower joined the ISR of a new leader before it had the records that the former leader committed \
-                 (up to 2.0.0).",
+            Cause::LastReplicaStanding => (
+                "KIP-966",
+                "The last member of the ISR lost records in a power loss or with its disk, and then led without them. \
+                 Eligible leader replicas guard against that. New clusters have them from Kafka 4.1 on.",
             ),
             Cause::OwnFormula => (
                 "own-formula",

@@ -175,10 +175,12 @@ impl HistoryChecker {
             replicas.end_shortages();
         }
 
-        // The status of a real cluster lacks `is_under_min_isr`.
         let members = status
             .replication_factor
             .saturating_sub(status.missing_replicas);
+        replicas.has_last_without_elr = members <= 1 && !self.config.has_elr;
+
+        // The status of a real cluster lacks `is_under_min_isr`.
         let is_short = status.is_under_min_isr || u32::from(members) < replicas.guaranteed_copies();
         let obstacles = Obstacles {
             is_leaderless: status.is_leaderless,

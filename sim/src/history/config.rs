@@ -21,6 +21,8 @@ pub struct CheckerConfig {
     /// If not, a broker's acknowledgement counts as the commit. Outages then count as measured only if all producers
     /// have `acks=all`.
     pub observes_commits: bool,
+    /// Whether the controller keeps eligible leader replicas (KIP-966). This only serves to name a cause.
+    pub has_elr: bool,
     /// All partitions. Events identify a partition by its index here.
     pub partitions: Vec<PartitionInfo>,
     /// All producers. Events identify a producer by its index here.

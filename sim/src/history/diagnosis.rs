@@ -264,9 +264,23 @@ fn blame(loss: &Loss, removed: &Removed) -> Option<Cause> {
         Removal::Reassignment => None,
         Removal::LastIsrMember => Some(Cause::Defect(Defect::Kafka14424)),
         Removal::PowerLoss | Removal::DiskLoss if had_intact && !is_risk_chosen(loss) => None,
+        Removal::PowerLoss | Removal::DiskLoss if led_as_last_member(loss, removed) => {
+            Some(Cause::LastReplicaStanding)
+        }
         Removal::PowerLoss => Some(Cause::PowerLoss),
         Removal::DiskLoss => Some(Cause::DiskLoss),
     }
+}
+
+/// Whether this is the loss of KIP-966. After its `fault`, a broker led as the only member of the ISR, and no setting
+/// allows the loss.
+fn led_as_last_member(loss: &Loss, fault: &Removed) -> bool {
+    let next_leadership = loss.replicas.tenures.iter().find(|tenure| {
+        tenure.begins_to_lead && tenure.broker == fault.broker && tenure.step > fault.step
+    });
+    let was_last = next_leadership
+        .is_some_and(|tenure| tenure.is_last_without_elr && tenure.step <= loss.dropped_at);
+    was_last && allowance(loss).is_none()
 }
 
 /// Returns the `acks` setting as a cause, unless it is `all`.
@@ -279,7 +293,10 @@ fn weak_acks(loss: &Loss) -> Option<Cause> {
 }
 
 fn is_fault(cause: Cause) -> bool {
-    matches!(cause, Cause::DiskLoss | Cause::PowerLoss)
+    matches!(
+        cause,
+        Cause::DiskLoss | Cause::PowerLoss | Cause::LastReplicaStanding
+    )
 }
 
 /// Whether the user accepted losses, by an `acks` setting below `all` or by an unclean election.

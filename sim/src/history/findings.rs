@@ -11,6 +11,7 @@ use super::{
 };
 use crate::engine::{SimDuration, SimTime};
 use crate::event::{Allowance, Cause, Evaluation, Evaluations, PartitionIndex};
+use isrlab_protocol::profile::Defect;
 use isrlab_protocol::properties::Property;
 use isrlab_protocol::{Acks, Offset};
 
@@ -81,7 +82,7 @@ pub struct Findings {
     pub overview: Overview,
     /// The fixed bugs, if this run repeats another to confirm a cause. Callers only get such a run
     /// if a self-check fails in it.
-    pub fixes: Vec<Cause>,
+    pub fixes: Vec<Defect>,
 }
 
 /// A property did not hold in one partition.
@@ -267,7 +268,7 @@ impl Findings {
 
     /// Returns `separator` and a clause that names [`Self::fixes`]; nothing without fixes.
     pub fn repetition_note(&self, separator: &str) -> String {
-        let names = Vec::from_iter(self.fixes.iter().map(|cause| cause.name()));
+        let names = Vec::from_iter(self.fixes.iter().map(|bug| bug.name()));
         match &*names.join(" and ") {
             "" => String::new(),
             names => format!("{separator}in a repetition of the run with {names} fixed"),

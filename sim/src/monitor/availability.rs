@@ -338,6 +338,9 @@ impl Monitor {
             let obstacle = self.partitions[partition].obstacle;
             if current != obstacle.map(|obstacle| (obstacle.reason, obstacle.ends)) {
                 self.report_obstacle(partition, out);
+                if let Some((Unavailability::WaitsForFollower(id), _)) = current {
+                    self.suspect_wait(partition, id, out);
+                }
                 self.partitions[partition].obstacle = current.map(|(reason, ends)| Obstacle {
                     reason,
                     since: now,

@@ -133,8 +133,8 @@ impl Monitor {
             }
             self.record(partition, Property::OneLeaderPerEpoch, !is_shared, out);
         } else {
-            record.end_stall(slot, now, &mut self.stats);
             record.has_resigned |= record.latest == slot;
+            self.end_stall(partition, slot, now);
         }
 
         let leader_epoch = self.partitions[partition].epochs[slot];

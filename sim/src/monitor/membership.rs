@@ -25,8 +25,8 @@ use super::{Monitor, Reporter};
 use crate::engine::SimTime;
 use crate::event::{Cause, Evaluation};
 use isrlab_protocol::controller::PartitionIndex;
-use isrlab_protocol::membership::CaughtUpRule;
 use isrlab_protocol::node::{NodeEvent, REPLICAS_MAX, Replica, clock_ms};
+use isrlab_protocol::profile::Defect;
 use isrlab_protocol::properties::{ObservedFollower, Property, Subject};
 use isrlab_protocol::{FollowerState, Offset, PartitionLeader, ReplicaSet, ReplicaSlot, TimeMs};
 
@@ -393,16 +393,14 @@ impl Monitor {
     /// Returns why a leader has removed a follower that keeps up.
     fn cause_of_removal(&self, replica: &Replica, slot: ReplicaSlot, out: &Reporter<'_>) -> Cause {
         let settings = &out.config.leader;
-        let may_have_old_rule = settings.rules.caught_up == CaughtUpRule::AtLogEnd
-            || out.config.profile.custom.is_some();
+        let has_old_rule = out.config.profile.defects.contains(Defect::Kafka4485);
 
-        // For a lag time, no fetch has started at the log end, and no other has counted. That is no guess, so
-        // the run need not be repeated with the fix.
+        // The old rule removes a follower if none of its fetches has started at the log end within the lag time.
         let last_idle_fetch =
             self.partitions[replica.partition()].membership.followers[slot].last_idle_fetch;
         let caught_up = last_idle_fetch.max(replica.state().follower(slot).last_caught_up);
-        if may_have_old_rule && clock_ms(out.now) - caught_up > settings.lag.time_max {
-            Cause::MovingLogEnd
+        if has_old_rule && clock_ms(out.now) - caught_up > settings.lag.time_max {
+            Cause::Defect(Defect::Kafka4485)
         } else {
             Cause::Unknown
         }

@@ -47,7 +47,8 @@ use crate::spec::ClusterSpec;
 use crate::summary::{ConsumerStats, RunSummary};
 use crate::view::View;
 use isrlab_protocol::controller::{BrokerIndex, PartitionIndex};
-use isrlab_protocol::node::{Body, Broker, Config, Consumer, KnownCause, NodeEvent, Replica};
+use isrlab_protocol::node::{Body, Broker, Config, Consumer, NodeEvent, Replica};
+use isrlab_protocol::profile::Defect;
 use isrlab_protocol::properties::Property;
 use isrlab_protocol::{LogOffsets, Offset, ReplicaSet, ReplicaSlot};
 
@@ -200,15 +201,6 @@ pub(crate) struct Monitor {
     is_fenced: Vec<bool>,
     /// The latest second in which each broker got a fetch response.
     replicated: Vec<ReplicatedBytes>,
-}
-
-impl From<KnownCause> for Cause {
-    fn from(known_cause: KnownCause) -> Self {
-        match known_cause {
-            KnownCause::Defect(defect) => Cause::Defect(defect),
-            KnownCause::JoinedEarly => Cause::JoinedEarly,
-        }
-    }
 }
 
 impl Monitor {
@@ -460,7 +452,7 @@ impl Monitor {
                     start: from,
                     end: to,
                 },
-                cause: known_cause.into(),
+                cause: Cause::Defect(known_cause),
             }),
             NodeEvent::PartitionChanged {
                 partition,
@@ -560,10 +552,10 @@ impl Monitor {
         &mut self,
         partition: PartitionIndex,
         property: Property,
-        known_cause: Option<KnownCause>,
+        known_cause: Option<Defect>,
         out: &mut Reporter<'_>,
     ) {
-        let cause = known_cause.map_or(Cause::Unknown, Cause::from);
+        let cause = known_cause.map_or(Cause::Unknown, Cause::Defect);
         self.partitions[partition]
             .membership
             .on_violation(property, cause);
@@ -723,7 +715,7 @@ impl Monitor {
             self.count_replicas_outside_isr(partition, now);
 
             for slot in 0..view.config.partitions[partition].hosts.len() {
-                self.partitions[partition].end_stall(slot, now, &mut self.stats);
+                self.end_stall(partition, slot, now);
 
                 // The history checker compares this with its own copy of the log.
                 let replica = view.replica(partition, slot);

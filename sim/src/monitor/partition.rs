@@ -17,7 +17,7 @@ use crate::event::{
     Allowance, Candidates, Change, Event, Evidence, IsrAuthor, IsrCause, IsrChange, IsrChangeKind,
     IsrChangeReplica, LeaderChange, Observer, ReplicaSample, Sample, Status,
 };
-use crate::summary::RunSummary;
+use crate::summary::HwPause;
 use isrlab_protocol::controller::PartitionIndex;
 use isrlab_protocol::controller::kraft::{LeaderRecovery, PartitionState};
 use isrlab_protocol::node::{Config, PartitionConfig, REPLICAS_MAX, Replica, clock_ms};
@@ -251,18 +251,6 @@ impl PartitionRecord {
     pub(crate) fn begin_stall(&mut self, slot: ReplicaSlot, now: SimTime) {
         self.behind_since[slot] = self.behind_since[slot].min(now);
     }
-
-    /// Counts a stall of a leader's high watermark, if it lasted long enough.
-    pub(crate) fn end_stall(&mut self, slot: ReplicaSlot, now: SimTime, stats: &mut RunSummary) {
-        let since = std::mem::replace(&mut self.behind_since[slot], NOT_BEHIND);
-        // A difference of times is never negative, so this is 0 for `NOT_BEHIND`.
-        let length = (now - since).as_nanos();
-        stats.hw_pause_max_ns = stats.hw_pause_max_ns.max(length);
-        if length > HW_STALL_THRESHOLD.as_nanos() {
-            stats.hw_stalls += 1;
-            stats.hw_stalled_ns += length;
-        }
-    }
 }
 
 /// Milliseconds since a follower was caught up. Kafka writes 0 and −1 for "never".
@@ -271,6 +259,31 @@ pub(super) fn lag_ms(follower: FollowerState, now: SimTime) -> Option<TimeMs> {
 }
 
 impl Monitor {
+    /// Counts a stall of a leader's high watermark, if it lasted long enough.
+    #[inline]
+    pub(super) fn end_stall(&mut self, partition: PartitionIndex, slot: ReplicaSlot, now: SimTime) {
+        let behind_since = &mut self.partitions[partition].behind_since[slot];
+        let since = std::mem::replace(behind_since, NOT_BEHIND);
+        // A difference of times is never negative, so this is 0 for `NOT_BEHIND`.
+        let length = (now - since).as_nanos();
+
+        let stats = &mut self.stats;
+        stats.hw_pause_max_ns = stats.hw_pause_max_ns.max(length);
+        if length > HW_STALL_THRESHOLD.as_nanos() {
+            stats.hw_stalls += 1;
+            stats.hw_stalled_ns += length;
+        }
+
+        let can_explain_outage = length > self.outage_threshold.as_nanos() / 2;
+        if can_explain_outage && stats.hw_pauses.len() < HwPause::LISTED_MAX {
+            stats.hw_pauses.push(HwPause {
+                partition,
+                slot,
+                time: since..now,
+            });
+        }
+    }
+
     /// Whether any leader of the partition has committed a record.
     pub(crate) fn has_committed(&self, partition: PartitionIndex) -> bool {
         self.partitions[partition].committed > 0

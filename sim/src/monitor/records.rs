@@ -62,8 +62,8 @@ impl Monitor {
         out: &mut Reporter<'_>,
     ) {
         let log = replica.log();
+        self.end_stall(id.partition, replica.slot(), out.now);
         let record = &mut self.partitions[id.partition];
-        record.end_stall(replica.slot(), out.now, &mut self.stats);
         record.committed = record.committed.max(log.high_watermark);
         if log.high_watermark < log.log_end_offset {
             record.behind_since[replica.slot()] = out.now;

@@ -100,10 +100,7 @@ impl Monitor {
     ) -> Option<Defect> {
         let config = out.config;
         let min_isr = self.min_insync_replicas(config, partition);
-        let has_elr = match config.profile.controller {
-            ControllerRules::Kraft(rules) => rules.eligible_leader_replicas,
-            _ => false,
-        };
+        let has_elr = config.profile.has_elr();
         // With `MinIsrOfPartition0`, an ISR as large as the replicas of partition 0 counts as large enough.
         let capped_by = config.partitions[partition].min_isr_capped_by;
         let is_capped = has_elr
@@ -228,6 +225,16 @@ impl Monitor {
                     report(slot, Defect::StaleMinIsr);
                 }
             }
+        }
+    }
+
+    /// Handles a high watermark that begins to wait for the follower with this `broker.id`.
+    /// Only two bugs make it wait for one outside the ISR.
+    pub(super) fn suspect_wait(&mut self, partition: PartitionIndex, id: i32, out: &Reporter<'_>) {
+        let isr = self.ids_of(out.config, partition, self.partitions[partition].isr);
+        if !isr.contains(&id) {
+            let bugs = &mut self.stats.reported_bugs;
+            *bugs = bugs.with(&[Defect::Kafka15021, Defect::ProduceStall]);
         }
     }
 

@@ -267,9 +267,7 @@ impl ClusterSpec {
     /// Returns the `min.insync.replicas` of each partition at the start, capped by its number of replicas.
     pub fn effective_min_isrs(&self) -> impl Iterator<Item = usize> {
         self.partitions().map(|partition| {
-            let setting = partition
-                .min_insync_replicas
-                .unwrap_or(self.replication.min_insync_replicas);
+            let setting = partition.min_isr(&self.replication);
             partition.replicas.len().min(setting as usize)
         })
     }
@@ -531,6 +529,12 @@ pub struct PartitionSpec {
 }
 
 impl PartitionSpec {
+    /// Returns `min.insync.replicas` at time 0: its own value, or else that of the brokers.
+    pub fn min_isr(&self, settings: &ReplicationSettings) -> u32 {
+        self.min_insync_replicas
+            .unwrap_or(settings.min_insync_replicas)
+    }
+
     /// Returns its `unclean.leader.election.enable` on brokers with these settings.
     pub fn allows_unclean_election(&self, settings: &ReplicationSettings) -> bool {
         self.unclean_leader_election

@@ -34,6 +34,7 @@ use crate::engine::{SimDuration, SimTime};
 use crate::event::{PartitionIndex, ResourceUsage};
 use crate::history::Findings;
 use isrlab_protocol::client::ProducerTimeout;
+use isrlab_protocol::profile::Defects;
 use isrlab_protocol::quota::ThrottleSide;
 use isrlab_protocol::timestamp::{NO_TIMESTAMP, SentRecord};
 use isrlab_protocol::{ProduceError, TimeMs};
@@ -101,6 +102,8 @@ pub struct RunSummary {
     /// The longest time in which a high watermark stood still below the log end offset, in nanoseconds.
     /// It can be too short for a stall.
     pub hw_pause_max_ns: u64,
+    /// The first [`HwPause::LISTED_MAX`] such times that exceeded half the outage threshold.
+    pub hw_pauses: Vec<HwPause>,
     /// The most records of a leader's log that a follower lacked.
     pub lag_messages_max: i64,
     /// Whether the replicas outside their ISRs were falling further behind.
@@ -135,6 +138,8 @@ pub struct RunSummary {
     pub leader_changes: u64,
     /// The longest controlled shutdown, including an unfinished one, nanoseconds.
     pub shutdown_max_ns: u64,
+    /// The bugs that the brokers' state has shown, although they violate no guarantee.
+    pub reported_bugs: Defects,
     /// Times a broker was fenced.
     pub brokers_fenced: u64,
     /// Times a broker's registration or controlled shutdown timed out.
@@ -194,6 +199,22 @@ pub struct CatchUp {
     pub bytes_max: u64,
     /// For each partition, whether it ever lacked a replica in its ISR, or was reassigned.
     pub was_out_of_sync: Vec<bool>,
+}
+
+/// A period in which a leader had uncommitted records, and its high watermark stood still.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct HwPause {
+    /// The partition whose records waited.
+    pub partition: PartitionIndex,
+    /// The leader's index in the partition's assignment.
+    pub slot: usize,
+    /// From the append or the last movement to the next movement, or to the end of the leadership.
+    pub time: Range<SimTime>,
+}
+
+impl HwPause {
+    /// Bounds the memory of [`RunSummary::hw_pauses`].
+    pub const LISTED_MAX: usize = 100_000;
 }
 
 /// A wait in a producer that has ended. Waits are ordered by partition, and then by time.

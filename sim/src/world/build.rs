@@ -338,6 +338,7 @@ impl Cluster {
             quiet_time: spec.quiet_time(),
             outage_threshold: spec.outage_threshold,
             observes_commits: true,
+            has_elr: spec.profile.has_elr(),
             partitions: partitions.collect(),
             producers: producers.collect(),
             faults: spec
@@ -561,9 +562,7 @@ fn config(spec: &ClusterSpec) -> Config {
             } = topic.batch_limits(&settings);
             partitions.push(PartitionConfig {
                 hosts: hosts.collect(),
-                min_insync_replicas: partition
-                    .min_insync_replicas
-                    .unwrap_or(settings.min_insync_replicas),
+                min_insync_replicas: partition.min_isr(&settings),
                 min_isr_capped_by: is_capped.then_some(first),
                 unclean_leader_election: partition.allows_unclean_election(&settings),
                 fetcher,

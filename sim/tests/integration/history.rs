@@ -52,6 +52,7 @@ impl Script {
             quiet_time: ms(60_000),
             outage_threshold: ms(1_000),
             observes_commits,
+            has_elr: true,
             partitions: vec![PartitionInfo {
                 brokers: vec![1, 2, 3],
                 min_insync_replicas: 2,
@@ -332,7 +333,7 @@ fn a_cause_is_named_only_for_the_records_that_it_affected() {
     script.event(Evidence::AssumedReplicated {
         replica: replica(3),
         span: first,
-        cause: Cause::JoinedEarly,
+        cause: Cause::Defect(Defect::Kafka7128),
     });
     script.event(RecordEvent::Read {
         consumer: 0,
@@ -344,9 +345,9 @@ fn a_cause_is_named_only_for_the_records_that_it_affected() {
     assert_eq!(
         script.violations(),
         [
-            (kept, Cause::JoinedEarly, None),
+            (kept, Cause::Defect(Defect::Kafka7128), None),
             (kept, Cause::Unknown, None),
-            (read, Cause::JoinedEarly, None)
+            (read, Cause::Defect(Defect::Kafka7128), None)
         ]
     );
 }

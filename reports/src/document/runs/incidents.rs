@@ -11,7 +11,7 @@ use crate::document::{Block, Cell};
 use crate::group::grouped;
 use crate::human::{self, ms};
 use crate::narrator::explain_timeout;
-use crate::run_log::{Details, Episode, Impact, Incident, Reason, Role, RunDetails};
+use crate::run_log::{Details, Episode, Impact, Incident, Reason, RunDetails};
 
 /// The maximum number of partitions that a row names.
 const NAMES_MAX: usize = 2;
@@ -63,22 +63,20 @@ pub(crate) fn answer(details: &Details, which_run: &str) -> Option<String> {
         text += &format!(" under {}", run.spec.profile.name());
     }
 
-    // The faults continue that sentence. Each other reason gets its own.
-    let (faults, others): (Vec<_>, Vec<_>) = episode
-        .impact
-        .reasons
-        .iter()
-        .cloned()
-        .partition(|reason| reason.role() == Role::Fault);
-    match &faults[..] {
-        [] => {}
-        [only] => text += &format!(", {only}"),
-        all => text += &format!(", during {} faults", all.len()),
+    match &episode.impact.main_reason {
+        Some(fault @ Reason::DuringFault(_)) => text += &format!(", {fault}"),
+        Some(reason) => {
+            text += &format!(". {}", human::capitalized(&reason.clause(&incident.events)))
+        }
+        None => {}
     }
-    let sentences = others
-        .iter()
-        .map(|reason| human::capitalized(&reason.clause(&incident.events)));
-    Some([text].into_iter().chain(sentences).join(". "))
+
+    // Without this, the outage would seem to affect every producer.
+    let mut reasons = episode.impact.reasons.iter();
+    if let Some(producers) = reasons.find(|reason| matches!(reason, Reason::Only(_))) {
+        text += &format!(". {}", human::capitalized(&producers.clause(&[])));
+    }
+    Some(text)
 }
 
 /// Says when and why the first broker of a run gave up, without the final full stop.
@@ -95,6 +93,28 @@ pub(crate) fn broker_timeout(details: &Details) -> Option<String> {
             text += &format!(" under {}", run.spec.profile.name());
         }
         Some(format!("{text}. {reason}"))
+    })
+}
+
+/// Says that running brokers were fenced, if their heartbeats are too rare to keep a session alive.
+pub(crate) fn rare_heartbeats(details: &Details) -> Option<String> {
+    details.runs.iter().find_map(|run| {
+        let interval = run.spec.replication.broker_heartbeat_interval;
+        let timeout = run.spec.replication.broker_session_timeout;
+        if interval < timeout || run.spec.profile.controller.has_zookeeper() {
+            return None;
+        }
+
+        let fencings = run.log.fencings_of_running_brokers();
+        (!fencings.is_empty()).then(|| {
+            format!(
+                "running brokers were fenced {}, because broker.heartbeat.interval.ms ({}) is not below \
+                 broker.session.timeout.ms ({})",
+                human::counted(fencings.len(), "time"),
+                human::length(interval),
+                human::length(timeout)
+            )
+        })
     })
 }
 

@@ -248,6 +248,7 @@ fn events(details: &Details, run: &str) -> impl Iterator<Item = String> {
     let of_run = move |clause: String| format!("{run}{clause}");
     chain!(
         incidents::broker_timeout(details).map(of_run),
+        incidents::rare_heartbeats(details).map(of_run),
         incidents::answer(details, run),
         lag::unprocessed(details).into_iter().map(of_run)
     )

@@ -8,7 +8,7 @@ use isrlab_protocol::properties::Property;
 use isrlab_runner::folder::Folder;
 use isrlab_runner::fuzz::{ClassicResult, Example};
 use isrlab_runner::{
-    Change, CheckId, CheckKind, CheckTotal, Fact, Finding, Outcome, Policy, Results, Status, quoted,
+    CheckId, CheckKind, CheckTotal, Fact, Finding, Outcome, Policy, Results, Status, quoted,
 };
 use isrlab_scenarios::ALLOW_ALL;
 use isrlab_sim::event::Cause;
@@ -366,9 +366,10 @@ fn commands(results: &Results, findings: &[Found<'_>], folder: Option<&Folder>) 
     let failures = findings.iter().filter(|found| {
         found.worst().outcome == Outcome::Failed && !found.worst().check.is_required()
     });
+    // To allow any other cause would hide what the search is for.
     let options = failures
-        .flat_map(|found| named_bugs(found))
-        .map(|name| format!("--allow {}", quoted(name)))
+        .filter_map(|found| found.finding.cause.filter(|cause| cause.is_known_bug()))
+        .map(|bug| format!("--allow {}", quoted(bug.name())))
         .unique()
         .join(" ");
     if !options.is_empty() {
@@ -417,6 +418,15 @@ fn example_commands(results: &Results, saved: &SavedExample<'_>, folder: &Folder
 fn coverage(results: &Results) -> Vec<Block> {
     let mut blocks = vec![Block::verbose([coverage_counts(results)])];
     blocks.extend(omitted_faults(results));
+
+    let excused = results.about(Fact::RunsWithAllowedViolation);
+    let excused_runs: u64 = excused.map(|total| total.runs).sum();
+    if excused_runs > 0 {
+        blocks.push(Block::Text(format!(
+            "{} had a violation that you allow, and so did not test your expectations.",
+            counted(excused_runs, "run")
+        )));
+    }
     blocks
 }
 
@@ -509,16 +519,4 @@ fn omitted_faults(results: &Results) -> Vec<Block> {
     let names = replaced.map(|total| &total.check.name).unique();
     blocks.extend(names.map(|name| Block::Text(format!("So \"{name}\" does not apply."))));
     blocks
-}
-
-/// Returns the bugs of Kafka that explain a finding. To allow any other cause would hide what the search is for.
-fn named_bugs<'a>(found: &Found<'a>) -> Vec<&'a str> {
-    let cause = found.finding.cause.filter(|cause| cause.is_known_bug());
-    let totals = found.totals.iter();
-    let changes = totals.flat_map(|total| total.check.confirmed_changes());
-    let fixed = changes.filter_map(|change| match change {
-        Change::Fix { bug, .. } => Some(bug.as_str()),
-        _ => None,
-    });
-    chain!(cause.map(Cause::name), fixed).collect()
 }

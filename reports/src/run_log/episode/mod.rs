@@ -11,8 +11,8 @@ use std::ops::Range;
 
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::BrokerChangeKind;
+pub(crate) use reason::Reason;
 pub use reason::describe_outage;
-pub(crate) use reason::{Reason, Role};
 
 use super::partition::PartitionHistory;
 
@@ -42,13 +42,13 @@ pub(crate) struct Impact {
     pub unavailable_ns: u64,
     /// An outage had not ended when the run did.
     pub is_open: bool,
-    /// The longest uninterrupted time for which the brokers' state explains a wait.
-    pub(super) explained_ns: u64,
+    /// The reason that covers more than half of that outage.
+    pub main_reason: Option<Reason>,
     /// The longest wait of a record; 0 if none was delayed.
     pub wait_ns: u64,
     /// The reasons for the unavailability and the waits, in the order of [`Impact::sort_reasons`].
     pub reasons: Vec<Reason>,
-    /// The time that records waited for each reason. Of several episodes, the longest time counts.
+    /// The time that records waited for each reason. Of several outages, the longest time counts.
     pub(super) wait_ns_by_reason: BTreeMap<Reason, u64>,
     /// Failed attempts to send a batch, by Kafka's name for the error.
     pub errors: BTreeMap<&'static str, u64>,
@@ -70,8 +70,10 @@ impl Impact {
     /// Merges another impact into this one. The time covers both, counts add up, and of each length the longer stays.
     pub(super) fn add(&mut self, other: &Impact) {
         self.time = self.time.start.min(other.time.start)..self.time.end.max(other.time.end);
-        self.unavailable_ns = self.unavailable_ns.max(other.unavailable_ns);
-        self.explained_ns = self.explained_ns.max(other.explained_ns);
+        if other.unavailable_ns > self.unavailable_ns {
+            self.unavailable_ns = other.unavailable_ns;
+            self.main_reason = other.main_reason.clone();
+        }
         self.wait_ns = self.wait_ns.max(other.wait_ns);
 
         for reason in &other.reasons {
@@ -98,16 +100,13 @@ impl Impact {
         }
     }
 
-    /// Adds a reason, and `ns` to the time that records waited for it.
-    pub(super) fn add_wait(&mut self, reason: Reason, ns: u64) {
-        self.add_reason(reason.clone());
-        *self.wait_ns_by_reason.entry(reason).or_default() += ns;
-    }
-
-    /// Sorts the reasons by their [`Role`], and then puts the longest wait first.
+    /// Puts the faults first, then the other reasons from the longest wait to the shortest, and the producers last.
     pub(super) fn sort_reasons(&mut self) {
-        self.reasons
-            .sort_by_key(|reason| (reason.role(), Reverse(self.wait_ns_by_reason.get(reason))));
+        self.reasons.sort_by_key(|reason| match reason {
+            Reason::DuringFault(_) | Reason::AfterFault(_) => (0, Reverse(None)),
+            Reason::Only(_) => (2, Reverse(None)),
+            _ => (1, Reverse(self.wait_ns_by_reason.get(reason))),
+        });
     }
 
     /// Combines the impacts of episodes.
@@ -121,7 +120,7 @@ impl Impact {
         // A `Reason::Only` names the only producers that waited. It is false if others waited in another episode.
         let outages = impacts.iter().filter(|impact| impact.unavailable_ns > 0);
         sum.reasons.retain(|reason| {
-            reason.role() != Role::Clients
+            !matches!(reason, Reason::Only(_))
                 || outages
                     .clone()
                     .all(|impact| impact.reasons.contains(reason))
@@ -135,11 +134,6 @@ impl Impact {
 impl Episode {
     pub(crate) fn has_leader_change(&self) -> bool {
         self.leaders.len() > 1
-    }
-
-    /// Returns the leader at the start; `None` if the partition had none.
-    pub(super) fn first_leader(&self) -> Option<i32> {
-        self.leaders[0]
     }
 
     /// Creates an episode of the partition `name`, with the leaders that it had during the impact.

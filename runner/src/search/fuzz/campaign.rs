@@ -29,10 +29,9 @@ use super::length::{Extension, has_steady_load, shorten};
 use super::{Corpus, Coverage, Generator, Visit};
 use crate::execution::fuzz_results::{ClassicResult, Example};
 use crate::execution::panic::{Panic, catch_panic};
-use crate::execution::run::evaluate_run;
 use crate::{
     Cell, Check, CheckId, CheckKind, CheckTotal, ClassicsProgress, Control, Fact, Finding,
-    Finished, Outcome, PartSizes, Parts, Plan, Progress, Run, RunError, Sampling, Status,
+    Finished, Outcome, PartSizes, Parts, Plan, Policy, Progress, Run, RunError, Sampling, Status,
     Strictness, parallel,
 };
 
@@ -646,7 +645,7 @@ impl Campaign {
         let scenario = &cell.scenario;
         let mut coverage = Coverage::default();
         let mut exposure = Exposure::default();
-        let run = evaluate_run(
+        let run = crate::run(
             cell,
             scenario.seed(),
             Sampling::ForChecks,
@@ -654,7 +653,6 @@ impl Campaign {
             &mut |_| keep_going(),
         )?;
         let gate = plan.gate.with_scenario(&plan.scenario);
-        let run = run.and_then(|run| run.excuse_allowed_bugs(cell, &gate, &mut |_| keep_going()));
         let Some(mut run) = run else {
             return Ok(None);
         };
@@ -670,6 +668,7 @@ impl Campaign {
                 checks.push(check);
             }
         }
+        skip_expectations_after_allowed_violation(&mut checks);
 
         Ok(Some(Attempt {
             checks,
@@ -686,6 +685,29 @@ impl Campaign {
 
 /// [`Campaign::simulate`], or its replacement in a test.
 type Simulate = fn(&Campaign, &Plan, &Cell, &dyn Fn() -> bool) -> Result<Option<Attempt>, RunError>;
+
+/// Leaves the expectations of a run untested if `--allow` or `allow` excuses a violation in it.
+///
+/// That violation can break any expectation, and the user has accepted it. A loss that the settings allow is
+/// what an expectation is there to find, so it does not count.
+fn skip_expectations_after_allowed_violation(checks: &mut Vec<Check>) {
+    let has_allowed_violation = checks.iter().any(|check| {
+        check.policy == Some(Policy::Allowed)
+            && matches!(check.kind, CheckKind::Guarantee | CheckKind::Invariant)
+    });
+    let is_expectation = |check: &Check| check.id.expectation().is_some();
+    if !has_allowed_violation || !checks.iter().any(is_expectation) {
+        return;
+    }
+
+    for check in checks.iter_mut().filter(|check| is_expectation(check)) {
+        check.status = Status::NotTested;
+        check.policy = None;
+        check.margins.clear();
+        check.evidence = "the run has a violation that you allow".to_owned();
+    }
+    checks.push(Check::new(Fact::RunsWithAllowedViolation, Status::Held, ""));
+}
 
 /// Adapts the check of a random scenario to the plan; `None` if a search ignores the check.
 ///

@@ -50,9 +50,9 @@ pub struct ClientRules {
     /// of the defect `expired-first-attempt`.
     pub(crate) resolves_first_attempts: bool,
     /// A batch of several records that is too large for the leader is split (KIP-126, 0.11 on).
-    pub(crate) splits_batches: bool,
+    pub splits_batches: bool,
     /// A second split halves a batch (4.2 on). Otherwise the parts have up to `batch.size` bytes again.
-    pub(crate) halves_batches: bool,
+    pub halves_batches: bool,
     /// The client is librdkafka. A request has one partition, and a batch takes only the memory of its records.
     /// This client also has its own [timeouts](ProducerSettings::response_timeout).
     pub is_librdkafka: bool,

@@ -112,7 +112,7 @@ pub enum NodeEvent<'a> {
         /// The offset after the last one in doubt.
         to: Offset,
         /// Why the assumption can be wrong.
-        known_cause: KnownCause,
+        known_cause: Defect,
     },
 
     /// A broker begins the first read for a follower's fetch.
@@ -249,17 +249,8 @@ pub enum NodeEvent<'a> {
         /// The guarantee or self-check that failed.
         property: Property,
         /// The explanation, if the node has one.
-        known_cause: Option<KnownCause>,
+        known_cause: Option<Defect>,
     },
-}
-
-/// The known reason for a node's wrong assumption.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum KnownCause {
-    /// A defect of the simulated version.
-    Defect(Defect),
-    /// A follower joined the ISR below the start of the leader's epoch.
-    JoinedEarly,
 }
 
 /// Why a log lost records.

@@ -29,9 +29,15 @@ described_enum! {
     Kafka3410, "KAFKA-3410",
         "Without unclean elections a broker halts when its log is longer than its leader's, instead of \
          truncating it.";
+    Kafka4485, "KAFKA-4485",
+        "Each fetch read all records, but new ones arrived before the next fetch. In Kafka 0.9.0 to 0.10.1, a \
+         follower is caught up only if its fetch finds nothing new.";
     Kafka6361, "KAFKA-6361",
         "After several quick elections a follower keeps records that its leader does not have, because the \
          leader only says where an epoch ends, not which one it knows (KIP-279).";
+    Kafka7128, "KAFKA-7128",
+        "A follower joined the ISR of a new leader before it had the records that the former leader committed \
+         (up to 2.0.0).";
     Kafka7164, "KAFKA-7164",
         "A follower that missed an epoch does not truncate if its leader is the same as before.";
     Kafka7395, "KAFKA-7395",
@@ -203,6 +209,37 @@ impl Defect {
         )
     }
 
+    /// Returns the defects that a fix of this one also removes, because it builds on their fixes.
+    pub(super) fn fix_includes(self) -> &'static [Defect] {
+        use Defect::*;
+        match self {
+            // Each of these fixes selects the next ISR profile, or the next rule for truncation.
+            Kafka7128 => &[Kafka4485],
+            Kafka6361 => &[Kafka1211],
+            Kafka7395 => &[Kafka1211, Kafka6361, Kafka7415],
+            _ => &[],
+        }
+    }
+
+    /// Whether its fix also changes runs in which the bug never occurs, for example by adding a request.
+    ///
+    /// Such a fix can help by moving the timing. So only a node's report shows that the bug occurred.
+    pub fn fix_has_side_effects(self) -> bool {
+        use Defect::*;
+        matches!(
+            self,
+            Kafka1211
+                | Kafka4485
+                | Kafka6361
+                | Kafka7128
+                | Kafka7395
+                | Kafka15021
+                | ProduceStall
+                | StaleMinIsr
+                | UnregisteredLeader
+        )
+    }
+
     /// Whether the simulator can reproduce this defect under a profile, because that has the affected mechanism.
     /// `profile.defects` says whether the defect is switched on.
     pub fn occurs_in(self, profile: &Profile) -> bool {
@@ -222,6 +259,9 @@ impl Defect {
             | Defect::ExpiredFirstAttempt
             | Defect::RebootstrapDuplicates
             | Defect::RenumberedDuplicates => true,
+
+            // These two belong to an ISR profile, so a scenario can only fix them.
+            Defect::Kafka4485 | Defect::Kafka7128 => profile.defects.contains(self),
 
             Defect::StaleFetchOffset => profile.new_leader_reset != NewLeaderReset::FetchTimeNow,
             Defect::StaleMinIsr | Defect::ClearedElr => {
@@ -333,8 +373,10 @@ crate::scalar! {
 }
 
 /// A set of defects, stored as a bit mask with one bit per [`Defect`] variant.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Defects(u64);
+
+const _: () = assert!(Defect::ALL.len() <= u64::BITS as usize);
 
 impl Defects {
     pub(crate) const NONE: Defects = Defects(0);
@@ -351,7 +393,8 @@ impl Defects {
     }
 
     /// Returns this set plus the defects `added`.
-    pub(crate) const fn with(mut self, added: &[Defect]) -> Defects {
+    #[must_use]
+    pub const fn with(mut self, added: &[Defect]) -> Defects {
         // A `const fn` cannot have a `for` loop.
         let mut index = 0;
         while index < added.len() {

@@ -224,7 +224,19 @@ impl Profile {
     /// Returns the profile of a bare ISR profile. All of them have the defaults of 0.11, so that a
     /// comparison shows only the effect of the ISR profile.
     pub fn of_isr(isr_profile: IsrProfile) -> Profile {
+        let base = Profile::named("kafka-0.11.0");
+        let defects = match isr_profile {
+            IsrProfile::Pre4485 => base.defects.with(&[Defect::Kafka4485]),
+            IsrProfile::MaxMessages | IsrProfile::Proposed4485 | IsrProfile::Post4485 => {
+                base.defects
+            }
+            IsrProfile::EpochStart | IsrProfile::EqualLeo => {
+                base.defects.without(&[Defect::Kafka7128])
+            }
+        };
+
         Profile {
+            defects,
             name: isr_profile.name(),
             version: None,
             changes: "",
@@ -238,7 +250,7 @@ impl Profile {
             fetch_size_rule: FetchSizeRule::FirstRecordAlways,
             // These have every released setting, and like 0.11 no limit by default.
             timestamp_rules: Some(TimestampRules::V3_6),
-            ..Profile::named("kafka-0.11.0")
+            ..base
         }
     }
 
@@ -294,14 +306,30 @@ impl Profile {
     }
 
     /// Returns the profile with the defects `added` and without the defects `fixed`.
+    ///
+    /// A fix includes the fixes that it builds on. For example, that of KAFKA-7395 also removes KAFKA-1211.
     pub fn with_defects(&self, added: &[Defect], fixed: &[Defect]) -> Profile {
-        let defects = self.defects.with(added).without(fixed);
-        Profile {
+        let mut defects = self.defects.with(added).without(fixed);
+        for defect in fixed {
+            defects = defects.without(defect.fix_includes());
+        }
+
+        let mut profile = Profile {
             defects,
             controller: self.controller_with(defects),
             follower_truncation: self.truncation_with(defects),
             ..self.clone()
+        };
+
+        let is_removed = |defect| self.defects.contains(defect) && !defects.contains(defect);
+        if is_removed(Defect::Kafka4485) {
+            profile.isr_profile = IsrProfile::Post4485;
+            profile.new_leader_reset = IsrProfile::Post4485.original_leader_reset();
         }
+        if is_removed(Defect::Kafka7128) {
+            profile.isr_profile = IsrProfile::EpochStart;
+        }
+        profile
     }
 
     /// Returns the rules of this version's controller, adjusted to have these defects.
@@ -378,6 +406,11 @@ impl Profile {
         // An old version with all these defects fixed gets the first rule that has none of them.
         self.follower_truncation
             .max(FollowerTruncation::SharedEpochEndFenced)
+    }
+
+    /// Whether eligible leader replicas (KIP-966) are switched on.
+    pub fn has_elr(&self) -> bool {
+        matches!(self.controller, ControllerRules::Kraft(rules) if rules.eligible_leader_replicas)
     }
 
     /// Whether the version can have eligible leader replicas: 4.0 and later, and the preview in 3.9.

@@ -1,7 +1,6 @@
 //! Reads from a profile the facts that decide which properties its Kafka version promises.
 
 use super::{Defect, FollowerTruncation, Profile};
-use crate::controller::ControllerRules;
 use crate::membership::IsrProfile;
 use crate::properties::Subject;
 
@@ -13,7 +12,7 @@ impl Subject {
         Subject {
             has_custom_rule: profile.custom.is_some(),
             has_zookeeper: profile.controller.has_zookeeper(),
-            has_elr: matches!(profile.controller, ControllerRules::Kraft(rules) if rules.eligible_leader_replicas),
+            has_elr: profile.has_elr(),
             has_fenced_truncation: profile.follower_truncation
                 >= FollowerTruncation::SharedEpochEndFenced,
             retention_keeps_uncommitted: profile.retention_keeps_uncommitted,

@@ -87,8 +87,8 @@ const OLDEST: Profile = Profile {
     retries_at_heartbeat_interval: false,
     sends_leader_hints: false,
     defects: Defects::NONE.with(&[
-        Kafka1211, Kafka2143, Kafka2729, Kafka3410, Kafka6361, Kafka7164, Kafka7395, Kafka7415,
-        Kafka8733,
+        Kafka1211, Kafka2143, Kafka2729, Kafka3410, Kafka6361, Kafka7128, Kafka7164, Kafka7395,
+        Kafka7415, Kafka8733,
     ]),
     defaults: ReplicationSettings::OLDEST,
 };
@@ -106,7 +106,7 @@ impl Profile {
                 controller = zookeeper(0, 9);
                 isr_profile = IsrProfile::Pre4485;
                 new_leader_reset = NewLeaderReset::KeepTimes;
-                defects = profile.defects.with(&[StaleFetchOffset]).without(&[Kafka2143]);
+                defects = profile.defects.with(&[Kafka4485, StaleFetchOffset]).without(&[Kafka2143]);
             }
             "kafka-0.10.0", "No change to replication.", {
                 controller = zookeeper(0, 10);
@@ -129,7 +129,7 @@ impl Profile {
                              watermark also waits for caught-up replicas outside the ISR.", {
                 isr_profile = IsrProfile::Post4485;
                 new_leader_reset = NewLeaderReset::IsrNow;
-                defects = profile.defects.with(&[ProduceStall, UnassignedIsrMember]);
+                defects = profile.defects.with(&[ProduceStall, UnassignedIsrMember]).without(&[Kafka4485]);
             }
             "kafka-0.11.0", "A follower truncates to the end of its latest leader epoch instead of its high \
                              watermark (KIP-101), and receives whole batches. Unclean leader election is off by \
@@ -161,7 +161,7 @@ impl Profile {
             "kafka-2.0.1", "A follower joins the ISR only after it has reached the start of the current leader \
                             epoch (KAFKA-7128).", {
                 isr_profile = IsrProfile::EpochStart;
-                defects = profile.defects.without(&[Kafka3410, Kafka7164, Kafka7415]);
+                defects = profile.defects.without(&[Kafka3410, Kafka7128, Kafka7164, Kafka7415]);
             }
             "kafka-2.1", "A follower at the log end stays in the ISR even if it has not fetched for a while. \
                           Fetches carry the leader epoch (KIP-320).", {

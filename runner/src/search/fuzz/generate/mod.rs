@@ -14,7 +14,6 @@ mod random;
 pub(crate) use classic::Sequence;
 use fault::{Target, weight};
 use isrlab_protocol::Profile;
-use isrlab_protocol::controller::ControllerRules;
 use isrlab_protocol::profile::Fix;
 use isrlab_scenarios::file::{
     Expect, Fault, FaultKind, Fuzz, NonZeroDuration, Packets, ScenarioFile,
@@ -257,7 +256,7 @@ impl Generator {
             is_safe: self.is_safe(),
             is_strict: self.is_strict,
             has_triggers: self.limits.triggers.unwrap_or(true),
-            has_elr_disabled: has_elr(&self.profile) && !has_elr(&spec.profile),
+            has_elr_disabled: self.profile.has_elr() && !spec.profile.has_elr(),
             length_max_ms: length_max.as_millis().max(1),
         }
     }
@@ -417,11 +416,6 @@ impl Generator {
         }
         SimDuration::from_secs((end + restart + quiet_time).as_secs())
     }
-}
-
-/// Whether the controller keeps eligible leader replicas (ELR, KIP-966).
-fn has_elr(profile: &Profile) -> bool {
-    matches!(profile.controller, ControllerRules::Kraft(rules) if rules.eligible_leader_replicas)
 }
 
 /// Drops the faults after `time`, and gives some of those that are active then another end.
