@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use isrlab_protocol::Profile;
 use isrlab_protocol::profile::ClientProfile;
 use isrlab_protocol::value::MILLIS_MAX;
+use itertools::Itertools;
 
 use crate::file::{Mirror, Settings};
 
@@ -27,21 +28,20 @@ pub(crate) fn by_table() -> [(&'static str, Defaults); 8] {
     let [.., latest_consumer] = consumers;
 
     // A mirror has the settings of its two clients, each under a prefix.
-    let of_mirrors = |prefix: &str, settings: fn(ClientProfile) -> Settings| {
-        let versions = Profile::VERSIONS.map(|profile| {
-            (
-                profile.base_name(),
-                settings(ClientProfile::of_mirror(&profile)),
-            )
-        });
-        let defaults = describe("", &versions).into_iter();
-        let defaults = defaults.map(|(name, text)| (format!("{prefix}{name}"), text));
-        ("Mirror", defaults.collect())
+    let mirrors =
+        Profile::VERSIONS.map(|profile| (profile.base_name(), ClientProfile::of_mirror(&profile)));
+    let mirror_consumers = mirrors.map(|(version, client)| (version, client.consumer));
+    let mirror_producers = mirrors.map(|(version, client)| (version, client.producer));
+    let of_mirrors = |prefix: &str, defaults: Defaults| {
+        let prefixed = defaults
+            .into_iter()
+            .map(|(name, text)| (format!("{prefix}{name}"), text));
+        ("Mirror", prefixed.collect())
     };
 
     [
-        of_mirrors(Mirror::CONSUMER, |client| Settings::of(&client.consumer)),
-        of_mirrors(Mirror::PRODUCER, |client| Settings::of(&client.producer)),
+        of_mirrors(Mirror::CONSUMER, describe("", &mirror_consumers)),
+        of_mirrors(Mirror::PRODUCER, describe("", &mirror_producers)),
         ("Settings", describe("", &brokers)),
         ("Settings", describe("", &share)),
         ("ShareGroup", describe("", &share)),
@@ -56,11 +56,14 @@ pub(crate) fn by_table() -> [(&'static str, Defaults); 8] {
 /// `versions` has the name and the settings of each version, oldest first. `prefix` precedes a version's name.
 fn describe(
     prefix: &str,
-    versions: &[(impl std::fmt::Display, impl serde::Serialize)],
+    versions: &[(impl std::fmt::Display, impl serde::Serialize + PartialEq)],
 ) -> Defaults {
     let mut defaults = Defaults::new();
     let mut before = toml::Table::new();
-    for (version, settings) in versions {
+
+    // Each command that loads a scenario runs this, and most versions change nothing.
+    let changes = versions.iter().dedup_by(|(_, old), (_, new)| old == new);
+    for (version, settings) in changes {
         let Settings(values) = Settings::of(settings);
         for (name, value) in &values {
             if before.get(name) == Some(value) {
