@@ -105,7 +105,7 @@ impl Observer for EventDigest {
 
 /// The runs have random arrivals, a failover, late messages, a mirror and shared network cards.
 #[test]
-#[ignore = "slow: .ci/run"]
+#[ignore = "millions of events as JSON: .ci/full searches"]
 fn runs_have_the_same_events_on_every_platform() {
     let mut digests = String::new();
     for name in [
