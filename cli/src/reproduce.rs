@@ -186,6 +186,7 @@ pub(crate) fn reproduce(args: &ReproduceArgs) -> Result<ExitCode, Error> {
         }
         reproduction.simulated = trigger.violation;
         reproduction.late_faults = run.recording.late_faults();
+        reproduction.controller_resignations = run.recording.controller_resignations();
     }
 
     let figures = Vec::from_iter(worst.and_then(|run| figure::observed(&run.logs)));

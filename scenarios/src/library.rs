@@ -63,6 +63,7 @@ const GROUPS: &[(&str, &[LibraryEntry])] = &[
             "stale-min-isr",
             "cleared-elr",
             "stuck-reassignment",
+            "removed-last-leader",
             "renumbered-duplicates",
             "deleted-in-flight",
             "rebootstrap-duplicates",

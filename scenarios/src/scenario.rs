@@ -49,6 +49,17 @@ const SUGGESTIONS_MAX: usize = 3;
 /// A shorter text is a part of too many names to suggest them.
 const NAME_PART_BYTES_MIN: usize = 3;
 
+/// The top-level keys whose values `fuzz.random.cluster` replaces.
+const DRAWN_KEYS: [&str; 7] = [
+    "brokers",
+    "broker",
+    "topic",
+    "producer",
+    "consumer",
+    "mirror",
+    "share-group",
+];
+
 /// Whether new layers count as a change of the runs. A changed built-in scenario drops its expectations.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Runs {
@@ -349,6 +360,25 @@ impl Scenario {
         self.with_layers(overrides.iter().map(layer))
     }
 
+    /// Checks the overrides for a search of random clusters, which draws its own brokers, topics and clients.
+    ///
+    /// # Errors
+    /// If an override changes one of those, and so would have no effect.
+    pub fn refuse_overrides_of_drawn_tables(&self) -> Result<(), LoadError> {
+        let root = &self.blueprint.root;
+        let drawn = DRAWN_KEYS.into_iter().filter(|key| root.has(key));
+        let mut spans = drawn.flat_map(|key| root.entry(key).override_spans());
+        let Some(span) = spans.next() else {
+            return Ok(());
+        };
+
+        let key = self.input.sources.layer(span).key().unwrap_or_default();
+        let message = "has no effect, because the search draws random brokers, topics and clients";
+        let accepted = "this key in a search of your own scenario, without fuzz.random.cluster";
+        let problem = Problem::new(span, key, message).accepted(accepted);
+        Err(self.input.resolve(problem))
+    }
+
     /// Whether other layers produce the same runs and have the same `allow`.
     pub(crate) fn runs_like(&self, layers: Vec<Layer>) -> bool {
         // Expectations are not compared. With `Changed`, a built-in scenario loads even if its own no longer fit.
@@ -363,6 +393,10 @@ impl Scenario {
             .fuzz
             .as_ref()
             .is_some_and(|fuzz| fuzz.random_cluster == Some(true));
+        let has_same_drawable_values = file.settings == other_file.settings
+            && file.links == other_file.links
+            && file.sample_every == other_file.sample_every
+            && file.partition_packets == other_file.partition_packets;
         // With an ISR rule, even `fixed = "none"` replaces the fuzzer's default.
         let has_rule = !self.rules().is_empty();
         self.seed() == other.seed()
@@ -370,7 +404,7 @@ impl Scenario {
             && self.profiles() == other.profiles()
             && file.allow == other_file.allow
             && file.fuzz == other_file.fuzz
-            && (!is_random || file.settings == other_file.settings)
+            && (!is_random || has_same_drawable_values)
             && (!has_rule || file.fixed.is_empty() == other_file.fixed.is_empty())
             && self.has_clusters_of(other)
     }

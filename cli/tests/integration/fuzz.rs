@@ -34,7 +34,8 @@ fn a_broken_rule_is_found_and_only_a_known_cause_is_suggested() {
         .run_line(&format!("{search} --junit junit.xml"))
         .code(1)
         .out_has("✗ high-watermark-within-isr")
-        .out_has("it holds without the defect no-high-watermark-check.");
+        .out_has("it holds without the defect no-high-watermark-check.")
+        .out_lacks("known bug");
     assert!(lab.read("junit.xml").contains("<failure"));
     let replay = got.out.lines().find(|line| line.contains("isrlab replay"));
     lab.run_line(&format!("{} --no-files", replay.unwrap()))
@@ -45,6 +46,7 @@ fn a_broken_rule_is_found_and_only_a_known_cause_is_suggested() {
     let got = lab
         .run_line(search)
         .code(1)
+        .out_has("1 finding in 2 runs. It is a known bug of Kafka.")
         .out_has("Why it fails: When the sessions")
         .out_has("--allow KAFKA-13173");
     let hint = got.out.lines().find(|line| line.starts_with("    --allow"));
@@ -76,6 +78,37 @@ fn random_clusters_take_settings_and_give_the_same_bytes_on_any_threads() {
             .code(2)
             .err_has("manifest.json repeats");
     }
+}
+
+#[test]
+fn each_cause_is_listed_and_counted_once() {
+    let search = "isrlab fuzz --seeds 12 --profile kafka-0.10.1 --set fuzz.safe=false --no-files";
+    let got = Lab::new()
+        .run_line(search)
+        .out_has("4 findings in 12 runs; 1 of them fails the search. Only known bugs")
+        .out_has("It also violates read-consistent in 1 run (allowed by unclean");
+    assert_eq!(got.out.matches("Why it fails").count(), 4);
+}
+
+#[test]
+fn a_default_value_of_a_link_replaces_the_random_ones() {
+    let search = "isrlab fuzz --seeds 1 --no-files --set link.controller.latency=1ms";
+    let got = Lab::new().run_line(search);
+    assert!(!got.err.contains("changes nothing"), "{}", got.shown());
+}
+
+#[test]
+fn more_time_is_not_spent_on_a_mirror_that_falls_behind() {
+    let lab = Lab::new();
+    let text = "title = 't'\nduration = '20s'\nbrokers = 2\ncompare = 'kafka-4.4'
+fuzz = { kinds = 'metadata-delay', faults.max = 1 }
+topic = [{ name = 'east', replicas = [1, 2] }, { name = 'west', replicas = [1, 2] }]
+producer = [{ name = 'p', topic = 'east', rate = '2/s', record.bytes = 1000 }]
+mirror = [{ name = 'm', source = 'east', target = 'west', poll.interval = '1s', consumer.max.partition.fetch.bytes = 1000 }]";
+    lab.write("c.toml", text);
+    let got = lab.run_line("isrlab fuzz c.toml --no-files --seeds 1 --format json");
+    let events = got.json()["search"]["events"].as_u64().unwrap();
+    assert!(events < 100_000, "{events}");
 }
 
 #[test]
@@ -553,6 +586,9 @@ fn bad_options_are_refused_before_the_first_run() {
     for (options, wanted) in [
         ("--allow KAFKA-1212", "did you mean \"KAFKA-1211\"?"),
         ("--allow zzzz", "forgotten-proposal"),
+        ("--set brokers=5", "brokers: has no effect"),
+        ("--set topic.a.partitions=4", "draws random brokers, topics"),
+        ("--set broker.1.startup.time=1s", "has no effect"),
         ("--duration 10ms", "leaves no time for the faults"),
         ("--seeds 1 --budget 1s", "cannot be used with"),
         ("--budget 1s --on dask", "needs --seeds"),

@@ -77,7 +77,13 @@ fn findings_prevent_recovery() {
     );
 }
 
-/// The two tests above run the same scenarios without the fixes.
+#[test]
+#[ignore = "needs Java and Maven: .ci/full brokers"]
+fn a_finding_makes_the_controller_resign() {
+    assert_violates("no-controller-fault", &["removed-last-leader"]);
+}
+
+/// The three tests above run the same scenarios without the fixes.
 #[test]
 #[ignore = "needs Java and Maven: .ci/full brokers"]
 fn fixes_remove_their_bugs_from_the_brokers_and_the_prediction() {
@@ -87,6 +93,7 @@ fn fixes_remove_their_bugs_from_the_brokers_and_the_prediction() {
         ("stale-fetch-offset", "committed-is-kept"),
         ("reassigned-below-min-isr", "committed-is-kept"),
         ("stuck-reassignment", "recovers"),
+        ("removed-last-leader", "no-controller-fault"),
         ("expired-first-attempt", "recovers"),
     ];
     let is_fixed = |bug: &str, property: &str| {
@@ -191,6 +198,7 @@ fn assert_programs_show_bugs(lab: &Lab) {
         (controller, "stuck-reassignment"),
         (controller, "deleted-replica"),
         (controller, "cleared-elr"),
+        (controller, "removed-last-leader"),
     ] {
         run("java", ".", &[class, bug]).code(1).out_has("BUG: ");
         let fix = match bug {

@@ -78,6 +78,7 @@ fn the_report_counts_the_runs_and_shows_only_observed_facts() {
         outcomes: vec![Outcome::Passed, Outcome::Failed, Outcome::Incomplete],
         compared_run: 2,
         late_faults: late_controller().late_faults(),
+        controller_resignations: 3,
         comparison: vec![Row {
             name: "election_first_ms after 7 s".into(),
             real: "198".into(),
@@ -106,6 +107,7 @@ fn the_report_counts_the_runs_and_shows_only_observed_facts() {
     assert!(!text.contains("interrupted"), "{text}");
     for part in [
         "harness failed",
+        "The controller resigned 3 times after an exception.",
         "A violation occurred in 1 of 3 runs; 1 had no verdict. The table shows run-2.",
         "There the cause is forgotten-proposal.",
         "first election, from 7 s 198 ms 500 ms to 2 s 75 % yes",

@@ -28,9 +28,10 @@ public class ControllerBugs {
             case "stuck-reassignment" -> new ControllerBugs(1, 2).replacedReassignment(1, 2);
             case "deleted-replica" -> new ControllerBugs(1, 2).replacedReassignment(1, 2, 3);
             case "cleared-elr" -> new ControllerBugs(1, 2).clearedElr();
+            case "removed-last-leader" -> new ControllerBugs(1, 2).removedLastLeader();
             default -> {
                 System.err.println("error: name one bug; accepted are removed-replica-elected, reassigned-below-min-isr, "
-                    + "stuck-reassignment, deleted-replica and cleared-elr");
+                    + "stuck-reassignment, deleted-replica, cleared-elr and removed-last-leader");
                 System.exit(2);
             }
         }
@@ -70,6 +71,27 @@ public class ControllerBugs {
         unfence(1);
         unfence(2);
         failIf(!partition().hasLeader(), "all brokers are back, but there is no leader");
+    }
+
+    void removedLastLeader() {
+        setMinIsr(1);
+        var topic = new ConfigResource(ConfigResource.Type.TOPIC, "orders");
+        var change = Map.of("unclean.leader.election.enable", Map.entry(OpType.SET, "true"));
+        step("unclean elections", records -> records.addAll(settings.incrementalAlterConfig(topic, change, false, false).records()));
+
+        fence(4);
+        reassign(3, 4);
+        joinIsr(3);
+        fence(2);
+        fence(1);
+        var cancellation = new AlterPartitionReassignmentsRequestData.ReassignablePartition().setReplicas(null);
+        step("cancel", records -> controller.alterPartitionReassignment("orders", cancellation, records, true));
+
+        try {
+            step("1 registers", records -> controller.handleBrokerShutdown(1, false, records));
+        } catch (IllegalArgumentException thrown) {
+            failIf(true, "the registration throws " + thrown);
+        }
     }
 
     final FeatureControlManager features = new FeatureControlManager.Builder()

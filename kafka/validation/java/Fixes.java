@@ -56,11 +56,13 @@ public class Fixes {
                 case "expired-first-attempt" -> resolveFirstAttempts();
                 case "forgotten-proposal" -> keepProposal();
                 case "reassigned-below-min-isr" -> awaitMinIsr();
-                case "removed-replica-elected" -> electOnlyReplicas();
+                case "removed-last-leader" -> skipRemovedLastLeader();
+                case "removed-replica-elected" -> keepOnlyReplicasEligible();
                 case "stale-fetch-offset" -> forgetFetchOffsets();
                 case "stuck-reassignment" -> replaceBothLists();
                 default -> refuse("no fix for " + name + "; accepted are caught-up-join, expired-first-attempt, "
-                    + "forgotten-proposal, reassigned-below-min-isr, removed-replica-elected, stale-fetch-offset and stuck-reassignment");
+                    + "forgotten-proposal, reassigned-below-min-isr, removed-last-leader, removed-replica-elected, "
+                    + "stale-fetch-offset and stuck-reassignment");
             }
         }
         for (CtClass changed : CHANGED) changed.writeFile(args[0]);
@@ -97,14 +99,21 @@ public class Fixes {
             }""");
     }
 
-    /** Only a replica stays in the ELR, or is elected as the last known leader. */
-    static void electOnlyReplicas() throws Exception {
+    /** Only a replica stays in the ELR. */
+    static void keepOnlyReplicasEligible() throws Exception {
         Target.BUILDER.method("maybePopulateTargetElr").insertAfter("""
             targetElr = new ArrayList(targetElr);
             targetElr.retainAll(targetReplicas);
             targetElr.retainAll(Replicas.toList(partition.replicas));""");
-        Target.BUILDER.method("canElectLastKnownLeader").insertAfter(
-            "$_ = $_ && targetReplicas.contains(Integer.valueOf(partition.lastKnownElr[0]));");
+    }
+
+    /** The last known leader must be a replica. This test comes first, because the method throws for any other broker. */
+    static void skipRemovedLastLeader() throws Exception {
+        Target.BUILDER.method("canElectLastKnownLeader").insertBefore("""
+            if (partition.lastKnownElr.length == 1) {
+                int last = partition.lastKnownElr[0];
+                if (!Replicas.contains(partition.replicas, last) || !targetReplicas.contains(Integer.valueOf(last))) return false;
+            }""");
     }
 
     /** A reassignment stays open until `min.insync.replicas` of the remaining replicas, or all of them, are in the ISR. */

@@ -15,11 +15,12 @@ use itertools::Itertools;
 use crate::{Error, Result};
 
 /// The changes that `java/Fixes.java` can make.
-const FIXES: [RealFix; 7] = [
+const FIXES: [RealFix; 8] = [
     RealFix::Rule("caught-up-join"),
     RealFix::Defect(Defect::ExpiredFirstAttempt),
     RealFix::Defect(Defect::ForgottenProposal),
     RealFix::Defect(Defect::ReassignedBelowMinIsr),
+    RealFix::Defect(Defect::RemovedLastLeader),
     RealFix::Defect(Defect::RemovedReplicaElected),
     RealFix::Defect(Defect::StaleFetchOffset),
     RealFix::Defect(Defect::StuckReassignment),

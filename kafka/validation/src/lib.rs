@@ -12,6 +12,7 @@ mod cards;
 mod clients;
 mod cluster;
 pub mod compare;
+mod controller_faults;
 mod disturbance;
 mod driver;
 mod effects;

@@ -26,6 +26,8 @@ pub(crate) struct RunLogs<'a> {
     pub nodes: &'a [(i32, String)],
     /// The log of Kafka's client library.
     pub clients: &'a str,
+    /// The line of each unexpected exception in a KRaft controller.
+    pub controller_faults: &'a [String],
 }
 
 /// Returns the recording of a run on the classes of `kafka`.
@@ -79,6 +81,7 @@ pub(crate) fn recording(
             unrecorded: Vec::new(),
         },
         log: event_lines(logs, run.window.end),
+        controller_faults: logs.controller_faults.to_vec(),
     }
 }
 

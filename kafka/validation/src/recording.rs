@@ -7,6 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
+/// The log line of a controller's fault has this if it resigns. A lost election gives "Renouncing the leadership".
+pub(crate) const RESIGNS: &str = "Renouncing leadership";
 /// A fault may end this much later than planned. The comparison of times has the same margin.
 const END_DELAY_MAX_MS: i64 = 1_000;
 
@@ -28,12 +30,21 @@ pub struct Recording {
     pub observed: Observed,
     /// The log lines that `isrlab logs` recognises.
     pub log: Vec<String>,
+    /// The log line of each unexpected exception in a KRaft controller.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub controller_faults: Vec<String>,
 }
 
 impl Recording {
     /// Returns the recording as indented JSON, with a final line break.
     pub fn to_json(&self) -> String {
         format!("{:#}\n", serde_json::json!(self))
+    }
+
+    /// Counts how often a controller resigned after an exception.
+    pub fn controller_resignations(&self) -> usize {
+        let faults = self.controller_faults.iter();
+        faults.filter(|line| line.contains(RESIGNS)).count()
     }
 
     /// Returns a sentence for each restart of a dedicated KRaft controller that came over a second later than planned.

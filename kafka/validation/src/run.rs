@@ -17,8 +17,8 @@ use crate::history::{self, Observations};
 use crate::metadata::{PartitionMetadata, active_controller, controller_log};
 use crate::recording::Recording;
 use crate::{
-    Clients, Cluster, FaultResult, Kafka, Phase, Plan, Result, effects, limits, network, read,
-    recorder,
+    Clients, Cluster, FaultResult, Kafka, Phase, Plan, Result, controller_faults, effects, limits,
+    network, read, recorder,
 };
 
 /// The time from the first acknowledgements to the start of the scenario. A JVM is slow at first.
@@ -131,13 +131,18 @@ fn finish(
         metadata: &metadata,
         final_logs: &final_logs.collect::<Result<Vec<_>>>()?,
     };
-    let findings = history::check(plan, &observations);
+    let mut findings = history::check(plan, &observations);
+    let exceptions = controller_faults::find(&texts, &observations.window);
+    if !plan.has_zookeeper() {
+        controller_faults::judge(&exceptions, &metadata, start_ms, &mut findings);
+    }
 
     let client_log = read(&cluster.folder.join("clients.log"))?;
     let run_logs = recorder::RunLogs {
         parsed: &logs,
         nodes: &texts,
         clients: &client_log,
+        controller_faults: &exceptions,
     };
     Ok(RealRun {
         recording: recorder::recording(

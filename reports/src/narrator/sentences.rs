@@ -180,6 +180,9 @@ fn describe_stall(cause: Cause) -> &'static str {
         Cause::Defect(Kafka12996) => "a follower gives the partition up",
         Cause::Defect(Kafka16452) => "the elected broker fails to lead",
         Cause::Defect(ClearedElr) => "no replica is eligible to lead any more",
+        Cause::Defect(RemovedLastLeader) => {
+            "the controller fails with an exception, and a broker cannot return"
+        }
         _ => "the partition can no longer recover",
     }
 }

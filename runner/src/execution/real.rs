@@ -21,13 +21,14 @@ use crate::{
 const NOT_OBSERVED: &str = "not observed on real brokers";
 
 /// The properties that clients, the controller's log and the final logs decide.
-const PROPERTIES: [Property; 6] = [
+const PROPERTIES: [Property; 7] = [
     AcknowledgedIsKept,
     ReadIsKept,
     NoDuplicates,
     NoReordering,
     LogsAgree,
     Recovers,
+    NoControllerFault,
 ];
 
 /// The facts about runs on real brokers that [`Results`] lacks.
@@ -45,6 +46,8 @@ pub struct Reproduction {
     pub compared_run: u64,
     /// A sentence for each fault of that run that ended over a second later than planned.
     pub late_faults: Vec<String>,
+    /// How often a controller resigned after an exception in that run.
+    pub controller_resignations: usize,
     /// The results of `compared_run` beside their prediction; empty if the simulations did not finish.
     pub comparison: Vec<Row>,
     /// The most serious violation of a guarantee in the simulation.

@@ -95,6 +95,49 @@ fn the_lag_of_a_share_group_is_tested_with_offset_resets_and_failing_jobs() {
 }
 
 #[test]
+fn no_drawn_value_replaces_or_hides_one_of_the_user() {
+    let keys = [
+        ("link.follower.latency", "3ms"),
+        ("link.producer.latency", "4ms"),
+        ("controller.voters", "[1]"),
+        ("num.io.threads", "5"),
+        ("log.retention.hours", "1"),
+        ("log.retention.bytes", "1MB"),
+        ("log.roll.hours", "1"),
+        ("log.segment.bytes", "2MB"),
+        ("message.max.bytes", "1MB"),
+        ("share.acquire.mode", "batch_optimized"),
+    ];
+    let base = with_keys(&random_cluster(), &keys);
+    let generator = Generator::new(&base, &base.profiles()[0]);
+
+    for seed in 0..200 {
+        let case = Case::draw_from(&generator, seed, &Corpus::default());
+        let file = case.file();
+        for name in ["follower", "producer"] {
+            let own = base.file().links[name].latency;
+            assert_eq!(file.links[name].latency, own, "{case:?}");
+        }
+        assert_eq!(file.voters, base.file().voters, "{case:?}");
+
+        // Each of the user's settings appears once. A second line would be a table's own value.
+        let text = case.0.source_text();
+        for (name, count) in [
+            ("num.io.threads", 1),
+            ("retention.ms", 0),
+            ("retention.bytes", 1),
+            ("segment.ms", 0),
+            ("segment.bytes", 1),
+            ("max.message.bytes", 0),
+            ("share.acquire.mode", 1),
+            ("target.latency", 0),
+        ] {
+            assert_eq!(text.matches(name).count(), count, "{name}{case:?}");
+        }
+    }
+}
+
+#[test]
 fn a_seed_gives_the_same_scenario_again() {
     let base = random_cluster();
     let text = |seed| format!("{:?}", Case::draw(&base, &base.profiles()[0], seed));

@@ -40,9 +40,9 @@ pub struct Fuzz {
     /// settings switch off the eligible leader replicas that the version has by default. Default:
     /// `true`.
     pub safe: Option<bool>,
-    /// Whether to draw brokers, topics, clients and links too, in place of those in the file.
+    /// Whether to draw brokers, topics and clients too, in place of those in the file.
     ///
-    /// `[settings]` in the file take precedence over random ones. Default: `false`.
+    /// Settings and links are drawn as well, but yours take precedence. Default: `false`.
     #[serde(rename = "random.cluster")]
     pub random_cluster: Option<bool>,
 }

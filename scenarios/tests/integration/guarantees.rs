@@ -83,6 +83,7 @@ fn the_checks_of_an_election_count_only_after_one() {
     for property in [
         OneLeaderPerEpoch,
         FencedNotInIsr,
+        NoControllerFault,
         TruncationKeepsPrefix,
         CurrentPartitionEpoch,
     ] {

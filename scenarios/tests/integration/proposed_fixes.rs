@@ -67,6 +67,12 @@ fn a_removed_replica_that_leaves_the_elr_does_no_harm() {
 }
 
 #[test]
+fn a_controller_that_skips_a_removed_last_leader_has_no_fault() {
+    let text = include_str!("../../library/open-bugs/removed-last-leader.toml");
+    assert_fixed(text, "removed-last-leader", "removed-replica-elected");
+}
+
+#[test]
 fn a_leader_that_applies_a_higher_min_isr_first_loses_nothing() {
     let text = include_str!("../../library/open-bugs/stale-min-isr.toml");
     assert_fixed(text, "stale-min-isr", "cleared-elr");

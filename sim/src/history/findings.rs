@@ -325,7 +325,7 @@ impl Findings {
 
     /// Records the result of a check that is not about single records.
     #[inline(always)]
-    pub(super) fn record(
+    pub fn record(
         &mut self,
         property: Property,
         evaluation: Evaluation,

@@ -438,6 +438,8 @@ pub struct ConsumerStats {
     pub rewinds: u64,
     /// The largest lag of a consumer in a partition: committed records that it had not processed yet.
     pub lag_max: i64,
+    /// The committed records that the consumers of applications have not processed yet.
+    pub backlog: i64,
     /// The longest time in which a consumer got no records although there were new ones,
     /// in nanoseconds.
     pub gap_max_ns: u64,

@@ -18,12 +18,13 @@ use crate::limits::{has_wide_reader, stored_records_to_read};
 use crate::recording::Values;
 
 /// The properties whose violation a real run always shows. Any other one gets a row only if the real run violates it.
-const OBSERVABLE: [Property; 5] = [
+const OBSERVABLE: [Property; 6] = [
     Property::AcknowledgedIsKept,
     Property::ReadIsKept,
     Property::NoDuplicates,
     Property::NoReordering,
     Property::Recovers,
+    Property::NoControllerFault,
 ];
 /// The throughput during an incident counts until this time. In the total, a backlog that is acknowledged later
 /// would hide it.

@@ -65,6 +65,15 @@ pub fn reproduction(
     if real.outcomes.len() > 1 {
         remarks.push(frequency(results, real));
     }
+    if real.controller_resignations > 0 {
+        let how_often = match real.controller_resignations {
+            1 => "once".to_owned(),
+            count => format!("{count} times"),
+        };
+        remarks.push(format!(
+            "The controller resigned {how_often} after an exception. Search its log for \"Renouncing leadership\"."
+        ));
+    }
     remarks.extend(real.late_faults.iter().cloned());
     remarks.extend(
         real.simulated

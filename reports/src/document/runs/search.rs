@@ -1,14 +1,17 @@
 //! The document of `isrlab fuzz`: its findings and its coverage.
 //!
 //! A *finding* is one way to fail: a violated property with its cause. An *example* is a scenario that shows a finding.
+//! The findings with the same known cause share one [`Entry`] of the list, and count as one for the reader.
 //! Besides random faults, a search tries the *classics*, which are fixed sequences of faults such as "kill the leader".
+
+use std::cmp::Reverse;
 
 use isrlab_protocol::profile::Fix;
 use isrlab_protocol::properties::Property;
 use isrlab_runner::folder::Folder;
 use isrlab_runner::fuzz::{ClassicResult, Example};
 use isrlab_runner::{
-    CheckId, CheckKind, CheckTotal, Fact, Finding, Outcome, Policy, Results, Status, quoted,
+    Check, CheckId, CheckKind, CheckTotal, Fact, Finding, Outcome, Policy, Results, Status, quoted,
 };
 use isrlab_scenarios::ALLOW_ALL;
 use isrlab_sim::event::Cause;
@@ -19,13 +22,48 @@ use super::checks::{self, Found, Quotation, findings};
 use super::{NAMED_MAX, headline};
 use crate::document::{Block, Document, Item, Section, TableBuilder, play_command};
 use crate::explanation::paragraphs;
-use crate::group::grouped;
+use crate::group::{grouped, grouped_by};
 use crate::human::{self, count, counted};
 use crate::wording::{evidence, explanation_with_page};
 
 const CLASSICS: &str = "Classic fault sequences";
 const LOSS_NOTE: &str = "A finding marked ! does not fail the search: you allowed it, or the settings allow that loss. \
     --strict fails on such a loss, unless you --allow it.";
+
+/// The findings with one cause. An unknown cause can hide several bugs, so each such finding has its own entry.
+struct Entry<'a> {
+    /// The most serious finding, which gives the entry its mark.
+    main: Found<'a>,
+    others: Vec<Found<'a>>,
+}
+
+impl Entry<'_> {
+    fn is_failure(&self) -> bool {
+        self.main.worst().outcome.is_failure()
+    }
+
+    fn is_known_bug(&self) -> bool {
+        self.main.finding.cause.is_some_and(Cause::is_known_bug)
+    }
+}
+
+/// Groups the findings by their cause, the most serious first.
+fn entries(results: &Results) -> Vec<Entry<'_>> {
+    let mut findings = findings(results);
+    // A loss says more than the risk of one.
+    findings.sort_by_key(|found| (Reverse(found.worst().outcome), found.finding.is_risk()));
+
+    let with_causes = findings.into_iter().map(|found| {
+        let known_cause = found.finding.cause.filter(|&cause| cause != Cause::Unknown);
+        (known_cause, found)
+    });
+    let by_cause = grouped_by(with_causes, |one, other| one.is_some() && one == other);
+    let entries = by_cause.into_iter().map(|(_, mut others)| Entry {
+        main: others.remove(0),
+        others,
+    });
+    entries.collect()
+}
 
 /// Builds the document of `isrlab fuzz`.
 pub fn search(results: &Results, folder: Option<&Folder>) -> Document {
@@ -40,9 +78,9 @@ pub fn search(results: &Results, folder: Option<&Folder>) -> Document {
     let advice = (results.runs_finished > 0).then_some(checks::HOW_TO_RESUME);
     let tally = checks::tally(results, advice, quote);
 
-    let findings = findings(results);
-    let items = Block::items(findings.iter().map(|found| describe(results, found)));
-    let notes = notes(results, &findings).into_iter().map(Block::Note);
+    let entries = entries(results);
+    let items = Block::items(entries.iter().map(|entry| describe(results, entry)));
+    let notes = notes(results, &entries).into_iter().map(Block::Note);
     let steps = saved_examples(results).flat_map(steps);
     let sections = vec![
         Section::new("findings", "Findings", chain!([items], notes)),
@@ -50,7 +88,7 @@ pub fn search(results: &Results, folder: Option<&Folder>) -> Document {
         Section::new("examples", "What happened", [Block::on_page(steps)]),
         Section::new("coverage", "Coverage", coverage(results)),
         checks::section(chain!([list], tally)),
-        Section::new("", "Next", commands(results, &findings, folder)),
+        Section::new("", "Next", commands(results, &entries, folder)),
         super::reproduce(results, &super::same_bytes()),
     ];
 
@@ -61,7 +99,9 @@ pub fn search(results: &Results, folder: Option<&Folder>) -> Document {
     if has_gap && let Some(gap) = headline::worst_check(results) {
         remarks.push(human::capitalized(&gap) + ".");
     }
-    let verdict = headline::from_clauses(outcome, &[summary(results)], remarks);
+    let mut clauses = vec![summary(results, &entries)];
+    clauses.extend(known_bugs(&entries).map(str::to_owned));
+    let verdict = headline::from_clauses(outcome, &clauses, remarks);
 
     super::document(results, scope(results), verdict, sections, folder)
 }
@@ -102,8 +142,7 @@ fn quote(results: &Results, total: &CheckTotal) -> Quotation {
 }
 
 /// Returns the clause of the headline, such as `2 findings in 400 runs`.
-fn summary(results: &Results) -> String {
-    let findings = findings(results);
+fn summary(results: &Results, entries: &[Entry<'_>]) -> String {
     let mut runs = counted(results.runs_finished, "run");
     let classics = results.search.iter().flat_map(|search| &search.classics);
     let classic_runs: u64 = classics.map(|classic| classic.runs).sum();
@@ -114,18 +153,21 @@ fn summary(results: &Results) -> String {
         );
     }
 
+    let failures = entries.iter().filter(|entry| entry.is_failure()).count();
+    if failures > 0 {
+        let mut text = format!("{} in {runs}", counted(entries.len(), "finding"));
+        if failures < entries.len() {
+            let verb = if failures == 1 { "fails" } else { "fail" };
+            text += &format!("; {failures} of them {verb} the search");
+        }
+        return text;
+    }
+
+    let findings = findings(results);
     let has_allowed = findings
         .iter()
         .any(|found| found.worst().check.status == Status::Allowed);
     let new = if has_allowed { "new " } else { "" };
-    let failures = findings
-        .iter()
-        .filter(|found| found.worst().outcome.is_failure())
-        .count();
-    if failures > 0 {
-        return format!("{} in {runs}", counted(failures, &format!("{new}finding")));
-    }
-
     let totals = findings.iter().flat_map(|found| &found.totals);
     let losses = totals.filter(|total| total.check.kind == CheckKind::AllowedLoss);
     let causes = losses
@@ -141,6 +183,21 @@ fn summary(results: &Results) -> String {
         text += ", but not everything was tested";
     }
     text
+}
+
+/// Returns a clause for the headline if the search failed, but only because of known bugs.
+fn known_bugs(entries: &[Entry<'_>]) -> Option<&'static str> {
+    let failures = entries.iter().filter(|entry| entry.is_failure());
+    let failures = failures.collect_vec();
+    if failures.is_empty() || !failures.iter().all(|entry| entry.is_known_bug()) {
+        return None;
+    }
+
+    Some(match entries {
+        [_] => "it is a known bug of Kafka",
+        _ if entries.iter().all(Entry::is_known_bug) => "all findings are known bugs of Kafka",
+        _ => "only known bugs of Kafka fail it",
+    })
 }
 
 /// Says which classic fault sequences the cluster survives. Profiles with the same result share a row.
@@ -208,15 +265,12 @@ fn saved_examples(results: &Results) -> impl Iterator<Item = SavedExample<'_>> {
     all.filter_map(SavedExample::of)
 }
 
-/// Says what is violated, how often and why.
-fn describe(results: &Results, found: &Found<'_>) -> Item {
-    let Found { finding, totals } = found;
-    // The experiment belongs to the profile of the example.
-    let explained = totals
-        .iter()
-        .find(|total| total.check.explanation.is_some());
-    let check = &explained.unwrap_or(&found.worst()).check;
-    let runs = counted(totals.iter().map(|total| total.runs).sum::<u64>(), "run");
+/// Says what a cause violates, how often and why.
+fn describe(results: &Results, entry: &Entry<'_>) -> Item {
+    let found = &entry.main;
+    let finding = &found.finding;
+    let check = explained_check(found);
+    let runs = counted_runs(found);
     let name = &check.name;
 
     // Only built-in properties and invariants state what should hold. A panic, for example, has only evidence.
@@ -243,29 +297,70 @@ fn describe(results: &Results, found: &Found<'_>) -> Item {
         details.push(format!("Why it fails: {}", explanation_with_page(check)));
     }
 
-    let violations = totals
-        .iter()
-        .filter_map(|total| total.check.violation.as_ref());
-    let settings = violations.filter_map(|violation| violation.allowed_by.as_deref());
-    let settings = human::listed(settings.unique());
+    let settings = allowing_settings(found);
     if !settings.is_empty() {
         details.push(format!("What allows it: {settings}."));
     }
+    details.extend(example_line(results, finding));
+    details.extend(experiment_line(found));
 
-    let mut examples = results.search.iter().flat_map(|search| &search.examples);
-    let example = examples.find(|example| example.finding == *finding);
-    details.extend(example.map(|example| match SavedExample::of(example) {
-        Some(SavedExample { file, .. }) => format!("Example: {file}, from {}", example.origin()),
-        None => format!("First found with {}.", example.origin()),
-    }));
-    let experiment = paragraphs(check);
-    if !experiment.is_empty() {
-        details.push(format!(
-            "That run was repeated with changes. {}",
-            experiment.join(" ")
-        ));
+    for other in &entry.others {
+        details.push(describe_other(results, entry, other));
+        details.extend(experiment_line(other).filter(|line| !details.contains(line)));
     }
     Item::new(found.worst().outcome.into(), sentence, details)
+}
+
+/// Describes one of the [`Entry::others`] in a line.
+fn describe_other(results: &Results, entry: &Entry<'_>, other: &Found<'_>) -> String {
+    let worst = other.worst();
+    let name = &worst.check.name;
+    let mut line = format!("It also violates {name} in {}", counted_runs(other));
+
+    let settings = allowing_settings(other);
+    if !settings.is_empty() {
+        line += &format!(" (allowed by {settings})");
+    } else if entry.is_failure() && !worst.outcome.is_failure() {
+        line += " (no failure)";
+    }
+    let example = example_line(results, &other.finding).unwrap_or_default();
+    human::joined(&(line + "."), " ", &example)
+}
+
+/// Returns the check that has the experiment, which belongs to the profile of the example; or else the worst one.
+fn explained_check<'a>(found: &Found<'a>) -> &'a Check {
+    let mut totals = found.totals.iter().copied();
+    let explained = totals.find(|total| total.check.explanation.is_some());
+    &explained.unwrap_or(found.worst()).check
+}
+
+fn counted_runs(found: &Found<'_>) -> String {
+    let runs: u64 = found.totals.iter().map(|total| total.runs).sum();
+    counted(runs, "run")
+}
+
+/// Lists the settings that allow a loss; empty if none does.
+fn allowing_settings(found: &Found<'_>) -> String {
+    let totals = found.totals.iter();
+    let violations = totals.filter_map(|total| total.check.violation.as_ref());
+    let settings = violations.filter_map(|violation| violation.allowed_by.as_deref());
+    human::listed(settings.unique())
+}
+
+/// Names the file and the seed of a finding's first example.
+fn example_line(results: &Results, finding: &Finding) -> Option<String> {
+    let mut examples = results.search.iter().flat_map(|search| &search.examples);
+    let example = examples.find(|example| example.finding == *finding)?;
+    Some(match SavedExample::of(example) {
+        Some(SavedExample { file, .. }) => format!("Example: {file}, from {}", example.origin()),
+        None => format!("First found with {}.", example.origin()),
+    })
+}
+
+/// Says with which changes the example holds; `None` if it was not repeated.
+fn experiment_line(found: &Found<'_>) -> Option<String> {
+    let experiment = paragraphs(explained_check(found)).join(" ");
+    (!experiment.is_empty()).then(|| format!("That run was repeated with changes. {experiment}"))
 }
 
 /// Tells one example step by step. The page must not depend on the name of its folder.
@@ -294,11 +389,11 @@ fn steps(saved: SavedExample<'_>) -> [Block; 2] {
 }
 
 /// Returns the remarks below the list of findings.
-fn notes(results: &Results, findings: &[Found<'_>]) -> Vec<String> {
+fn notes(results: &Results, entries: &[Entry<'_>]) -> Vec<String> {
     let mut notes = Vec::new();
-    let tolerated = findings
+    let tolerated = entries
         .iter()
-        .map(|found| found.worst())
+        .map(|entry| entry.main.worst())
         .filter(|total| !total.outcome.is_failure())
         .collect_vec();
     // A finding that the user allowed has the status `Allowed`. So `Violated` means that the settings allow it.
@@ -324,7 +419,7 @@ fn notes(results: &Results, findings: &[Found<'_>]) -> Vec<String> {
         }
     }
 
-    let unused = unused_allowances(results, findings);
+    let unused = unused_allowances(results, &findings(results));
     if !unused.is_empty() {
         notes.push(format!("Allowed, but never found: {unused}."));
     }
@@ -348,9 +443,13 @@ fn unused_allowances(results: &Results, findings: &[Found<'_>]) -> String {
 }
 
 /// Returns the commands to run next.
-fn commands(results: &Results, findings: &[Found<'_>], folder: Option<&Folder>) -> Vec<Block> {
+fn commands(results: &Results, entries: &[Entry<'_>], folder: Option<&Folder>) -> Vec<Block> {
+    let findings = entries
+        .iter()
+        .flat_map(|entry| chain!([&entry.main], &entry.others));
+
     let mut commands = Vec::new();
-    let first_example = findings.iter().find_map(|found| {
+    let first_example = findings.clone().find_map(|found| {
         saved_examples(results).find(|saved| saved.example.finding == found.finding)
     });
     if let Some(saved) = first_example
@@ -363,7 +462,7 @@ fn commands(results: &Results, findings: &[Found<'_>], folder: Option<&Folder>) 
         commands.push(Block::verbose([repeat]));
     }
 
-    let failures = findings.iter().filter(|found| {
+    let failures = findings.filter(|found| {
         found.worst().outcome == Outcome::Failed && !found.worst().check.is_required()
     });
     // To allow any other cause would hide what the search is for.

@@ -53,6 +53,10 @@ pub(super) fn generator(plan: &Plan, cell: usize) -> Generator {
 pub(crate) fn check(plan: &Plan, cell: usize) -> Result<(), RunError> {
     let profile = plan.profile(cell);
     let generator = generator(plan, cell);
+    if generator.has_random_cluster() {
+        plan.scenario.refuse_overrides_of_drawn_tables()?;
+    }
+
     let mut errors =
         (0..CHECKED_SEEDS).filter_map(|seed| generator.scenario(seed, &Corpus::default()).err());
     errors.next().map_or(Ok(()), |error| {

@@ -9,6 +9,7 @@ use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::history::Recovery;
 use isrlab_sim::spec::{Arrivals, ClusterSpec};
 use isrlab_sim::summary::MetricId::{CatchUpBytesLast, MirrorBacklogLast, ShareBacklogLast};
+use isrlab_sim::summary::ReadAt;
 use itertools::Itertools;
 
 use crate::{Cell, Run};
@@ -97,11 +98,10 @@ impl Extension {
 fn has_gained(shorter: &Run, longer: &Run) -> bool {
     let has_fallen = |backlog| longer.record.value(backlog) < shorter.record.value(backlog);
 
-    // Only the peak of the consumers' lag is known. It stays the same while they work it off.
-    let consumers = &longer.summary.consumers;
-    let is_consuming = consumers.caught_up_ns.is_none()
-        && consumers.lag_max <= shorter.summary.consumers.lag_max
-        && longer.summary.history.reads.read > shorter.summary.history.reads.read;
+    // The backlog of consumers that have caught up changes only by chance.
+    let unread = |run: &Run| run.summary.at(ReadAt::EndOfLoad).consumers.backlog;
+    let is_consuming =
+        longer.summary.consumers.caught_up_ns.is_none() && unread(longer) < unread(shorter);
 
     is_consuming
         || [CatchUpBytesLast, MirrorBacklogLast, ShareBacklogLast]

@@ -127,6 +127,9 @@ described_enum! {
     RemovedReplicaElected, "removed-replica-elected",
         "A reassignment removes a replica, which deletes its log. The controller still believes that it can \
          safely lead. If it is added again, it can be elected without the records.";
+    RemovedLastLeader, "removed-last-leader",
+        "A cancelled reassignment removes the last known leader. The controller later tries to elect that broker, \
+         throws an exception and resigns. So another broker cannot register, or this one cannot be unfenced.";
     StaleFetchOffset, "stale-fetch-offset",
         "A leader misses the epoch of another leader, and keeps its followers' fetch offsets. They may have \
          truncated since, so it commits records that they no longer have.";
@@ -177,12 +180,13 @@ described_enum! {
 
 impl Defect {
     /// The bugs for which `docs/findings` proposes a fix. [`Fix::All`] removes them.
-    pub const WITH_PROPOSED_FIX: [Defect; 16] = [
+    pub const WITH_PROPOSED_FIX: [Defect; 17] = [
         Defect::Kafka14359,
         Defect::ForgottenProposal,
         Defect::LateProposal,
         Defect::UnregisteredLeader,
         Defect::RemovedReplicaElected,
+        Defect::RemovedLastLeader,
         Defect::StaleFetchOffset,
         Defect::StaleMinIsr,
         Defect::ClearedElr,
@@ -307,6 +311,7 @@ impl Defect {
             | Defect::ForgottenProposal
             | Defect::UnregisteredLeader
             | Defect::RemovedReplicaElected
+            | Defect::RemovedLastLeader
             | Defect::MinIsrOfPartition0
             | Defect::StuckReassignment
             | Defect::NoMinIsrGuard

@@ -354,6 +354,7 @@ impl Profile {
 
                 rules.removed_replicas_stay_eligible =
                     defects.contains(Defect::RemovedReplicaElected);
+                rules.tries_removed_last_leader = defects.contains(Defect::RemovedLastLeader);
                 rules.keeps_replaced_lists = defects.contains(Defect::StuckReassignment);
                 rules.reassignment_awaits_min_isr = Defect::ReassignedBelowMinIsr.occurs_in(self)
                     && !defects.contains(Defect::ReassignedBelowMinIsr);

@@ -270,7 +270,7 @@ impl Profile {
             "kafka-3.9", "unclean.leader.election.enable has an effect in KRaft, too. The last version with \
                           ZooKeeper.", {
                 controller = kraft(3, 9);
-                defects = profile.defects.with(&[Kafka19522, RemovedReplicaElected, MinIsrOfPartition0]);
+                defects = profile.defects.with(&[Kafka19522, RemovedReplicaElected, RemovedLastLeader, MinIsrOfPartition0]);
             }
             "kafka-4.0", "KRaft only. A broker cannot register again before its old session has ended, even after a \
                           controlled shutdown. It repeats a failed heartbeat or registration after the heartbeat \
@@ -347,6 +347,7 @@ const fn with_zookeeper(name: &'static str, minor: u8) -> Profile {
                 UnregisteredLeader,
                 StuckReassignment,
                 RemovedReplicaElected,
+                RemovedLastLeader,
             ]),
         ..*with_kraft
     }

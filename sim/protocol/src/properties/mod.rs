@@ -157,6 +157,13 @@ properties! {
         concerns_records: true,
         applies: |_| true,
     }
+    Guarantee NoControllerFault {
+        name: "no-controller-fault",
+        sentence: "the controller handles each event without a fault",
+        premise: "the controller tries to change a partition",
+        concerns_records: false,
+        applies: |subject| !subject.has_zookeeper,
+    }
     Guarantee CandidatesComplete {
         name: "candidates-complete",
         sentence: "each serving broker in the ISR or the ELR has every committed record",

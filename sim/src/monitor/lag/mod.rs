@@ -353,17 +353,20 @@ impl Monitor {
         }
     }
 
-    /// Stores how long the consumers of applications needed to catch up.
+    /// Stores how long the consumers of applications needed to catch up, and what they still have to process.
     pub(super) fn summarise_catch_up(&mut self, consumers: &[Consumer], now: SimTime) {
         let mut longest = SimDuration::ZERO;
         let mut have_all_caught_up = !consumers.is_empty();
+        let mut backlog = 0;
         for (consumer, record) in consumers.iter().zip(&self.lags.consumers) {
             let time = record.catch_up_time(consumer, now);
             have_all_caught_up &= time.is_some();
             longest = longest.max(time.unwrap_or(now - consumer.start()));
+            backlog += record.backlog.records;
         }
 
         let stats = &mut self.stats.consumers;
+        stats.backlog = backlog;
         stats.caught_up_min_ns = longest.as_nanos();
         stats.caught_up_ns = have_all_caught_up.then_some(longest.as_nanos());
     }

@@ -23,6 +23,15 @@ const MAIN_TOPIC: &str = "a";
 /// The topic to which a mirror copies the main topic.
 const MIRROR_TOPIC: &str = "b";
 const SETUP_TIMEOUT: &str = "socket.connection.setup.timeout.ms";
+const ACQUIRE_MODE: &str = "share.acquire.mode";
+/// The one limit for timestamps in the past and in the future, up to Kafka 3.5. Up to 3.9 it is the default of both.
+const TIMESTAMP_DIFFERENCE: &str = "log.message.timestamp.difference.max.ms";
+/// The brokers' defaults for a topic's `retention.ms`.
+const RETENTION_TIMES: [&str; 3] = [
+    "log.retention.ms",
+    "log.retention.minutes",
+    "log.retention.hours",
+];
 
 /// The facts about a cluster that its producers must fit.
 #[derive(Clone, Copy)]
@@ -34,7 +43,7 @@ struct ProducerLimits {
     has_slow_commits: bool,
 }
 
-/// Replaces the cluster of `file`, but keeps the settings that it has.
+/// Replaces the brokers, topics, clients and links of `file`, but keeps the settings that it has.
 ///
 /// `is_safe` is `fuzz.safe`: with it, neither unclean elections nor weak `acks` are drawn.
 pub(crate) fn draw(file: &mut ScenarioFile, profile: &Profile, is_safe: bool, random: &mut Random) {
@@ -74,8 +83,6 @@ pub(crate) fn draw(file: &mut ScenarioFile, profile: &Profile, is_safe: bool, ra
         start: random.maybe(8, &[TopicStart::Elected]),
         ..topic(MAIN_TOPIC, assignments)
     }];
-    file.voters.clear();
-    file.active_voter = None;
 
     file.links.clear();
     for name in ["follower", "producer", "controller"] {
@@ -100,6 +107,51 @@ pub(crate) fn draw(file: &mut ScenarioFile, profile: &Profile, is_safe: bool, ra
     }));
     file.mirrors.clear();
     file.share_groups.clear();
+}
+
+/// Lets the values of the user's scenario, `own`, take precedence over those that were drawn for `file`.
+///
+/// This comes after all draws, so that a user's value shifts none of them.
+pub(crate) fn keep_own_values(file: &mut ScenarioFile, own: &ScenarioFile) {
+    for (name, own_link) in &own.links {
+        let drawn = file.links.shift_remove(name).unwrap_or_default();
+        let link = Link {
+            latency: own_link.latency.or(drawn.latency),
+            bandwidth: own_link.bandwidth.or(drawn.bandwidth),
+            ..own_link.clone()
+        };
+        file.links.insert(name.clone(), link);
+    }
+
+    // A drawn value of one mirror, broker, topic or group would hide the user's default.
+    let has_client_latency = own.links.get("producer").is_some_and(|link| {
+        let latencies = [link.latency, link.request_latency, link.response_latency];
+        latencies.iter().any(Option::is_some)
+    });
+    for mirror in &mut file.mirrors {
+        mirror.target_latency.take_if(|_| has_client_latency);
+    }
+
+    let Some(settings) = &own.settings else {
+        return;
+    };
+    let has_any = |names: &[&str]| names.iter().any(|name| settings.has(name));
+    for broker in &mut file.brokers {
+        (broker.num_io_threads).take_if(|_| settings.has("num.io.threads"));
+    }
+    for topic in &mut file.topics {
+        (topic.retention_ms).take_if(|_| has_any(&RETENTION_TIMES));
+        (topic.retention_bytes).take_if(|_| settings.has("log.retention.bytes"));
+        (topic.segment_ms).take_if(|_| has_any(&["log.roll.ms", "log.roll.hours"]));
+        (topic.segment_bytes).take_if(|_| settings.has("log.segment.bytes"));
+        (topic.max_message_bytes).take_if(|_| settings.has("message.max.bytes"));
+    }
+    if settings.has(ACQUIRE_MODE) {
+        // The mode is the only setting that is drawn for a group.
+        for group in &mut file.share_groups {
+            group.settings = Settings::default();
+        }
+    }
 }
 
 /// Gives a few clusters stored records, and half of those a retention limit.
@@ -476,7 +528,7 @@ pub(crate) fn add_share_group(file: &mut ScenarioFile, profile: &Profile, random
 
     let has_modes = profile
         .share
-        .is_some_and(|rules| rules.has_setting("share.acquire.mode"));
+        .is_some_and(|rules| rules.has_setting(ACQUIRE_MODE));
     // The mode is drawn even if the version has none, so later draws do not depend on that.
     let mode = random.maybe(2, &["record_limit"]).filter(|_| has_modes);
 
@@ -489,7 +541,7 @@ pub(crate) fn add_share_group(file: &mut ScenarioFile, profile: &Profile, random
 
     let release_every = random.pick(&[None, Some(2), Some(3)]);
     file.share_groups.push(ShareGroup {
-        settings: Settings::default().with("share.acquire.mode", mode),
+        settings: Settings::default().with(ACQUIRE_MODE, mode),
         name: "s".into(),
         topic: Some(MAIN_TOPIC.into()),
         members: random.maybe(2, &[2, 4]),
@@ -516,16 +568,18 @@ pub(crate) fn add_timestamps(file: &mut ScenarioFile, profile: &Profile, random:
     };
 
     let settings = file.settings.get_or_insert_default();
+    // Separate limits would hide the user's limit for both directions.
+    let has_own_limit = rules.has(TimestampKey::Difference) && settings.has(TIMESTAMP_DIFFERENCE);
     let mut draw_limit = |key| {
         let limit_ms = random.pick(&[5_000, 20_000]);
         set(settings, key, <Duration>::from_millis(limit_ms));
         limit_ms as i64
     };
-    let (before_ms, after_ms) = if rules.has(TimestampKey::Before) {
+    let (before_ms, after_ms) = if rules.has(TimestampKey::Before) && !has_own_limit {
         let before_ms = draw_limit("log.message.timestamp.before.max.ms");
         (before_ms, draw_limit("log.message.timestamp.after.max.ms"))
     } else {
-        let both_ms = draw_limit("log.message.timestamp.difference.max.ms");
+        let both_ms = draw_limit(TIMESTAMP_DIFFERENCE);
         (both_ms, both_ms)
     };
     set(

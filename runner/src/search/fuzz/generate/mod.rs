@@ -16,7 +16,7 @@ use fault::{Target, weight};
 use isrlab_protocol::Profile;
 use isrlab_protocol::profile::Fix;
 use isrlab_scenarios::file::{
-    Expect, Fault, FaultKind, Fuzz, NonZeroDuration, Packets, ScenarioFile,
+    Expect, Fault, FaultKind, Fuzz, Link, NonZeroDuration, Packets, ScenarioFile,
 };
 use isrlab_scenarios::{Expectation, LoadError, Scenario};
 use isrlab_sim::engine::{SimDuration, SimTime, Streams};
@@ -104,6 +104,10 @@ impl Generator {
         template.about = None;
         template.sweep = None;
         template.compare_only(profile);
+        if limits.random_cluster == Some(true) {
+            // An override leaves empty tables for the default links. Those are not values of the user.
+            template.links.retain(|_, link| *link != Link::default());
+        }
 
         let invariants = base.invariants_under(profile);
         template.retain_invariants(|name| {
@@ -284,7 +288,13 @@ impl Generator {
             &self.profile,
             &mut stream("throttles"),
         );
-        if self.draws_extras() && cluster::draw_slow_followers(file, &mut stream("slow")) {
+        // Slow followers need a fast link to keep up.
+        let mut own_links = self.template.links.keys();
+        let has_follower_link = own_links.any(|name| name != "producer" && name != "controller");
+        if self.draws_extras()
+            && !has_follower_link
+            && cluster::draw_slow_followers(file, &mut stream("slow"))
+        {
             // Half of the faults then slow a link down.
             kinds.extend(vec![FaultKind::LinkDelay; kinds.len()]);
         }
@@ -317,6 +327,7 @@ impl Generator {
         if kinds.iter().any(|kind| kind.needs_share_group()) {
             cluster::add_share_group(file, &self.profile, random);
         }
+        cluster::keep_own_values(file, &self.template);
     }
 
     /// Whether some clusters get features that `fuzz.kinds` does not ask for, such as mirrors and slow followers.

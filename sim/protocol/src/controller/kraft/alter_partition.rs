@@ -4,7 +4,7 @@
 //! writes the change only if those epochs are current, and every member may be in an ISR.
 
 use super::partition::{BrokerList, LeaderRecovery, PartitionState};
-use super::{BrokerEpoch, BrokerTransition, ControllerError, KraftController};
+use super::{BrokerEpoch, ControllerError, KraftController};
 use crate::controller::{
     ALTER_PARTITION_KIP_841, ALTER_PARTITION_WITH_EPOCHS, BrokerIndex, PartitionIndex,
 };
@@ -57,7 +57,7 @@ impl KraftController {
         wanted.isr = change.isr.iter().map(|member| member.broker).collect();
         wanted.recovery = change.recovery;
         let election = self.automatic_election(self.topic_of(partition));
-        self.change_partition(partition, wanted, election, BrokerTransition::default());
+        self.change_partition(partition, wanted, election)?;
 
         // The change can complete a reassignment that removes the sender.
         let state = self.partition_or_error(partition)?;

@@ -4,7 +4,7 @@
 //! replica that lacks committed records. This file decides when they run, and `partition.rs` chooses the leader.
 
 use super::partition::Election;
-use super::{BrokerTransition, ControllerError, KraftController};
+use super::{ControllerError, KraftController};
 use crate::controller::{PartitionIndex, TopicIndex};
 
 /// The maximum number of elections in one run of a periodic task.
@@ -23,7 +23,7 @@ impl KraftController {
     /// Runs an operator's election (ElectLeaders).
     ///
     /// # Errors
-    /// If the partition is unknown, needs no election, or has no candidate.
+    /// If the partition is unknown, needs no election, or has no candidate. Also after a fault.
     pub fn elect_leader(
         &mut self,
         partition: PartitionIndex,
@@ -49,8 +49,9 @@ impl KraftController {
             ),
         };
         let wanted = state.clone();
-        let has_changed =
-            self.change_partition(partition, wanted, kind, BrokerTransition::default());
+        let has_changed = self
+            .change_partition(partition, wanted, kind)
+            .inspect_err(|_| self.faults.push(partition))?;
         if has_changed { Ok(()) } else { Err(failure) }
     }
 

@@ -4,7 +4,8 @@
 //! caller drains and delivers to the brokers.
 //!
 //! A broker is *active* if it is registered, unfenced and not in a controlled shutdown. The ELR is
-//! the set of eligible leader replicas (KIP-966).
+//! the set of eligible leader replicas (KIP-966). A *fault* is an exception that Kafka's controller does not
+//! catch. The event then changes nothing. Kafka's controller also resigns, which this one does not.
 
 mod alter_partition;
 mod broker;
@@ -68,6 +69,8 @@ pub struct KraftController {
     records: Vec<MetadataRecord>,
     /// The results of `reassigned-in-sync` that the node has not reported yet. Empty between two handlers.
     pub(super) completed: Vec<(PartitionIndex, bool)>,
+    /// The partition of each fault that the node has not reported yet. Empty between two handlers.
+    pub(super) faults: Vec<PartitionIndex>,
     /// The state of the check of `reassigned-to-target`.
     pub(super) requested: RequestedReplicas,
 }
@@ -78,6 +81,9 @@ struct Partition {
     topic: TopicIndex,
     /// The partition whose replicas cap `min.insync.replicas` for the ELR.
     capped_by: PartitionIndex,
+    /// An unclean cancellation has put a broker that cannot lead into the empty ISR, and it is still there.
+    /// Only the check of `fenced-not-in-isr` reads this.
+    has_forced_member: bool,
     state: PartitionState,
 }
 
@@ -93,6 +99,13 @@ struct BrokerTransition {
 }
 
 impl BrokerTransition {
+    fn arriving(broker: BrokerIndex) -> Self {
+        BrokerTransition {
+            arriving: Some(broker),
+            ..BrokerTransition::default()
+        }
+    }
+
     fn leaving(broker: BrokerIndex) -> Self {
         BrokerTransition {
             leaving: Some(broker),
@@ -118,6 +131,7 @@ impl KraftController {
             next_offset: 1,
             records: Vec::new(),
             completed: Vec::new(),
+            faults: Vec::new(),
             requested: RequestedReplicas::default(),
         }
     }
@@ -150,12 +164,19 @@ impl KraftController {
     }
 
     /// Checks the properties of a partition's state.
-    pub(crate) fn check(&self, state: &PartitionState) -> Checked {
+    ///
+    /// # Panics
+    /// If the partition was never created.
+    pub(crate) fn check(&self, partition: PartitionIndex) -> Checked {
+        let entry = &self.partitions[partition];
+        let state = &entry.state;
         let is_fenced =
             |member: &BrokerIndex| self.broker(*member).is_none_or(|broker| broker.fenced);
-        let has_elr = self.rules.eligible_leader_replicas;
+
         // Without ELR the last member stays in the ISR of a leaderless partition, even if fenced.
-        let is_last_member = !has_elr && state.isr.len() == 1 && state.leader.is_none();
+        // With ELR it must leave, unless a cancellation has put it there (`PartitionReassignmentRevert`).
+        let may_stay = !self.rules.eligible_leader_replicas || entry.has_forced_member;
+        let is_last_member = may_stay && state.isr.len() == 1 && state.leader.is_none();
 
         let mut checked = Checked::of(
             Property::IsrWithinReplicas,
@@ -211,15 +232,18 @@ impl KraftController {
         self.next_offset += 1;
     }
 
-    /// Completes the `wanted` state with a leader, an ELR and epochs, and writes it. Returns
-    /// whether anything changed.
-    fn change_partition(
-        &mut self,
+    /// Completes the `wanted` state with a leader, an ELR and epochs. Returns `None` if nothing changes.
+    ///
+    /// # Errors
+    /// [`ControllerError::UnknownServerError`] if the election picks an active broker that is not a replica yet, or
+    /// no longer. Kafka 3.9 to 4.4 look up its log directory among the old replicas, and throw (`LeaderAcceptor`).
+    fn build_change(
+        &self,
         partition: PartitionIndex,
         wanted: PartitionState,
         election: Election,
         transition: BrokerTransition,
-    ) -> bool {
+    ) -> Result<Option<PartitionState>, ControllerError> {
         let old = &self.partitions[partition];
         let builder = PartitionChangeBuilder {
             rules: &self.rules,
@@ -236,16 +260,35 @@ impl KraftController {
                 && (candidate == transition.arriving || self.is_active(broker))
         };
 
-        let Some(new) = builder.build(wanted, may_lead) else {
-            return false;
+        let new = builder.build(wanted, may_lead);
+        let leader = new.as_ref().and_then(|state| state.leader);
+        if leader.is_some_and(|leader| !old.state.replicas.contains(&leader) && may_lead(leader)) {
+            return Err(ControllerError::UnknownServerError);
+        }
+        Ok(new)
+    }
+
+    /// Writes the result of [`Self::build_change`], or returns its error. Returns whether anything changed.
+    fn change_partition(
+        &mut self,
+        partition: PartitionIndex,
+        wanted: PartitionState,
+        election: Election,
+    ) -> Result<bool, ControllerError> {
+        let transition = BrokerTransition::default();
+        let Some(new) = self.build_change(partition, wanted, election, transition)? else {
+            return Ok(false);
         };
         self.write(partition, new);
-        true
+        Ok(true)
     }
 
     /// Stores the new state of a partition, updates the indexes, and logs the change.
     fn write(&mut self, partition: PartitionIndex, new: PartitionState) {
-        let old = &mut self.partitions[partition].state;
+        let entry = &mut self.partitions[partition];
+        entry.has_forced_member &= new.leader.is_none() && new.isr == entry.state.isr;
+
+        let old = &mut entry.state;
         if let Some(is_in_sync) = new.completes_in_sync(old) {
             self.completed.push((partition, is_in_sync));
         }
@@ -255,14 +298,46 @@ impl KraftController {
         self.log(MetadataChange::PartitionChanged(partition, new));
     }
 
-    /// Removes a leaving broker from a partition's ISR, and elects a leader if necessary.
-    fn apply_transition(&mut self, partition: PartitionIndex, transition: BrokerTransition) {
+    /// Calls [`Self::build_change`] for a partition's state without a leaving broker in the ISR.
+    fn build_transition(
+        &self,
+        partition: PartitionIndex,
+        transition: BrokerTransition,
+    ) -> Result<Option<PartitionState>, ControllerError> {
         let mut wanted = self.partitions[partition].state.clone();
         wanted
             .isr
             .retain(|member| ![transition.leaving, transition.restarted].contains(&Some(*member)));
         let election = self.automatic_election(self.topic_of(partition));
-        self.change_partition(partition, wanted, election, transition);
+        self.build_change(partition, wanted, election, transition)
+    }
+
+    /// Records a fault if `transition` fails for a partition that it `visits`. Call it before an event changes anything.
+    ///
+    /// Only a leaderless partition has a last known leader, so no other can fail. Neither can a broker that is
+    /// only leaving, because it enters the ELR.
+    fn check_transition(
+        &mut self,
+        transition: BrokerTransition,
+        visits: impl Fn(&PartitionState) -> bool,
+    ) -> Result<(), ControllerError> {
+        let failing = self.index.leaderless.iter().find(|&partition| {
+            visits(&self.partitions[partition].state)
+                && self.build_transition(partition, transition).is_err()
+        });
+        let Some(partition) = failing else {
+            return Ok(());
+        };
+        self.faults.push(partition);
+        Err(ControllerError::UnknownServerError)
+    }
+
+    /// Removes a leaving broker from a partition's ISR, and elects a leader if necessary.
+    /// [`Self::check_transition`] rules out an error.
+    fn apply_transition(&mut self, partition: PartitionIndex, transition: BrokerTransition) {
+        if let Ok(Some(new)) = self.build_transition(partition, transition) {
+            self.write(partition, new);
+        }
     }
 
     /// Applies `transition` to each partition that has the broker in its ISR.

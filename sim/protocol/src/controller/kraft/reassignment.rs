@@ -4,7 +4,7 @@
 //! `adding` and 1 in `removing`. `partition.rs` ends the reassignment when the required replicas are in the ISR.
 
 use super::partition::{BrokerList, Election, without};
-use super::{BrokerTransition, ControllerError, KraftController};
+use super::{ControllerError, KraftController};
 use crate::controller::{BrokerIndex, PartitionIndex};
 
 impl KraftController {
@@ -42,25 +42,9 @@ impl KraftController {
             wanted.adding = adding;
         }
 
-        // Kafka looks up the new leader's log directory among the old replicas, so it fails if an
-        // added broker is elected. That is only possible if an earlier reassignment left the
-        // broker in the ELR.
-        let new_leader = wanted
-            .replicas
-            .iter()
-            .find(|replica| state.elr.contains(replica) && self.is_active(**replica));
-        if state.isr.is_empty()
-            && new_leader.is_some_and(|new_leader| !state.replicas.contains(new_leader))
-        {
-            return Err(ControllerError::UnknownServerError);
-        }
-
-        self.change_partition(
-            partition,
-            wanted,
-            Election::Online,
-            BrokerTransition::default(),
-        );
+        // This fails if an added broker is elected, because an earlier reassignment left it in the ELR.
+        // Kafka catches the exceptions of a reassignment, so that is no fault.
+        self.change_partition(partition, wanted, Election::Online)?;
         Ok(())
     }
 
@@ -92,7 +76,10 @@ impl KraftController {
             }
         }
 
-        self.change_partition(partition, wanted, election, BrokerTransition::default());
+        self.change_partition(partition, wanted, election)?;
+
+        let entry = &mut self.partitions[partition];
+        entry.has_forced_member |= election == Election::Unclean && entry.state.leader.is_none();
         Ok(())
     }
 

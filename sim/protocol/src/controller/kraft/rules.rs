@@ -64,9 +64,10 @@ pub struct ControllerRules {
     /// new one. Earlier versions stored it when the ISR became empty, and could overwrite it with
     /// −1.
     pub keeps_last_known_leader: bool,
-    /// A replica that a reassignment removes can stay in the ELR, or be elected as the last known
-    /// leader (the defect `removed-replica-elected`).
+    /// A replica that a reassignment removes can stay in the ELR (the defect `removed-replica-elected`).
     pub removed_replicas_stay_eligible: bool,
+    /// An election tries the last known leader even if it is no longer a replica (the defect `removed-last-leader`).
+    pub tries_removed_last_leader: bool,
     /// A change of `min.insync.replicas` empties the ELRs that it concerns.
     pub min_isr_change_clears_elr: bool,
     /// A change of `min.insync.replicas` empties an ELR even if the ISR is smaller than the new value
@@ -127,6 +128,7 @@ const V3_3: ControllerRules = ControllerRules {
     elects_dead_last_known_leader: false,
     keeps_last_known_leader: false,
     removed_replicas_stay_eligible: false,
+    tries_removed_last_leader: false,
     min_isr_change_clears_elr: false,
     clears_elr_below_min_isr: false,
     min_isr_change_fences_leaders: false,
@@ -166,6 +168,7 @@ const V3_9: ControllerRules = ControllerRules {
     unclean_election_setting: true,
     elects_dead_last_known_leader: true,
     removed_replicas_stay_eligible: true,
+    tries_removed_last_leader: true,
     ..V3_8
 };
 

@@ -93,8 +93,6 @@ struct Cluster {
     controller: KraftController,
     now_ms: i64,
     incarnation: u32,
-    /// Cancelling a reassignment uncleanly puts the first replica into the ISR, even a fenced one.
-    has_cancelled: bool,
 }
 
 impl Cluster {
@@ -106,7 +104,6 @@ impl Cluster {
             controller,
             now_ms: 0,
             incarnation: 0,
-            has_cancelled: false,
         };
         for broker in 0..BROKERS {
             cluster.restart(broker, false);
@@ -168,9 +165,8 @@ impl Cluster {
             want_fence,
             want_shut_down,
         };
-        self.controller
-            .heartbeat(TimeMs(self.now_ms), &heartbeat)
-            .unwrap();
+        let response = self.controller.heartbeat(TimeMs(self.now_ms), &heartbeat);
+        assert!(response.is_ok() || !self.controller.faults.is_empty());
     }
 
     fn apply(&mut self, op: &Op) {
@@ -240,9 +236,7 @@ impl Cluster {
                 _ = controller.reassign(PartitionIndex(*partition), &replicas);
             }
             Op::Cancel(partition) => {
-                self.has_cancelled |= controller
-                    .cancel_reassignment(PartitionIndex(*partition))
-                    .is_ok();
+                _ = controller.cancel_reassignment(PartitionIndex(*partition));
             }
             Op::Set(setting) => controller.change_setting(Some(TopicIndex(0)), *setting),
         }
@@ -265,11 +259,8 @@ impl Cluster {
         let elr_is_on = controller.rules.eligible_leader_replicas;
         for (partition, state) in (0..).map(PartitionIndex).zip(self.partitions()) {
             let is_active = |broker: &BrokerIndex| controller.is_active(*broker);
-            let broken = controller
-                .check(controller.partition(partition).unwrap())
-                .first_violation();
-            let is_allowed = self.has_cancelled && broken == Some(Property::FencedNotInIsr);
-            assert!(broken.is_none() || is_allowed, "{broken:?}: {state:?}");
+            let broken = controller.check(partition).first_violation();
+            assert_eq!(broken, None, "{state:?}");
 
             assert!(
                 elr_is_on || (state.elr.is_empty() && !state.isr.is_empty()),
@@ -555,6 +546,7 @@ fn with_partition(
     controller.partitions.push(Partition {
         topic,
         capped_by: PartitionIndex(0),
+        has_forced_member: false,
         state,
     });
     controller
@@ -574,13 +566,44 @@ fn a_broken_partition_is_reported() {
     ] {
         let controller = with_partition(ControllerRules::of(4, minor).unwrap(), leader, isr, elr);
         assert_eq!(
-            controller
-                .check(&controller.partitions[0].state)
-                .first_violation(),
+            controller.check(PartitionIndex(0)).first_violation(),
             broken,
             "{case:?}"
         );
     }
+}
+
+#[test]
+fn a_fenced_member_is_excused_only_while_the_isr_is_that_of_a_cancellation() {
+    let partition = PartitionIndex(0);
+    let fenced = BrokerIndex(2);
+    let mut controller = with_partition(ControllerRules::of(4, 1).unwrap(), Some(0), &[0], &[]);
+    controller.topics[0].settings.unclean_leader_election = Some(true);
+    let mut moving = controller.partitions[0].state.clone();
+    moving.adding.extend([0, 1].map(BrokerIndex));
+    controller.write(partition, moving);
+
+    controller.cancel_reassignment(partition).unwrap();
+    let forced = controller.partitions[0].state.clone();
+    assert_eq!(forced.isr[..], [fenced]);
+    assert_eq!(controller.check(partition).first_violation(), None);
+
+    controller
+        .reassign(partition, &[fenced, BrokerIndex(1)])
+        .unwrap();
+    assert_eq!(controller.check(partition).first_violation(), None);
+
+    // The broker leads, and then wrongly stays in the ISR.
+    let led = PartitionState {
+        leader: Some(fenced),
+        ..forced.clone()
+    };
+    controller.write(partition, led);
+    controller.write(partition, forced);
+    assert_eq!(
+        controller.check(partition).first_violation(),
+        Some(Property::FencedNotInIsr)
+    );
 }
 
 #[test]
@@ -685,24 +708,50 @@ fn a_cancelled_reassignment_leaves_the_added_replica_in_the_elr_unless_that_is_f
     }
 }
 
+/// Returns a cluster in which a cancellation has removed broker 3, the last leader of partition 3.
+/// Only the fenced broker 1 is in that ISR.
+fn with_removed_last_leader(tries_removed_last_leader: bool) -> Cluster {
+    let mut cluster = Cluster::new(ControllerRules {
+        tries_removed_last_leader,
+        ..ControllerRules::of(4, 4).unwrap()
+    });
+    let unclean = TopicSetting::UncleanLeaderElection(Some(true));
+    cluster.controller.change_setting(None, unclean);
+
+    cluster.apply(&Op::Reassign(3, vec![3, 4]));
+    cluster.apply(&Op::AlterPartition {
+        partition: 3,
+        isr: 0b1010,
+    });
+    for broker in [2, 1].map(BrokerIndex) {
+        cluster.controller.expire_session(TimeMs(0), broker);
+    }
+    cluster.apply(&Op::Cancel(3));
+    cluster
+}
+
 #[test]
-fn a_removed_replica_is_elected_as_the_last_known_leader_unless_that_is_fixed() {
-    for (stays_eligible, leader) in [(true, Some(BrokerIndex(1))), (false, Some(BrokerIndex(0)))] {
-        let rules = ControllerRules {
-            removed_replicas_stay_eligible: stays_eligible,
-            ..ControllerRules::of(4, 4).unwrap()
-        };
-        let mut controller = with_partition(rules, None, &[], &[]);
-        let state = &mut controller.partitions[0].state;
-        state.last_known_leader = LastKnownLeader::Broker(BrokerIndex(1));
-        state.replicas.retain(|replica| *replica != BrokerIndex(1));
-        controller
-            .elect_leader(PartitionIndex(0), ManualElection::Unclean)
-            .unwrap();
-        assert_eq!(
-            controller.partition(PartitionIndex(0)).unwrap().leader,
-            leader
-        );
+fn a_registration_that_would_elect_a_removed_last_leader_changes_nothing() {
+    let mut cluster = with_removed_last_leader(true);
+    let before = cluster.controller.clone();
+    cluster.restart(1, false);
+    assert_eq!(cluster.controller.faults, [PartitionIndex(3)]);
+
+    cluster.controller.faults.clear();
+    assert_eq!(cluster.controller, before);
+}
+
+#[test]
+fn a_removed_last_leader_cannot_be_unfenced_unless_that_is_fixed() {
+    for has_defect in [true, false] {
+        let mut cluster = with_removed_last_leader(has_defect);
+        cluster.fence(3);
+        cluster.restart(1, false);
+        assert!(cluster.controller.faults.is_empty());
+
+        cluster.keep_alive(3);
+        assert_eq!(cluster.controller.faults.len(), usize::from(has_defect));
+        assert_eq!(cluster.controller.is_active(BrokerIndex(3)), !has_defect);
     }
 }
 

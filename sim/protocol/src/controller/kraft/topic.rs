@@ -236,6 +236,7 @@ impl KraftController {
                 topic,
                 // Kafka uses the topic's first partition (the defect `min-isr-of-partition-0`).
                 capped_by: self.topics[topic].partitions[0],
+                has_forced_member: false,
                 state: state.clone(),
             });
             self.log(MetadataChange::PartitionCreated(partition, state));
