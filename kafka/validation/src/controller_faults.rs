@@ -12,7 +12,6 @@ use isrlab_sim::event::{Evaluation, PartitionIndex};
 use isrlab_sim::history::Findings;
 
 use crate::metadata::PartitionMetadata;
-use crate::recording::RESIGNS;
 
 /// The controller's fault handler logs this.
 const FAULT: &str = "Encountered quorum controller fault";
@@ -22,7 +21,7 @@ pub(crate) fn find(logs: &[(i32, String)], window: &Range<i64>) -> Vec<String> {
     let mut faults: Vec<String> = logs
         .iter()
         .flat_map(|(_, log)| log.lines())
-        .filter(|line| line.contains(FAULT) || line.contains(RESIGNS))
+        .filter(|line| line.contains(FAULT))
         .filter(|line| parse_time(line, 0).is_some_and(|time_ms| window.contains(&time_ms)))
         .map(str::to_owned)
         .collect();
@@ -91,6 +90,17 @@ mod tests {
 
         let fixed = include_str!("../recordings/outcomes/removed-last-leader-4.4.0-fixed.json");
         assert_eq!(judge_stored(fixed), (Some(Evaluation::Held), 0));
+    }
+
+    #[test]
+    fn a_controller_that_has_lost_its_leadership_has_no_fault() {
+        let released = include_str!("../recordings/outcomes/removed-last-leader-4.4.0.json");
+        let stored: Recording = serde_json::from_str(released).unwrap();
+        let fault = &stored.controller_faults[0];
+        let ordinary = fault.replace(FAULT, "Not the leader");
+
+        let count = |line: &str| find(&[(0, line.to_owned())], &(0..i64::MAX)).len();
+        assert_eq!((count(fault), count(&ordinary)), (1, 0));
     }
 
     #[test]

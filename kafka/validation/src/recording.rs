@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 /// The log line of a controller's fault has this if it resigns. A lost election gives "Renouncing the leadership".
-pub(crate) const RESIGNS: &str = "Renouncing leadership";
+const RESIGNS: &str = "Renouncing leadership";
 /// A fault may end this much later than planned. The comparison of times has the same margin.
 const END_DELAY_MAX_MS: i64 = 1_000;
 

@@ -6,7 +6,7 @@
 
 use std::cmp::Reverse;
 
-use isrlab_protocol::profile::Fix;
+use isrlab_protocol::profile::{Defect, Fix};
 use isrlab_protocol::properties::Property;
 use isrlab_runner::folder::Folder;
 use isrlab_runner::fuzz::{ClassicResult, Example};
@@ -43,7 +43,9 @@ impl Entry<'_> {
     }
 
     fn is_known_bug(&self) -> bool {
-        self.main.finding.cause.is_some_and(Cause::is_known_bug)
+        let is_released = |cause: Cause| cause.defect().is_none_or(Defect::is_released);
+        let cause = self.main.finding.cause;
+        cause.is_some_and(|cause| cause.is_known_bug() && is_released(cause))
     }
 }
 

@@ -69,7 +69,8 @@ impl KraftController {
         wanted.removing.clear();
 
         // No original replica is in sync, so the cancellation amounts to an unclean election.
-        if wanted.isr.is_empty() {
+        let is_forced = wanted.isr.is_empty();
+        if is_forced {
             match wanted.replicas.first() {
                 Some(&first) if election == Election::Unclean => wanted.isr.push(first),
                 _ => return Err(ControllerError::InvalidReplicaAssignment),
@@ -79,7 +80,7 @@ impl KraftController {
         self.change_partition(partition, wanted, election)?;
 
         let entry = &mut self.partitions[partition];
-        entry.has_forced_member |= election == Election::Unclean && entry.state.leader.is_none();
+        entry.has_forced_member |= is_forced && entry.state.leader.is_none();
         Ok(())
     }
 
