@@ -421,7 +421,7 @@ impl LinkState {
             both_ways: *both_ways,
             state: match impairment {
                 Impairment::Stall | Impairment::Drop => LinkProblem::Cut,
-                Impairment::Delay(_) => LinkProblem::Slow,
+                Impairment::Delay(_) | Impairment::Jitter(_) => LinkProblem::Slow,
                 Impairment::Loss(_) => LinkProblem::Lossy,
             },
             windows: windows_ms(occurrences.iter().map(|occurrence| &occurrence.period)),

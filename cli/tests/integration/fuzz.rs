@@ -42,7 +42,7 @@ fn a_broken_rule_is_found_and_only_a_known_cause_is_suggested() {
         .code(1)
         .out_has("high-watermark-within-isr");
     assert!(!got.out.contains("--allow"), "{}", got.shown());
-    let search = "isrlab fuzz --seed 16 --seeds 2 --set defects=KAFKA-13173 --no-shrink --out g";
+    let search = "isrlab fuzz --seed 24 --seeds 2 --set defects=KAFKA-13173 --no-shrink --out g";
     let got = lab
         .run_line(search)
         .code(1)
@@ -82,12 +82,12 @@ fn random_clusters_take_settings_and_give_the_same_bytes_on_any_threads() {
 
 #[test]
 fn each_cause_is_listed_and_counted_once() {
-    let search = "isrlab fuzz --seeds 12 --profile kafka-0.10.1 --set fuzz.safe=false --no-files";
+    let search = "isrlab fuzz --seeds 40 --profile kafka-0.10.1 --set fuzz.safe=false --no-files";
     let got = Lab::new()
         .run_line(search)
-        .out_has("4 findings in 12 runs; 1 of them fails the search. Only known bugs")
-        .out_has("It also violates read-consistent in 1 run (allowed by unclean");
-    assert_eq!(got.out.matches("Why it fails").count(), 4);
+        .out_has("5 findings in 40 runs; 2 of them fail the search. Only known bugs")
+        .out_has("It also violates read-consistent in 1 run (allowed by acks=0)");
+    assert_eq!(got.out.matches("Why it fails").count(), 5);
 }
 
 #[test]
@@ -223,7 +223,7 @@ fn a_failure_that_needs_the_full_load_and_a_fault_is_found() {
     );
     let cluster = "c.toml --profile kafka-4.1 --duration 60s --set producer.p.rate=100/s";
     lab.run_line(&format!(
-        "isrlab fuzz {cluster} --strict --no-files --seed 13 --seeds 1"
+        "isrlab fuzz {cluster} --strict --no-files --seed 11 --seeds 1"
     ))
     .code(1)
     .out_has("\"short waits\" fails");
@@ -421,7 +421,7 @@ fn a_stall_that_removes_no_follower_has_tested_nothing() {
 fn an_example_keeps_the_early_end_that_its_finding_needs() {
     let lab = Lab::new();
     let search =
-        "isrlab fuzz --profile kafka-1.1 --set fuzz.safe=false --seed 50 --seeds 1 --no-shrink";
+        "isrlab fuzz --profile kafka-1.1 --set fuzz.safe=false --seed 1749 --seeds 1 --no-shrink";
     let json = lab
         .run_line(&format!("{search} --out f --format json"))
         .json();

@@ -88,7 +88,7 @@ fn a_trace_shows_the_run_of_the_rule() {
 fn the_fuzzer_finds_an_unsafe_rule_and_its_example_needs_no_other_file() {
     let lab = Lab::new();
     lab.write("eager.toml", "joins = 'true'");
-    lab.run_line("isrlab fuzz --profile kafka-4.4 --rule eager.toml --seeds 2 --no-shrink --out o")
+    lab.run_line("isrlab fuzz --profile kafka-4.4 --rule eager.toml --seeds 3 --no-shrink --out o")
         .code(1)
         .out_has("kafka-4.4+eager");
     let example = lab

@@ -75,7 +75,7 @@ const OUTAGE_SEARCH: &str = "fuzz allowed-outage.toml --strict --allow stuck-rea
 #[test]
 fn a_search_only_counts_a_run_that_is_cut_short() {
     // With this seed, a shutdown ends after the load.
-    run(&format!("{OUTAGE_SEARCH} --seed 49 --seeds 1 --verbose"))
+    run(&format!("{OUTAGE_SEARCH} --seed 16 --seeds 1 --verbose"))
         .code(0)
         .out_has("runs that were cut short");
 }

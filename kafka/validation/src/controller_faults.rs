@@ -16,12 +16,15 @@ use crate::metadata::PartitionMetadata;
 /// The controller's fault handler logs this.
 const FAULT: &str = "Encountered quorum controller fault";
 
+/// The controller logs this if it cannot apply its own record. Its process then exits (`ProcessTerminatingFaultHandler`).
+const FATAL_FAULT: &str = "Encountered fatal fault: Unable to apply";
+
 /// Returns the line of each fault within `window`, in order of time. `logs` has pairs of a node and its log.
 pub(crate) fn find(logs: &[(i32, String)], window: &Range<i64>) -> Vec<String> {
     let mut faults: Vec<String> = logs
         .iter()
         .flat_map(|(_, log)| log.lines())
-        .filter(|line| line.contains(FAULT))
+        .filter(|line| line.contains(FAULT) || line.contains(FATAL_FAULT))
         .filter(|line| parse_time(line, 0).is_some_and(|time_ms| window.contains(&time_ms)))
         .map(str::to_owned)
         .collect();
@@ -101,6 +104,7 @@ mod tests {
 
         let count = |line: &str| find(&[(0, line.to_owned())], &(0..i64::MAX)).len();
         assert_eq!((count(fault), count(&ordinary)), (1, 0));
+        assert_eq!(count(&fault.replace(FAULT, FATAL_FAULT)), 1);
     }
 
     #[test]

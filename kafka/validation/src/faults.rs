@@ -43,7 +43,9 @@ pub(crate) fn advice(kind: FaultKind) -> &'static str {
         PowerLoss => "use crash or disk-loss",
         RollingRestart => "use a shutdown for each broker",
         SessionExpiry => "use a partition from the controller",
-        Hold | LagTimeout | LinkLoss | SlowDisk => "use link-stall, link-delay or metadata-delay",
+        Hold | LagTimeout | LinkJitter | LinkLoss | SlowDisk => {
+            "use link-stall, link-delay or metadata-delay"
+        }
         _ => "remove it",
     }
 }

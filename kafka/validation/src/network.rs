@@ -281,7 +281,7 @@ fn arrival(
             match *how {
                 Impairment::Stall => held_until = held_until.max(period(fault).end),
                 Impairment::Delay(extra) => latency += extra,
-                Impairment::Loss(_) | Impairment::Drop => {
+                Impairment::Jitter(_) | Impairment::Loss(_) | Impairment::Drop => {
                     unreachable!("no plan with proxies has it")
                 }
             }

@@ -208,6 +208,10 @@ fn part_of_fault(
             how: Impairment::Loss(_),
             ..
         } => Some("packet loss"),
+        Effect::Links {
+            how: Impairment::Jitter(_),
+            ..
+        } => Some("irregular delays"),
         Effect::Partition(_, OffloadRecords) => Some("tiered storage"),
         Effect::Controller(..) if spec.profile.controller.has_zookeeper() => {
             Some("the failover of a ZooKeeper controller")

@@ -137,6 +137,43 @@ fn no_drawn_value_replaces_or_hides_one_of_the_user() {
     }
 }
 
+/// Returns the median delay of the noise with which a scenario begins.
+fn noise(case: &Case) -> Option<SimDuration> {
+    let first = case.file().faults.first()?;
+    let is_noise = first.kind == FaultKind::LinkJitter && first.at.0.is_zero();
+    first.extra.filter(|_| is_noise).map(Into::into)
+}
+
+#[test]
+fn a_quarter_of_the_clusters_is_small_and_recovers_from_its_noise() {
+    let base = with_keys(&random_cluster(), &[("fixed", "all")]);
+    let cases = (0..100).map(|seed| Case::draw(&base, &base.profiles()[0], seed));
+    let noisy: Vec<Case> = cases.filter(|case| noise(case).is_some()).collect();
+    assert!((15..=35).contains(&noisy.len()), "{}", noisy.len());
+
+    let medians: BTreeSet<_> = noisy.iter().map(noise).collect();
+    assert!(medians.len() > 10, "{medians:?}");
+
+    for case in noisy {
+        assert_eq!(case.spec().partitions().count(), 1, "{case:?}");
+        let alone = case.edit(|file| {
+            file.faults.truncate(1);
+            file.duration = SimDuration::from_secs(40).into();
+        });
+        let recovery = alone.run(&mut NoObserver, None).history.recovery;
+        assert_eq!(recovery, Recovery::Held, "{alone:?}");
+    }
+}
+
+#[test]
+fn noise_keeps_the_cluster_of_a_user() {
+    let base = Scenario::from_library("stale-min-isr").unwrap();
+    let base = with_keys(&base, &[("link.controller.latency", "3ms")]);
+    let mut cases = (0..20).map(|seed| Case::draw(&base, &base.profiles()[0], seed));
+    let noisy = cases.find(|case| noise(case).is_some()).unwrap();
+    assert_valid_for(&base, &noisy);
+}
+
 #[test]
 fn a_seed_gives_the_same_scenario_again() {
     let base = random_cluster();

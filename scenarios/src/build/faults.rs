@@ -135,6 +135,11 @@ impl FaultBuilder<'_> {
             Partition => self.network_partition(),
             LinkStall => self.on_connections(target, Impairment::Stall),
             LinkDelay => self.on_connections(target, Impairment::Delay(self.extra()?)),
+            LinkJitter => Ok(Effect::Links {
+                links: LinkSet::Internal,
+                how: Impairment::Jitter(self.extra()?),
+                length: self.length()?,
+            }),
             LinkLoss => {
                 let one_in = table.one_in.unwrap_or(DEFAULT_LOSS_ONE_IN);
                 self.on_connections(target, Impairment::Loss(one_in))

@@ -21,6 +21,8 @@ isrlab_protocol::described_enum! {
     Unreachable, "unreachable", "a replica is paused or cannot reach its leader";
     Leading, "leading", "a replica acts as the leader";
     OldEpoch, "old-epoch", "a running replica has not learnt of the latest leader epoch";
+    MissedEpoch, "missed-epoch", "a running replica has not learnt of the last two leader epochs";
+    OldFetchOffset, "old-fetch-offset", "a replica acts as the leader, and counts records that a follower no longer has";
     Joining, "joining", "the leader has proposed to add a replica to the ISR";
     Leaving, "leaving", "the leader has proposed to remove a replica from the ISR";
     OnlyInLeadersIsr, "only-in-leaders-isr", "a replica is in the leader's ISR, but not in the controller's";

@@ -36,6 +36,7 @@ const RULES: &[fn(&Loss) -> Option<Cause>] = &[
     earlier_wrong_election,
     last_copy_reassigned,
     earlier_leader_lost_them,
+    earlier_leader_assumed_replicated,
 ];
 
 /// Returns the cause that the first matching rule names, or [`Cause::Unknown`] if no rule applies.
@@ -108,6 +109,17 @@ fn acknowledged_early(loss: &Loss) -> Option<Cause> {
 
 /// The new leader counted as a copy of the records, but had others or none at their offsets.
 fn assumed_replicated(loss: &Loss) -> Option<Cause> {
+    counted_as_copy(loss, loss.leader()?)
+}
+
+/// An earlier leader counted as a copy of the records, but lacked them. So its followers truncated them.
+fn earlier_leader_assumed_replicated(loss: &Loss) -> Option<Cause> {
+    let mut newest_first = loss.replicas.tenures.iter().rev();
+    newest_first.find_map(|tenure| counted_as_copy(loss, tenure.broker))
+}
+
+/// Returns the defect by which `broker` counted as a copy of the records, although it lacked them.
+fn counted_as_copy(loss: &Loss, broker: i32) -> Option<Cause> {
     let Loss { replicas, span, .. } = *loss;
     let applies = |affected: &&Affected| {
         // A replaced leader can still commit after its successor began to lead.
@@ -115,13 +127,13 @@ fn assumed_replicated(loss: &Loss) -> Option<Cause> {
             affected.cause,
             Cause::Defect(Defect::StaleMinIsr | Defect::ForgottenProposal | Defect::LateProposal)
         );
-        Some(affected.broker) == loss.leader()
+        affected.broker == broker
             && (affected.step < loss.dropped_at || can_be_late)
             && span.clip(affected.span.start, affected.span.end).is_some()
     };
 
     // A member that is about to delete its log also deletes what it fetches in later terms.
-    let removal = loss.leader().and_then(|leader| loss.final_removal(leader));
+    let removal = loss.final_removal(broker);
     let has_deleted = removal.is_some_and(|removed| removed.reason == Removal::Reassignment);
     let assumed = replicas.assumed_replicated.iter().filter(|assumed| {
         let covers_future_records = assumed.span.end == Offset::MAX;

@@ -122,7 +122,13 @@ impl<'a> Loss<'a> {
         };
 
         let tenures = &self.replicas.tenures;
-        let next = tenures.iter().find(|tenure| tenure.step > election.step);
+        let (up_to_election, later) =
+            tenures.split_at(tenures.partition_point(|tenure| tenure.step <= election.step));
+
+        // The controller can elect the same broker several times before that broker learns of it.
+        let is_repetition =
+            |tenure: &&Tenure| tenure.broker == election.broker && !tenure.begins_to_lead;
+        let next = later.iter().find(|tenure| !is_repetition(tenure));
         let until_next = election.step..next.map_or(Step::MAX, |tenure| tenure.step);
         if !until_next.contains(&removed.step) {
             return false;
@@ -134,7 +140,11 @@ impl<'a> Loss<'a> {
                 let mut former = tenures.iter().filter(|tenure| tenure.step < election.step);
                 former.any(|leader| self.lacks_since(leader.broker, removed.step))
             }
-            Removal::Reassignment => election.allowed_by.is_some(),
+            Removal::Reassignment => up_to_election
+                .iter()
+                .rev()
+                .take_while(is_repetition)
+                .any(|tenure| tenure.allowed_by.is_some()),
             _ => false,
         }
     }

@@ -207,6 +207,12 @@ impl Monitor {
         let log = replica.log();
         let lacks_committed = log.log_end_offset < record.committed;
         let has_old_epoch = replica.leader_epoch() < record.leader_epoch;
+        let has_missed_epoch = replica.leader_epoch() + 1 < record.leader_epoch;
+        let has_old_fetch_offset = replica.state().is_leading()
+            && replica.state().isr_followers().any(|follower| {
+                let fetch_offset = replica.state().follower(follower).log_end_offset;
+                fetch_offset > view.replica(partition, follower).log().log_end_offset
+            });
         let has_old_high_watermark = log.high_watermark < log.log_end_offset.min(record.committed);
         let is_before_log_start =
             is_assigned && log.high_watermark < view.replica_on(leader.host).log_start_offset();
@@ -224,6 +230,8 @@ impl Monitor {
             (Unreachable, is_up && is_assigned && is_unreachable),
             (Leading, replica.state().is_leading()),
             (OldEpoch, is_up && is_assigned && has_old_epoch),
+            (MissedEpoch, is_up && is_assigned && has_missed_epoch),
+            (OldFetchOffset, is_up && has_old_fetch_offset),
             (Joining, is_proposed && !is_member),
             (Leaving, !is_proposed && is_member),
             (OnlyInLeadersIsr, is_proposed && is_member && !in_isr),

@@ -333,6 +333,8 @@ pub enum LinkSet {
     /// Both directions of the connections to these brokers, and of those over which they fetch.
     /// Their connections to the controller are not included. Roles are not accepted.
     OfBrokers(Target),
+    /// Both directions of the connections that brokers open: to each other, and to the controller.
+    Internal,
     /// The messages between two groups of nodes, whichever has opened the connection.
     Between {
         /// The senders.
@@ -364,6 +366,7 @@ impl LinkSet {
                 let is_to_broker = matches!(server, Node::Broker(_));
                 [is_to_broker && (is_named(client) || is_named(server)); 2]
             }
+            LinkSet::Internal => [matches!(client, Node::Broker(_)); 2],
             LinkSet::Between {
                 from,
                 to,
@@ -391,6 +394,9 @@ pub enum Impairment {
     Drop,
     /// Each message takes this much longer.
     Delay(SimDuration),
+    /// Each message takes a random time longer. This is the median of those times.
+    /// No message is delayed beyond the end of the fault.
+    Jitter(SimDuration),
     /// One message in N is lost, and sent again by TCP. N is at least 2.
     Loss(u32),
 }

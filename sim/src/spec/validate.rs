@@ -224,7 +224,7 @@ fn zero_key(effect: &Effect) -> Option<&'static str> {
             Some("for")
         }
         Links {
-            how: Impairment::Delay(extra),
+            how: Impairment::Delay(extra) | Impairment::Jitter(extra),
             ..
         }
         | Brokers(_, DiskDelay { extra, .. })

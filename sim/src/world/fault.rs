@@ -390,6 +390,16 @@ impl Cluster {
                     both_ways,
                     client: None,
                 },
+                LinkSet::Internal => {
+                    let brokers = self.spec.brokers.iter();
+                    let nodes: Vec<_> = brokers.map(|broker| Node::Broker(broker.id)).collect();
+                    Scope::Links {
+                        from: Some([&nodes[..], &[Node::Controller]].concat()),
+                        to: Some(nodes),
+                        both_ways: true,
+                        client: None,
+                    }
+                }
                 LinkSet::OfBrokers(_) => Scope::Links {
                     to: Some(self.other_brokers_and_clients(&ids)),
                     from: Some(ids.into_iter().map(Node::Broker).collect()),

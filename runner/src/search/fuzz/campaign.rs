@@ -38,7 +38,9 @@ use crate::{
 /// The number of seeds between two updates of the corpus.
 pub const BATCH_SEEDS: usize = 128;
 /// The number of seeds that share a corpus; a multiple of [`BATCH_SEEDS`].
-pub const CAMPAIGN_SEEDS: usize = 32_768;
+///
+/// A corpus soon has most combinations, and keeps mutating the same few clusters. A new one finds rare bugs sooner.
+pub const CAMPAIGN_SEEDS: usize = 8_192;
 /// The number of scenarios that [`check`] draws for each profile.
 const CHECKED_SEEDS: u64 = 16;
 /// The number of examples of a finding with an unknown cause, which can hide several bugs.

@@ -214,7 +214,8 @@ fn plainer(fault: &Fault, brokers: &[i32]) -> Vec<Fault> {
             leader: None,
             ..fault.clone()
         }],
-        SlowDisk | SlowNetwork | MetadataDelay | LinkStall | LinkDelay | LinkLoss | Hold => {
+        SlowDisk | SlowNetwork | MetadataDelay | LinkStall | LinkDelay | LinkJitter | LinkLoss
+        | Hold => {
             let named = match fault.broker {
                 Some(BrokerRef::Id(id)) => Some(id),
                 _ => fault.server_broker.or(fault.client_broker),

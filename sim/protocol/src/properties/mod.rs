@@ -161,7 +161,7 @@ properties! {
         name: "no-controller-fault",
         sentence: "the controller handles each event without a fault",
         premise: "the controller tries to change a partition",
-        concerns_records: false,
+        concerns_records: true,
         applies: |subject| !subject.has_zookeeper,
     }
     Guarantee CandidatesComplete {

@@ -7,12 +7,16 @@
 //! trip of 10 ms, the last byte of a 300 kB message leaves after 20 ms, and is acknowledged after 30 ms.
 
 use crate::engine::sampler::Sampler;
-use crate::engine::{SimDuration, SimTime, Stream};
+use crate::engine::{Distribution, SimDuration, SimTime, Stream};
 use crate::event::{Meter, Resource, ResourceUsage};
 use crate::spec::Node;
 
 /// The shortest time after which TCP sends a lost message again.
 const RETRANSMISSION: SimDuration = SimDuration::from_millis(200);
+
+/// The standard deviation of the logarithm of a `link-jitter`. One delay in six exceeds 4.5 medians, and one in 43
+/// exceeds 20. So most messages are on time, and a few miss a timeout.
+const JITTER_SIGMA: f64 = 1.5;
 
 /// One direction of a link. It delivers messages in the order in which they were sent.
 #[derive(Clone, Debug)]
@@ -32,7 +36,7 @@ pub(super) struct Direction {
     pub stalled_until: SimTime,
     /// A fault drops the packets that are due before this time.
     pub drops_until: SimTime,
-    pub losses: Vec<Loss>,
+    pub random_delays: Vec<RandomDelay>,
 }
 
 /// The socket buffer at one end of a connection. Buffers are ordered by size.
@@ -182,14 +186,44 @@ impl Window {
     }
 }
 
-/// A fault loses one message in `one_in`. Lost messages are sent again.
+/// The effect of a fault that delays each message by a random time.
 #[derive(Clone, Debug)]
-pub(super) struct Loss {
+pub(super) struct RandomDelay {
     /// The name of the fault.
     pub fault: String,
-    pub one_in: u32,
-    /// The random numbers that decide which messages are lost.
+    pub kind: RandomDelayKind,
     pub stream: Stream,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(super) enum RandomDelayKind {
+    /// One message in `one_in` is lost, and sent again.
+    Loss { one_in: u32 },
+    /// The delays are log-normal. None lasts beyond `end`.
+    Jitter { median: SimDuration, end: SimTime },
+}
+
+impl RandomDelay {
+    /// Returns the time at which a message gets under way that would otherwise have left at `sent`.
+    fn apply(&mut self, mut sent: SimTime) -> SimTime {
+        match self.kind {
+            RandomDelayKind::Loss { one_in } => {
+                // A retransmission can be lost too.
+                while self.stream.below(u64::from(one_in)) == 0 {
+                    sent += RETRANSMISSION;
+                }
+                sent
+            }
+            RandomDelayKind::Jitter { median, end } => {
+                let delays = Distribution::LogNormal {
+                    median,
+                    sigma: JITTER_SIGMA,
+                };
+                let delayed = sent + delays.sample(&mut self.stream);
+                delayed.min(end).max(sent)
+            }
+        }
+    }
 }
 
 impl Direction {
@@ -203,7 +237,7 @@ impl Direction {
             delay: SimDuration::ZERO,
             stalled_until: SimTime::ZERO,
             drops_until: SimTime::ZERO,
-            losses: Vec::new(),
+            random_delays: Vec::new(),
         }
     }
 
@@ -233,11 +267,8 @@ impl Direction {
     /// Returns the arrival time of a message whose last byte leaves at `sent`.
     #[inline(always)]
     pub(crate) fn propagate(&mut self, mut sent: SimTime) -> SimTime {
-        for Loss { one_in, stream, .. } in &mut self.losses {
-            // A retransmission can be lost too.
-            while stream.below(u64::from(*one_in)) == 0 {
-                sent += RETRANSMISSION;
-            }
+        for delay in &mut self.random_delays {
+            sent = delay.apply(sent);
         }
 
         let arrival = sent + self.latency.sample() + self.delay;
@@ -287,7 +318,7 @@ impl Direction {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::engine::{Distribution, Streams};
+    use crate::engine::Streams;
 
     fn direction(latency: Distribution, bandwidth: Option<u64>) -> Direction {
         Direction::new(
@@ -340,9 +371,9 @@ mod tests {
     #[test]
     fn lost_messages_are_sent_again() {
         let mut link = direction(Distribution::Constant(SimDuration::from_millis(5)), None);
-        link.losses.push(Loss {
+        link.random_delays.push(RandomDelay {
             fault: "f".into(),
-            one_in: 4,
+            kind: RandomDelayKind::Loss { one_in: 4 },
             stream: Streams::new(1).stream("fault", "lost"),
         });
         let late = (0..1_000u64).filter(|second| {
@@ -351,6 +382,27 @@ mod tests {
         });
         let late = late.count();
         assert!((200..300).contains(&late), "{late} of 1000");
+    }
+
+    #[test]
+    fn jitter_has_its_median_and_ends_with_its_fault() {
+        let median = SimDuration::from_millis(50);
+        let end = SimTime::from_secs(100_000);
+        let mut link = direction(Distribution::Constant(SimDuration::ZERO), None);
+        link.random_delays.push(RandomDelay {
+            fault: "f".into(),
+            kind: RandomDelayKind::Jitter { median, end },
+            stream: Streams::new(1).stream("fault", "jitter"),
+        });
+
+        let times = (0..1_000).map(|index| SimTime::from_secs(index * 100));
+        let delays: Vec<_> = times.map(|now| link.arrival(now, 1) - now).collect();
+        let count_above = |limit| delays.iter().filter(|&&delay| delay > limit).count();
+        assert!((450..550).contains(&count_above(median)));
+        assert!((10..40).contains(&count_above(median * 20)));
+
+        let just_before_end = end - SimDuration::from_nanos(1);
+        assert_eq!(link.arrival(just_before_end, 1), end);
     }
 
     #[test]

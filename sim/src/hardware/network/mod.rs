@@ -20,7 +20,7 @@ mod transfer;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::mem::ManuallyDrop;
 
-use direction::{Direction, Loss, SocketBuffer, Window};
+use direction::{Direction, RandomDelay, RandomDelayKind, SocketBuffer, Window};
 use hold::Hold;
 pub(crate) use hold::HoldOutcome;
 pub(crate) use tcp::Channel;
@@ -28,7 +28,7 @@ use tcp::{ControllerTimeouts, Unacknowledged};
 use transfer::{Host, Route, Transfers};
 
 use crate::engine::sampler::Sampler;
-use crate::engine::{Distribution, SimDuration, SimTime, Stream, Streams};
+use crate::engine::{Distribution, SimDuration, SimTime, Streams};
 use crate::event::SentMessage;
 use crate::spec::{
     BrokerSpec, ClientHost, ClusterSpec, Impairment, LinkSet, LinkSpec, LinksSpec, Node, RackLink,
@@ -661,7 +661,9 @@ impl Network {
                     // A cut needs no undoing, because each direction has stored when it ends.
                     Impairment::Stall | Impairment::Drop => {}
                     Impairment::Delay(extra) => direction.delay -= extra,
-                    Impairment::Loss(_) => direction.losses.retain(|loss| loss.fault != name),
+                    Impairment::Loss(_) | Impairment::Jitter(_) => {
+                        direction.random_delays.retain(|delay| delay.fault != name)
+                    }
                 }
             }
         }
@@ -731,20 +733,27 @@ impl Link {
                 }
                 Impairment::Drop => self.drop_packets(index, fault.start, fault.end),
                 Impairment::Delay(extra) => direction.add_delay(extra, fault.end),
+                Impairment::Jitter(median) => {
+                    let end = fault.end;
+                    let kind = RandomDelayKind::Jitter { median, end };
+                    self.add_random_delay(fault, kind, index, streams);
+                }
                 Impairment::Loss(one_in) => {
-                    let loss = Loss {
-                        fault: fault.name.clone(),
-                        one_in,
-                        stream: self.loss_stream(fault, index, streams),
-                    };
-                    self.directions[index].losses.push(loss);
+                    let kind = RandomDelayKind::Loss { one_in };
+                    self.add_random_delay(fault, kind, index, streams);
                 }
             }
         }
     }
 
-    /// Returns the random stream that decides which messages of one direction a fault loses.
-    fn loss_stream(&self, fault: &ActiveFault, direction: usize, streams: &Streams) -> Stream {
+    /// Lets a fault delay the messages of one direction, with a random stream of their own.
+    fn add_random_delay(
+        &mut self,
+        fault: &ActiveFault,
+        kind: RandomDelayKind,
+        direction: usize,
+        streams: &Streams,
+    ) {
         let client = &self.actor;
         let [_, server] = &*self.ends;
         // A fault on a list of brokers counts as one actor for each of them. Other names would change the draws.
@@ -755,7 +764,11 @@ impl Link {
             _ => fault.name.clone(),
         };
         let purpose = format!("lost messages {direction} of {client} at {server}");
-        streams.stream(&actor, &purpose)
+        self.directions[direction].random_delays.push(RandomDelay {
+            fault: fault.name.clone(),
+            kind,
+            stream: streams.stream(&actor, &purpose),
+        });
     }
 
     /// Applies a fault that began before this link was created or moved. Adds it to `late_faults`

@@ -109,6 +109,61 @@ pub(crate) fn draw(file: &mut ScenarioFile, profile: &Profile, is_safe: bool, ra
     file.share_groups.clear();
 }
 
+/// Like [`draw`], but gives one partition with three replicas, one plain producer, and the shortest timeouts.
+///
+/// Irregular delays then cause timeouts, all faults meet in one partition, and a run is cheap.
+pub(crate) fn draw_small(
+    file: &mut ScenarioFile,
+    profile: &Profile,
+    is_safe: bool,
+    random: &mut Random,
+) {
+    let settings = file.settings.get_or_insert_default();
+    set(
+        settings,
+        "min.insync.replicas",
+        random.pick(&[None, Some(2), Some(2), Some(2)]),
+    );
+    draw_unclean_elections(settings, profile, is_safe, random);
+    set(
+        settings,
+        "replica.lag.time.max.ms",
+        random.pick(&["1s", "1s", "2s"]),
+    );
+    set(settings, "request.timeout.ms", "3s");
+    if profile.has_setup_timeout {
+        set(settings, SETUP_TIMEOUT, "3s");
+    }
+    shorten_sessions(settings, profile);
+    set(
+        settings,
+        "leader.imbalance.check.interval.seconds",
+        random.maybe(2, &[5]),
+    );
+
+    let min_isr = settings.get::<usize>("min.insync.replicas").unwrap_or(1);
+    let replicas = min_isr.clamp(3, REPLICATION_FACTOR_MAX) as i32;
+    file.broker_count = Some(replicas + random.pick(&[0, 0, 0, 1]));
+    file.brokers.clear();
+    file.topics = vec![topic(MAIN_TOPIC, vec![(1..=replicas).collect()])];
+    file.links.clear();
+    file.partition_packets.get_or_insert(Packets::Held);
+
+    file.producers = vec![Producer {
+        name: "p0".into(),
+        topic: Some(MAIN_TOPIC.into()),
+        rate: Some(Rate::Events(2.0)),
+        settings: Settings::default()
+            .with("acks", Acks::All)
+            .with("request.timeout.ms", "2s")
+            .with(SETUP_TIMEOUT, "2s"),
+        ..Producer::default()
+    }];
+    file.consumers.clear();
+    file.mirrors.clear();
+    file.share_groups.clear();
+}
+
 /// Lets the values of the user's scenario, `own`, take precedence over those that were drawn for `file`.
 ///
 /// This comes after all draws, so that a user's value shifts none of them.
@@ -302,13 +357,7 @@ fn draw_settings(settings: &mut Settings, profile: &Profile, is_safe: bool, rand
         "min.insync.replicas",
         random.pick(&[None, Some(2), Some(2)]),
     );
-    let is_unclean = !is_safe && random.one_in(3);
-    let is_default = is_unclean == profile.defaults.unclean_leader_election;
-    set(
-        settings,
-        "unclean.leader.election.enable",
-        (!is_default).then_some(is_unclean),
-    );
+    draw_unclean_elections(settings, profile, is_safe, random);
 
     set(settings, "num.replica.fetchers", random.maybe(8, &[2]));
     set(
@@ -351,6 +400,22 @@ fn draw_settings(settings: &mut Settings, profile: &Profile, is_safe: bool, rand
     }
 }
 
+/// Enables unclean elections in some clusters, and disables them in the others.
+fn draw_unclean_elections(
+    settings: &mut Settings,
+    profile: &Profile,
+    is_safe: bool,
+    random: &mut Random,
+) {
+    let is_unclean = !is_safe && random.one_in(3);
+    let is_default = is_unclean == profile.defaults.unclean_leader_election;
+    set(
+        settings,
+        "unclean.leader.election.enable",
+        (!is_default).then_some(is_unclean),
+    );
+}
+
 /// Lowers the timeouts after which brokers and the controller notice a fault.
 fn shorten_timeouts(settings: &mut Settings, profile: &Profile, random: &mut Random) {
     let lag = random.pick(&["1s", "2s", "5s", "10s"]);
@@ -361,9 +426,16 @@ fn shorten_timeouts(settings: &mut Settings, profile: &Profile, random: &mut Ran
         set(settings, SETUP_TIMEOUT, request);
     }
 
+    if profile.controller.has_zookeeper() || random.one_in(2) {
+        shorten_sessions(settings, profile);
+    }
+}
+
+/// Lowers the timeout after which the controller gives up on a broker.
+fn shorten_sessions(settings: &mut Settings, profile: &Profile) {
     if profile.controller.has_zookeeper() {
         set(settings, "zookeeper.session.timeout.ms", "6s");
-    } else if random.one_in(2) {
+    } else {
         set(settings, "broker.session.timeout.ms", "4s");
         set(settings, "broker.heartbeat.interval.ms", "1s");
     }

@@ -16,17 +16,22 @@ use crate::search::fuzz::Visit;
 
 /// Returns how often a kind is drawn by default, relative to the others. Scripted steps, which
 /// cannot happen to a real cluster, have the weight 0. So have operations, which only combine other kinds.
+///
+/// A race needs a decision of the controller, and a broker that learns of it late. So the kinds that cause those come
+/// first. We tuned their weights with `benches/defects.rs`.
 pub(crate) fn weight(kind: FaultKind) -> usize {
     use FaultKind::*;
     match kind {
-        Crash | Partition => 6,
+        MetadataDelay => 8,
+        Crash | Partition | Election | MinIsrChange => 6,
         Pause | Shutdown | Reassignment | Hold => 4,
-        LinkStall | ControllerFailover | MetadataDelay | DiskLoss => 2,
-        CancelReassignment | PreferredElection | UncleanElection | MinIsrChange => 1,
+        LinkStall | ControllerFailover | DiskLoss => 2,
+        CancelReassignment | PreferredElection | UncleanElection => 1,
         PowerLoss
         | SlowDisk
         | SlowNetwork
         | LinkDelay
+        | LinkJitter
         | LinkLoss
         | DeleteRecords
         | OffloadRecords
@@ -40,8 +45,13 @@ pub(crate) fn weight(kind: FaultKind) -> usize {
         // Old versions refuse a scenario with it, so it is only drawn on request.
         ThrottleChange => 0,
         RollingRestart | BrokerReplacement => 0,
-        Election | EmptyIsrChange | MetadataRefresh | SessionExpiry | Heartbeat | LagTimeout => 0,
+        EmptyIsrChange | MetadataRefresh | SessionExpiry | Heartbeat | LagTimeout => 0,
     }
+}
+
+/// Draws the median delay of a `link-jitter`. With it, 0.3 to 8 % of the messages take over a second.
+pub(crate) fn jitter_median(random: &mut Random) -> NonZeroDuration {
+    Duration::from_millis(random.magnitude(16, 127))
 }
 
 /// The cluster that gets the faults, and their limits.
@@ -184,6 +194,7 @@ impl Target<'_> {
             PowerLoss => {
                 fault.unflushed = Some(Duration::from_millis(random.magnitude(100, 30_000)))
             }
+            LinkJitter => fault.extra = Some(jitter_median(random)),
             SlowNetwork => fault.network_bandwidth = Some(Bandwidth(100_000)),
             RollingRestart => {
                 let ids = random.subset(&replicas, replicas.len().min(2));

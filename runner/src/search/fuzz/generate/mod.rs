@@ -3,8 +3,11 @@
 //! A new scenario is the user's cluster, or a random one, with random faults. A *mutation* takes a scenario of the
 //! corpus, its *parent*, up to the time at which that reached a certain state, and draws other faults from there.
 //!
-//! Faults start within the *window*, which is the duration of the user's scenario. A *quiet phase* without faults
-//! follows them, in which the cluster can recover. The order of the draws decides which scenario a seed gets.
+//! Some scenarios begin with *noise*: a `link-jitter`, which delays each message of the brokers by a random time.
+//! It makes races likely, and knows no bug. A random cluster with noise is small.
+//!
+//! Faults start within the *window*, which is the duration of the user's scenario, or the noise. A *quiet phase* without
+//! faults follows them, in which the cluster can recover. The order of the draws decides which scenario a seed gets.
 
 mod classic;
 mod cluster;
@@ -33,6 +36,11 @@ const LENGTH_MAX: SimDuration = SimDuration::from_secs(60);
 
 /// One in this many seeds draws a new scenario although it could mutate one. This trades depth for variety.
 const NEW_SCENARIO_ONE_IN: u64 = 5;
+
+/// One in this many new scenarios begins with noise.
+const NOISE_ONE_IN: u64 = 4;
+/// The length of the noise. The faults of the scenario start within it, so a short one makes them overlap.
+const NOISE_LENGTH: SimDuration = SimDuration::from_secs(25);
 
 /// One in this many random clusters gets a mirror. The same holds for a share group, and for timestamp limits.
 const EXTRAS_ONE_IN: u64 = 16;
@@ -193,15 +201,22 @@ impl Generator {
         if parent.is_none() {
             // TOML has only signed integers.
             file.seed = Some(seed & i64::MAX as u64);
+            let noise = self.draw_noise(seed);
             if self.has_random_cluster() {
-                self.draw_cluster(&mut file, &mut kinds, seed, random);
+                if noise.is_some() {
+                    cluster::draw_small(&mut file, &self.profile, self.is_safe(), random);
+                } else {
+                    self.draw_cluster(&mut file, &mut kinds, seed, random);
+                }
+                cluster::keep_own_values(&mut file, &self.template);
             }
+            faults.extend(noise);
         }
 
         let spec = self.cluster_of(&file, parent.map(|(parent, _)| parent))?;
         let target = self.target(&spec, parent.map(|(_, visit)| visit));
 
-        let faults_max = self.limits.faults_max.unwrap_or(FAULTS_MAX);
+        let faults_max = self.faults_max();
         let (start_ms, new_fault_count) = match parent {
             Some((_, visit)) => {
                 let at = SimTime::from_nanos(visit.at_ns);
@@ -214,7 +229,7 @@ impl Generator {
             }
             None => {
                 let first_ms = random.magnitude(1_000, 16_000);
-                let latest_ms = self.template.duration.0.as_millis() / 4;
+                let latest_ms = self.window_ms(&faults, 0) / 4;
                 (first_ms.min(latest_ms), random.between(1, faults_max))
             }
         };
@@ -228,6 +243,44 @@ impl Generator {
         file.duration = self.duration(&faults, file.partition_packets, &spec).into();
         file.faults = faults;
         Ok(file)
+    }
+
+    /// Draws the noise of a new scenario; `None` for most seeds, and if the limits do not allow it beside another fault.
+    fn draw_noise(&self, seed: u64) -> Option<Fault> {
+        let random = &mut Random(Streams::new(seed).stream("fuzz", "noise"));
+        let is_allowed = self.faults_max() > 1 && self.kinds().contains(&FaultKind::LinkJitter);
+        if !is_allowed || !random.one_in(NOISE_ONE_IN) {
+            return None;
+        }
+
+        let length = NOISE_LENGTH
+            .min(self.length_max())
+            .min(self.template.duration.0);
+        Some(Fault {
+            kind: FaultKind::LinkJitter,
+            length: Some(length.into()),
+            extra: Some(fault::jitter_median(random)),
+            ..Fault::default()
+        })
+    }
+
+    /// Returns the time before which the faults from `start_ms` on must start. During noise, that is its end.
+    fn window_ms(&self, faults: &[Fault], start_ms: u64) -> u64 {
+        let duration_ms = self.template.duration.0.as_millis();
+        let is_noise = |fault: &&Fault| fault.kind == FaultKind::LinkJitter && fault.at.0.is_zero();
+        let noise_end = faults.first().filter(is_noise).and_then(Fault::end);
+        match noise_end.map(SimDuration::as_millis) {
+            Some(end_ms) if start_ms < end_ms => end_ms.min(duration_ms),
+            _ => duration_ms,
+        }
+    }
+
+    fn faults_max(&self) -> usize {
+        self.limits.faults_max.unwrap_or(FAULTS_MAX)
+    }
+
+    fn length_max(&self) -> SimDuration {
+        self.limits.length_max.map_or(LENGTH_MAX, Into::into)
     }
 
     /// Returns the cluster of `file`, which has no faults yet. All mutations of a `parent` share its cluster.
@@ -253,7 +306,6 @@ impl Generator {
 
     /// Combines a cluster with the limits of its faults. `focus` is the visit that a mutation continues from.
     fn target<'a>(&self, spec: &'a ClusterSpec, focus: Option<Visit>) -> Target<'a> {
-        let length_max = self.limits.length_max.map_or(LENGTH_MAX, Into::into);
         Target {
             spec,
             focus,
@@ -261,7 +313,7 @@ impl Generator {
             is_strict: self.is_strict,
             has_triggers: self.limits.triggers.unwrap_or(true),
             has_elr_disabled: self.profile.has_elr() && !spec.profile.has_elr(),
-            length_max_ms: length_max.as_millis().max(1),
+            length_max_ms: self.length_max().as_millis().max(1),
         }
     }
 
@@ -327,7 +379,6 @@ impl Generator {
         if kinds.iter().any(|kind| kind.needs_share_group()) {
             cluster::add_share_group(file, &self.profile, random);
         }
-        cluster::keep_own_values(file, &self.template);
     }
 
     /// Whether some clusters get features that `fuzz.kinds` does not ask for, such as mirrors and slow followers.
@@ -355,7 +406,7 @@ impl Generator {
             })
             .flat_map(|kind| std::iter::repeat_n(kind, weight(kind).clamp(1, weight_max)))
             .collect();
-        (0..random.between(1, 6))
+        (0..random.between(3, 10))
             .map(|_| random.pick(&weighted))
             .collect()
     }
@@ -370,7 +421,7 @@ impl Generator {
         target: &Target<'_>,
         random: &mut Random,
     ) {
-        let window_ms = self.template.duration.0.as_millis();
+        let window_ms = self.window_ms(faults, start_ms);
         let gap_max_ms = random.pick(&[2_000, 10_000, 30_000]).min(window_ms / 4 + 1);
 
         let mut at_ms = start_ms;
