@@ -47,6 +47,10 @@ pub(crate) fn describe_fault(
             let ids = fault.replicas.iter().flatten().join(",");
             format!("an operator reassigns {partition} to [{ids}]")
         }
+        LinkJitter => {
+            let median = fault.extra.map(|extra| extra.0).unwrap_or_default();
+            format!("the links of brokers and the controller have random delays (median {median})")
+        }
         MinIsrChange => {
             let value = fault.min_insync_replicas.unwrap_or_default();
             format!("an operator sets min.insync.replicas of topic {topic} to {value}")

@@ -68,9 +68,9 @@ pub enum FaultKind {
     #[schemars(extend("x-requires" = ["for", "extra"], "x-allows" = ["client.broker", "client.producer", "server.broker", "broker"]))]
     LinkDelay,
     /// Each message between two brokers, or between a broker and the controller, is delayed by a random time. The
-    /// delays are log-normal, with the median `extra` and a sigma of 1.5. None lasts beyond the end of the fault.
+    /// delays are log-normal, with the median `extra` and a sigma of 1.5. So one in a hundred exceeds 33 times
+    /// `extra`. None lasts beyond the end of the fault.
     #[schemars(extend("x-requires" = ["for", "extra"]))]
-    #[schemars(extend("x-clause" = "the brokers' links have irregular delays"))]
     LinkJitter,
     /// The links have packet loss, so some messages are lost. TCP sends them again after 200 ms.
     #[schemars(extend("x-requires" = ["for"], "x-allows" = ["one.in", "client.broker", "client.producer", "server.broker", "broker"]))]

@@ -112,10 +112,19 @@ fn assumed_replicated(loss: &Loss) -> Option<Cause> {
     counted_as_copy(loss, loss.leader()?)
 }
 
-/// An earlier leader counted as a copy of the records, but lacked them. So its followers truncated them.
+/// An earlier leader wrongly counted as a copy of the records, and was elected after they were written.
+/// Its followers then truncated them.
 fn earlier_leader_assumed_replicated(loss: &Loss) -> Option<Cause> {
-    let mut newest_first = loss.replicas.tenures.iter().rev();
-    newest_first.find_map(|tenure| counted_as_copy(loss, tenure.broker))
+    let is_after_write = |tenure: &&Tenure| {
+        tenure
+            .newest_term
+            .is_some_and(|newest| loss.span.term <= newest)
+    };
+    let newest_first = loss.replicas.tenures.iter().rev();
+    newest_first
+        .filter(|tenure| tenure.step <= loss.dropped_at)
+        .filter(is_after_write)
+        .find_map(|tenure| counted_as_copy(loss, tenure.broker))
 }
 
 /// Returns the defect by which `broker` counted as a copy of the records, although it lacked them.

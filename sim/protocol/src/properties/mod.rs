@@ -93,7 +93,7 @@ macro_rules! properties {
                 match self { $(Property::$variant => $premise,)* }
             }
 
-            /// Whether the appends and retries of single records can help to explain a violation.
+            /// Whether a story of a violation needs the details of a run: the appends and retries of single records, and stalls.
             pub const fn concerns_records(self) -> bool {
                 match self { $(Property::$variant => $concerns_records,)* }
             }

@@ -109,7 +109,8 @@ pub(crate) fn draw(file: &mut ScenarioFile, profile: &Profile, is_safe: bool, ra
     file.share_groups.clear();
 }
 
-/// Like [`draw`], but gives one partition with three replicas, one plain producer, and the shortest timeouts.
+/// Like [`draw`], but gives one partition, one producer with `acks=all`, and the shortest timeouts.
+/// The partition has three replicas, or `min.insync.replicas` if that is more.
 ///
 /// Irregular delays then cause timeouts, all faults meet in one partition, and a run is cheap.
 pub(crate) fn draw_small(

@@ -6,8 +6,9 @@
 //! Some scenarios begin with *noise*: a `link-jitter`, which delays each message of the brokers by a random time.
 //! It makes races likely, and knows no bug. A random cluster with noise is small.
 //!
-//! Faults start within the *window*, which is the duration of the user's scenario, or the noise. A *quiet phase* without
-//! faults follows them, in which the cluster can recover. The order of the draws decides which scenario a seed gets.
+//! Faults start within the *window*, which is the duration of the user's scenario, or the length of the noise.
+//! A *quiet phase* without faults follows them, in which the cluster can recover.
+//! The order of the draws decides which scenario a seed gets.
 
 mod classic;
 mod cluster;
@@ -201,7 +202,7 @@ impl Generator {
         if parent.is_none() {
             // TOML has only signed integers.
             file.seed = Some(seed & i64::MAX as u64);
-            let noise = self.draw_noise(seed);
+            let noise = self.draw_noise(seed, &kinds);
             if self.has_random_cluster() {
                 if noise.is_some() {
                     cluster::draw_small(&mut file, &self.profile, self.is_safe(), random);
@@ -245,17 +246,20 @@ impl Generator {
         Ok(file)
     }
 
-    /// Draws the noise of a new scenario; `None` for most seeds, and if the limits do not allow it beside another fault.
-    fn draw_noise(&self, seed: u64) -> Option<Fault> {
+    /// Draws the noise of a new scenario whose other faults have these `kinds`; `None` for most seeds.
+    fn draw_noise(&self, seed: u64, kinds: &[FaultKind]) -> Option<Fault> {
+        let length = NOISE_LENGTH.min(self.template.duration.0);
+        let is_within_limits = self.faults_max() > 1
+            && self.length_max() >= length
+            && self.kinds().contains(&FaultKind::LinkJitter);
+        // A small cluster has no mirror and no share group.
+        let needs_reader = |kind: &FaultKind| kind.needs_mirror() || kind.needs_share_group();
+        let needs_large_cluster = self.has_random_cluster() && kinds.iter().any(needs_reader);
+
         let random = &mut Random(Streams::new(seed).stream("fuzz", "noise"));
-        let is_allowed = self.faults_max() > 1 && self.kinds().contains(&FaultKind::LinkJitter);
-        if !is_allowed || !random.one_in(NOISE_ONE_IN) {
+        if !is_within_limits || needs_large_cluster || !random.one_in(NOISE_ONE_IN) {
             return None;
         }
-
-        let length = NOISE_LENGTH
-            .min(self.length_max())
-            .min(self.template.duration.0);
         Some(Fault {
             kind: FaultKind::LinkJitter,
             length: Some(length.into()),
