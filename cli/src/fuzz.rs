@@ -5,6 +5,7 @@
 use std::time::Duration;
 
 use clap::Args;
+use isrlab_models::isr::properties::LIVENESS_ADVICE;
 use isrlab_protocol::Profile;
 use isrlab_reports::document;
 use isrlab_reports::run_log::Details;
@@ -61,6 +62,13 @@ fn fuzzer(args: &FuzzArgs) -> Result<Fuzzer, Error> {
             "note: the search applies all our proposed fixes of Kafka's bugs, so that it tests your rule; --set fixed=none keeps the bugs",
         );
         scenario = fixed;
+    }
+    if scenario
+        .profiles()
+        .iter()
+        .any(|profile| profile.custom_rule().is_some())
+    {
+        args.run.output.note(&format!("note: {LIVENESS_ADVICE}"));
     }
 
     if args.remote.on.is_some() && args.seeds.is_none() {

@@ -78,6 +78,7 @@ struct Results {
     violations: Vec<Violation>,
     recovery: Recovery,
     stalled_by: BTreeMap<PartitionIndex, Vec<Cause>>,
+    excused_partitions: Vec<PartitionIndex>,
 }
 
 impl Results {
@@ -86,7 +87,13 @@ impl Results {
             violations: findings.violations.clone(),
             recovery: findings.recovery,
             stalled_by: findings.stalled_by.clone(),
+            excused_partitions: findings.excused_partitions.clone(),
         }
+    }
+
+    /// Whether the run shows if this partition stalls. The verdicts of other partitions do not matter.
+    fn has_judged(&self, partition: PartitionIndex) -> bool {
+        self.recovery.has_verdicts() && !self.excused_partitions.contains(&partition)
     }
 
     /// Returns the violations with the same partition, property and allowance as `original`.
@@ -185,7 +192,7 @@ impl<E, F: FnMut(&Profile, SimDuration) -> Result<Option<Findings>, E>> Repetiti
 
         // Only `recovers` needs time. Any other guarantee forbids an event, and a fix may prevent even its premise.
         let is_too_short =
-            violation.property == Property::Recovers && !results.recovery.has_judged_partitions();
+            violation.property == Property::Recovers && !results.has_judged(violation.partition);
         if !new_bugs.is_empty() {
             let fixed = fixed.with_defects(&[], &new_bugs);
             self.retest(violation, suspects, &fixed, duration)
@@ -403,11 +410,33 @@ mod tests {
         for (recovery, cause) in [
             (Recovery::FaultActive, Unknown),
             (Recovery::TooShort, Unknown),
-            (Recovery::CatchingUp, Unknown),
             (Recovery::AwaitingCommit, FIRST),
         ] {
             let (causes, _) = explain_stall(&[FIRST], |_| without_violation(recovery));
             assert_eq!(causes, [cause], "{recovery:?}");
+        }
+    }
+
+    #[test]
+    fn only_its_own_verdict_confirms_the_stall_of_a_partition() {
+        let excusing = |partition, findings| Findings {
+            excused_partitions: vec![PartitionIndex(partition)],
+            ..findings
+        };
+        let mut other_stalls = stalled(&[]);
+        other_stalls.violations[0].partition = PartitionIndex(1);
+
+        for (repetition, cause) in [
+            (
+                excusing(0, without_violation(Recovery::CatchingUp)),
+                Unknown,
+            ),
+            (excusing(1, without_violation(Recovery::CatchingUp)), FIRST),
+            (excusing(0, other_stalls.clone()), Unknown),
+            (other_stalls, FIRST),
+        ] {
+            let (causes, _) = explain_stall(&[FIRST], |_| repetition.clone());
+            assert_eq!(causes, [cause], "{:?}", repetition.excused_partitions);
         }
     }
 

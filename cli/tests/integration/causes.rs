@@ -245,7 +245,7 @@ fn a_repetition_that_is_too_short_is_lengthened() {
     lab()
         .run_line("isrlab replay short-repetition.toml --no-files")
         .code(1)
-        .out_has("cause: stuck-reassignment");
+        .out_has("found at 160.000 s; cause: stuck-reassignment");
 }
 
 #[test]

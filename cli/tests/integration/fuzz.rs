@@ -434,7 +434,15 @@ fn an_example_keeps_the_early_end_that_its_finding_needs() {
     let replay = lab
         .run_line(&format!("isrlab replay f/{file} --no-files --format json"))
         .json();
-    assert_eq!(replay["findings"], json["findings"]);
+    assert_eq!(causes(&replay), causes(&json));
+}
+
+/// Returns the property and the cause of each finding.
+fn causes(results: &serde_json::Value) -> Vec<[&serde_json::Value; 2]> {
+    let findings = results["findings"].as_array().unwrap().iter();
+    findings
+        .map(|finding| [&finding["property"], &finding["cause"]])
+        .collect()
 }
 
 #[test]

@@ -68,8 +68,13 @@ fn assert_harms_replay(options: fn(&str) -> &'static str) {
         ),
     ] {
         let options = options(property);
+        // At 10 s, this rule needs a late removal, which the simulator cannot replay.
+        let lag_time = match rule {
+            "fixed-15s" => "--set replica.lag.time.max.ms=30s",
+            _ => "",
+        };
         let line = format!(
-            "{CHECK} --rule {rule}.toml {options} --property {property} --save run.toml --format json"
+            "{CHECK} --rule {rule}.toml {options} {lag_time} --property {property} --save run.toml --format json"
         );
         let output = lab.run_line(&line).code(1).json();
         let mut entries = entries(&output, property).iter();
@@ -211,19 +216,127 @@ fn only_a_frozen_high_watermark_confirms_a_rule_that_waits_for_commits() {
     }
 }
 
+/// The options for the smallest search in which a follower stops.
+const STOPS: &str =
+    "--followers 1 --start established --behaviour any --set replica.lag.time.max.ms=10s";
+
+/// Replays the scenario `RULE.run.toml` under Kafka 4.4, and then with the rule. Returns the largest value of a metric.
+fn without_and_with(rule: &str, metric: &str) -> [f64; 2] {
+    let line = format!(
+        "isrlab replay {rule}.run.toml --rule {rule}.toml --profile kafka-4.4 --profile kafka-4.4+{rule} --no-files --format json"
+    );
+    let output = lab().run_line(&line).json();
+    [0, 1].map(|cell| {
+        let values = &output["cells"][cell]["metrics"][metric];
+        values["max"].as_f64().unwrap()
+    })
+}
+
 #[test]
-fn the_delay_under_a_rule_that_counts_records_names_its_load() {
+fn a_rule_that_is_only_safe_with_prompt_removals_fails() {
+    let lab = lab();
+    let line = format!("{CHECK} --rule gives-up.toml {STOPS} --lag 2");
+    lab.run_line(&format!("{line} --property has-committed"))
+        .code(1)
+        .out_has("Broker 2 does not fetch for 125 s.")
+        .out_has("At 15 s the leader decided to remove broker 2.")
+        .out_has("high.watermark.waits is false");
+    lab.run_line(&format!("{line} --save run.toml"))
+        .err_has("a late removal");
+
+    // The time bounds still assume prompt removals.
+    let output = lab.run_line(&format!("{line} --format json")).json();
+    assert_eq!(entry(&output, "g1")["verdict"], "holds");
+    assert_eq!(entry(&output, "leaves-isr")["detail"], "15 s");
+}
+
+#[test]
+fn a_late_removal_loses_records_under_a_rule_that_gives_up() {
+    let [kafka, rule] = without_and_with("gives-up", "records_lost");
+    assert!(kafka == 0.0 && rule > 0.0, "{kafka} and {rule}");
+}
+
+#[test]
+fn a_delay_that_needs_a_rate_of_appends_is_not_green() {
     let lab = lab();
     lab.write("mine.toml", "joins = 'base && lag <= 1000'");
-    let output = lab
-        .run_line(&format!(
-            "{CHECK} --rule mine.toml --followers 1 --start established --behaviour any --format json"
-        ))
-        .json();
-    assert_eq!(
-        entry(&output, "commits-resume")["detail"],
-        "15 s from 100 records/s"
-    );
+    let line = format!("{CHECK} --rule mine.toml {STOPS} --lag 2");
+    lab.run_line(&line)
+        .code(0)
+        .out_has("! Not confirmed: mine may violate commits-resume")
+        .out_has("a stalled producer stops appending")
+        .out_has("? 20 s from 50 records/s")
+        .out_lacks("--property commits-resume");
+    lab.run_line(&format!("{line} --require commits-resume"))
+        .code(3);
+}
+
+#[test]
+fn commits_stall_under_rules_whose_bound_needs_a_rate() {
+    for rule in ["cooldown-near", "short-log"] {
+        let [kafka_ms, rule_ms] = without_and_with(rule, "produce_wait_ms_max");
+        assert!(kafka_ms <= 15_000.0 && rule_ms > 100_000.0, "{rule}");
+    }
+}
+
+#[test]
+fn invariants_test_the_liveness_that_fuzzing_does_not_decide() {
+    let lab = lab();
+    for (rule, scenario, invariant) in [
+        (
+            "help-two",
+            "help-two",
+            "premise = 'faults == 0'\ncondition = 'isr_size == replicas'",
+        ),
+        ("never-leaves", "short-log", "condition = 'writable'"),
+    ] {
+        lab.write(
+            "live.toml",
+            format!("[[invariant]]\nname = 'live'\nwithin = '20s'\n{invariant}"),
+        );
+        let line = format!(
+            "isrlab replay {scenario}.run.toml --profile kafka-4.4 --invariants live.toml --require live \
+             --set producer.p.rate=20/s --duration 80s --no-files"
+        );
+        lab.run_line(&line).code(0);
+        lab.run_line(&format!("{line} --rule {rule}.toml"))
+            .code(1)
+            .out_has("The invariant live is violated");
+    }
+}
+
+#[test]
+#[ignore = "a large search: .ci/full searches"]
+fn the_default_searches_pass_no_rule_with_a_harm_that_they_cover() {
+    let lab = lab();
+    for (rule, code, text) in [
+        ("gives-up", 1, "lacks committed records"),
+        ("cooldown-near", 3, "a stalled producer stops appending"),
+        ("short-log", 3, "a stalled producer stops appending"),
+        ("never-leaves", 1, "keep a stopped follower in the ISR"),
+        ("help-two", 3, "invariants such as full-isr"),
+    ] {
+        lab.run_line(&format!("{CHECK} --rule {rule}.toml --strict"))
+            .code(code)
+            .out_has(text);
+    }
+}
+
+/// The model has no reassignment, and says so.
+#[test]
+#[ignore = "a large search: .ci/full searches"]
+fn a_harm_that_needs_a_second_epoch_is_a_stated_limit() {
+    let lab = lab();
+    lab.run_line(&format!(
+        "{CHECK} --rule view-deadline.toml --strict --verbose"
+    ))
+    .code(0)
+    .out_has("The leader never begins a second epoch")
+    .out_has("its log is longer than every constant");
+
+    lab.run_line("isrlab replay view-deadline.run.toml --profile kafka-4.4 --rule view-deadline.toml --seeds 40 --no-files")
+        .code(1)
+        .out_has("(stays-in-isr) is violated (cause: the rule view-deadline)");
 }
 
 #[test]
@@ -355,24 +468,25 @@ fn a_follower_can_come_back_with_a_shorter_log() {
 #[ignore = "slow: .ci/run"]
 fn a_rule_with_its_own_durations_is_checked_at_both_default_lag_times() {
     let lab = lab();
+    lab.write("long.toml", "joins = 'base || lag_time_max > 20s'");
     let safety = |options: &str| {
         let line = format!(
-            "{CHECK} --rule fixed-15s.toml --followers 1 --start established --behaviour any --format json {options}"
+            "{CHECK} --rule long.toml --followers 1 --start established --behaviour any --format json {options}"
         );
-        let output = lab.run_line(&line).code(1).json();
+        let output = lab.run_line(&line).json();
         let entries = entries(&output, "has-committed").iter();
         Vec::from_iter(entries.map(|entry| format!("{}: {}", entry["profile"], entry["verdict"])))
     };
     assert_eq!(
         safety(""),
         [
-            r#""fixed-15s at 10 s": "holds""#,
-            r#""fixed-15s at 30 s": "violated""#
+            r#""long at 10 s": "holds""#,
+            r#""long at 30 s": "violated""#
         ]
     );
     assert_eq!(
         safety("--set replica.lag.time.max.ms=10s"),
-        [r#""fixed-15s": "holds""#]
+        [r#""long": "holds""#]
     );
 
     // Half of 30 s is no divisor of the wait.
@@ -532,7 +646,7 @@ fn a_search_with_a_rule_has_all_fixes_and_its_examples_keep_them() {
         .out_has("with all proposed fixes")
         .err_has("--set fixed=none keeps the bugs");
     let got = lab.run_line(&format!("{search} --set fixed=none"));
-    assert!(!got.out.contains("all proposed fixes") && !got.err.contains("note:"));
+    assert!(!got.out.contains("all proposed fixes") && !got.err.contains("proposed fixes"));
 
     lab.write("never.toml", "joins = 'false'");
     lab.run_line("isrlab fuzz --rule never.toml --seeds 2 --no-shrink --out found")

@@ -82,7 +82,10 @@ fn follow_findings_on_lags(reader: &mut Reader) {
     reader.assert_printed("isrlab check mirror-lag", &["limits: 3 records."]);
     reader.assert_printed(
         "isrlab check share-lag",
-        &["limits: 2 records, 2 writes in flight, delivery limit 2, Kafka 4.4."],
+        &[
+            "limits: 2 records, 2 writes in flight, Kafka 4.4.",
+            "3 under fail-over.",
+        ],
     );
     for name in ["kafka-14112", "kip-1226"] {
         assert_fits_screen(&reader.outputs[&format!("isrlab replay {name}")], 30);
@@ -129,7 +132,7 @@ fn the_evidence_for_caught_up_join_holds() {
     );
     reader.assert_printed(
         "isrlab fuzz --rule caught-up-join --profile kafka-4.4 --seeds 32768 --strict --no-shrink",
-        &["1 finding", "recovers is violated in 10 runs"],
+        &["1 finding", "recovers is violated in 1 run"],
     );
 
     // The page shows the scenarios that ran on real brokers.

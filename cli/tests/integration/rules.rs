@@ -90,7 +90,8 @@ fn the_fuzzer_finds_an_unsafe_rule_and_its_example_needs_no_other_file() {
     lab.write("eager.toml", "joins = 'true'");
     lab.run_line("isrlab fuzz --profile kafka-4.4 --rule eager.toml --seeds 3 --no-shrink --out o")
         .code(1)
-        .out_has("kafka-4.4+eager");
+        .out_has("kafka-4.4+eager")
+        .err_has("does not decide leaves-isr");
     let example = lab
         .names("o")
         .into_iter()
@@ -155,7 +156,7 @@ fn a_rule_that_a_file_or_the_model_cannot_express_gets_advice() {
         ("throughput", "cli/examples/rule.rs"),
         ("throughput-without-division", "cli/examples/rule.rs"),
         ("adaptive", "(c && a) || (!c && b)"),
-        ("gaining", "isrlab fuzz"),
+        ("gaining", "`isrlab fuzz` does not decide leaves-isr"),
     ] {
         let file = root().join(format!("scenarios/tests/new-users/{name}.toml"));
         Lab::new()

@@ -424,14 +424,15 @@ fn count_changes(summary: &mut RunSummary, run: &RealRun, steps: &Steps) {
 /// Returns the simulated violations that a real run must be able to show.
 ///
 /// A real run cannot judge `stays-in-isr`, because the logs lack the fetches. But it counts the removals, and compares
-/// them with the simulation. The same applies to `new-leader-keeps-isr`. It has no check of `reassigned-to-target`.
-/// A violation of `candidates-complete` shows only if a loss follows.
+/// them with the simulation. The same applies to `new-leader-keeps-isr`. It has no check of `reassigned-to-target`
+/// or `controller-acts`. A violation of `candidates-complete` shows only if a loss follows.
 fn predicted(simulated: &RunSummary) -> impl Iterator<Item = &Violation> {
     let violations = simulated.history.forbidden();
     let unchecked = [
         Property::StaysInIsr,
         Property::NewLeaderKeepsIsr,
         Property::ReassignedToTarget,
+        Property::ControllerActs,
         Property::CandidatesComplete,
     ];
     violations.filter(move |violation| !unchecked.contains(&violation.property))

@@ -148,7 +148,8 @@ pub struct Cell {
     pub verdict: Verdict,
     /// Whether this result fails the check. It is set once all searches have ended.
     pub fails: bool,
-    /// Whether the search found a violation that a real cluster may not have. The verdict is then `Inconclusive`.
+    /// Whether the search found a violation that a real cluster may not have, or a bound that it may exceed.
+    /// The verdict is then `Inconclusive`.
     #[serde(rename = "unconfirmed")]
     pub is_unconfirmed: bool,
     /// The exact bound, for properties that are about one: a number or `unbounded`.

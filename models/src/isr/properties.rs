@@ -61,6 +61,13 @@ pub const ALL: [&Counter; 19] = [
     COMMITS_ALONE,
 ];
 
+/// The guarantees that no simulation decides for the user's rule. They ask for some limit, and every run has an end.
+pub(super) const LIVENESS: [&Counter; 3] = [LEAVES_ISR, COMMITS_RESUME, REJOINS_ISR];
+
+/// Tells the user how to test the guarantees about liveness without the model.
+pub const LIVENESS_ADVICE: &str = "`isrlab fuzz` does not decide leaves-isr, commits-resume or rejoins-isr. \
+    Test them with invariants such as full-isr (docs/guides/own-rule.md#fuzz-it)";
+
 /// The bug of KAFKA-4485. The old rule only counts a fetch that starts at the leader's log end. With an append
 /// before each fetch none does, so the leader removes a follower that reads every record.
 ///
@@ -89,6 +96,7 @@ pub const STAYS_IN_ISR: &Counter = &Counter {
 pub const G1: &Counter = &Counter {
     info: shared(Property::G1).given("broker 2 is in the ISR"),
     focus: Focus::Safety,
+    applies: |setting| !setting.delays_removals,
     update: |step| {
         // These are distances, so a larger one is further behind.
         let lacks_committed = step.follower().actual_leo > step.after.high_watermark;
@@ -167,7 +175,7 @@ pub const TOLERATES: &Counter = &Counter {
         "broker 2 is removed",
     ),
     focus: Focus::Safety,
-    applies: |setting| setting.may_stop() && !setting.restarts,
+    applies: |setting| setting.may_stop() && !setting.restarts && !setting.delays_removals,
     // The follower of an established leader has just fetched at the log end.
     initial: |setting| {
         if setting.is_established() {
@@ -267,7 +275,7 @@ const NEW_LEADER_KEEPS_ISR: &Counter = &Counter {
 };
 
 /// Checks each [`Invariant`](super::Invariant). Together with [`EARLIER_COMMITS`], this makes it safe to elect any ISR
-/// member.
+/// member. Both must also hold if a removal is late: see [`Setting::delays_removals`].
 pub const HAS_COMMITTED: &Counter = &Counter {
     info: PropertyInfo::guarantee(
         "has-committed",

@@ -275,10 +275,17 @@ fn answer<M: LagModel>(results: &Results) -> Vec<String> {
     lines
 }
 
-/// Says which conditions have another number of records than the search without faults. `None` if there are none.
-fn different_sizes(results: &Results) -> Option<String> {
-    // A bound starts with the number of records.
-    let size_of = |cell: &Cell| results.report(cell).bound.split(", ").next();
+/// Says under which conditions a limit differs from that of the search without faults. `None` if there are none.
+///
+/// `word` finds the limit among the parts of a bound, as `record` finds `2 records`.
+fn different_sizes(results: &Results, word: &str) -> Option<String> {
+    let size_of = |cell: &Cell| {
+        results
+            .report(cell)
+            .bound
+            .split(", ")
+            .find(|part| part.contains(word))
+    };
     let without_faults = results.matrix.iter().find(|cell| cell.when == NO_FAULTS)?;
     let usual = size_of(without_faults)?;
 
@@ -306,7 +313,9 @@ pub(crate) fn summarize<M: LagModel>(results: &mut Results) {
     } else {
         results.summary = [verdicts(results), answer].concat();
         set_common_limits(results);
-        if let Some(sizes) = different_sizes(results) {
+    }
+    for word in ["record", "delivery limit"] {
+        if let Some(sizes) = different_sizes(results, word) {
             results.searched[0] += &format!(" {sizes}");
         }
     }

@@ -26,6 +26,13 @@ mod steps;
 pub use constants::{ShareConstants, ShareProfile};
 pub use model::{ShareAction, ShareLag};
 
+/// The name of the fault that changes the leader.
+const FAIL_OVER: &str = "fail-over";
+
+/// The default of `--deliveries` under [`FAIL_OVER`]. With a limit of 2, an available record has had at most one
+/// delivery. So a new leader that resets the delivery count to 1 would pass.
+const DELIVERIES_UNDER_FAIL_OVER: u16 = 3;
+
 /// The name of the fault that deletes records.
 const DELETION: &str = "deletion";
 
@@ -66,7 +73,8 @@ pub(crate) static CHECK: ModelFamily = ModelFamily {
         Parameter::number(
             "deliveries",
             ShareConstants::DELIVERIES as u32,
-            "Maximum deliveries of a record (group.share.delivery.count.limit)",
+            "Maximum deliveries of a record (group.share.delivery.count.limit). \
+             Without it, `fail-over` has 3",
         ),
     ],
     models: Models::Derived(lag::search_all::<ShareLag>),
@@ -100,7 +108,7 @@ impl LagModel for ShareLag {
         and delivery_complete_count counts the finished ones from there on.";
     const FAULTS: &[Fault<ShareConstants>] = &[
         Fault {
-            name: "fail-over",
+            name: FAIL_OVER,
             when: "after a fail-over",
             about: "Another broker becomes the leader, and loads the group's saved progress.",
             is_default: true,
@@ -152,9 +160,15 @@ impl LagModel for ShareLag {
             values.positive("records", u32::MAX)?
         };
 
+        let deliveries = if condition == FAIL_OVER && !values.is_given("deliveries") {
+            DELIVERIES_UNDER_FAIL_OVER
+        } else {
+            values.positive("deliveries", i16::MAX as u32)? as u16
+        };
+
         Ok(ShareConstants {
             writes: values.positive("writes", u32::MAX)?,
-            deliveries: values.positive("deliveries", i16::MAX as u32)? as u16,
+            deliveries,
             ..ShareConstants::no_fault(records)
         })
     }

@@ -74,6 +74,7 @@ fn compare_printed_with_built_in(is_wanted: fn(&Setting) -> bool) {
         for own in settings {
             let built_in = Setting {
                 restarts: own.restarts,
+                delays_removals: own.delays_removals,
                 tick_ms: own.tick_ms,
                 reset: own.reset,
                 start: own.start,
@@ -180,8 +181,27 @@ fn only_a_rule_that_a_shorter_log_can_affect_gets_restarts() {
         let settings = settings(&values(rule, "followers=1 start=established")).unwrap();
         let restarting = settings
             .iter()
-            .filter(|setting| setting.restarts && !setting.freezes);
+            .filter(|setting| setting.restarts && !setting.delays_removals && !setting.freezes);
         let focuses = Vec::from_iter(restarting.map(|setting| setting.focus));
+        assert_eq!(focuses, expected, "{rule}");
+    }
+}
+
+#[test]
+fn only_a_rule_that_may_be_unsafe_gets_late_removals() {
+    for (rule, expected) in [
+        ("leaves = 'since_fetch > 20s'", &[][..]),
+        ("joins = 'base && offset >= previous_offset'", &[]),
+        ("high.watermark.waits = 'lag < 2 || in_isr'", &[]),
+        ("high.watermark.waits = 'base && lag < 2'", &[Focus::Safety]),
+        ("joins = 'base || caught_up'", &[Focus::Safety]),
+    ] {
+        let settings = settings(&values(rule, "followers=1 start=established")).unwrap();
+        let focuses: Vec<_> = settings
+            .iter()
+            .filter(|setting| setting.delays_removals && !setting.freezes)
+            .map(|setting| setting.focus)
+            .collect();
         assert_eq!(focuses, expected, "{rule}");
     }
 }

@@ -96,6 +96,7 @@ fn the_lag_of_released_kafka_is_never_negative() {
 fn kafka_4_2_violates_what_4_4_does() {
     for row in table() {
         if let Some(bound) = row.model.strip_prefix("share-lag kafka-4.2") {
+            let bound = bound.replace("Kafka 4.2", "Kafka 4.4");
             let later = violated(&format!("share-lag kip-1226{bound}"));
             assert_eq!(
                 row.verdict == Verdict::Violated,
@@ -189,10 +190,22 @@ fn each_defect_has_a_counterexample() {
         let without = violated(&format!("share-lag kip-1226, {bound}"));
         with.difference(&without).cloned().collect::<BTreeSet<_>>()
     };
-    assert!(extra("bug-18494", "2 records, 1 fail-over").contains("no-record-lost"));
+    let fail_over = "2 records, 1 fail-over, 2 writes in flight, delivery limit 3, Kafka 4.4";
+    assert!(extra("bug-18494", fail_over).contains("no-record-lost"));
     assert!(extra("bug-19476", "2 records, 1 lost write").contains("acquired-until-expiry"));
-    assert!(extra("broken-no-fencing", "2 records, 1 fail-over").contains("never-understated"));
+    assert!(extra("broken-no-fencing", fail_over).contains("never-understated"));
     assert!(extra("broken-read-order", "2 records").contains("never-negative"));
+}
+
+#[test]
+fn a_fail_over_has_three_deliveries_unless_the_user_sets_them() {
+    for (option, limit) in [("", "limit 3"), ("--deliveries 2", "limit 2")] {
+        let line =
+            format!("share-lag --profile kip-1226 --condition fail-over --records 1 {option}");
+        let results = results(&line);
+        assert!(results.reports[0].bound.contains(limit), "{line}");
+        assert!(results.reports[1].bound.contains("limit 2"), "{line}");
+    }
 }
 
 #[test]

@@ -38,7 +38,7 @@ pub(crate) enum Folding {
 pub fn counterexample_text(trace: &Trace, detail: Detail) -> String {
     let ViolatedProperty { name, statement } = &trace.violated;
     let heading = if trace.holds {
-        format!("The worst case of {name}, which holds")
+        format!("The worst case of {name}, not a violation")
     } else {
         format!("Counterexample to {name}")
     };

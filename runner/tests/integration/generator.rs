@@ -206,7 +206,7 @@ fn by_default_every_profile_runs_and_most_runs_test_recovery() {
 }
 
 /// The properties whose premises the simulator reports.
-const WITH_PREMISE: [Property; 25] = {
+const WITH_PREMISE: [Property; 27] = {
     use Property::*;
     [
         LeavesInTime,
@@ -216,6 +216,8 @@ const WITH_PREMISE: [Property; 25] = {
         ReassignedToTarget,
         NewLeaderKeepsIsr,
         RetentionKeepsUncommitted,
+        RetentionKeepsRecent,
+        FollowsLogStart,
         WithinDeliveryLimit,
         RetryIsRecognised,
         LagNeverUnderstated,

@@ -84,6 +84,7 @@ fn the_checks_of_an_election_count_only_after_one() {
         OneLeaderPerEpoch,
         FencedNotInIsr,
         NoControllerFault,
+        ControllerActs,
         TruncationKeepsPrefix,
         CurrentPartitionEpoch,
     ] {

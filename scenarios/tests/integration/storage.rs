@@ -1,10 +1,12 @@
 //! Stored records, retention, and consumers that start later.
 
 use isrlab_protocol::Profile;
+use isrlab_protocol::properties::Property;
 use isrlab_scenarios::Scenario;
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::event::{
-    Allowance, Cause, Change, Event, Interest, IsrChangeKind, Observer, RecordEvent, Span,
+    Allowance, Cause, Change, Evaluation, Event, Interest, IsrChangeKind, Observer, RecordEvent,
+    Span,
 };
 use isrlab_sim::history::Recovery;
 use isrlab_sim::summary::{ReadAt, RunSummary};
@@ -169,6 +171,40 @@ fn retention_by_time_deletes_stored_records_evenly_and_then_new_ones() {
     assert_eq!(limited.log_starts, expected);
     let unlimited = run(&text("size = '1MB', retention.ms = -1", producer, settings));
     assert_eq!(unlimited.log_starts, []);
+}
+
+#[test]
+fn a_new_record_keeps_a_stored_segment_under_every_profile() {
+    let topic = "size = '1kB', retention.ms = '60s'";
+    let producer = "arrivals = { kind = 'recorded', times = ['20s'] }";
+    let text = text(
+        topic,
+        producer,
+        "settings.log.retention.check.interval.ms = '30s'",
+    );
+    for profile in Profile::VERSIONS.iter() {
+        let run = run_under(profile, &text);
+        assert_eq!(run.log_starts, [(90, 2)], "{}", profile.name());
+        let result = run
+            .summary
+            .history
+            .evaluations
+            .get(Property::RetentionKeepsRecent);
+        assert_eq!(result, Some(Evaluation::Held), "{}", profile.name());
+    }
+}
+
+#[test]
+fn deleted_records_stay_deleted_after_a_failover() {
+    let rest = "consumer = [{ name = 'c', start = '50s', auto.offset.reset = 'earliest' }]
+        fault = [
+            { name = 'delete', kind = 'delete-records', at = '10s' },
+            { name = 'stop', kind = 'shutdown', broker = 1, at = '40s', restart.after = '1s' },
+        ]";
+    let history = run(&text("", THIRTY, rest)).summary.history;
+    assert_eq!(history.reads.read, 20);
+    let result = history.evaluations.get(Property::FollowsLogStart);
+    assert_eq!(result, Some(Evaluation::Held));
 }
 
 /// One record in the middle of each of the first 30 seconds.

@@ -69,6 +69,8 @@ pub struct Findings {
     pub recovery: Recovery,
     /// For each partition that the checker saw not recover: the defects that have stalled it at some time. The latest is last.
     pub stalled_by: BTreeMap<PartitionIndex, Vec<Cause>>,
+    /// The partitions for which `recovers` was not tested, because they still copied records or a resource was full.
+    pub excused_partitions: Vec<PartitionIndex>,
     /// When the last fault ended. `None` without a fault, or while one is active.
     pub quiet_since: Option<SimTime>,
     /// The longest time from the end of a fault until all partitions stayed healthy, without the time

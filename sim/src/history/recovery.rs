@@ -45,15 +45,15 @@ pub enum Recovery {
 }
 
 impl Recovery {
-    /// Whether the quiet time has passed, and the check has looked for stalled partitions without an excuse for any.
+    /// Whether the quiet time has passed, so that each partition has a verdict.
     ///
     /// `recovers` can still be untested, because it also needs commits. For example, a reassignment can leave a healthy
     /// partition with fewer replicas than `min.insync.replicas`.
-    pub(crate) fn has_judged_partitions(self) -> bool {
+    pub(crate) fn has_verdicts(self) -> bool {
         use Recovery::*;
         match self {
-            NoFault | FaultActive | TooShort | CatchingUp | AtCapacity => false,
-            AwaitingCommit | ProducerFailing | Held | Violated => true,
+            NoFault | FaultActive | TooShort => false,
+            CatchingUp | AtCapacity | AwaitingCommit | ProducerFailing | Held | Violated => true,
         }
     }
 
@@ -78,6 +78,19 @@ impl Recovery {
             Recovery::Violated => Violated(Cause::Unknown),
         })
     }
+}
+
+/// What the quiet time has shown about one partition.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Verdict {
+    /// The partition was healthy, without a reassignment or a stall of commits, at some point of the quiet time.
+    NotStalled,
+    /// Excused: a follower is still copying records.
+    CatchingUp,
+    /// Excused: a resource that its replicas need is full.
+    AtCapacity,
+    /// The partition violates `recovers`.
+    Stalled,
 }
 
 /// The times of the first and the latest fetch with which a follower could have joined the ISR, but did not.
@@ -129,15 +142,55 @@ struct PartitionHealth {
 }
 
 impl PartitionHealth {
+    /// Judges the partition. The last fault ended at `quiet_since`, before the window.
+    /// `stall` is [`Uncommitted::stall`].
+    fn verdict(&self, quiet_since: SimTime, window: Window, stall: SimDuration) -> Verdict {
+        let is_overdue = window.is_covered_since(self.failing_since)
+            || window.is_covered_since(self.reassigning_since)
+            || stall >= window.quiet_time;
+        // A full resource slows copying down, but an offline partition copies nothing.
+        let is_at_capacity = window.contains(self.at_capacity) && !self.status.is_offline;
+
+        if !is_overdue {
+            // Under overload, followers leave and rejoin the ISR. A healthy moment is then no recovery.
+            let is_unhealthy = self.failing_since.is_some() || self.status.is_out_of_sync();
+            return if is_at_capacity && is_unhealthy {
+                Verdict::AtCapacity
+            } else {
+                Verdict::NotStalled
+            };
+        }
+
+        // A follower that had caught up needed no more data, so slow copying does not explain its absence.
+        if self.refuses_follower(quiet_since, window) {
+            return Verdict::Stalled;
+        }
+
+        // Kafka promises no time for copying records. If a full resource is the reason, the result names it.
+        let is_copying = window.contains(self.behind_at);
+        if is_copying && is_at_capacity {
+            return Verdict::AtCapacity;
+        }
+        if is_copying {
+            return Verdict::CatchingUp;
+        }
+
+        // A full resource can hold back even the fetches. But an election or the end of a reassignment needs none.
+        if is_at_capacity && !self.needs_no_data(window) {
+            return Verdict::AtCapacity;
+        }
+        Verdict::Stalled
+    }
+
     /// Whether the ISR keeps refusing a follower that has caught up. The last fault ended at `quiet_since`.
     ///
     /// A follower can be refused during a fault or while it is fenced, and then fall behind. So the refusals must be
     /// recent, and must have gone on for half the quiet time after the last fault.
-    fn refuses_follower(&self, quiet_since: Option<SimTime>, window: Window) -> bool {
+    fn refuses_follower(&self, quiet_since: SimTime, window: Window) -> bool {
         let Some(Refusals { first, latest }) = self.refusals else {
             return false;
         };
-        let since = quiet_since.map_or(first, |fault_end| fault_end.max(first));
+        let since = quiet_since.max(first);
         latest >= since + window.quiet_time / 2 && window.contains(Some(latest))
     }
 
@@ -396,61 +449,49 @@ impl RecoveryCheck {
             .map_or(SimTime::MAX, |since| since.max(quiet_since))
     }
 
-    /// Returns the result, and the partitions that did not recover.
-    ///
-    /// A partition did not recover if it was unhealthy, or in a reassignment, for all of the last
-    /// `quiet_time`, with no fault in that time. A full resource that its replicas need excuses a
-    /// partition, unless it waits for something other than data: a leader, the admission of a follower
-    /// that has caught up, or the end of a reassignment whose replicas are all in sync.
-    ///
-    /// `uncommitted` is indexed by partition. A stall of commits counts like being unhealthy.
-    pub(crate) fn finish(
+    /// Returns the result, and the verdict of each partition. There are no verdicts until `quiet_time` has passed
+    /// without a fault. The verdicts and `uncommitted` are indexed by partition.
+    pub(super) fn finish(
         &self,
         end: SimTime,
         quiet_time: SimDuration,
         uncommitted: &[Uncommitted],
-    ) -> (Recovery, Vec<PartitionIndex>) {
-        let quiet_since = self.quiet_since();
-        let window = Window { end, quiet_time };
-        let mut unrecovered = Vec::new();
-        let mut is_catching_up = false;
-        let mut is_at_capacity = false;
-
-        for (partition, health) in PartitionIndex::enumerate(&self.partitions) {
-            let is_overdue = window.is_covered_since(health.failing_since)
-                || window.is_covered_since(health.reassigning_since)
-                || uncommitted[partition.index()].stall >= quiet_time;
-            let is_in_trouble =
-                is_overdue || health.failing_since.is_some() || health.status.is_out_of_sync();
-            let is_excused = window.contains(health.at_capacity) && !health.status.is_offline;
-            is_at_capacity |= is_excused && is_in_trouble;
-
-            if window.is_covered_since(quiet_since) && is_overdue {
-                let is_refused = health.refuses_follower(quiet_since, window);
-                if window.contains(health.behind_at) && !is_refused {
-                    is_catching_up = true;
-                } else if !is_excused || is_refused || health.needs_no_data(window) {
-                    unrecovered.push(partition);
-                }
-            }
-        }
-
-        let keeps_failing = |writes: &Uncommitted| writes.failing >= quiet_time;
-        let recovery = match quiet_since {
-            None if self.is_fault_active() => Recovery::FaultActive,
-            None => Recovery::NoFault,
-            Some(_) if self.is_recovered => Recovery::Held,
-            Some(since) if end - since < quiet_time => Recovery::TooShort,
-            Some(_) if !unrecovered.is_empty() => Recovery::Violated,
-            Some(_) if is_at_capacity => Recovery::AtCapacity,
-            Some(_) if is_catching_up => Recovery::CatchingUp,
-            Some(_) if uncommitted.iter().any(|writes| writes.is_waiting) => {
-                Recovery::AwaitingCommit
-            }
-            Some(_) if uncommitted.iter().any(keeps_failing) => Recovery::ProducerFailing,
-            Some(_) => Recovery::Held,
+    ) -> (Recovery, Vec<Verdict>) {
+        let quiet_since = match self.quiet_since() {
+            None if self.is_fault_active() => return (Recovery::FaultActive, Vec::new()),
+            None => return (Recovery::NoFault, Vec::new()),
+            // The load has ended early because every partition had recovered, so none needs the quiet time.
+            Some(_) if self.is_recovered => return (Recovery::Held, Vec::new()),
+            Some(since) if end - since < quiet_time => return (Recovery::TooShort, Vec::new()),
+            Some(since) => since,
         };
-        (recovery, unrecovered)
+
+        let window = Window { end, quiet_time };
+        let verdicts: Vec<Verdict> = self
+            .partitions
+            .iter()
+            .zip(uncommitted)
+            .map(|(health, writes)| health.verdict(quiet_since, window, writes.stall))
+            .collect();
+
+        // One stalled partition is a violation. But the guarantee holds only if none is excused, and records commit.
+        let recovery = if verdicts.contains(&Verdict::Stalled) {
+            Recovery::Violated
+        } else if verdicts.contains(&Verdict::AtCapacity) {
+            Recovery::AtCapacity
+        } else if verdicts.contains(&Verdict::CatchingUp) {
+            Recovery::CatchingUp
+        } else if uncommitted.iter().any(|writes| writes.is_waiting) {
+            Recovery::AwaitingCommit
+        } else if uncommitted
+            .iter()
+            .any(|writes| writes.failing >= quiet_time)
+        {
+            Recovery::ProducerFailing
+        } else {
+            Recovery::Held
+        };
+        (recovery, verdicts)
     }
 }
 
@@ -477,6 +518,39 @@ mod tests {
 
         let longest = check.longest_recovery(&timeline, SimDuration::from_millis(5), SimTime::MAX);
         longest.as_nanos() / 1_000_000
+    }
+
+    #[test]
+    fn each_partition_has_its_own_verdict() {
+        let mut check = RecoveryCheck::new(4);
+        check.fault_started(SimTime::ZERO);
+        let under_replicated = Status {
+            missing_replicas: 1,
+            ..Status::default()
+        };
+        for partition in [0, 1, 2].map(PartitionIndex) {
+            check.set_status(SimTime::ZERO, partition, under_replicated);
+        }
+        check.fault_ended(SimTime::from_secs(10));
+
+        let end = SimTime::from_secs(100);
+        let is_behind = true;
+        check.fetched_outside_isr(end, PartitionIndex(1), is_behind);
+        check.set_at_capacity(PartitionIndex(2), Some(end));
+        let committed = Uncommitted {
+            stall: SimDuration::ZERO,
+            failing: SimDuration::ZERO,
+            is_waiting: false,
+        };
+
+        use Verdict::*;
+        assert_eq!(
+            check.finish(end, SimDuration::from_secs(60), &[committed; 4]),
+            (
+                Recovery::Violated,
+                vec![Stalled, CatchingUp, AtCapacity, NotStalled]
+            )
+        );
     }
 
     #[test]

@@ -222,6 +222,12 @@ impl ClusterSpec {
                 .topics
                 .iter()
                 .any(|topic| topic.retention_within(longest_run).is_some()),
+            has_delete_records: self.faults.iter().any(|fault| {
+                matches!(
+                    fault.effect,
+                    Effect::Partition(_, PartitionAction::DeleteRecords)
+                )
+            }),
             has_leader_throttle: (self.brokers.iter())
                 .flat_map(|broker| &broker.throttled_replicas)
                 .any(|replica| replica.side == ThrottleSide::Leader),

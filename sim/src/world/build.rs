@@ -28,6 +28,7 @@ use crate::timestamps::Timestamps;
 use isrlab_protocol::client::{Leader, VersionedLeaders};
 use isrlab_protocol::controller::kraft::BrokerEpoch;
 use isrlab_protocol::controller::{BrokerIndex, Controller, PartitionIndex};
+use isrlab_protocol::log::Span;
 use isrlab_protocol::membership::LagLimits;
 use isrlab_protocol::node::{
     Arena, Broker, CLOCK_AT_START_MS, Config, Consumer, ControllerNode, Host, InitialLog, Pace,
@@ -420,7 +421,14 @@ fn create_partitions(
             TermId::EMPTY
         };
         if let Some(limits) = topic.retention_within(longest_run) {
-            let segments = PartitionSegments::new(limits, stored, topic.timestamps.is_some());
+            let stored_records = Span {
+                term: stored_term,
+                start: 0,
+                end: stored,
+            };
+            let has_clocks = topic.timestamps.is_some();
+            let segments =
+                PartitionSegments::new(limits, stored_records, &spec.profile, has_clocks);
             arena.segments.insert(partition, segments);
         }
 

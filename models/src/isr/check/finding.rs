@@ -39,7 +39,8 @@ pub(super) struct Finding {
     pub counter: &'static Counter,
     /// The verdict, which is `Violated` only with a counterexample of real followers.
     pub verdict: Verdict,
-    /// The graph has a violation, but no run of real followers shows it. The verdict is then `Inconclusive`.
+    /// The graph has a violation, but no run of real followers shows it. Or the bound [needs a rate](Self::needs_rate).
+    /// The verdict is then `Inconclusive`.
     pub is_unconfirmed: bool,
     /// The counter's worst value; `None` if the search ended early.
     pub bound: Option<Bound>,
@@ -68,20 +69,30 @@ impl Finding {
         witness: Option<Witness>,
     ) -> Self {
         let verdict = bound.verdict(counter.limit_in(setting));
-        let is_unconfirmed =
+        let lacks_real_run =
             verdict == Verdict::Violated && (setting.has_hidden_followers() || witness.is_none());
-        Finding {
-            setting: setting.clone(),
-            counter,
-            verdict: if is_unconfirmed {
-                Verdict::Inconclusive
-            } else {
-                verdict
-            },
-            is_unconfirmed,
+        let mut finding = Finding {
+            verdict,
             bound: Some(bound),
             witness,
+            ..Finding::undecided(setting, counter)
+        };
+
+        if lacks_real_run || finding.needs_rate() {
+            finding.verdict = Verdict::Inconclusive;
+            finding.is_unconfirmed = true;
         }
+        finding
+    }
+
+    /// Whether the bound is a delay that is only known from some rate of appends on.
+    ///
+    /// A rule that counts records can wait longer under less load, and a producer whose records wait stops appending.
+    pub(super) fn needs_rate(&self) -> bool {
+        self.counter.limit == Limit::FiniteDelay
+            && self.counter.is_duration(&self.setting)
+            && self.setting.counts_records()
+            && matches!(self.bound, Some(Bound::Exactly(_)))
     }
 
     pub(super) fn name(&self) -> &str {
@@ -260,8 +271,7 @@ impl Finding {
             (Some(Bound::Exactly(ticks)), _) if self.counter.is_duration(&self.setting) => {
                 let setting = &self.setting;
                 let time = setting.time(*ticks);
-                // A rule that counts records can wait longer under less load.
-                if self.counter.limit == Limit::FiniteDelay && setting.counts_records() {
+                if self.needs_rate() {
                     // The smallest load is one batch in each tick.
                     let rate = setting.records(1) as f64 * 1_000.0 / setting.tick_ms as f64;
                     let rounded_up = (rate * 100.0).ceil() / 100.0;

@@ -53,13 +53,15 @@ enum Role {
 /// Stages run in this order. One counterexample makes the other confirmations unnecessary, so the simplest comes first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Stage {
-    /// The searches with restarts come last, because the simulator cannot replay their counterexamples.
+    /// The searches with late removals or restarts come last, because the simulator cannot replay their counterexamples.
+    delays_removals: bool,
     has_restarts: bool,
     step: Step,
 }
 
 /// The stage of the smallest searches.
 const FIRST_STAGE: Stage = Stage {
+    delays_removals: false,
     has_restarts: false,
     step: Step::Exact,
 };
@@ -128,6 +130,7 @@ impl Task {
             Role::Confirms(_) => Step::ConfirmAfterElection,
         };
         Stage {
+            delays_removals: self.setting.delays_removals,
             has_restarts: self.setting.restarts,
             step,
         }

@@ -481,9 +481,19 @@ fn for_rule(base: &Setting, behaviours: &[Behaviour]) -> Vec<Setting> {
         settings.push(setting.clone());
 
         // This is a search of its own, because the simulator can only replay a counterexample without a restart.
-        if setting.may_stop() && shorter_log::is_affected(&setting) {
+        let restarts = setting.may_stop() && shorter_log::is_affected(&setting);
+        if restarts {
             settings.push(Setting {
-                restarts: true,
+                restarts,
+                ..setting.clone()
+            });
+        }
+
+        // So is this, because the time bounds assume that no removal is late.
+        if focus == Focus::Safety && shorter_log::trusts_the_past(&setting) {
+            settings.push(Setting {
+                restarts,
+                delays_removals: true,
                 ..setting
             });
         }

@@ -18,7 +18,9 @@ use super::table::clusters;
 use crate::check::summary::{ISR, enforced, passing, profiles_with};
 use crate::check::{ProfileResult, Results};
 use crate::isr::counter::Counter;
-use crate::isr::properties::{self, EARLIER_COMMITS, REJOINS_ISR, STAYS_IN_ISR};
+use crate::isr::properties::{
+    self, COMMITS_RESUME, EARLIER_COMMITS, LIVENESS, LIVENESS_ADVICE, REJOINS_ISR, STAYS_IN_ISR,
+};
 use crate::isr::setting::{Setting, Start};
 use crate::text::{counted, listed};
 
@@ -125,17 +127,26 @@ fn compare_fixes(results: &Results) -> Option<[String; 2]> {
     ])
 }
 
-/// Says which guarantees have a violation that no run of real followers shows.
+/// Says which guarantees have a violation that no run of real followers shows, or a bound that needs a rate.
 fn unconfirmed(results: &Results) -> impl Iterator<Item = String> {
     results.unconfirmed().map(|cell| {
-        let reason = match results.trace(cell) {
-            Some(_) => {
-                "The search found that only with hidden followers, which can do more than real ones"
-            }
-            None => "In the steps that the search found, a slow follower reads more records than were appended",
+        let is_about = |counter: &Counter| cell.property == counter.info.name;
+
+        // Only a finite bound has a unit.
+        let reason = if is_about(COMMITS_RESUME) && cell.unit.is_some() {
+            "The rule counts records, so its bound needs a minimum rate of appends. But a stalled producer stops appending"
+        } else if results.trace(cell).is_some() {
+            "The search found that only with hidden followers, which can do more than real ones. --followers checks only a small cluster"
+        } else {
+            "In the steps that the search found, a slow follower reads more records than were appended"
+        };
+        let advice = if LIVENESS.into_iter().any(is_about) {
+            LIVENESS_ADVICE
+        } else {
+            "Test a larger cluster with `isrlab fuzz`"
         };
         format!(
-            "Not confirmed: {} may violate {}. {reason}. Test a larger cluster with `isrlab fuzz`, or check only a small one with --followers.",
+            "Not confirmed: {} may violate {}. {reason}. {advice}.",
             cell.profile, cell.property
         )
     })
@@ -442,8 +453,10 @@ fn scope_of(settings: &[&Setting]) -> Vec<String> {
         lines.push("A follower can also restart with a shorter log.".to_owned());
     }
     if setting.own_rule().is_some() {
+        lines.push("Safety covers removals that take any time. The time bounds assume that they take none.".to_owned());
         lines.push("The delay of a commit counts from the append. It assumes further appends, unless the follower was in the ISR then.".to_owned());
         lines.push("The model has no controller, and no events between two ticks.".to_owned());
+        lines.push("The leader never begins a second epoch, and its log is longer than every constant of the rule.".to_owned());
     }
     lines
 }

@@ -114,7 +114,7 @@ impl Table<'_> {
             result.covers = Some(covered(counter, &selected, &findings));
         }
 
-        let detail = if worst.is_unconfirmed {
+        let detail = if worst.is_unconfirmed && !worst.needs_rate() {
             "not confirmed".to_owned()
         } else if let Some(reason) = result.excuse {
             reason.to_owned()
@@ -156,8 +156,9 @@ fn severity(finding: &Finding) -> impl Ord {
         Some(bound) if is_comparable => bound.size(),
         _ => None,
     };
+    let has_open_violation = finding.is_unconfirmed && !finding.needs_rate();
     // The order of verdicts is `NotTested`, `Holds`, `Inconclusive`, `Violated`.
-    (finding.verdict, finding.is_unconfirmed, size)
+    (finding.verdict, has_open_violation, size)
 }
 
 /// Names the clusters in which a property holds. `selected` are the settings of its rule.

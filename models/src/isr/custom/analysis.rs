@@ -29,6 +29,7 @@ use isrlab_sim::spec::invariant::{Invariant, Observed, StateQuantity};
 use itertools::{Itertools, iproduct};
 
 use crate::error::CheckError;
+use crate::isr::properties::LIVENESS_ADVICE;
 
 // A quantity that both rules and invariants have has the same name and meaning in both, except
 // `lag`: a rule has only the offset that the leader knows, and an invariant reads the logs.
@@ -104,9 +105,13 @@ enum Refusal {
 impl Refusal {
     /// Returns the error for the expression under this key of the user's file.
     fn at(self, key: &str) -> CheckError {
-        CheckError::Unrepresentable(format!(
-            "{key}: {self}\n  help: `isrlab fuzz` and `isrlab replay` can test this expression"
-        ))
+        let mut message = format!(
+            "{key}: {self}\n  help: `isrlab fuzz` and `isrlab replay` accept this expression"
+        );
+        if !key.starts_with("invariant.") {
+            message += &format!("\n  note: {LIVENESS_ADVICE}");
+        }
+        CheckError::Unrepresentable(message)
     }
 }
 

@@ -82,6 +82,22 @@ impl Witness {
             .fold((Effect::default(), self.start), take)
     }
 
+    /// Returns the index of the first tick that skips a removal, and the slots of the members that stay because of it.
+    fn late_removal(&self) -> Option<(usize, ReplicaSet)> {
+        let mut state = self.start;
+        for (index, &action) in self.actions.iter().enumerate() {
+            if action == Action::Tick && state.check_due {
+                let (_, checked) = step(&self.setting, &state, Action::Check);
+                let removed = ReplicaSet::from_bits((state.isr & !checked.isr).into());
+                if !removed.is_empty() {
+                    return Some((index, removed));
+                }
+            }
+            (_, state) = step(&self.setting, &state, action);
+        }
+        None
+    }
+
     /// Returns the story of the run. A pause is one step, and so are all repetitions of a cycle.
     pub(crate) fn trace(&self) -> Trace {
         let schedule = Schedule::of(&self.setting, &self.start, &self.actions);
@@ -140,6 +156,13 @@ impl Witness {
                 "This run is not confirmed: real followers may be unable to have these effects."
                     .to_owned(),
             );
+        }
+        if let Some((index, members)) = self.late_removal() {
+            sentences.push(format!(
+                "At {} the leader decided to remove {}. But a removal needs the controller, and this one is late.",
+                setting.time(states[index].tick),
+                members.iter().map(broker).join(" and ")
+            ));
         }
         if self.counter.shows_commits {
             sentences.push(describe_state(setting, last));

@@ -28,24 +28,29 @@ use crate::replay::{ReplayError, timed_step};
 /// Returns the scenario of a witness, as TOML.
 ///
 /// # Errors
-/// If the run has hidden followers, a frozen high watermark or a restart, or no profile of the simulator has both the ISR profile
-/// and the reset of the setting.
+/// If the run has hidden followers, a frozen high watermark, a restart or a late removal, or no profile of the simulator
+/// has both the ISR profile and the reset of the setting.
 pub fn scenario(witness: &Witness) -> Result<String, ReplayError> {
     let setting = &witness.setting;
     if setting.has_hidden_followers() {
         return Err(ReplayError::Unsupported(
-            "this run has hidden followers, which have no fetches to replay; try `isrlab fuzz` with your rule and a cluster of that size",
+            "this run has hidden followers, which have no fetches to replay; write a scenario with a cluster of that size",
         ));
     }
     if setting.freezes {
         return Err(ReplayError::Unsupported(
-            "this run needs Kafka 3.7 or later, whose ISR changes wait for the controller; try `isrlab fuzz --profile kafka-4.4` with your rule",
+            "this run needs Kafka 3.7 or later, whose ISR changes wait for the controller; write a scenario for --profile kafka-4.4",
         ));
     }
     let is_restart = |action: &Action| matches!(action, Action::Restart(_));
     if witness.actions.iter().any(is_restart) {
         return Err(ReplayError::Unsupported(
-            "this run has a restart, which needs a controller; try `isrlab fuzz` with your rule",
+            "this run has a restart, which needs a controller; write a scenario in which the follower crashes",
+        ));
+    }
+    if witness.late_removal().is_some() {
+        return Err(ReplayError::Unsupported(
+            "this run has a late removal, which needs a controller; write a scenario in which a follower stops during a long controller-failover",
         ));
     }
 

@@ -16,8 +16,11 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use super::{CLOCK_AT_START_MS, ProduceBatch, Replica};
+use crate::log::Span;
+use crate::properties::retention::{DatedBatch, YoungestBatches};
 use crate::records::{BatchSize, Records};
-use crate::{Offset, TermId, TimeMs};
+use crate::timestamp::NO_TIMESTAMP;
+use crate::{Offset, Profile, TermId, TimeMs};
 
 const WEEK: TimeMs = TimeMs(168 * 3_600_000);
 /// The stored records of a partition form about this many segments at most.
@@ -175,14 +178,19 @@ pub struct PartitionSegments {
     pub(super) ideal: Option<Segments>,
     /// The offset of the last DeleteRecords. Retention does not count the records below it.
     pub(super) requested_start: Offset,
+    /// The times of the records that no leader has deleted. Only `retention-keeps-recent` reads them.
+    pub(super) youngest: YoungestBatches,
+    /// The term of the stored records.
+    stored_term: TermId,
 }
 
 impl PartitionSegments {
-    /// Starts with `stored_records` in the log. `has_clocks` says whether timestamps can be wrong.
-    pub fn new(limits: Retention, stored_records: Offset, has_clocks: bool) -> Self {
+    /// Starts with the `stored` records in the log. `has_clocks` says whether timestamps can be wrong.
+    pub fn new(limits: Retention, stored: Span, profile: &Profile, has_clocks: bool) -> Self {
         let actual = Segments {
             limits,
-            stored_records,
+            stored_records: stored.end,
+            has_time_index: profile.has_time_index,
             states_by_term: BTreeMap::new(),
             deleted_log: TermId::EMPTY,
             deleted_until: 0,
@@ -191,7 +199,45 @@ impl PartitionSegments {
             ideal: has_clocks.then(|| actual.clone()),
             actual,
             requested_start: 0,
+            youngest: YoungestBatches::default(),
+            stored_term: stored.term,
         }
+    }
+
+    /// Checks `retention-keeps-recent` for a deletion at `offsets`, when the broker's clock reads `clock`.
+    /// `log` is the last term of the log, and `end` is its log end offset.
+    ///
+    /// Returns `None` if the deleted records have no time, or `retention.bytes` allows deleting them.
+    pub(super) fn keeps_recent(
+        &self,
+        log: TermId,
+        end: Offset,
+        offsets: Range<Offset>,
+        clock: TimeMs,
+        records: &Records,
+    ) -> Option<bool> {
+        let limits = self.actual.limits;
+        let mut deleted = Vec::new();
+        for span in records.history.spans(log, offsets) {
+            if span.term == self.stored_term {
+                // Stored records are in order of time.
+                let time = limits.stored_timestamp(span.end - 1, self.actual.stored_records);
+                deleted.push(DatedBatch { span, time });
+            } else {
+                deleted.extend(self.youngest.within(span));
+            }
+        }
+
+        // A batch of any age may go if the later ones fill `retention.bytes`.
+        if let Some(limit) = limits.bytes {
+            deleted.retain(|batch| {
+                let (_, later_bytes) = records.fit(log, batch.span.end..end, u64::MAX);
+                later_bytes < limit
+            });
+        }
+
+        let latest = deleted.iter().map(|batch| batch.time).max()?;
+        Some(clock.saturating_sub(latest) >= limits.time)
     }
 }
 
@@ -201,6 +247,8 @@ pub(super) struct Segments {
     limits: Retention,
     /// The number of records at time 0.
     stored_records: Offset,
+    /// Whether segments know their timestamps (KIP-33). Otherwise they have only the times of their files.
+    has_time_index: bool,
     states_by_term: BTreeMap<TermId, States>,
     /// The last term of the log that a leader deleted from last.
     deleted_log: TermId,
@@ -247,18 +295,27 @@ impl Segments {
 
         let start = offset - offset % per_segment;
         let end = end.min(start + per_segment);
-        let first_timestamp = limits.stored_timestamp(start, stored_records);
-        let last_timestamp = limits.stored_timestamp(end - 1, stored_records);
-        // The size stays 0: only an active segment needs it, and `append` computes it then.
+        let created = limits.stored_timestamp(start, stored_records);
+        let modified = limits.stored_timestamp(end - 1, stored_records);
+        let (first_timestamp, largest_timestamp) = if self.has_time_index {
+            (created, modified)
+        } else {
+            (NO_TIMESTAMP, NO_TIMESTAMP)
+        };
         Segment {
+            start,
+            end,
+            // Only an active segment needs its size, and `append` computes it then.
+            bytes: 0,
             first_timestamp,
-            created: first_timestamp,
-            ..Segment::of(start..end, 0, last_timestamp, last_timestamp)
+            largest_timestamp,
+            created,
+            modified,
         }
     }
 
     /// Returns the offset below which leaders have deleted the records of this log.
-    fn start(&self, replica: &Replica, records: &Records) -> Offset {
+    pub(super) fn start(&self, replica: &Replica, records: &Records) -> Offset {
         let end = self.deleted_until.min(replica.state.log_end_offset());
         let differing = records
             .history
@@ -287,6 +344,7 @@ impl Segments {
     }
 
     /// Adds a batch before the leader appends it. `timestamp` is its largest one, or −1.
+    /// Returns whether the batch begins a segment.
     pub(super) fn append(
         &mut self,
         leader: &Replica,
@@ -294,7 +352,7 @@ impl Segments {
         timestamp: TimeMs,
         now: TimeMs,
         records: &Records,
-    ) {
+    ) -> bool {
         let term = leader.term;
         let base = leader.state.log_end_offset();
         let end = base + Offset::from(batch.records);
@@ -318,6 +376,7 @@ impl Segments {
 
         let extended = active.and_then(|active| active.with(batch, &self.limits));
         (self.states_by_term.entry(term).or_default()).push(extended.unwrap_or(batch));
+        extended.is_none()
     }
 
     /// Returns the start of a log after a check at the true time `now`, when the broker's clock reads
@@ -388,6 +447,53 @@ impl Segments {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    /// Checks a deletion of the offsets up to `new_start`, at `clock_s` seconds, with a `retention.ms` of 60 s.
+    ///
+    /// The log has four records of 1 byte. The first is stored, and has the time 0.
+    /// The others form one segment, and have the times 10 s, 30 s and 20 s.
+    fn keeps_recent(new_start: Offset, clock_s: i64, bytes: Option<u64>) -> Option<bool> {
+        let time = |seconds: i64| CLOCK_AT_START_MS + TimeMs(seconds * 1_000);
+        let record = |term, start| Span {
+            term,
+            start,
+            end: start + 1,
+        };
+        let mut records = Records::default();
+        let stored = records.begin(TermId::EMPTY, 0, 0);
+        let term = records.begin(stored, 1, 0);
+
+        let limits = Retention {
+            bytes,
+            time: TimeMs(60_000),
+            ..Retention::DEFAULT
+        };
+        let profile = Profile::latest(None, None);
+        let mut segments = PartitionSegments::new(limits, record(stored, 0), &profile, false);
+        for (offset, seconds) in [(1, 10), (2, 30), (3, 20)] {
+            let batch = DatedBatch {
+                span: record(term, offset),
+                time: time(seconds),
+            };
+            segments.youngest.extend_segment(batch);
+        }
+        segments.keeps_recent(term, 4, 0..new_start, time(clock_s), &records)
+    }
+
+    #[test]
+    fn the_youngest_deleted_record_decides_whether_retention_keeps_recent_ones() {
+        assert_eq!(keeps_recent(1, 59, None), Some(false));
+        assert_eq!(keeps_recent(1, 61, None), Some(true));
+        assert_eq!(keeps_recent(4, 89, None), Some(false));
+        assert_eq!(keeps_recent(4, 91, None), Some(true));
+    }
+
+    #[test]
+    fn only_a_full_log_may_lose_recent_records() {
+        assert_eq!(keeps_recent(1, 0, Some(3)), None);
+        assert_eq!(keeps_recent(1, 0, Some(4)), Some(false));
+        assert_eq!(keeps_recent(4, 0, Some(2)), Some(false));
+    }
 
     #[test]
     fn a_segment_keeps_few_states_and_the_one_before_a_jump() {

@@ -127,6 +127,8 @@ pub struct Profile {
     pub throttle: Option<ThrottleRules>,
     /// Segments roll and expire by their timestamps, not by the times of their files (KIP-33, 0.10.1).
     pub(crate) has_time_index: bool,
+    /// A fetch response has the leader's log start offset (KIP-107, 0.11 and later). Only a guarantee reads this.
+    pub(crate) sends_log_start: bool,
     /// The rules for record timestamps; `None` before 0.10.0, whose records have none.
     pub timestamp_rules: Option<TimestampRules>,
     /// The high watermark does not move while the ISR is smaller than the minimum

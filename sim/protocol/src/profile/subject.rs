@@ -16,6 +16,7 @@ impl Subject {
             has_fenced_truncation: profile.follower_truncation
                 >= FollowerTruncation::SharedEpochEndFenced,
             retention_keeps_uncommitted: profile.retention_keeps_uncommitted,
+            sends_log_start: profile.sends_log_start,
             limits_lag_in_messages: profile.isr_profile == IsrProfile::MaxMessages,
             removes_late_followers: !matches!(
                 profile.isr_profile,
@@ -26,6 +27,7 @@ impl Subject {
 
             has_reassignment: false,
             has_retention: false,
+            has_delete_records: false,
             has_leader_throttle: false,
             has_mirror: false,
             has_share_group: false,

@@ -79,6 +79,7 @@ const OLDEST: Profile = Profile {
     keeps_five_batches: false,
     throttle: None,
     has_time_index: false,
+    sends_log_start: false,
     timestamp_rules: None,
     high_watermark_frozen_below_min_isr: false,
     min_isr_capped_by_replicas: false,
@@ -139,6 +140,7 @@ impl Profile {
                 fetch_size_rule = FetchSizeRule::WholeBatches;
                 timestamp_rules = Some(TimestampRules::V0_11);
                 retention_keeps_uncommitted = true;
+                sends_log_start = true;
                 defaults.unclean_leader_election = false;
             }
             "kafka-1.0", "A leader recognises retries of an idempotent producer's last five batches (KAFKA-5494).", {

@@ -9,6 +9,7 @@
 pub mod lag;
 mod observed;
 pub mod partition;
+pub(crate) mod retention;
 pub mod timestamps;
 
 pub use observed::ObservedFollower;
@@ -28,6 +29,8 @@ pub struct Subject {
     pub has_fenced_truncation: bool,
     /// Retention deletes only records below the high watermark.
     pub retention_keeps_uncommitted: bool,
+    /// A fetch response has the leader's log start offset (KIP-107).
+    pub sends_log_start: bool,
     /// The built-in rule removes a follower that lags by too many records (before KIP-16).
     pub limits_lag_in_messages: bool,
     /// The built-in rule removes every follower that lacks a record for longer than the lag time.
@@ -41,6 +44,8 @@ pub struct Subject {
     pub has_reassignment: bool,
     /// Retention can delete records within the run.
     pub has_retention: bool,
+    /// An operator may delete records (DeleteRecords).
+    pub has_delete_records: bool,
     /// A leader's replication throttle applies to some replicas.
     pub has_leader_throttle: bool,
     /// MirrorMaker 2 copies a topic.
@@ -236,6 +241,20 @@ properties! {
         concerns_records: true,
         applies: |subject| subject.has_retention && subject.retention_keeps_uncommitted,
     }
+    Guarantee RetentionKeepsRecent {
+        name: "retention-keeps-recent",
+        sentence: "retention by time deletes no record that is younger than retention.ms",
+        premise: "retention deletes a record that retention.bytes would keep",
+        concerns_records: true,
+        applies: |subject| subject.has_retention,
+    }
+    Guarantee FollowsLogStart {
+        name: "follows-log-start",
+        sentence: "a follower moves its log start offset up to its leader's, or to its own high watermark if that is lower",
+        premise: "a follower fetches from a leader that has deleted records",
+        concerns_records: true,
+        applies: |subject| subject.sends_log_start && (subject.has_retention || subject.has_delete_records),
+    }
     Guarantee IsrContainsLeader {
         name: "isr-contains-leader",
         sentence: "the ISR contains the leader",
@@ -328,6 +347,13 @@ properties! {
         premise: "a reassignment completes or is cancelled",
         concerns_records: false,
         applies: |subject| subject.has_reassignment,
+    }
+    Guarantee ControllerActs {
+        name: "controller-acts",
+        sentence: "the controller elects a leader, completes a reassignment and allows a shutdown as soon as it may",
+        premise: "a partition needs a leader and has a candidate, a reassignment can complete, or a broker may stop",
+        concerns_records: false,
+        applies: |subject| !subject.has_zookeeper,
     }
     Guarantee RetryIsRecognised {
         name: "retry-is-recognised",

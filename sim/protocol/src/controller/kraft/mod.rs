@@ -14,6 +14,7 @@ mod error;
 mod index;
 mod partition;
 mod partition_set;
+mod progress;
 mod reassignment;
 mod record;
 mod requested;
@@ -34,6 +35,7 @@ use index::Index;
 pub use partition::{BrokerList, LastKnownLeader, LeaderRecovery, PartitionState};
 use partition::{Election, PartitionChangeBuilder};
 pub(super) use partition::{contains_all, without};
+pub(crate) use progress::Occasion;
 pub(crate) use record::label;
 pub use record::{MetadataChange, MetadataRecord, TopicSetting};
 pub(super) use requested::RequestedReplicas;
@@ -69,6 +71,8 @@ pub struct KraftController {
     records: Vec<MetadataRecord>,
     /// The results of `reassigned-in-sync` that the node has not reported yet. Empty between two handlers.
     pub(super) completed: Vec<(PartitionIndex, bool)>,
+    /// The results of `controller-acts` that the node has not reported yet. Empty between two handlers.
+    acted: Vec<(PartitionIndex, bool)>,
     /// The partition of each fault that the node has not reported yet. Empty between two handlers.
     pub(super) faults: Vec<PartitionIndex>,
     /// The state of the check of `reassigned-to-target`.
@@ -131,6 +135,7 @@ impl KraftController {
             next_offset: 1,
             records: Vec::new(),
             completed: Vec::new(),
+            acted: Vec::new(),
             faults: Vec::new(),
             requested: RequestedReplicas::default(),
         }
@@ -149,6 +154,11 @@ impl KraftController {
     /// Drains the records written since the last call.
     pub fn take_records(&mut self) -> std::vec::Drain<'_, MetadataRecord> {
         self.records.drain(..)
+    }
+
+    /// Returns the results of `controller-acts` for the changes of partitions since the last call.
+    pub(crate) fn take_acted(&mut self) -> Vec<(PartitionIndex, bool)> {
+        std::mem::take(&mut self.acted)
     }
 
     /// Returns the state of a broker; `None` if it is not registered.
@@ -285,6 +295,13 @@ impl KraftController {
 
     /// Stores the new state of a partition, updates the indexes, and logs the change.
     fn write(&mut self, partition: PartitionIndex, new: PartitionState) {
+        // One result shows that the guarantee was tested. After it, only violations add anything.
+        if let Some(has_acted) = self.judge_change(partition, &new)
+            && (!has_acted || self.acted.is_empty())
+        {
+            self.acted.push((partition, has_acted));
+        }
+
         let entry = &mut self.partitions[partition];
         entry.has_forced_member &= new.leader.is_none() && new.isr == entry.state.isr;
 

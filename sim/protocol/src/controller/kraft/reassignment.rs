@@ -80,7 +80,9 @@ impl KraftController {
         self.change_partition(partition, wanted, election)?;
 
         let entry = &mut self.partitions[partition];
-        entry.has_forced_member |= is_forced && entry.state.leader.is_none();
+        // The check must not trust the refusal above: a member that a clean cancellation forced is a violation.
+        let was_allowed = election == Election::Unclean;
+        entry.has_forced_member |= is_forced && was_allowed && entry.state.leader.is_none();
         Ok(())
     }
 

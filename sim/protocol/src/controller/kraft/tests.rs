@@ -165,7 +165,9 @@ impl Cluster {
             want_fence,
             want_shut_down,
         };
+        let must_allow_shutdown = self.controller.must_allow_shutdown(&heartbeat);
         let response = self.controller.heartbeat(TimeMs(self.now_ms), &heartbeat);
+        assert!(!must_allow_shutdown || response.is_ok_and(|response| response.should_shut_down));
         assert!(response.is_ok() || !self.controller.faults.is_empty());
     }
 
@@ -258,7 +260,6 @@ impl Cluster {
         let controller = &self.controller;
         let elr_is_on = controller.rules.eligible_leader_replicas;
         for (partition, state) in (0..).map(PartitionIndex).zip(self.partitions()) {
-            let is_active = |broker: &BrokerIndex| controller.is_active(*broker);
             let broken = controller.check(partition).first_violation();
             assert_eq!(broken, None, "{state:?}");
 
@@ -267,17 +268,8 @@ impl Cluster {
                 "only ELR allows an empty ISR"
             );
 
-            let eligible = if state.isr.is_empty() {
-                &state.elr
-            } else {
-                &state.isr
-            };
-            let has_candidate = state
-                .replicas
-                .iter()
-                .any(|replica| eligible.contains(replica) && is_active(replica));
             assert!(
-                state.leader.is_some() || !has_candidate,
+                !controller.misses_election(partition, Occasion::Other),
                 "a live eligible replica leads: {state:?}"
             );
         }
@@ -321,6 +313,13 @@ proptest! {
             let next_offset = cluster.controller.next_offset();
             cluster.apply(op);
             cluster.check();
+            for (partition, has_acted) in cluster.controller.take_acted() {
+                // Every release has the defect `stuck-reassignment`.
+                let state = cluster.controller.partition(partition).unwrap();
+                let is_stuck = state.adding.iter().any(|added| state.removing.contains(added));
+                assert!(has_acted || is_stuck, "{state:?}");
+            }
+
             // The records contain every change, one partition epoch at a time.
             let mut last_offset = next_offset - 1;
             for record in cluster.controller.take_records() {
@@ -792,4 +791,95 @@ fn with_the_fix_a_dropped_replica_never_counts_as_an_original_one() {
         assert_eq!(replicas_after(true, &last), released, "{last:?}");
         assert_eq!(replicas_after(false, &last), fixed, "{last:?}");
     }
+}
+
+fn brokers(indexes: &[u16]) -> BrokerList {
+    indexes.iter().copied().map(BrokerIndex).collect()
+}
+
+/// Broker 0 is fenced, broker 1 is shutting down, and broker 2 is active.
+#[test]
+fn an_offline_partition_with_an_active_candidate_is_reported() {
+    let partition = PartitionIndex(0);
+    let mut cluster = Cluster::new(ControllerRules::of(4, 3).unwrap());
+    cluster.fence(0);
+    cluster.heartbeat(1, false, true);
+    let controller = &mut cluster.controller;
+
+    let cases: [(&[u16], &[u16], u16, bool); 7] = [
+        (&[2], &[], 0, true),
+        (&[0], &[2], 2, false),
+        (&[], &[0, 2], 0, true),
+        (&[], &[0, 1], 2, false),
+        (&[], &[], 2, true),
+        (&[], &[], 3, false),
+        (&[], &[], 0, false),
+    ];
+    for (isr, elr, last_leader, is_missed) in cases {
+        let state = PartitionState {
+            replicas: brokers(&[0, 1, 2]),
+            isr: brokers(isr),
+            elr: brokers(elr),
+            last_known_leader: LastKnownLeader::Broker(BrokerIndex(last_leader)),
+            ..PartitionState::default()
+        };
+        controller.partitions[partition].state = state.clone();
+        let result = controller.misses_election(partition, Occasion::BrokerChange);
+        assert_eq!(result, is_missed, "{state:?}");
+    }
+
+    controller.change_setting(None, TopicSetting::UncleanLeaderElection(Some(true)));
+    assert!(controller.misses_election(partition, Occasion::BrokerChange));
+    assert!(!controller.misses_election(partition, Occasion::Other));
+}
+
+/// The partition moves from brokers 0, 1 and 2 to brokers 0, 1 and 3.
+#[test]
+fn an_open_reassignment_that_meets_the_condition_of_its_version_is_reported() {
+    let judge = |(major, minor): (u8, u8), leader: u16, isr: &[u16]| {
+        let cluster = Cluster::new(ControllerRules::of(major, minor).unwrap());
+        let open = PartitionState {
+            leader: Some(BrokerIndex(leader)),
+            replicas: brokers(&[0, 1, 3, 2]),
+            isr: brokers(isr),
+            adding: brokers(&[3]),
+            removing: brokers(&[2]),
+            ..PartitionState::default()
+        };
+        cluster.controller.judge_change(PartitionIndex(0), &open)
+    };
+
+    for version in [(3, 5), (3, 9), (4, 3)] {
+        assert_eq!(judge(version, 0, &[0, 1, 3]), Some(false));
+        assert_eq!(judge(version, 0, &[0, 1, 2]), None);
+        assert_eq!(judge(version, 3, &[3]), Some(true), "an unclean election");
+    }
+    assert_eq!(judge((3, 5), 0, &[0, 3]), Some(false));
+    assert_eq!(judge((3, 9), 0, &[0, 3]), None);
+    assert_eq!(judge((4, 3), 0, &[0, 3]), Some(false));
+}
+
+#[test]
+fn a_shutdown_may_wait_for_the_active_brokers_but_not_for_a_fenced_one() {
+    let mut cluster = Cluster::new(ControllerRules::of(4, 3).unwrap());
+    cluster.fence(4);
+    let broker = BrokerIndex(0);
+    let request = BrokerHeartbeat {
+        broker,
+        epoch: cluster.controller.broker(broker).unwrap().epoch,
+        metadata_offset: 0,
+        want_fence: false,
+        want_shut_down: true,
+    };
+    assert!(
+        !cluster.controller.must_allow_shutdown(&request),
+        "it leads"
+    );
+
+    cluster.heartbeat(0, false, true);
+    for active in 1..4 {
+        assert!(!cluster.controller.must_allow_shutdown(&request));
+        cluster.keep_alive(active);
+    }
+    assert!(cluster.controller.must_allow_shutdown(&request));
 }
