@@ -126,6 +126,8 @@ pub(crate) fn draw_small(
         random.pick(&[None, Some(2), Some(2), Some(2)]),
     );
     draw_unclean_elections(settings, profile, is_safe, random);
+
+    // With these timeouts, a late message can shrink the ISR or end a session.
     set(
         settings,
         "replica.lag.time.max.ms",

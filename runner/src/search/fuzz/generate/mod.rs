@@ -253,7 +253,6 @@ impl Generator {
             && self.length_max() >= length
             && self.kinds().contains(&FaultKind::LinkJitter);
         // A small cluster has no mirror and no share group.
-        let needs_reader = |kind: &FaultKind| kind.needs_mirror() || kind.needs_share_group();
         let needs_large_cluster = self.has_random_cluster() && kinds.iter().any(needs_reader);
 
         let random = &mut Random(Streams::new(seed).stream("fuzz", "noise"));
@@ -405,9 +404,7 @@ impl Generator {
         // A maximum of 1 makes all kinds equally likely. The minimum of 1 keeps the kinds that only `fuzz.kinds` names.
         let weight_max = random.pick(&[1, usize::MAX, usize::MAX, usize::MAX]);
         let weighted: Vec<FaultKind> = (self.kinds().into_iter())
-            .filter(|kind| {
-                !(self.draws_extras() && (kind.needs_mirror() || kind.needs_share_group()))
-            })
+            .filter(|kind| !(self.draws_extras() && needs_reader(kind)))
             .flat_map(|kind| std::iter::repeat_n(kind, weight(kind).clamp(1, weight_max)))
             .collect();
         (0..random.between(3, 10))
@@ -482,6 +479,11 @@ impl Generator {
         }
         SimDuration::from_secs((end + restart + quiet_time).as_secs())
     }
+}
+
+/// Whether a kind of fault affects a mirror or a share group.
+fn needs_reader(kind: &FaultKind) -> bool {
+    kind.needs_mirror() || kind.needs_share_group()
 }
 
 /// Drops the faults after `time`, and gives some of those that are active then another end.
