@@ -199,6 +199,7 @@ fn assert_programs_show_bugs(lab: &Lab) {
         (controller, "deleted-replica"),
         (controller, "cleared-elr"),
         (controller, "removed-last-leader"),
+        (controller, "stale-elr-index"),
     ] {
         run("java", ".", &[class, bug]).code(1).out_has("BUG: ");
         let fix = match bug {
@@ -209,6 +210,12 @@ fn assert_programs_show_bugs(lab: &Lab) {
         run("java", ".", &["Fixes", fix, fix]).code(0);
         run("java", fix, &[class, bug]).code(0);
     }
+
+    // This program starts real brokers with its own class path.
+    let cluster = format!("{VALIDATION}/findings/StaleElrIndex.java");
+    let released = run("java", ".", &[&cluster]).code(1);
+    released.out_has("existed in isrMembers, but not in the topics map");
+    run("java", "stale-elr-index", &[&cluster]).code(0);
 }
 
 /// Returns the real value of a row, which must agree with its prediction.

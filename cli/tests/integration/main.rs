@@ -24,6 +24,7 @@ mod facade;
 mod failover;
 mod fencing;
 mod figures;
+mod findings;
 mod folders;
 mod formulas;
 mod fuzz;

@@ -29,9 +29,10 @@ public class ControllerBugs {
             case "deleted-replica" -> new ControllerBugs(1, 2).replacedReassignment(1, 2, 3);
             case "cleared-elr" -> new ControllerBugs(1, 2).clearedElr();
             case "removed-last-leader" -> new ControllerBugs(1, 2).removedLastLeader();
+            case "stale-elr-index" -> new ControllerBugs(1, 2).staleElrIndex();
             default -> {
                 System.err.println("error: name one bug; accepted are removed-replica-elected, reassigned-below-min-isr, "
-                    + "stuck-reassignment, deleted-replica, cleared-elr and removed-last-leader");
+                    + "stuck-reassignment, deleted-replica, cleared-elr, removed-last-leader and stale-elr-index");
                 System.exit(2);
             }
         }
@@ -90,6 +91,22 @@ public class ControllerBugs {
         try {
             step("1 registers", records -> controller.handleBrokerShutdown(1, false, records));
         } catch (IllegalArgumentException thrown) {
+            failIf(true, "the registration throws " + thrown);
+        }
+    }
+
+    void staleElrIndex() {
+        fence(2);
+        setMinIsr(1);
+        unfence(2);
+        joinIsr(2);
+        controller.replay(new RemoveTopicRecord().setTopicId(TOPIC));
+        System.out.println("delete the topic");
+
+        try {
+            // The controller calls this when broker 2 registers after a crash.
+            controller.handleBrokerShutdown(2, false, new ArrayList<>());
+        } catch (RuntimeException thrown) {
             failIf(true, "the registration throws " + thrown);
         }
     }

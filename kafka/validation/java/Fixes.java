@@ -58,11 +58,12 @@ public class Fixes {
                 case "reassigned-below-min-isr" -> awaitMinIsr();
                 case "removed-last-leader" -> skipRemovedLastLeader();
                 case "removed-replica-elected" -> keepOnlyReplicasEligible();
+                case "stale-elr-index" -> updateElrIndex();
                 case "stale-fetch-offset" -> forgetFetchOffsets();
                 case "stuck-reassignment" -> replaceBothLists();
                 default -> refuse("no fix for " + name + "; accepted are caught-up-join, expired-first-attempt, "
                     + "forgotten-proposal, reassigned-below-min-isr, removed-last-leader, removed-replica-elected, "
-                    + "stale-fetch-offset and stuck-reassignment");
+                    + "stale-elr-index, stale-fetch-offset and stuck-reassignment");
             }
         }
         for (CtClass changed : CHANGED) changed.writeFile(args[0]);
@@ -124,6 +125,13 @@ public class Fixes {
             int needed = Math.min(minISR, remaining.size());
             remaining.retainAll(targetIsr);
             if (remaining.size() < needed) return;""");
+    }
+
+    /** Clearing the ELR of a partition also removes that partition from the index `brokersToElrs`. */
+    static void updateElrIndex() throws Exception {
+        replaceCalls(Target.CONTROLLER.method("removeTopicElrs"), "merge", """
+            $_ = $proceed($$);
+            brokersToElrs.update($1.topicId(), $1.partitionId(), $0.elr, $_.elr);""");
     }
 
     /** A reassignment always sets both lists, and does not wait for a replica that it removes. */

@@ -14,7 +14,7 @@ use itertools::Itertools;
 
 use crate::{Error, Result};
 
-/// The changes that `java/Fixes.java` can make.
+/// The changes of `java/Fixes.java` that the simulator can make too.
 const FIXES: [RealFix; 8] = [
     RealFix::Rule("caught-up-join"),
     RealFix::Defect(Defect::ExpiredFirstAttempt),

@@ -160,7 +160,10 @@ impl Monitor {
             }
 
             let kept = due.intersection(state.proposed_isr().unwrap_or(state.isr()));
-            let excuse = progress.excuse.or(blocked);
+            let is_refused =
+                state.proposed_isr().is_none() && broker.has_unanswered_proposal(partition);
+            let refused = is_refused.then_some("not promised while an ISR change is pending");
+            let excuse = progress.excuse.or(blocked).or(refused);
             let mut judge = out.judge(&mut self.reported, partition);
             judge.check(Property::LeavesInTime, kept.is_empty(), excuse);
         }

@@ -1,4 +1,5 @@
-//! Replays sequences recorded from Kafka's `Partition`, and compares every field.
+//! Replays sequences recorded from Kafka's `Partition` without a controller, and compares every field.
+//! `leader_vectors` has those of Kafka 4.4.0, with a controller.
 //!
 //! The recordings are in `tests/vectors/isr`; `ISR_VECTORS` names a folder with more of them.
 
@@ -190,7 +191,7 @@ fn isr_vectors_of_the_project() {
     // The counts are those of the recordings: a file that went missing is noticed.
     assert_eq!(
         run_folder(&vectors::project_folder("isr")),
-        (9, 480, 35_034)
+        (8, 346, 26_991)
     );
 }
 

@@ -17,6 +17,7 @@ mod fetch;
 mod history;
 mod interruption;
 mod isr_vectors;
+mod leader_vectors;
 mod produce;
 mod protocol_properties;
 mod reassignment;

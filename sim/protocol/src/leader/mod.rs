@@ -323,7 +323,10 @@ impl<const R: usize> PartitionLeader<R> {
                 .waits_for(follower, in_isr, now, lag_time);
 
             // With KAFKA-15021 fixed, no rule can wait for a replica that the controller would keep out of the ISR.
-            let may_wait = in_isr || settings.waits_for_ineligible || self.eligible.contains(slot);
+            let is_known =
+                !settings.eligibility_needs_fetch || follower.log_end_offset != UNKNOWN_OFFSET;
+            let is_eligible = is_known && self.eligible.contains(slot);
+            let may_wait = in_isr || settings.waits_for_ineligible || is_eligible;
             if !may_wait {
                 return false;
             }

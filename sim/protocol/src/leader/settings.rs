@@ -33,6 +33,9 @@ pub struct LeaderSettings<'a> {
     /// KAFKA-15021: the high watermark also waits for caught-up replicas that the controller would
     /// not accept into the ISR, such as fenced ones.
     pub waits_for_ineligible: bool,
+    /// With KRaft, a follower is eligible only after a fetch has told the leader its broker epoch
+    /// (`Partition.isReplicaIsrEligible`).
+    pub eligibility_needs_fetch: bool,
     /// The high watermark also waits for members of the ISR that a reassignment has removed (up to
     /// 0.10.1, and the fix for `unassigned-isr-member`).
     pub waits_for_unassigned: bool,
@@ -65,6 +68,7 @@ impl<'a> LeaderSettings<'a> {
             uses_alter_partition: false,
             approval_keeps_high_watermark: false,
             waits_for_ineligible: false,
+            eligibility_needs_fetch: false,
             waits_for_unassigned: false,
             joins_caught_up_below_min_isr: false,
         }
@@ -95,6 +99,7 @@ impl<'a> LeaderSettings<'a> {
             approval_keeps_high_watermark: defects.contains(Defect::Kafka13091),
             waits_for_ineligible: defects.contains(Defect::Kafka15021)
                 || !controller.checks_members(),
+            eligibility_needs_fetch: !controller.has_zookeeper(),
             waits_for_unassigned: controller.has_zookeeper()
                 && !defects.contains(Defect::UnassignedIsrMember),
             // Versions without the frozen high watermark have neither KAFKA-19996 nor its fix.

@@ -1,5 +1,6 @@
 //! Specifications that the tests start from, and an observer that records a run.
 
+pub(crate) mod comparison;
 pub(crate) mod vectors;
 
 use isrlab_protocol::Profile;

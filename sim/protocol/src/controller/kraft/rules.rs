@@ -22,8 +22,6 @@ pub enum ShrinkRule {
     /// Whenever a shrink is requested, even if the ISR stays the same because its last member is
     /// kept (3.3 to 3.5).
     RaisesEpochIfWanted,
-    /// If the smaller ISR is written (a later controller with a metadata version below 3.6).
-    RaisesEpoch,
     /// Never (metadata version 3.6 on).
     KeepsEpoch,
 }

@@ -460,7 +460,6 @@ fn unclean_elections_follow_a_changed_setting() {
 fn a_shrink_raises_the_leader_epoch_only_with_old_metadata() {
     for (shrink, raised) in [
         (ShrinkRule::RaisesEpochIfWanted, 1),
-        (ShrinkRule::RaisesEpoch, 1),
         (ShrinkRule::KeepsEpoch, 0),
     ] {
         let rules = ControllerRules {

@@ -52,10 +52,7 @@ impl Broker {
         let replica = &mut self.replicas[index];
         let proposes =
             replica.settings(cx.config).uses_alter_partition && replica.state.propose_same_isr();
-        if proposes {
-            self.propose(index, cx);
-        }
-        proposes
+        proposes && self.propose(index, cx)
     }
 
     /// Returns the replicas that this broker leads and that `follower` follows, each with the follower's slot.

@@ -1,12 +1,7 @@
-//! Replays sequences recorded from Kafka's KRaft controller, and compares every field.
-//!
-//! The recordings are in `tests/vectors/controller`. `CONTROLLER_VECTORS` names further folders,
-//! separated as in `PATH`. Most come from Kafka's trunk of October 2024 and are replayed with the
-//! rules of that code, which no release has. Those whose variant is `released` name their version.
+//! Sends the recorded operations to isrlab's controller, and reports its state in the terms of the recordings.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
-use std::path::Path;
 
 use isrlab_protocol::TimeMs;
 use isrlab_protocol::controller::kraft::*;
@@ -14,166 +9,60 @@ use isrlab_protocol::controller::{BrokerIndex, PartitionIndex, TopicIndex};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use crate::common::vectors;
+use super::recording::{AlterPartition, Broker, Heartbeat, Op, Outcome, Partition};
 
-#[derive(Deserialize)]
-struct Sequence {
-    name: String,
-    elr: bool,
-    metadata_version: String,
-    session_timeout_ms: TimeMs,
-    variant: String,
-    steps: Vec<Step>,
-    r#final: State,
-}
-
-#[derive(Deserialize)]
-struct Step {
-    i: usize,
-    t: TimeMs,
-    #[serde(flatten)]
-    op: Op,
-    ans: BTreeMap<String, Value>,
-    records: Vec<String>,
-    next_offset: i64,
-    #[serde(flatten)]
-    changed: State,
-}
-
-/// By name; `null` for a deleted entry.
-#[derive(Deserialize)]
-struct State {
-    partitions: BTreeMap<String, Value>,
-    brokers: BTreeMap<String, Value>,
-}
-
-#[derive(Deserialize)]
-#[serde(tag = "op", content = "args", rename_all = "snake_case")]
-enum Op {
-    Advance {},
-    RegisterBroker {
-        broker: i32,
-        incarnation: u32,
-        previous_broker_epoch: i64,
-    },
-    UnregisterBroker {
-        broker: i32,
-    },
-    Heartbeat(Heartbeat),
-    HeartbeatTimedOutInQueue(Heartbeat),
-    MaybeFenceStale {},
-    ControllerFailover {},
-    CreateTopic {
-        topic: String,
-        assignments: Vec<Vec<i32>>,
-        configs: BTreeMap<String, String>,
-    },
-    CreatePartitions {
-        topic: String,
-        count: usize,
-        assignments: Vec<Vec<i32>>,
-    },
-    DeleteTopic {
-        topic: String,
-    },
-    AlterConfig {
-        name: String,
-        key: String,
-        value: Option<String>,
-    },
-    AlterPartition(AlterPartition),
-    ElectLeaders {
-        r#type: String,
-        partitions: Option<Vec<(String, usize)>>,
-    },
-    AlterPartitionReassignments {
-        topic: String,
-        partition: usize,
-        replicas: Option<Vec<i32>>,
-    },
-    ListPartitionReassignments {},
-    MaybeBalancePartitionLeaders {},
-    MaybeElectUncleanLeaders {},
-}
-
-#[derive(Deserialize)]
-struct Heartbeat {
-    broker: i32,
-    broker_epoch: i64,
-    current_metadata_offset: i64,
-    #[serde(default)]
-    want_fence: bool,
-    #[serde(default)]
-    want_shut_down: bool,
-}
-
-#[derive(Deserialize)]
-struct AlterPartition {
-    version: u8,
-    broker: i32,
-    broker_epoch: i64,
-    topic: String,
-    partition: usize,
-    leader_epoch: i32,
-    partition_epoch: i32,
-    new_isr: Vec<(i32, i64)>,
-    recovery: String,
-}
-
-fn recorded_rules(sequence: &Sequence) -> ControllerRules {
-    let version = sequence.metadata_version.as_str();
-    let code = if sequence.variant == "released" {
+fn recorded_rules(sequence: &Value) -> ControllerRules {
+    let version = sequence["metadata_version"].as_str().unwrap();
+    let mut rules = if sequence["variant"] == "released" {
         let (major, minor) = version.split_once('.').unwrap();
-        ControllerRules::of(major.parse().unwrap(), minor.parse().unwrap()).unwrap()
+        ControllerRules::of(major.parse().unwrap(), minor.parse().unwrap())
+            .unwrap_or_else(|| panic!("`ControllerRules::of` has no rules for Kafka {version}"))
     } else {
-        // 3.9 with the preview of ELR.
-        ControllerRules {
-            restart: RestartRule::AlwaysUnclean,
-            ..ControllerRules::of(3, 9).unwrap()
+        // The trunk of October 2024 is 3.9 with the preview of ELR, which begins at 4.0-IV1.
+        let mut trunk = ControllerRules::of(3, 9).unwrap();
+        if version >= "4.0-IV1" {
+            trunk.restart = RestartRule::AlwaysUnclean;
         }
+        trunk
     };
-    let rules = ControllerRules {
-        eligible_leader_replicas: sequence.elr,
-        ..code
-    };
-    match version {
-        _ if sequence.variant == "released" => rules,
-        _ if sequence.variant == "later-rules" => ControllerRules {
-            restart: RestartRule::ByPreviousEpoch,
-            elects_dead_last_known_leader: false,
-            ..rules
-        },
-        "4.0-IV1" | "4.0-IV2" | "4.0-IV3" => rules,
-        version if version < "3.6" => ControllerRules {
-            restart: RestartRule::KeepsMembership,
-            shrink: ShrinkRule::RaisesEpoch,
-            ..rules
-        },
-        _ => ControllerRules {
-            restart: RestartRule::KeepsMembership,
-            ..rules
-        },
-    }
+    rules.eligible_leader_replicas = sequence["elr"].as_bool().unwrap();
+    rules
 }
 
 /// The controller, and the names that the recordings use.
-struct Harness {
+pub(super) struct Harness {
     controller: KraftController,
     topics: Vec<String>,
+    /// Each broker that has tried to register.
+    brokers: BTreeSet<u16>,
 }
 
 const NO_TOPIC: TopicIndex = TopicIndex(u32::MAX);
 const NO_PARTITION: PartitionIndex = PartitionIndex(u32::MAX);
 
 impl Harness {
-    fn new(sequence: &Sequence) -> Harness {
+    pub(super) fn new(sequence: &Value) -> Harness {
         let settings = ControllerSettings {
-            session_timeout_ms: sequence.session_timeout_ms,
+            session_timeout_ms: TimeMs::deserialize(&sequence["session_timeout_ms"]).unwrap(),
             ..Default::default()
         };
         Harness {
             controller: KraftController::new(recorded_rules(sequence), settings),
             topics: Vec::new(),
+            brokers: BTreeSet::new(),
+        }
+    }
+
+    /// Runs an operation, and updates the `outcome` of the previous one.
+    pub(super) fn step(&mut self, now_ms: TimeMs, op: &Op, outcome: &mut Outcome) {
+        outcome.response = self.run(now_ms, op);
+        outcome.records = self.take_labels();
+        outcome.next_offset = self.controller.next_offset();
+        outcome.brokers = self.broker_states();
+
+        // Most steps write no record, and this takes long. A change without a record shows at the next one.
+        if !outcome.records.is_empty() {
+            outcome.partitions = self.partition_states();
         }
     }
 
@@ -216,6 +105,7 @@ impl Harness {
                     previous_epoch: (*previous_broker_epoch != -1)
                         .then_some(*previous_broker_epoch),
                 };
+                self.brokers.insert(registration.broker.0);
                 match controller.register_broker(now_ms, &registration) {
                     Ok(epoch) => json!({ "error": "NONE", "broker_epoch": epoch }),
                     Err(error) => failure(error),
@@ -239,7 +129,7 @@ impl Harness {
             }
             Op::MaybeFenceStale {} => {
                 let fenced: Vec<u16> = std::iter::from_fn(|| controller.fence_stale_broker(now_ms))
-                    .map(|b| b.0)
+                    .map(|broker| broker.0)
                     .collect();
                 let mut response = json!({ "error": "NONE", "fenced": fenced });
                 if controller.rules().sessions == SessionRule::Unfenced {
@@ -415,6 +305,13 @@ impl Harness {
 
     /// Labels as in the recordings, where the changes of partitions are sorted.
     fn take_labels(&mut self) -> Vec<String> {
+        let mut records: Vec<MetadataRecord> = self.controller.take_records().collect();
+        if records.is_empty() {
+            return Vec::new();
+        }
+        // Partitions that follow from a record at the same offset have none of their own in Kafka.
+        records.dedup_by_key(|record| record.offset);
+
         let names = self.partitions();
         let topic = |topic: TopicIndex| self.topics[topic.0 as usize].as_str();
         let label = |record: MetadataRecord| match record.change {
@@ -442,9 +339,6 @@ impl Harness {
                 format!("partition_change {}", names[&partition])
             }
         };
-        let mut records: Vec<MetadataRecord> = self.controller.take_records().collect();
-        // Partitions that follow from a record at the same offset have none of their own in Kafka.
-        records.dedup_by_key(|record| record.offset);
         let mut labels: Vec<String> = records.into_iter().map(label).collect();
         let is_change = |label: &String| label.starts_with("partition_change");
         labels
@@ -453,7 +347,7 @@ impl Harness {
         labels
     }
 
-    fn partition_states(&self) -> BTreeMap<String, Value> {
+    fn partition_states(&self) -> BTreeMap<String, Partition> {
         let state = |(partition, name)| {
             let state = self.controller.partition(partition).unwrap();
             let last_known = match state.last_known_leader {
@@ -461,43 +355,44 @@ impl Harness {
                 LastKnownLeader::Nobody => vec![-1],
                 LastKnownLeader::Broker(broker) => vec![i32::from(broker.0)],
             };
-            let state = json!({
-                "leader": id(state.leader),
-                "leader_epoch": state.leader_epoch,
-                "partition_epoch": state.partition_epoch,
-                "isr": ids(&state.isr),
-                "elr": ids(&state.elr),
-                "last_known_elr": last_known,
-                "recovery": recovery(state.recovery),
-                "replicas": ids(&state.replicas),
-                "adding": ids(&state.adding),
-                "removing": ids(&state.removing),
-            });
+            let state = Partition {
+                leader: id(state.leader),
+                leader_epoch: state.leader_epoch,
+                partition_epoch: state.partition_epoch,
+                isr: ids(&state.isr),
+                elr: ids(&state.elr),
+                last_known_elr: last_known,
+                recovery: recovery(state.recovery).to_owned(),
+                replicas: ids(&state.replicas),
+                adding: ids(&state.adding),
+                removing: ids(&state.removing),
+            };
             (name, state)
         };
         self.partitions().into_iter().map(state).collect()
     }
 
-    fn broker_states(&self) -> BTreeMap<String, Value> {
-        let state = |broker: u16| {
-            let state = self.controller.broker(BrokerIndex(broker))?;
-            let mut entry = json!({
-                "epoch": state.epoch,
-                "incarnation": state.incarnation,
-                "fenced": state.fenced,
-                "in_controlled_shutdown": state.in_controlled_shutdown,
-                "hb_fenced": state.fenced,
-                "hb_shutting_down": state.shutdown_offset.is_some(),
-                "metadata_offset": state.metadata_offset,
-                "shutdown_offset": state.shutdown_offset.unwrap_or(-1),
-            });
-            // Later releases keep the time elsewhere.
-            if self.controller.rules().sessions == SessionRule::Unfenced {
-                entry["last_contact_ms"] = json!(state.last_contact_ms);
-            }
-            Some((broker.to_string(), entry))
-        };
-        (0..100).filter_map(state).collect()
+    fn broker_states(&self) -> BTreeMap<u16, Broker> {
+        let has_contact_times = self.controller.rules().sessions == SessionRule::Unfenced;
+        let mut states = BTreeMap::new();
+        for &id in &self.brokers {
+            let Some(state) = self.controller.broker(BrokerIndex(id)) else {
+                continue;
+            };
+            let broker = Broker {
+                epoch: state.epoch,
+                incarnation: state.incarnation,
+                fenced: state.fenced,
+                in_controlled_shutdown: state.in_controlled_shutdown,
+                hb_fenced: state.fenced,
+                hb_shutting_down: state.shutdown_offset.is_some(),
+                metadata_offset: state.metadata_offset,
+                shutdown_offset: state.shutdown_offset.unwrap_or(-1),
+                last_contact_ms: has_contact_times.then_some(state.last_contact_ms.0),
+            };
+            states.insert(id, broker);
+        }
+        states
     }
 }
 
@@ -568,103 +463,4 @@ fn success() -> Value {
 
 fn failure(error: impl Display) -> Value {
     json!({ "error": error.to_string() })
-}
-
-fn update(expected: &mut BTreeMap<String, Value>, changed: &BTreeMap<String, Value>) {
-    expected.extend(changed.clone());
-    expected.retain(|_, state| !state.is_null());
-}
-
-/// Returns the number of steps.
-fn replay(file: &Path, sequence: &Sequence) -> usize {
-    let mut harness = Harness::new(sequence);
-    let (mut partitions, mut brokers) = (BTreeMap::new(), BTreeMap::new());
-    for step in &sequence.steps {
-        let context = || format!("{}: {}, step {}", file.display(), sequence.name, step.i);
-        let got = harness.run(step.t, &step.op);
-        let mut expected = step.ans.clone();
-        // Where in Kafka the error arose, and its text.
-        expected.remove("level");
-        expected.remove("message");
-        assert_eq!(got, json!(expected), "answer; {}", context());
-        assert_eq!(
-            harness.take_labels(),
-            step.records,
-            "records; {}",
-            context()
-        );
-        assert_eq!(
-            harness.controller.next_offset(),
-            step.next_offset,
-            "next offset; {}",
-            context()
-        );
-        // The recordings do not list the partitions of a deleted topic.
-        if let Op::DeleteTopic { topic } = &step.op {
-            partitions.retain(|name: &String, _| name.rsplit_once('-').unwrap().0 != topic);
-        }
-        update(&mut partitions, &step.changed.partitions);
-        update(&mut brokers, &step.changed.brokers);
-        assert_eq!(
-            harness.partition_states(),
-            partitions,
-            "partitions; {}",
-            context()
-        );
-        assert_eq!(harness.broker_states(), brokers, "brokers; {}", context());
-    }
-    assert_eq!(
-        partitions,
-        sequence.r#final.partitions,
-        "{}: {}",
-        file.display(),
-        sequence.name
-    );
-    assert_eq!(
-        brokers,
-        sequence.r#final.brokers,
-        "{}: {}",
-        file.display(),
-        sequence.name
-    );
-    sequence.steps.len()
-}
-
-/// Replays a folder's `*.jsonl.gz`, and `edge/*.json` if it has them. Returns the numbers of
-/// sequences and steps.
-fn replay_folder(folder: &Path) -> (usize, usize) {
-    let (mut sequences, mut steps) = (0, 0);
-    let mut count = |file: &Path, sequence: Sequence| {
-        steps += replay(file, &sequence);
-        sequences += 1;
-    };
-    vectors::for_each(folder, &mut count);
-    for entry in std::fs::read_dir(folder.join("edge")).into_iter().flatten() {
-        let file = entry.unwrap().path();
-        let sequence = serde_json::from_slice(&std::fs::read(&file).unwrap())
-            .unwrap_or_else(|error| panic!("{}: {error}", file.display()));
-        count(&file, sequence);
-    }
-    (sequences, steps)
-}
-
-#[test]
-fn follows_kafkas_controller() {
-    let (sequences, steps) = replay_folder(&vectors::project_folder("controller"));
-    assert_eq!((sequences, steps), (391, 19_650));
-}
-
-#[test]
-#[ignore = "needs folders of recordings in CONTROLLER_VECTORS"]
-fn follows_further_recordings() {
-    let folders = std::env::var_os("CONTROLLER_VECTORS").expect("CONTROLLER_VECTORS is not set");
-    for folder in std::env::split_paths(&folders) {
-        let (sequences, steps) = replay_folder(&folder);
-        assert!(
-            sequences > 0,
-            "CONTROLLER_VECTORS: no recordings in {}",
-            folder.display()
-        );
-        eprintln!("{}: {sequences} sequences, {steps} steps", folder.display());
-    }
 }
