@@ -3,7 +3,7 @@
 //! The bugs are in `docs/findings`, and the limits in `docs/reference/limits.md`.
 //! A *stale entry* is a partition that Kafka's index of ELRs lists for a broker, but should not.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
@@ -19,6 +19,8 @@ pub(super) struct Evidence<'a> {
     pub isrlab: &'a Outcome,
     /// An earlier step has changed `min.insync.replicas` with the ELR on.
     pub has_cleared_elrs: bool,
+    /// The names of all topics that were deleted so far. A later topic can have such a name again.
+    pub deleted_topics: &'a BTreeSet<String>,
 }
 
 impl Evidence<'_> {
@@ -113,7 +115,7 @@ impl Evidence<'_> {
     /// Whether Kafka throws because a stale entry names a deleted topic.
     fn misses_deleted_topic(&self) -> bool {
         let message = self.step["exception"]["message"].as_str();
-        let is_deleted = |entry: &&str| !self.before.contains_key(*entry);
+        let is_deleted = |entry: &&str| self.deleted_topics.contains(topic_of(entry));
         message.is_some_and(|message| message.ends_with("but not in the topics map."))
             && self.stale_entries().iter().any(is_deleted)
     }

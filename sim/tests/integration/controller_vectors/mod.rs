@@ -25,6 +25,7 @@ fn replay(sequence: &Value) -> Replay {
     let mut kafka = Outcome::default();
     let mut isrlab = Outcome::default();
     let mut has_cleared_elrs = false;
+    let mut deleted_topics = BTreeSet::new();
     let mut states_match = true;
     let mut replay = Replay::default();
 
@@ -55,6 +56,9 @@ fn replay(sequence: &Value) -> Replay {
             .records
             .iter()
             .any(|label| label.starts_with("clear_elr"));
+        if let Op::DeleteTopic { topic } = &op {
+            deleted_topics.insert(topic.to_string());
+        }
         let evidence = Evidence {
             step,
             op: &op,
@@ -62,6 +66,7 @@ fn replay(sequence: &Value) -> Replay {
             kafka: &kafka,
             isrlab: &isrlab,
             has_cleared_elrs,
+            deleted_topics: &deleted_topics,
         };
 
         // An exception counts even after the comparison has ended.
