@@ -17,7 +17,6 @@ fn main() -> csv::Result<()> {
         table.serialize((
             &report.model,
             report.distinct_states,
-            report.depth,
             &cell.property,
             cell.verdict,
             cell.counterexample_states,

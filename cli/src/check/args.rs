@@ -53,7 +53,7 @@ pub(crate) enum Show {
 #[derive(Args, Clone, Debug)]
 #[command(next_help_heading = "Search")]
 pub(crate) struct SearchOptions {
-    /// Stop each search after this many distinct states [default: none; in `cluster`, 400,000 once a guarantee is violated]
+    /// Stop each search after this many distinct states. Each then uses one thread [default: none; in `cluster`, 400,000 once a guarantee is violated]
     #[arg(long, value_name = "N")]
     pub max_states: Option<u64>,
     /// Stop a search when isrlab uses more memory, such as 1.5GiB or 800MB; Linux only [default and maximum: half of what is free]
@@ -76,7 +76,7 @@ pub(crate) struct SearchOptions {
 #[derive(Args, Clone, Debug)]
 #[command(next_help_heading = "Search")]
 pub(crate) struct Common {
-    /// Number of searches that run in parallel; it does not affect results [default: all cores]
+    /// Number of threads, which the searches share; a search that ends has the same results on any number [default: all cores]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=256))]
     pub threads: Option<u16>,
     #[command(flatten)]

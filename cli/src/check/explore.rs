@@ -153,7 +153,7 @@ impl Page {
             "recent_path": report.stopped.map(|reason| format!("stopped by {reason}")),
             "state_count": report.transitions,
             "unique_state_count": report.distinct_states,
-            "max_depth": report.depth.map_or(json!("unknown"), Value::from),
+            "max_depth": "unknown",
             "properties": properties,
         });
         Page {

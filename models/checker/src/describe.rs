@@ -56,10 +56,16 @@ pub trait Describe: Searchable + Clone {
     /// Evaluates all properties in one state. A search calls this instead of the conditions of [`Model::properties`].
     fn evaluate(&self, state: &Self::State) -> PropertyResults;
 
-    /// Whether the search so far has run the check of the property at that index. If not, it is "not tested".
+    /// Returns the checks that run within an action, as bits with a meaning of the model's choice.
+    fn checks_in(&self, _action: &Self::Action) -> u64 {
+        0
+    }
+
+    /// Whether the property at that index was checked. If not, it is "not tested". `checks` is the union of
+    /// [`Describe::checks_in`] over all actions that the search has taken.
     ///
-    /// Override it if a property is checked within actions, so that no state shows its premise.
-    fn was_checked(&self, _property: usize) -> bool {
+    /// Override both if a property is checked within actions, so that no state shows its premise.
+    fn was_checked(&self, _property: usize, _checks: u64) -> bool {
         true
     }
 

@@ -4,38 +4,97 @@
 //! [`Instrumented::visit`], which evaluates the model and updates the [`Counters`]. The other properties only read that
 //! result.
 
-use std::sync::Arc;
+use std::cell::Cell;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64};
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, AtomicUsize};
 
+use ahash::RandomState;
 use itertools::Itertools;
 use stateright::{Model, Property};
 
 use crate::property::{Condition, conditions};
+use crate::report::Counts;
 use crate::{Describe, MAX_ACTION_KINDS, MAX_PROPERTIES};
 
-/// Counters of a search. One thread writes them, and another reads them for progress.
-#[derive(Default)]
-pub(super) struct Counters {
-    /// Once set, no further state is counted or expanded.
-    pub stop: AtomicBool,
-    /// The number of distinct states visited.
-    pub states: AtomicU64,
-    /// Transitions by action kind.
-    pub taken: [AtomicU64; MAX_ACTION_KINDS],
-    /// States in which the premise is true, by property.
-    pub premises: [AtomicU64; MAX_PROPERTIES],
-    /// Violating states, by property.
-    pub violated: [AtomicU64; MAX_PROPERTIES],
-    /// The properties for which the current state is the first violation, as bits.
-    first_violations: AtomicU32,
+/// The number of hashes in [`Counters::recent`]. They must fit into the cache of one core.
+const RECENT_STATES: usize = 1 << 16;
+
+thread_local! {
+    /// The index of this thread's [`Counters`]. stateright starts new threads for each search, and only those have one.
+    static WORKER: Cell<Option<usize>> = const { Cell::new(None) };
 }
 
-/// Adds 1 and returns the old value. With one writer, this needs no locked instruction.
-fn increment(counter: &AtomicU64) -> u64 {
-    let old = counter.load(Relaxed);
-    counter.store(old + 1, Relaxed);
-    old
+/// The [`Counts`] of one thread. Only that thread writes them, and another reads them for progress.
+#[derive(Default)]
+#[repr(align(128))] // Two threads must not write to the same cache line.
+struct Counters {
+    states: AtomicU64,
+    taken: [AtomicU64; MAX_ACTION_KINDS],
+    premises: [AtomicU64; MAX_PROPERTIES],
+    violated: [AtomicU64; MAX_PROPERTIES],
+    checks: AtomicU64,
+    /// The properties for which the current state is the first violation, as bits.
+    first_violations: AtomicU32,
+    /// The hashes of states that this thread has passed to stateright, each at its remainder by the length.
+    recent: Vec<AtomicU64>,
+}
+
+impl Counters {
+    fn new() -> Self {
+        Counters {
+            recent: (0..RECENT_STATES).map(|_| AtomicU64::new(0)).collect(),
+            ..Counters::default()
+        }
+    }
+
+    /// Notes the hash of a state, and returns whether this thread has recently produced the same.
+    ///
+    /// Most steps lead to a known state. To notice that, stateright copies a path, and takes a lock of all threads.
+    #[inline]
+    fn is_repeated(&self, hash: u64) -> bool {
+        let entry = &self.recent[hash as usize % RECENT_STATES];
+        let earlier = entry.load(Relaxed);
+        entry.store(hash, Relaxed);
+        earlier == hash
+    }
+}
+
+/// Adds 1. With one writer, this needs no locked instruction.
+fn increment(counter: &AtomicU64) {
+    counter.store(counter.load(Relaxed) + 1, Relaxed);
+}
+
+/// The conditions on which a search stops itself. In a set of properties, bit N stands for the property at index N.
+#[derive(Clone, Copy)]
+pub(super) struct StopRule {
+    /// A thread stops the search after this many distinct states.
+    pub max_states: u64,
+    /// The limit that applies instead once one of the `decisive` properties is violated.
+    pub max_states_if_violated: u64,
+    pub decisive: u32,
+    /// The search stops once all of these properties are violated.
+    pub wanted: Option<u32>,
+}
+
+impl StopRule {
+    /// Whether the `violated` properties include the wanted ones.
+    #[inline]
+    pub(super) fn has_found_wanted(self, violated: u32) -> bool {
+        self.wanted.is_some_and(|wanted| wanted & !violated == 0)
+    }
+
+    /// Whether a decisive property is among the `violated` ones.
+    #[inline]
+    pub(super) fn has_failed(self, violated: u32) -> bool {
+        self.decisive & violated != 0
+    }
+
+    #[inline]
+    fn applies(self, states: u64, violated: u32) -> bool {
+        states >= self.max_states
+            || self.has_found_wanted(violated)
+            || (states >= self.max_states_if_violated && self.has_failed(violated))
+    }
 }
 
 /// Wraps a model so that each property is false only in the first state that violates it.
@@ -43,51 +102,82 @@ fn increment(counter: &AtomicU64) -> u64 {
 /// stateright would otherwise overwrite the path of that violation with a later one. The first path
 /// of a breadth-first search on one thread is a shortest one.
 pub(super) struct Instrumented<M: Describe> {
-    pub model: M,
-    /// The search stops after this many distinct states.
-    pub max_states: u64,
-    /// The indexes of the properties for which [`Describe::MAX_STATES_IF_VIOLATED`] applies.
-    pub decisive: Vec<usize>,
-    /// The indexes of [`Limits::until_violated`](crate::Limits::until_violated); `None` if they cannot stop the search.
-    pub wanted: Option<Vec<usize>>,
-    pub counters: Arc<Counters>,
+    model: M,
+    rule: StopRule,
+    /// Once set, no further state is counted or expanded.
+    pub stop: AtomicBool,
+    /// The properties that some state has violated, as bits.
+    pub violated: AtomicU32,
+    /// One entry for each thread.
+    counters: Vec<Counters>,
+    /// The number of threads that have visited a state.
+    workers: AtomicUsize,
+    hasher: RandomState,
 }
 
 impl<M: Describe> Instrumented<M> {
-    /// Whether some state so far has violated the property at `index`.
-    #[inline]
-    fn has_violation(&self, index: usize) -> bool {
-        self.counters.violated[index].load(Relaxed) > 0
+    pub(super) fn new(model: M, rule: StopRule, threads: usize) -> Self {
+        Instrumented {
+            model,
+            rule,
+            stop: AtomicBool::new(false),
+            violated: AtomicU32::new(0),
+            counters: (0..threads).map(|_| Counters::new()).collect(),
+            hasher: RandomState::with_seeds(5, 6, 7, 8),
+            workers: AtomicUsize::new(0),
+        }
     }
 
-    /// Whether each of the `wanted` properties has a violation.
-    pub(super) fn has_found_wanted(&self) -> bool {
-        self.wanted
-            .as_ref()
-            .is_some_and(|wanted| wanted.iter().all(|&index| self.has_violation(index)))
+    /// Returns the number of distinct states that all threads have visited so far.
+    pub(super) fn states(&self) -> u64 {
+        self.sum(|counters| &counters.states)
     }
 
-    /// Whether the search has reached a limit on states, or has found the wanted violations.
+    /// Adds up the counters of all threads.
+    pub(super) fn counts(&self) -> Counts {
+        let checks = self
+            .counters
+            .iter()
+            .map(|counters| counters.checks.load(Relaxed));
+        Counts {
+            states: self.states(),
+            taken: std::array::from_fn(|kind| self.sum(|counters| &counters.taken[kind])),
+            premises: std::array::from_fn(|index| self.sum(|counters| &counters.premises[index])),
+            violated: std::array::from_fn(|index| self.sum(|counters| &counters.violated[index])),
+            checks: checks.fold(0, |all, checks| all | checks),
+        }
+    }
+
+    fn sum(&self, select: impl Fn(&Counters) -> &AtomicU64) -> u64 {
+        self.counters
+            .iter()
+            .map(|counters| select(counters).load(Relaxed))
+            .sum()
+    }
+
+    /// Returns the counters of this thread; `None` outside the search, such as while a path is rebuilt.
     #[inline]
-    fn should_stop(&self) -> bool {
-        let states = self.counters.states.load(Relaxed);
-        let has_failed = || self.decisive.iter().any(|&index| self.has_violation(index));
-        states >= self.max_states
-            || self.has_found_wanted()
-            || (states >= M::MAX_STATES_IF_VIOLATED && has_failed())
+    fn own_counters(&self) -> Option<&Counters> {
+        WORKER.get().map(|index| &self.counters[index])
     }
 
     /// Counts and evaluates a state. As a property that always holds, it also keeps the search going.
     fn visit(&self, state: &M::State) -> bool {
-        let counters = &*self.counters;
-        if self.should_stop() {
-            counters.stop.store(true, Relaxed);
+        let counters = self.own_counters().unwrap_or_else(|| {
+            let index = self.workers.fetch_add(1, Relaxed);
+            WORKER.set(Some(index));
+            &self.counters[index]
+        });
+
+        let states = counters.states.load(Relaxed);
+        if self.rule.applies(states, self.violated.load(Relaxed)) {
+            self.stop.store(true, Relaxed);
         }
 
-        let first_violations = if counters.stop.load(Relaxed) {
+        let first_violations = if self.stop.load(Relaxed) {
             0
         } else {
-            self.count_state(state)
+            self.count_state(counters, state)
         };
         counters.first_violations.store(first_violations, Relaxed);
         true
@@ -95,31 +185,32 @@ impl<M: Describe> Instrumented<M> {
 
     /// Adds a state to the counters. Returns a bit for each property that this state is the first to violate.
     #[inline]
-    fn count_state(&self, state: &M::State) -> u32 {
-        let counters = &*self.counters;
+    fn count_state(&self, counters: &Counters, state: &M::State) -> u32 {
         increment(&counters.states);
         let results = self.model.evaluate(state);
 
         // The properties above the highest set bit have nothing to count.
         let used_bits = u32::BITS - (results.premises | results.violated).leading_zeros();
-        let mut first_violations = 0;
         for index in 0..used_bits as usize {
             if results.premise_holds(index) {
                 increment(&counters.premises[index]);
             }
             if results.is_violated(index) {
-                let earlier_violations = increment(&counters.violated[index]);
-                if earlier_violations == 0 {
-                    first_violations |= 1 << index;
-                }
+                increment(&counters.violated[index]);
             }
         }
-        first_violations
+
+        // All threads read the violated properties, so only a new violation may write them.
+        if results.violated & !self.violated.load(Relaxed) == 0 {
+            return 0;
+        }
+        results.violated & !self.violated.fetch_or(results.violated, Relaxed)
     }
 
-    /// Returns false only if the state that was just visited is the first to violate the property at `index`.
+    /// Returns false only if the state that this thread has just visited is the first to violate the property at `index`.
     fn condition(&self, index: usize, _: &M::State) -> bool {
-        self.counters.first_violations.load(Relaxed) >> index & 1 == 0
+        self.own_counters()
+            .is_none_or(|counters| counters.first_violations.load(Relaxed) >> index & 1 == 0)
     }
 }
 
@@ -138,19 +229,29 @@ impl<M: Describe> Model for Instrumented<M> {
 
     fn actions(&self, state: &M::State, actions: &mut Vec<M::Action>) {
         // stateright ignores its own time limit on one thread. So a stopped search drains its queue instead.
-        if !self.counters.stop.load(Relaxed) {
+        let is_draining = self.stop.load(Relaxed) && self.own_counters().is_some();
+        if !is_draining {
             self.model.actions(state, actions);
         }
     }
 
     fn next_state(&self, state: &M::State, action: M::Action) -> Option<M::State> {
         let kind = self.model.action_kind(&action);
+        let checks = self.model.checks_in(&action);
         let next = self
             .model
             .next_state(state, action)
             .filter(|next| self.model.within_boundary(next))?;
-        increment(&self.counters.taken[kind]);
-        Some(next)
+
+        let Some(counters) = self.own_counters() else {
+            return Some(next);
+        };
+        increment(&counters.taken[kind]);
+        let earlier_checks = counters.checks.load(Relaxed);
+        counters.checks.store(earlier_checks | checks, Relaxed);
+
+        let is_known = counters.is_repeated(self.hasher.hash_one(&next));
+        (!is_known).then_some(next)
     }
 
     fn properties(&self) -> Vec<Property<Self>> {

@@ -4,8 +4,8 @@
 //! the other properties are inconclusive.
 
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicUsize};
 use std::time::{Duration, Instant};
 
 use crate::memory;
@@ -26,6 +26,11 @@ pub struct Limits {
     pub interrupt: Option<Arc<AtomicBool>>,
     /// The search stops once it has a counterexample to each of these properties. An empty list never stops it.
     pub until_violated: Vec<String>,
+    /// The number of threads that the search may use; `None` for one. The caller may raise it during the search.
+    ///
+    /// A small search uses only one, and so does a search with `max_states` or `until_violated`. With more, the hash of a
+    /// state must cover all that the model reads. [`Checker::new`](crate::Checker::new) may then list the kinds of action in any order.
+    pub threads: Option<Arc<AtomicUsize>>,
 }
 
 impl Limits {
@@ -40,6 +45,12 @@ impl Limits {
                 .map(|timeout| timeout.saturating_sub(started.elapsed())),
             ..self.clone()
         }
+    }
+
+    pub(crate) fn available_threads(&self) -> usize {
+        self.threads
+            .as_ref()
+            .map_or(1, |threads| threads.load(Relaxed))
     }
 
     /// Returns the limit that a search has reached, other than `max_states` and `until_violated`.
@@ -84,6 +95,11 @@ pub enum StopReason {
 }
 
 impl StopReason {
+    /// Whether the same search could stop elsewhere on another machine, or on another number of threads.
+    pub fn depends_on_machine(self) -> bool {
+        matches!(self, Self::Timeout | Self::Memory | Self::Interrupt)
+    }
+
     /// Returns its name in JSON, such as `max-states`.
     pub fn name(self) -> &'static str {
         match self {

@@ -2,14 +2,42 @@
 //!
 //! The premise of a property is the condition under which a state really tests it.
 
-use std::sync::atomic::Ordering::Relaxed;
-
 use serde::{Deserialize, Serialize};
 use strum::IntoStaticStr;
 
-use crate::instrumented::Counters;
 use crate::trace::Trace;
-use crate::{Describe, PropertyKind, StopReason};
+use crate::{Describe, MAX_ACTION_KINDS, MAX_PROPERTIES, PropertyKind, StopReason};
+
+/// The numbers that a search has counted.
+#[derive(Default)]
+pub(crate) struct Counts {
+    /// The distinct states that it has visited.
+    pub states: u64,
+    /// Transitions by action kind.
+    pub taken: [u64; MAX_ACTION_KINDS],
+    /// States in which the premise is true, by property.
+    pub premises: [u64; MAX_PROPERTIES],
+    /// Violating states, by property.
+    pub violated: [u64; MAX_PROPERTIES],
+    /// The union of [`Describe::checks_in`] over all transitions.
+    pub checks: u64,
+}
+
+impl Counts {
+    /// Takes the larger of each pair of counts. Both searches visit a part of the same states, so this overstates nothing.
+    pub(crate) fn raise_to(&mut self, other: &Counts) {
+        let raise = |counts: &mut [u64], others: &[u64]| {
+            for (count, &other) in counts.iter_mut().zip(others) {
+                *count = other.max(*count);
+            }
+        };
+        self.states = self.states.max(other.states);
+        raise(&mut self.taken, &other.taken);
+        raise(&mut self.premises, &other.premises);
+        raise(&mut self.violated, &other.violated);
+        self.checks |= other.checks;
+    }
+}
 
 /// The result for one property. A later variant outweighs the earlier ones, so `max` combines several verdicts.
 #[derive(
@@ -61,7 +89,8 @@ pub struct PropertyReport {
     pub premise_states: u64,
     /// Distinct states visited in which the property was false.
     pub violating_states: u64,
-    /// A shortest counterexample, if the property is violated.
+    /// A shortest counterexample, if the property is violated. It can be longer if time, memory or an interrupt has
+    /// stopped a search on several threads.
     pub counterexample: Option<Trace>,
 }
 
@@ -83,12 +112,14 @@ pub struct Report {
     pub distinct_states: u64,
     /// Steps taken, including those to states that were already known.
     pub transitions: u64,
-    /// States on the longest of the shortest paths, the initial one included. `None` if unknown.
+    /// States on the longest of the shortest paths, the initial one included. Only one thread can measure
+    /// that, so it is `None` for a search that has used more, and no output shows it.
+    #[serde(skip)]
     pub depth: Option<u32>,
     /// The limit that ended the search early; `None` if the search is complete.
     pub stopped: Option<StopReason>,
     /// An upper bound on the probability that two of the n states had the same 64-bit
-    /// fingerprint: n² / 2⁶⁵.
+    /// fingerprint, by stateright's hash function or by ours: n² / 2⁶⁴.
     pub collision_chance: f64,
     /// The transitions by kind of action.
     pub actions: Vec<ActionCount>,
@@ -100,11 +131,10 @@ impl Report {
     /// Returns a report without depth and counterexamples.
     pub(super) fn new(
         model: &impl Describe,
-        counters: &Counters,
+        counts: &Counts,
         stopped: Option<StopReason>,
     ) -> Report {
-        let states = counters.states.load(Relaxed);
-        let taken = counters.taken.each_ref().map(|count| count.load(Relaxed));
+        let Counts { states, taken, .. } = *counts;
         let actions = model
             .action_kinds()
             .into_iter()
@@ -114,9 +144,9 @@ impl Report {
 
         let mut properties = Vec::new();
         for (index, property) in model.property_info().into_iter().enumerate() {
-            let violating_states = counters.violated[index].load(Relaxed);
-            let premise_states = if model.was_checked(index) {
-                counters.premises[index].load(Relaxed)
+            let violating_states = counts.violated[index];
+            let premise_states = if model.was_checked(index, counts.checks) {
+                counts.premises[index]
             } else {
                 0
             };
@@ -149,7 +179,7 @@ impl Report {
             transitions: taken.iter().sum(),
             depth: None,
             stopped,
-            collision_chance: (states as f64).powi(2) / 2f64.powi(65),
+            collision_chance: (states as f64).powi(2) / 2f64.powi(64),
             actions: actions.collect(),
             properties,
         }

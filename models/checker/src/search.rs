@@ -1,23 +1,34 @@
-//! Runs stateright's breadth-first search on one thread. With more, its paths and its depth depend on a race.
+//! Runs stateright's breadth-first search, and makes its report the same on any number of threads.
 //!
-//! The search runs in the background, on a model that [`Instrumented`] wraps. The calling thread checks the [`Limits`]
-//! and reports progress. Afterwards it builds the [`Report`], with a shortest counterexample for each violation.
+//! An *attempt* is one run of stateright, on a model that [`Instrumented`] wraps. It runs in the background. The calling
+//! thread checks the [`Limits`] and reports progress.
+//!
+//! The first attempt has one thread, and most searches end there. Threads cannot join a running attempt, so a large
+//! search starts again once it may use more. A complete attempt has the same counts in any order. But its paths, and the
+//! point at which it stops itself, depend on a race. A last attempt on one thread repeats those.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
+use itertools::Itertools;
 use stateright::{Checker, Model};
 
-use crate::instrumented::{Counters, Instrumented};
+use crate::instrumented::{Instrumented, StopRule};
 use crate::limits::{Limits, StopReason};
-use crate::report::Report;
+use crate::report::{Counts, Report};
 use crate::trace::PathStep;
-use crate::{Describe, PropertyKind, counterexample};
+use crate::{Describe, PropertyInfo, PropertyKind, counterexample, release_memory};
 
-/// Receives the number of distinct states visited so far, on the thread that started the search.
+/// A search with fewer states ends too soon for a restart to save time.
+const LARGE_STATES: u64 = 20_000;
+
+/// A queue counts as growing while it has at least this share of its largest length, in percent.
+/// The length varies a little within each level of the search.
+const GROWING_PERCENT: u64 = 90;
+
+/// Receives the number of distinct states visited so far, on the thread that started the search. It never falls.
 pub type OnProgress<'a> = &'a mut dyn FnMut(u64);
 
 /// Visits every reachable state of a model, unless one of the `limits` stops it.
@@ -41,74 +52,224 @@ pub fn check_with_paths<M: Describe>(
     limits: &Limits,
     progress: OnProgress<'_>,
 ) -> (Report, Paths<M>) {
-    let started = Instant::now();
-    if let Some(reason) = limits.reached(started) {
-        let empty_report = Report::new(model, &Counters::default(), Some(reason));
-        return (empty_report, BTreeMap::new());
-    }
-
-    let counters = Arc::new(Counters::default());
-    let instrumented = instrument(model, limits, Arc::clone(&counters));
-    let mut checker = instrumented.checker().spawn_bfs();
-    let mut reached_limit: Option<StopReason> = None;
-    join_with_ticks(checker.handles(), &mut || {
-        reached_limit = reached_limit.or_else(|| limits.reached(started));
-        if reached_limit.is_some() {
-            counters.stop.store(true, Relaxed);
-        }
-        progress(counters.states.load(Relaxed));
-    });
-    progress(counters.states.load(Relaxed));
-
-    // The search also stops itself: when it has the wanted violations, or too many states.
-    let reason = if checker.model().has_found_wanted() {
-        StopReason::Found
-    } else {
-        reached_limit.unwrap_or(StopReason::MaxStates)
+    let mut search = Search {
+        model,
+        limits,
+        started: Instant::now(),
+        progress,
+        most_states: 0,
     };
-    let stopped = counters.stop.load(Relaxed).then_some(reason);
-    let mut report = Report::new(model, &counters, stopped);
-    report.depth = u32::try_from(checker.max_depth()).ok();
+    let attempt = search.run();
 
-    // stateright rebuilds a path by stepping through the model, which a stopped model refuses.
-    counters.stop.store(false, Relaxed);
-    let mut discoveries = checker.discoveries();
-    let mut paths = BTreeMap::new();
-    for (index, property) in report.properties.iter_mut().enumerate() {
-        let Some(path) = discoveries.remove(&*property.name) else {
-            continue;
-        };
-        let path = path_steps(path.into_vec());
-        property.counterexample = Some(counterexample::trace(model, index, &path));
-        paths.insert(index, path);
+    let mut report = Report::new(model, &attempt.counts, attempt.stopped);
+    report.depth = attempt.depth;
+    for (&index, path) in &attempt.paths {
+        report.properties[index].counterexample = Some(counterexample::trace(model, index, path));
     }
-    (report, paths)
+    (report, attempt.paths)
 }
 
-/// Wraps a model with the limits that the search checks in each state.
-fn instrument<M: Describe>(model: &M, limits: &Limits, counters: Arc<Counters>) -> Instrumented<M> {
+/// The result of one run of stateright, or of several together.
+struct Attempt<M: Model> {
+    counts: Counts,
+    paths: Paths<M>,
+    /// See [`Report::depth`].
+    depth: Option<u32>,
+    /// `None` if the attempt is complete, or if it has ended for `more_threads`.
+    stopped: Option<StopReason>,
+    /// The number of threads with which the search should start again.
+    more_threads: Option<usize>,
+}
+
+impl<M: Model> Attempt<M> {
+    /// Returns the violated properties, as bits.
+    fn violated(&self) -> u32 {
+        self.paths.keys().map(|index| 1 << index).sum()
+    }
+
+    fn is_cut_off(&self) -> bool {
+        self.stopped.is_some_and(StopReason::depends_on_machine)
+    }
+
+    /// Adds what another attempt has seen. Its paths are only used for the properties that have none.
+    fn add(&mut self, other: Self) {
+        self.counts.raise_to(&other.counts);
+        for (index, path) in other.paths {
+            self.paths.entry(index).or_insert(path);
+        }
+    }
+}
+
+/// Says whether an attempt may end so that the search can start again with more threads.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Restart {
+    Allowed,
+    Never,
+}
+
+/// All attempts at one model.
+struct Search<'a, 'p, M: Describe> {
+    model: &'a M,
+    limits: &'a Limits,
+    started: Instant,
+    progress: OnProgress<'p>,
+    /// The largest number of states that an attempt has visited.
+    most_states: u64,
+}
+
+impl<M: Describe> Search<'_, '_, M> {
+    fn run(&mut self) -> Attempt<M> {
+        // A search that is meant to stop early would have to be repeated on one thread.
+        let rule = stop_rule(self.model, self.limits);
+        let restart = if rule.wanted.is_some() || self.limits.max_states.is_some() {
+            Restart::Never
+        } else {
+            Restart::Allowed
+        };
+        let mut result = self.attempt(rule, 1, restart);
+        if result.more_threads.is_none() {
+            return result;
+        }
+
+        // The paths in `result` stay the shortest ones, because `add` replaces none.
+        let with_shortest_path = result.violated();
+        let parallel_rule = StopRule {
+            max_states_if_violated: 0,
+            ..rule
+        };
+        while let Some(threads) = result.more_threads {
+            let parallel = self.attempt(parallel_rule, threads, Restart::Allowed);
+            result.stopped = parallel.stopped;
+            result.more_threads = parallel.more_threads;
+            result.add(parallel);
+        }
+        result.depth = None;
+        if result.is_cut_off() {
+            return result;
+        }
+
+        // The model's own limit applies now, and only one thread reaches it in the same state each time.
+        if rule.has_failed(result.violated()) {
+            let mut repeated = self.attempt(rule, 1, Restart::Never);
+            repeated.depth = None;
+            if repeated.is_cut_off() {
+                repeated.add(result);
+            }
+            return repeated;
+        }
+
+        let with_random_path = result.violated() & !with_shortest_path;
+        if with_random_path != 0 {
+            let until_found = StopRule {
+                wanted: Some(with_random_path),
+                ..rule
+            };
+            let repeated = self.attempt(until_found, 1, Restart::Never);
+            result.stopped = repeated.stopped.filter(|_| repeated.is_cut_off());
+            result.paths.extend(repeated.paths);
+        }
+        result
+    }
+
+    /// Runs stateright once.
+    fn attempt(&mut self, rule: StopRule, threads: usize, restart: Restart) -> Attempt<M> {
+        if self.most_states > 0 {
+            release_memory();
+        }
+        let mut attempt = Attempt {
+            counts: Counts::default(),
+            paths: BTreeMap::new(),
+            depth: None,
+            stopped: self.limits.reached(self.started),
+            more_threads: None,
+        };
+        if attempt.stopped.is_some() {
+            return attempt;
+        }
+
+        let instrumented = Instrumented::new(self.model.clone(), rule, threads);
+        let mut checker = instrumented.checker().threads(threads).spawn_bfs();
+        let handles = checker.handles();
+        let instrumented = checker.model();
+        let mut longest_queue = 0;
+        let mut last_poll = Instant::now();
+        join_with_ticks(handles, &mut || {
+            let states = instrumented.states();
+            if last_poll.elapsed() >= Limits::POLL_INTERVAL {
+                last_poll = Instant::now();
+                attempt.stopped = attempt
+                    .stopped
+                    .or_else(|| self.limits.reached(self.started));
+                self.report_progress(states);
+            }
+
+            // While the queue grows, more than half of the work is usually left. Twice the threads then repay a restart.
+            let available = self.limits.available_threads();
+            if restart == Restart::Allowed && attempt.more_threads.is_none() {
+                let queue = (checker.unique_state_count() as u64).saturating_sub(states);
+                longest_queue = longest_queue.max(queue);
+                let is_growing = 100 * queue >= GROWING_PERCENT * longest_queue;
+                let has_failed = rule.has_failed(instrumented.violated.load(Relaxed));
+                if available >= 2 * threads && states >= LARGE_STATES && is_growing && !has_failed {
+                    attempt.more_threads = Some(available);
+                }
+            }
+
+            if attempt.stopped.is_some() || attempt.more_threads.is_some() {
+                instrumented.stop.store(true, Relaxed);
+            }
+        });
+
+        attempt.counts = instrumented.counts();
+        attempt.depth = u32::try_from(checker.max_depth()).ok();
+        self.report_progress(attempt.counts.states);
+
+        // The search also stops itself: when it has the wanted violations, or too many states.
+        let has_stopped = instrumented.stop.load(Relaxed);
+        if has_stopped && rule.has_found_wanted(instrumented.violated.load(Relaxed)) {
+            attempt.stopped = Some(StopReason::Found);
+        } else if has_stopped && attempt.more_threads.is_none() {
+            attempt.stopped = attempt.stopped.or(Some(StopReason::MaxStates));
+        }
+        attempt.more_threads = attempt.more_threads.filter(|_| attempt.stopped.is_none());
+
+        let mut discoveries = checker.discoveries();
+        for (index, property) in self.model.property_info().iter().enumerate() {
+            if let Some(path) = discoveries.remove(property.name) {
+                attempt.paths.insert(index, path_steps(path.into_vec()));
+            }
+        }
+        attempt
+    }
+
+    fn report_progress(&mut self, states: u64) {
+        self.most_states = self.most_states.max(states);
+        (self.progress)(self.most_states);
+    }
+}
+
+/// Returns the limits that a search checks in each state.
+fn stop_rule<M: Describe>(model: &M, limits: &Limits) -> StopRule {
     let properties = model.property_info();
+    let bits = |selects: &dyn Fn(&PropertyInfo) -> bool| -> u32 {
+        let selected = properties.iter().positions(selects);
+        selected.map(|index| 1 << index).sum()
+    };
 
     // A limit from the caller replaces the model's own, `MAX_STATES_IF_VIOLATED`.
     let has_limit = limits.max_states.is_some() || limits.timeout.is_some();
-    let decisive = if has_limit {
-        Vec::new()
-    } else {
-        (0..properties.len())
-            .filter(|&index| properties[index].kind == PropertyKind::Guarantee)
-            .collect()
-    };
+    let has_own_limit = !has_limit && M::MAX_STATES_IF_VIOLATED < u64::MAX;
 
-    // A property that the model lacks is never violated, so one unknown name makes this `None`.
-    let index_of = |name: &String| properties.iter().position(|property| property.name == name);
-    let wanted: Option<Vec<usize>> = limits.until_violated.iter().map(index_of).collect();
+    // A property that the model lacks is never violated, so one unknown name cannot stop the search.
+    let names = &limits.until_violated;
+    let is_known = |name: &String| properties.iter().any(|property| property.name == name);
+    let wanted = bits(&|property| names.iter().any(|name| name == property.name));
 
-    Instrumented {
-        model: model.clone(),
+    StopRule {
         max_states: limits.max_states.unwrap_or(u64::MAX),
-        decisive,
-        wanted: wanted.filter(|indices| !indices.is_empty()),
-        counters,
+        max_states_if_violated: M::MAX_STATES_IF_VIOLATED,
+        decisive: bits(&|property| has_own_limit && property.kind == PropertyKind::Guarantee),
+        wanted: (wanted != 0 && names.iter().all(is_known)).then_some(wanted),
     }
 }
 
@@ -123,16 +284,15 @@ fn path_steps<S, A>(path: Vec<(S, Option<A>)>) -> Vec<PathStep<S, A>> {
     steps
 }
 
-/// Joins the threads, and passes on their panics. Meanwhile, calls `tick` every [`Limits::POLL_INTERVAL`].
+/// Joins the threads, and passes on their panics. Meanwhile, calls `tick` about every millisecond.
 fn join_with_ticks(handles: Vec<JoinHandle<()>>, tick: &mut dyn FnMut()) {
-    let mut last_tick = Instant::now();
-    while !handles.iter().all(JoinHandle::is_finished) {
+    loop {
         // A short sleep, so that a small search does not take a whole poll interval.
         std::thread::sleep(Duration::from_millis(1));
-        if last_tick.elapsed() >= Limits::POLL_INTERVAL {
-            tick();
-            last_tick = Instant::now();
+        if handles.iter().all(JoinHandle::is_finished) {
+            break;
         }
+        tick();
     }
 
     if let Err(panic) = handles.into_iter().try_for_each(JoinHandle::join) {

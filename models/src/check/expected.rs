@@ -22,8 +22,6 @@ pub struct ExpectedResult {
     pub model: String,
     /// Distinct states of the whole space.
     pub distinct_states: u64,
-    /// The depth of the complete search: see [`Report::depth`].
-    pub depth: u32,
     /// See [`PropertyReport::name`].
     pub property: String,
     /// The verdict of a complete search.
@@ -120,9 +118,6 @@ pub fn compare(table: &[ExpectedResult], report: &Report, property: &PropertyRep
             expected.distinct_states.to_string(),
             actual,
         );
-        if let Some(depth) = report.depth {
-            record_if_different("depth", expected.depth.to_string(), depth.to_string());
-        }
     }
 
     match (differences.is_empty(), report.is_complete()) {

@@ -62,7 +62,7 @@ pub(crate) enum Models {
 pub struct Request {
     /// The values of [`ModelFamily::parameters`].
     pub values: Values,
-    /// The maximum number of parallel searches; `None` uses all cores. No result depends on it.
+    /// The number of threads for all searches together; `None` uses all cores. A search that ends does not depend on it.
     pub threads: Option<usize>,
     /// The limit on states applies to each search, and the others to all together.
     pub limits: Limits,

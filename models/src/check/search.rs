@@ -1,8 +1,9 @@
 //! Runs the searches of a check, with its limits and progress.
 //!
-//! Each search uses one thread, and several searches run side by side. The calling thread only waits and reports
-//! [`Progress`]. All searches share one timeout and the memory of the process.
+//! Several searches run side by side. Once fewer searches than threads are left, they share the spare ones.
+//! The calling thread only waits and reports [`Progress`]. All searches share one timeout and the memory of the process.
 
+use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicU64, AtomicUsize};
 use std::time::{Duration, Instant};
@@ -14,8 +15,8 @@ use super::budget::Budget;
 use super::expected::{ExpectedResult, violated_in};
 use super::{Request, StateSpace};
 
-/// The free bytes that each parallel search needs. Its threads reserve address space for their heaps.
-const MEMORY_PER_SEARCH: u64 = 512 << 20;
+/// The free bytes that each thread needs. It reserves address space for its heap.
+const MEMORY_PER_THREAD: u64 = 512 << 20;
 
 /// The time between two progress reports. A longer one also delays noticing that the searches have ended.
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(10);
@@ -27,7 +28,7 @@ pub struct Progress {
     pub finished: usize,
     /// The number of searches that are known so far. The result of one search can call for another.
     pub searches: usize,
-    /// Distinct states, summed over the searches.
+    /// Distinct states, summed over the searches. The number never falls, even if a search starts again.
     pub states: u64,
     /// Wall-clock time since the check started.
     pub elapsed: Duration,
@@ -40,6 +41,10 @@ pub(crate) struct Search<'a> {
     started: Instant,
     /// The number of states of each search that has ended, apart from those on the current threads.
     finished_state_counts: Vec<u64>,
+    /// The largest [`Progress::states`] so far.
+    most_states: u64,
+    /// The largest [`Progress::finished`] so far.
+    most_finished: usize,
 }
 
 impl<'a> Search<'a> {
@@ -49,6 +54,8 @@ impl<'a> Search<'a> {
             on_progress,
             started: Instant::now(),
             finished_state_counts: Vec::new(),
+            most_states: 0,
+            most_finished: 0,
         }
     }
 
@@ -60,19 +67,28 @@ impl<'a> Search<'a> {
             .collect();
     }
 
-    /// Reports the last progress, which agrees with the results.
+    /// Reports the last progress, which counts all searches.
     pub(crate) fn finish(&mut self, reports: &[Report]) {
+        let states = reports.iter().map(|report| report.distinct_states).sum();
+        self.report_progress(reports.len(), reports.len(), states);
+    }
+
+    fn report_progress(&mut self, finished: usize, searches: usize, states: u64) {
+        self.most_states = self.most_states.max(states);
+        self.most_finished = self.most_finished.max(finished);
+
+        // A search that starts again is counted twice, so that neither number falls.
         (self.on_progress)(Progress {
-            finished: reports.len(),
-            searches: reports.len(),
-            states: reports.iter().map(|report| report.distinct_states).sum(),
+            finished: self.most_finished,
+            searches: self.most_finished + (searches - finished),
+            states: self.most_states,
             elapsed: self.started.elapsed(),
         });
     }
 
-    /// Searches the models in parallel, with one thread each.
+    /// Searches the models in parallel.
     ///
-    /// With [`Request::stops_at_counterexample`], they run one at a time, and the last ones may get no report.
+    /// With [`Request::stops_at_counterexample`], they run one at a time on one thread, and the last ones may get no report.
     pub(crate) fn run(&mut self, spaces: &[StateSpace], table: &[ExpectedResult]) -> Vec<Report> {
         let request = self.request;
         // A property that the user names must be decided in every search.
@@ -119,7 +135,7 @@ impl<'a> Search<'a> {
     /// `search` reports progress by storing its number of visited states in the `AtomicU64`.
     /// `report_of` finds the report in a result, if it has one.
     ///
-    /// Parallel searches share the memory. So those that run out of it are repeated, one at a time.
+    /// Parallel searches share the memory. So those that run out of it are repeated, one at a time and on one thread.
     pub(crate) fn in_parallel<T: Sync, R: Send>(
         &mut self,
         items: &[T],
@@ -133,16 +149,14 @@ impl<'a> Search<'a> {
         let is_out_of_memory = |result: &R| {
             report_of(result).is_some_and(|report| report.stopped == Some(StopReason::Memory))
         };
-        let limits = &self.request.limits;
-        let started = self.started;
-        let search_item = |index: usize, states: &AtomicU64| {
-            let result = search(&items[index], &limits.remaining(started), states);
+        let search_item = |index: usize, limits: &Limits, states: &AtomicU64| {
+            let result = search(&items[index], limits, states);
             release_memory();
             result
         };
         release_memory();
 
-        let threads = self.threads().min(items.len());
+        let threads = self.threads();
         let all_indices = Vec::from_iter(0..items.len());
         let mut results = self.on_threads(threads, &all_indices, &search_item);
 
@@ -157,8 +171,14 @@ impl<'a> Search<'a> {
 
             // Orders attempts by how far they got. A result without a report ranks highest, so that no error is lost.
             let extent = |result: &R| match report_of(result) {
-                Some(report) => (report.is_complete(), report.distinct_states),
-                None => (true, u64::MAX),
+                Some(report) => {
+                    let properties = report.properties.iter();
+                    let violated =
+                        properties.filter(|property| property.verdict == Verdict::Violated);
+                    let has_ended = !report.stopped.is_some_and(StopReason::depends_on_machine);
+                    (has_ended, violated.count(), report.distinct_states)
+                }
+                None => (true, usize::MAX, u64::MAX),
             };
             let second_attempts = self.on_threads(1, &to_repeat, &search_item);
             for (&index, repeated) in to_repeat.iter().zip(second_attempts) {
@@ -176,9 +196,9 @@ impl<'a> Search<'a> {
         Budget::new(&self.request.limits.remaining(self.started), None)
     }
 
-    /// Returns the number of searches to run side by side: as requested, but no more than fit into the free memory.
+    /// Returns the number of threads for all searches together: as requested, but no more than fit into the free memory.
     fn threads(&self) -> usize {
-        let fitting = free_memory().map_or(usize::MAX, |free| (free / MEMORY_PER_SEARCH) as usize);
+        let fitting = free_memory().map_or(usize::MAX, |free| (free / MEMORY_PER_THREAD) as usize);
         self.request
             .threads
             .unwrap_or_else(isrlab_runner::cores)
@@ -191,35 +211,40 @@ impl<'a> Search<'a> {
         &mut self,
         threads: usize,
         indices: &[usize],
-        search: &(dyn Fn(usize, &AtomicU64) -> R + Sync),
+        search: &(dyn Fn(usize, &Limits, &AtomicU64) -> R + Sync),
     ) -> Vec<R> {
-        let states = Vec::from_iter(indices.iter().map(|_| AtomicU64::new(0)));
+        // Each search may use an equal share of the threads. The share only grows, so together they never use too many.
+        let share = |unfinished: usize| threads / unfinished.clamp(1, threads);
+        let threads_per_search = Arc::new(AtomicUsize::new(share(indices.len())));
+        let limits = Limits {
+            threads: Some(Arc::clone(&threads_per_search)),
+            ..self.request.limits.clone()
+        };
+
+        let started = self.started;
+        let states: Vec<AtomicU64> = indices.iter().map(|_| AtomicU64::new(0)).collect();
         let finished = AtomicUsize::new(0);
         let task = |number: usize| {
-            let result = search(indices[number], &states[number]);
-            finished.fetch_add(1, Relaxed);
+            let result = search(indices[number], &limits.remaining(started), &states[number]);
+            let unfinished = indices.len() - finished.fetch_add(1, Relaxed) - 1;
+            threads_per_search.fetch_max(share(unfinished), Relaxed);
             Ok(Some(result))
         };
 
-        let progress = || {
-            let current = states.iter().map(|count| count.load(Relaxed));
-            Progress {
-                finished: self.finished_state_counts.len() + finished.load(Relaxed),
-                searches: self.finished_state_counts.len() + indices.len(),
-                states: current
-                    .chain(self.finished_state_counts.iter().copied())
-                    .sum(),
-                elapsed: self.started.elapsed(),
-            }
-        };
-
+        let earlier_searches = self.finished_state_counts.len();
+        let earlier_states: u64 = self.finished_state_counts.iter().sum();
         let results = std::thread::scope(|scope| {
             let pool = scope.spawn(|| isrlab_runner::parallel(threads, indices.len(), task));
             while !pool.is_finished() {
                 std::thread::sleep(PROGRESS_INTERVAL);
-                let progress = progress();
-                if progress.finished < progress.searches {
-                    (self.on_progress)(progress);
+                let finished = finished.load(Relaxed);
+                if finished < indices.len() {
+                    let visited: u64 = states.iter().map(|count| count.load(Relaxed)).sum();
+                    self.report_progress(
+                        earlier_searches + finished,
+                        earlier_searches + indices.len(),
+                        earlier_states + visited,
+                    );
                 }
             }
             pool.join().expect("no search panics")

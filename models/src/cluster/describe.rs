@@ -8,6 +8,7 @@ use isrlab_checker::{Describe, PropertyInfo, PropertyResults, StateEvaluation, v
 use isrlab_protocol::controller::BrokerIndex;
 use isrlab_protocol::node::broker::BrokerTimer::{Fetch, FetchExpires};
 use isrlab_protocol::properties::Property::CandidatesComplete;
+use isrlab_protocol::properties::PropertySet;
 use itertools::Itertools;
 use strum::IntoDiscriminant;
 
@@ -66,9 +67,13 @@ impl Describe for Cluster {
         }))
     }
 
+    fn checks_in(&self, action: &Action) -> u64 {
+        action.checked.bits()
+    }
+
     /// Returns false for a guarantee that stands for checks within the nodes, if no node has run such a check.
-    fn was_checked(&self, guarantee: usize) -> bool {
-        let checked = *self.checked.lock().expect("no holder panics");
+    fn was_checked(&self, guarantee: usize, checks: u64) -> bool {
+        let checked = PropertySet::from_bits(checks);
         match self.guarantees[guarantee].violation {
             Violation::Reported(_) | Violation::OtherReported => checked
                 .iter()

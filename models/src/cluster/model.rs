@@ -8,7 +8,6 @@
 
 use std::cell::RefCell;
 use std::fmt;
-use std::sync::{Arc, Mutex};
 
 use ahash::HashMap;
 use isrlab_protocol::ReplicaSet;
@@ -45,8 +44,8 @@ pub(crate) struct Action {
     choices: Choices,
     /// The resulting state. It is kept because the step must be taken anyway, to find its choices.
     pub next: State,
-    /// The properties that the nodes check within the step.
-    checked: PropertySet,
+    /// The properties that the nodes check within the step. Storing them in the state would multiply the states.
+    pub checked: PropertySet,
 }
 
 /// Writes the action's name in `--steps`, such as `fence-2:01`.
@@ -69,9 +68,6 @@ pub(crate) struct Cluster {
     pub momentary_bits: u32,
     /// The only run of the model, if the user has given one.
     pub script: Option<Vec<Action>>,
-    /// The properties that the nodes have checked in any action so far.
-    /// Storing this set in each state would multiply the number of states.
-    pub checked: Arc<Mutex<PropertySet>>,
 }
 
 impl Cluster {
@@ -89,7 +85,6 @@ impl Cluster {
             handlers: Handlers::new(&bounds),
             guarantees,
             script: None,
-            checked: Arc::default(),
             bounds,
         }
     }
@@ -385,8 +380,6 @@ impl Model for Cluster {
     }
 
     fn next_state(&self, _: &State, action: Action) -> Option<State> {
-        let mut checked = self.checked.lock().expect("no holder panics");
-        *checked = checked.union(action.checked);
         Some(action.next)
     }
 

@@ -30,7 +30,7 @@ use smallvec::SmallVec;
 use super::bounds::{BROKERS_MAX, Bounds};
 use super::choices::Choices;
 use super::effects::{Effect, NOW, Recorder};
-use super::shared::{CACHE_ENTRIES_MAX, Shared, fingerprint};
+use super::shared::{CACHE_ENTRIES_MAX, Shared, fingerprint, free_unused};
 use super::step::{FIRST_PRODUCER_LINK, Lane, Step, brokers_of};
 
 /// The model's only partition.
@@ -273,6 +273,7 @@ impl Handlers {
         OUTCOMES.with_borrow_mut(|cache| {
             if cache.len() >= CACHE_ENTRIES_MAX {
                 cache.clear();
+                free_unused();
             }
             Rc::clone(cache.entry(key).or_insert_with(compute))
         })

@@ -15,8 +15,13 @@ use ahash::{HashMap, RandomState};
 pub(crate) const CACHE_ENTRIES_MAX: usize = 1 << 19;
 
 thread_local! {
-    /// The interned values, by fingerprint. Each search has its own thread, so its values are freed when it ends.
+    /// The interned values, by fingerprint. Each search has its own threads, so its values are freed when it ends.
     static VALUES: RefCell<HashMap<u64, Arc<dyn Any + Send + Sync>>> = RefCell::default();
+}
+
+/// Frees this thread's values that no state and no cache uses.
+pub(crate) fn free_unused() {
+    VALUES.with_borrow_mut(|values| values.retain(|_, value| Arc::strong_count(value) > 1));
 }
 
 /// Returns a hash that is the same throughout this process. No order or output may depend on it.
@@ -31,20 +36,17 @@ pub(crate) struct Shared<T> {
     value: Arc<T>,
 }
 
-impl<T: Hash + Any + Send + Sync> Shared<T> {
+impl<T: Clone + Hash + Any + Send + Sync> Shared<T> {
     /// Returns the stored value that equals `value`, and stores it first if there is none.
     pub(crate) fn new(value: T) -> Self {
         let fingerprint = fingerprint(&value);
         let value = VALUES.with_borrow_mut(|values| {
-            if values.len() >= CACHE_ENTRIES_MAX {
-                values.clear();
-            }
-
             let known = values
                 .get(&fingerprint)
                 .and_then(|stored| stored.clone().downcast().ok());
             known.unwrap_or_else(|| {
-                let value = Arc::new(value);
+                // A clone has no spare capacity in its vectors.
+                let value = Arc::new(value.clone());
                 values.insert(fingerprint, value.clone());
                 value
             })

@@ -31,6 +31,11 @@ pub(crate) fn results(line: &str) -> Results {
         }
         match name {
             "max-states" => request.limits.max_states = Some(value().parse().expect("a number")),
+            "threads" => request.threads = Some(value().parse().expect("a number")),
+            "timeout-s" => {
+                let seconds = value().parse().expect("a number");
+                request.limits.timeout = Some(std::time::Duration::from_secs(seconds));
+            }
             "property" => request.properties.push(value().to_owned()),
             "require" => request.gate.require.push(value().to_owned()),
             "quiet" => {}

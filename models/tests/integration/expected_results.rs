@@ -174,10 +174,9 @@ fn any_changed_result_is_a_change() {
         .into_iter()
         .find(|row| row.model == report.model && row.property == property.name)
         .expect("in the table");
-    let changes: [fn(&mut ExpectedResult); 4] = [
+    let changes: [fn(&mut ExpectedResult); 3] = [
         |row| row.verdict = Verdict::Holds,
         |row| row.distinct_states += 1,
-        |row| row.depth -= 1,
         |row| row.counterexample_states = Some(10),
     ];
     assert_eq!(

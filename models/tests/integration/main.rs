@@ -12,5 +12,6 @@ mod isr_own_rules;
 mod lag_results;
 mod replication_counts;
 mod rules_of_kip_320;
+mod threads;
 mod timestamps;
 mod traces;

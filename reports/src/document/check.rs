@@ -582,10 +582,6 @@ fn searches(check: &Results, view: &CheckView) -> Vec<Block> {
             Cell::count(report.distinct_states)
         })
         .number("transitions", |report| Cell::count(report.transitions))
-        .number("depth", |report| {
-            Cell::number(report.depth.map(f64::from), count)
-        })
-        .help("States on the longest of the shortest paths")
         .text("search", |report| match &report.stopped {
             None => Cell::from("complete"),
             Some(reason) => Cell {

@@ -3,3 +3,4 @@
 pub(crate) mod grid;
 mod limits;
 mod stateright_facts;
+mod threads;

@@ -536,6 +536,17 @@ pub struct PropertySet(u64);
 const _: () = assert!(Property::ALL.len() <= u64::BITS as usize);
 
 impl PropertySet {
+    /// Returns the set that [`Self::bits`] has described.
+    pub fn from_bits(bits: u64) -> Self {
+        PropertySet(bits)
+    }
+
+    /// Returns one bit for each property.
+    #[inline]
+    pub fn bits(self) -> u64 {
+        self.0
+    }
+
     /// Adds a property. Returns whether it was new.
     #[inline]
     pub fn insert(&mut self, property: Property) -> bool {

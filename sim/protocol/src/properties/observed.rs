@@ -3,12 +3,10 @@
 //! The leader keeps the same facts in a [`FollowerState`], and decides by them. A bug in that state would excuse its
 //! own effect. So the checks have this second record, which only fetches and elections change.
 
-use std::hash::{Hash, Hasher};
-
 use crate::{FollowerState, Offset, TimeMs, UNKNOWN_OFFSET};
 
 /// The fetches of one follower under one leader. Times are on the leader's clock, on which 0 means "never".
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Hash)]
 pub struct ObservedFollower {
     /// The offset of its latest fetch; −1 if the leader need not know it.
     pub offset: Offset,
@@ -39,12 +37,6 @@ impl From<&FollowerState> for ObservedFollower {
             sampled_log_end: state.last_fetch_leader_leo,
         }
     }
-}
-
-/// No node decides by this record, so it does not distinguish the states of a model. A search checks each state with
-/// the record of the first path that reaches it.
-impl Hash for ObservedFollower {
-    fn hash<H: Hasher>(&self, _: &mut H) {}
 }
 
 impl ObservedFollower {
