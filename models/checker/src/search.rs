@@ -206,7 +206,9 @@ impl<M: Describe> Search<'_, '_, M> {
             // While the queue grows, more than half of the work is usually left. Twice the threads then repay a restart.
             let available = self.limits.available_threads();
             if restart == Restart::Allowed && attempt.more_threads.is_none() {
-                let queue = (checker.unique_state_count() as u64).saturating_sub(states);
+                // In this order, a pause between the two readings cannot make the queue look longer.
+                let known_states = checker.unique_state_count() as u64;
+                let queue = known_states.saturating_sub(instrumented.states());
                 longest_queue = longest_queue.max(queue);
                 let is_growing = 100 * queue >= GROWING_PERCENT * longest_queue;
                 let has_failed = rule.has_failed(instrumented.violated.load(Relaxed));
