@@ -23,7 +23,7 @@ use crate::scenario::{outside_files, print_releases, read};
 
 #[derive(Debug, Args)]
 pub(crate) struct ListArgs {
-    /// List the profiles that --profile accepts
+    /// List the profiles that --profile accepts, and the known bugs
     #[arg(long)]
     profiles: bool,
     /// List the ISR rules and lag formulas that `isrlab show` prints as rule files
@@ -89,7 +89,7 @@ impl Listing {
 /// Prints the profiles, the built-in rules and formulas, or by default the built-in scenarios.
 pub(crate) fn list(args: &ListArgs) -> Result<ExitCode, Error> {
     let Listing { text, entries } = if args.profiles {
-        Listing::of(Profile::all().map(describe_profile).collect())
+        profiles()
     } else if args.rules {
         rules()?
     } else {
@@ -132,6 +132,22 @@ fn scenarios() -> Result<Listing, LoadError> {
         text: groups.join("\n"),
         entries,
     })
+}
+
+/// Describes the profiles as text and as JSON. The text also explains the bugs, which JSON names in each profile.
+fn profiles() -> Listing {
+    let mut listing = Listing::of(Profile::all().map(describe_profile).collect());
+    listing.text += "\nKnown bugs, which you can add to a profile or fix:\n";
+
+    let width = Defect::NAMES
+        .iter()
+        .map(|name| name.len())
+        .max()
+        .unwrap_or(0);
+    for defect in Defect::ALL {
+        listing.text += &format!("{:width$}  {}\n", defect.name(), defect.description());
+    }
+    listing
 }
 
 fn describe_profile(profile: Profile) -> Value {

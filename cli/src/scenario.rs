@@ -27,8 +27,8 @@ pub(crate) struct ScenarioArgs {
     #[arg(long, value_name = "N", allow_negative_numbers = true)]
     pub seed: Option<u64>,
     /// Add your own ISR rule: a file, or a name from `isrlab list --rules`; repeatable. The rule runs on top
-    /// of each --profile. To choose one version for it, write --profile kafka-4.4+NAME. This option also
-    /// takes your own formula for a lag: a file, or an expression such as 'end_offset - lro - 1'
+    /// of each --profile. If one names a rule, as in kafka-4.4+NAME, the others run without it. This option
+    /// also takes your own formula for a lag: a file, or an expression such as 'end_offset - lro - 1'
     #[arg(long, value_name = "RULE")]
     pub rule: Vec<String>,
     /// Also check the invariants in this file, which may be a scenario; repeatable
@@ -78,6 +78,18 @@ impl ScenarioArgs {
         crate::paths::add_inputs(recorded)
             .map_err(|error| LoadError::in_file(reference, error.to_string(), None))?;
         Ok(scenario)
+    }
+
+    /// Names `--duration` or `--seed` in an error about the override that it has become.
+    fn name_option(&self, error: LoadError) -> LoadError {
+        let seed = self.seed.map(|seed| ("seed".to_owned(), seed.to_string()));
+        let has_seed_as_key = seed.is_some() && self.set.last() == seed.as_ref();
+        let option = match (error.file.as_str(), error.key.as_str()) {
+            ("--set", "duration") if self.duration.is_some() => "--duration",
+            ("--set", "seed") if has_seed_as_key => "--seed",
+            _ => return error,
+        };
+        error.in_option(option)
     }
 
     /// Turns `--seed` into `--set`, for the commands whose result is a scenario.
@@ -146,7 +158,9 @@ pub(crate) fn apply(
         overrides,
     };
 
-    let (scenario, notes) = changes.apply(scenario, default)?;
+    let (scenario, notes) = changes
+        .apply(scenario, default)
+        .map_err(|error| args.name_option(error))?;
     for note in notes {
         output::note(&format!("note: {note}"));
     }

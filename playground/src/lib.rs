@@ -281,7 +281,8 @@ fn run_scenario(
     // The scenario's summary may not describe the edited text.
     document.verdict.remarks.clear();
     about::add_model_violation(&results, &mut document.verdict);
-    let is_shown = |section: &&Section| !["metrics", "reproduce", "stories"].contains(&section.id);
+    let is_shown =
+        |section: &&Section| !["about", "metrics", "reproduce", "stories"].contains(&section.id);
     let sections = document.sections.iter().filter(is_shown);
 
     let first_run = &details.runs[0];
@@ -706,6 +707,19 @@ mod tests {
     fn run_default_with(tables: &str) -> Value {
         let text = text_of("") + tables;
         send(json!({ "type": "run", "text": text, "name": "mine", "profiles": [] }))
+    }
+
+    #[test]
+    fn the_slider_shows_the_lag_of_a_mirror() {
+        let text = "title = 't'\nduration = '2s'\nbrokers = 1\n\
+                    topic = [{ name = 'a', replicas = [1] }, { name = 'b', replicas = [1] }]\n\
+                    producer = [{ name = 'p', topic = 'a', rate = '10/s' }]\n\
+                    mirror = [{ name = 'dr', source = 'a', target = 'b' }]";
+        let view = json!({ "slider_width": 900, "figure_width": 900 });
+        let request =
+            json!({ "type": "run", "text": text, "name": "mine", "profiles": [], "view": view });
+        let slider = send(request)["slider"].to_string();
+        assert!(slider.contains("lag (corrected-14112)"), "{slider}");
     }
 
     #[test]

@@ -87,6 +87,13 @@ isrlab.ClusterState = (() => {
     };
   }
 
+  /** Extends an outage by those that adjoin it. An outage is split wherever its reason changes. */
+  function wholeOutage(outages, [from, until]) {
+    for (const [start, end] of outages) if (start === until) until = end;
+    for (const [start, end] of outages.toReversed()) if (end === from) from = start;
+    return [from, until];
+  }
+
   /** Lists each reason once. Reasons that differ only in the broker at their end become one. */
   function joinReasons(reasons) {
     const parts = [...new Set(reasons)].filter(Boolean).map((it) => it.split(/(?<= )(?=\d+$)/));
@@ -192,18 +199,22 @@ isrlab.ClusterState = (() => {
      * Returns the logs of a partition by broker id, and the offsets `low` and `high` between which
      * they differ. Returns null if they were not recorded.
      */
-    logs({ index, assignment, brokers }) {
+    logs({ index, assignment, brokers, leader }) {
       const frames = this.#frames((it) => it.logs[index]);
       if (!frames) return null;
       // The end of a run is drawn 1 µs early, but must show the last frame.
       const now = Math.max(0, lastIndexAtMost(frames.times, this.time + 2e-3));
       const frame = (i, id) => frames.logs[index][i * assignment.length + assignment.indexOf(id)];
       const spread = Math.max(SCALE_RECORDS_MIN, Math.ceil(SCALE_MARGIN * frames.spreads[index]));
+      // A frame compares each log with that of its own leader, and precedes the events of its time.
+      const elections = this.playback.partitions[index].history?.leaders.slice(1) ?? [];
+      const hasNewLeader = elections.some(([at]) => frames.times[now] <= at && at <= this.time);
+      const isComparable = !hasNewLeader && !this.isStopped(leader);
       const byBroker = {};
       for (const id of brokers) {
         const [leo, hw, , diverged, change] = frame(now, id);
         const lag = timerAt(frames.times, (i) => frame(i, id)?.[2], this.time);
-        byBroker[id] = { leo, hw, diverged, lag, change };
+        byBroker[id] = { leo, hw, diverged: isComparable ? diverged : null, lag, change };
       }
       const high = Math.max(SCALE_RECORDS_MIN, ...brokers.map((id) => byBroker[id].leo));
       return { byBroker, high, low: Math.max(0, high - spread) };
@@ -222,11 +233,28 @@ isrlab.ClusterState = (() => {
       return isr.includes(id) ? "in the ISR" : "not in the ISR";
     }
 
+    /**
+     * Returns the index of the current interval. While all partitions have an outage, it is the
+     * nearest one within that time, because the backlog is acknowledged in one burst at its end.
+     */
+    #intervalOfRates(current) {
+      const { traffic, interval, partitions } = this.playback;
+      let [first, last] = [0, traffic.length - 1];
+      for (const { index, outage } of this.partitions) {
+        if (!outage) return current;
+        const [from, until] = wholeOutage(partitions[index].history.outages, outage);
+        first = Math.max(first, Math.ceil(from / interval));
+        last = Math.min(last, Math.floor(until / interval) - 1);
+      }
+      return first <= last ? Math.max(first, Math.min(current, last)) : current;
+    }
+
     /** Returns the clients' numbers in the current interval. Rates are per second. */
     get traffic() {
       const { traffic, interval } = this.playback;
       const index = Math.min(traffic.length - 1, Math.floor(this.time / interval));
-      const { acknowledged, errors, consumed, wait_max } = traffic[index];
+      const { errors, wait_max } = traffic[index];
+      const { acknowledged, consumed } = traffic[this.#intervalOfRates(index)];
       // An interval also covers the near future. Without this, a fault's effects would precede it.
       const previous = traffic[index - 1];
       const rate = (number) => (number * 1000) / interval;
@@ -260,7 +288,10 @@ isrlab.ClusterState = (() => {
         const blocked = outages.filter(([, , , isPartial]) => !isPartial).length;
         if (blocked === 0) return ["unsure", "acks=all is blocked, acks=1 is not", reasons];
         const some = `Outage in ${count(blocked)} of ${count(partitions.length)} partitions`;
-        return ["bad", blocked < partitions.length ? some : "Producers cannot write", reasons];
+        // Late records can still be acknowledged.
+        const all =
+          traffic.acknowledged > 0 ? "Outage in every partition" : "Producers cannot write";
+        return ["bad", blocked < partitions.length ? some : all, reasons];
       }
       if (this.playback.producers.length === 0) return ["good", "No producers", ""];
       const rounded = (wait) => duration(Math.round(wait / 100) * 100);

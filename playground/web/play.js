@@ -373,7 +373,10 @@
 
   function showSlider() {
     const { slider } = state.run;
-    render("slider", figures.image(slider, "Throughput and state of the cluster over time"));
+    render(
+      "slider",
+      figures.image(slider, "Throughput or lag, and state of the cluster over time"),
+    );
     for (const side of ["left", "right"])
       $("track").style.setProperty(`--plot-${side}`, figures.percent(slider[side]));
   }

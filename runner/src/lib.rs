@@ -20,7 +20,9 @@ pub use execution::parts::{Finished, PartSizes, Parts};
 pub use execution::plan::{Cell, Plan, Seeds, options, quoted};
 pub use execution::real::{Reproduction, Row};
 pub use execution::results::{CellResult, Results};
-pub use execution::run::{ProducerRecord, Run, RunRecord, Sampling, run, run_unobserved, simulate};
+pub use execution::run::{
+    FormulaRecord, ProducerRecord, Run, RunRecord, Sampling, run, run_unobserved, simulate,
+};
 pub use execution::statistic::{PROPORTIONS, Proportion, Statistic};
 pub use execution::{estimates, folder, layout};
 pub use exit::ExitCode;

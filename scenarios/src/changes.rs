@@ -67,7 +67,7 @@ impl ByDefault {
 }
 
 impl Changes {
-    /// Returns the changed scenario, and a note for each added rule that does not run.
+    /// Returns the changed scenario, and notes about the profiles that an added rule does not reach.
     ///
     /// # Errors
     /// If a file cannot be read, or a change has a mistake under a profile that will run.
@@ -90,7 +90,8 @@ impl Changes {
         let (selection, notes) = if requested.is_empty() {
             (default.fallback(), Vec::new())
         } else {
-            let notes = unused_rule_notes(added, &requested);
+            let mut notes = unused_rule_notes(added, &requested);
+            notes.extend(plain_profile_notes(added, &requested));
             (Selection::Given(requested), notes)
         };
         scenario = scenario.select(selection);
@@ -187,6 +188,24 @@ fn unused_rule_notes(added: &[OwnRule], requested: &[Profile]) -> Vec<String> {
         let name = unused.rule.name();
         format!("the rule {name} does not run, because no --profile names it")
     }))
+}
+
+/// Returns a note for each of the `requested` profiles that runs only without the `added` rules.
+/// A profile that also runs with a rule is its baseline, and needs no note.
+fn plain_profile_notes(added: &[OwnRule], requested: &[Profile]) -> Vec<String> {
+    let runs_with_rule = |base: &Profile| {
+        requested
+            .iter()
+            .any(|other| other.custom.is_some() && other.base_name() == base.base_name())
+    };
+    requested
+        .iter()
+        .filter(|profile| !added.is_empty() && !runs_with_rule(profile))
+        .map(|profile| {
+            let name = profile.name();
+            format!("{name} runs without --rule, because another --profile names a rule")
+        })
+        .collect()
 }
 
 /// Refuses a formula that fits no reader of the scenario.

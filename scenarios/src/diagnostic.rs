@@ -42,6 +42,13 @@ impl LoadError {
             ..Diagnostic::default()
         }))
     }
+
+    /// Names another option as the source of the mistake, such as one that is short for `--set`.
+    #[must_use]
+    pub fn in_option(mut self, option: &str) -> Self {
+        option.clone_into(&mut self.0.file);
+        self
+    }
 }
 
 impl Deref for LoadError {
@@ -120,6 +127,12 @@ impl Problem {
     /// Narrows the position to a byte `range` of the string value, whose content is `text`.
     pub(crate) fn in_string(mut self, text: &str, range: Range<usize>) -> Self {
         self.part = Some((text.to_owned(), range));
+        self
+    }
+
+    /// Moves the position, and keeps the key.
+    pub(crate) fn moved_to(mut self, span: Span) -> Self {
+        self.span = span;
         self
     }
 

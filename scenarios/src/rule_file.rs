@@ -6,6 +6,7 @@
 use std::path::Path;
 
 use isrlab_protocol::formula::{Formula, LagInput};
+use isrlab_protocol::membership::Clause;
 use isrlab_sim::spec::FaultSpec;
 use isrlab_sim::spec::invariant::Invariant;
 use itertools::Itertools;
@@ -69,13 +70,18 @@ impl RuleFile {
 
     /// Parses a layer, and compiles its rule or formula only to find mistakes.
     fn check(mut layer: Layer) -> Result<RuleFile, LoadError> {
-        let check = |mut table: Rule, root| {
+        let check = |mut table: Rule, root: Location| {
             if !layer.is_expression() {
                 table.name = rule_name(table.name.as_deref(), layer.origin());
             }
             match &table.lag {
                 Some(text) => rules::formula(&table, text, &root).map(drop)?,
                 None => rules::rule(&table, &root, &[]).map(drop)?,
+            }
+            if is_empty(&table) {
+                let clauses = Clause::ALL.map(|clause| clause.name()).join(", ");
+                let accepted = format!("at least one of the keys {clauses}, base, lag");
+                return Err(root.problem("has no rule").accepted(accepted));
             }
             Ok(table)
         };
@@ -96,6 +102,14 @@ impl RuleFile {
     pub fn table(&self) -> &Rule {
         &self.table
     }
+}
+
+/// Whether a rule neither decides nor checks anything.
+fn is_empty(table: &Rule) -> bool {
+    let has_clause = Clause::ALL
+        .into_iter()
+        .any(|clause| table.clause(clause).is_some());
+    !has_clause && table.base.is_none() && table.lag.is_none() && table.invariants.is_empty()
 }
 
 /// Returns the advice for an argument of `--rule` that names no file. `stem` is its name without an extension.

@@ -379,8 +379,13 @@ impl SchemaNode {
         };
 
         let title = self.element().text("title");
+        let phrase = self.text("x-accepts");
+        // The range can continue the phrase only if that ends with the integers.
+        let last_choice = phrase.rsplit(", ").next().unwrap_or_default();
+        let takes_range = range.is_empty() || last_choice.contains("an integer");
         match self.text("type") {
-            _ if !self.text("x-accepts").is_empty() => format!("{}{range}", self.text("x-accepts")),
+            _ if !phrase.is_empty() && takes_range => format!("{phrase}{range}"),
+            _ if !phrase.is_empty() => format!("{phrase} (integers{range})"),
             _ if !self.choices().is_empty() => quoted_list(self.choices()),
             "integer" => format!("an integer{range}"),
             "number" => format!("a number{range}"),

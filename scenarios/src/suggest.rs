@@ -1,6 +1,7 @@
 //! Wording for error messages: "did you mean" suggestions, lists and excerpts.
 
 use isrlab_sim::summary::Metric;
+use itertools::Itertools;
 
 /// The advice for a rule file that asks for state or rates.
 pub(crate) const RULE_IN_RUST: &str = "an ISR rule with state or rates must be written in Rust; cli/examples/rule.rs keeps a moving average for each follower";
@@ -28,7 +29,7 @@ const SCORE_IN_NAME: f64 = 1.0;
 /// The score of a metric whose label contains the text. These metrics come first.
 const SCORE_IN_LABEL: f64 = 2.0;
 
-/// Returns the most similar known name, if `name` could be a misspelling or a part of it.
+/// Returns the most similar known name, if `name` could be a misspelling or a part of it, or has its words in another order.
 pub(crate) fn nearest<'a>(name: &str, names: impl Iterator<Item = &'a str>) -> Option<&'a str> {
     if name.len() > NAME_BYTES_MAX {
         return None;
@@ -38,6 +39,11 @@ pub(crate) fn nearest<'a>(name: &str, names: impl Iterator<Item = &'a str>) -> O
     let wanted = normalize(name);
     let distance = |candidate: &str| {
         let candidate = normalize(candidate);
+        // Another order of the words counts as one typo.
+        if candidate != wanted && has_same_words(&candidate, &wanted) {
+            return Some(1);
+        }
+
         let typos_max = (wanted.len() / BYTES_PER_TYPO).max(1);
         let is_part = has_words_of(&candidate, &wanted) || has_words_of(&wanted, &candidate);
         // The distance is slow to compute, and at least the difference in length.
@@ -53,6 +59,11 @@ pub(crate) fn nearest<'a>(name: &str, names: impl Iterator<Item = &'a str>) -> O
         .filter_map(|candidate| Some((distance(candidate)?, candidate)))
         .min_by_key(|&(distance, _)| distance)
         .map(|(_, candidate)| candidate)
+}
+
+/// Whether two names have the same words between their dots, in any order.
+pub(crate) fn has_same_words(left: &str, right: &str) -> bool {
+    left.len() == right.len() && left.split('.').sorted().eq(right.split('.').sorted())
 }
 
 /// Whether `short` has at least two words, and `long` contains them all in the same order. Dots

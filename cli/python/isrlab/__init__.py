@@ -14,6 +14,8 @@ Options have the names of the command line, with underscores: `--max-states 1000
 A duration is a text such as `"10s"`, or a `timedelta`. A scenario, `rule`, `invariants` and
 `properties` can each be a file, the text of such a file, or a dictionary with its keys.
 Paths in a text or dictionary start from the working folder.
+
+To run another build of the command, set the environment variable `ISRLAB` to its path.
 """
 
 from __future__ import annotations

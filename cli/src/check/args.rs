@@ -23,7 +23,7 @@ use crate::scenario::print_selected;
 /// The text below the help of each check.
 const EXIT_CODES: &str = "\
 Exit codes:
-  0  no guarantee has a ✗. A violation that is not promised or is allowed has a ! and passes.
+  0  no guarantee has a ✗. A violation that is known or allowed has a ! and passes.
      Without a profile, rule, condition or limit of the model, each stored result passes too
   1  a guarantee has a ✗, or a default search does not give its stored result
   2  invalid options
@@ -31,6 +31,9 @@ Exit codes:
      property was never tested; with --strict, anything was never tested
   4  nothing was checked
   5  two searches disagree, which is a bug in isrlab";
+
+/// The help of an option omits a longer list of names. Its text must then say where to find them.
+const LISTED_NAMES_MAX: usize = 20;
 
 /// How much of each counterexample the text shows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -67,7 +70,7 @@ pub(crate) struct SearchOptions {
     pub strict: bool,
     #[command(flatten)]
     gate: GateArgs,
-    /// Show a counterexample to this property, and write or save only those; repeatable. A violated guarantee then fails, even if it is known or not promised
+    /// Show a counterexample to this property, and write or save only those; repeatable. A violated guarantee then fails, even if it is known
     #[arg(long = "property", value_name = "NAME", help_heading = "Output")]
     pub properties: Vec<String>,
 }
@@ -81,7 +84,7 @@ pub(crate) struct Common {
     pub threads: Option<u16>,
     #[command(flatten)]
     pub search: SearchOptions,
-    /// Show all counterexamples, in this detail
+    /// Show all counterexamples, in this detail. `ends` has only the final states, and `first` shows one if the check fails
     #[arg(long, value_enum, help_heading = "Output")]
     pub show: Option<Show>,
     #[command(flatten, next_help_heading = "Output")]
@@ -152,6 +155,7 @@ fn option(parameter: &Parameter) -> Arg {
         any_text,
         ..
     } = parameter;
+    let has_many_names = parameter.accepted().len() > LISTED_NAMES_MAX;
     let arg = Arg::new(name).long(name).help(about);
 
     match kind {
@@ -163,11 +167,16 @@ fn option(parameter: &Parameter) -> Arg {
         }
         ParameterKind::Time => arg.value_name("N-or-DURATION"),
         // clap would refuse the names of releases, and combined conditions.
-        ParameterKind::Names(names) if matches!(*name, "profile" | "condition") => arg
-            .value_name("NAME")
-            .help(format!("{about} [possible values: {}]", names().join(", ")))
-            .value_delimiter(',')
-            .action(ArgAction::Append),
+        ParameterKind::Names(names) if matches!(*name, "profile" | "condition") => {
+            let arg = arg
+                .value_name("NAME")
+                .value_delimiter(',')
+                .action(ArgAction::Append);
+            if has_many_names {
+                return arg;
+            }
+            arg.help(format!("{about} [possible values: {}]", names().join(", ")))
+        }
         // The value is free text, and `any_text` is its name in the help. Commas do not split it.
         ParameterKind::Names(_) if any_text.is_some() => {
             arg.value_name(*any_text).action(ArgAction::Append)
@@ -175,6 +184,7 @@ fn option(parameter: &Parameter) -> Arg {
         ParameterKind::Names(names) => arg
             .value_name("NAME")
             .value_parser(PossibleValuesParser::new(names()))
+            .hide_possible_values(has_many_names)
             .value_delimiter(',')
             .action(ArgAction::Append),
         ParameterKind::Flag => arg.action(ArgAction::SetTrue),
@@ -216,7 +226,14 @@ impl<T: Args> Subcommand for ModelArgs<T> {
                 .visible_aliases(check.alias)
                 .about(check.about)
                 .args(check.parameters.iter().map(option));
-            T::augment_args(command).after_help(EXIT_CODES)
+
+            // clap's long layout would take three lines for each option.
+            let help = Arg::new("help")
+                .short('h')
+                .long("help")
+                .help("Print help")
+                .action(ArgAction::HelpShort);
+            T::augment_args(command.disable_help_flag(true).arg(help)).after_help(EXIT_CODES)
         };
 
         // The error for an unknown name shows the usage, and so the accepted names.

@@ -12,7 +12,7 @@ use super::error::Error;
 /// A search of every run of a built-in model, like `isrlab check`.
 ///
 /// Without parameters, it fails if a result differs from the stored one. With parameters, each violated guarantee
-/// fails it, unless nobody promises that guarantee, as when a clock steps back.
+/// fails it, unless that violation is listed as known, as when a clock steps back.
 #[derive(Clone, Debug)]
 #[must_use]
 pub struct ModelCheck {
@@ -55,7 +55,7 @@ impl ModelCheck {
         self
     }
 
-    /// Demands that this property is tested and holds, even if it is a probe or its violation is known or not promised.
+    /// Demands that this property is tested and holds, even if it is a probe or its violation is known.
     pub fn require(mut self, property: &str) -> Self {
         self.request.gate.require.push(property.into());
         self

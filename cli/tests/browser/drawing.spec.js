@@ -118,6 +118,17 @@ testBothBackends("a zombie leader", async (open) => {
   await expect(page.locator(".losses")).toHaveText(/^✗ 5,3\d\d records lost, [\d,]+ more will be$/);
 });
 
+test("each event of a failover shows facts that agree", async ({ serverUrl, open }) => {
+  const page = await open(serverUrl, LAPTOP);
+  await breakBroker(page, 2, "Disk loss");
+  await expectEvent(page, "Broker 2 is fenced");
+  for (let step = 0; step < 4; step++) {
+    await button(page, "Event ▶").click();
+    await expect(page.locator(".note .diverged")).toHaveCount(0);
+    await expect(producers(page)).not.toHaveText(/(cannot write|every partition).*Clients: [1-9]/);
+  }
+});
+
 testBothBackends("a lost zone", async (open) => {
   const page = await open(LAPTOP);
   await openScenario(page, "availability-zone-lost");

@@ -510,7 +510,7 @@ fn an_own_formula_must_keep_the_guarantees_of_the_recommended_one() {
     ] {
         let (code, out, _) = run(&format!("{model} --rule {wrong}{correction}"));
         assert!(
-            code == 0 && out.contains("custom violates guarantees only after faults"),
+            code == 0 && out.contains("custom has only the violations that we found"),
             "{out}"
         );
 

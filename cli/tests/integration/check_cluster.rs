@@ -186,3 +186,16 @@ fn a_repeated_proposal_can_overtake_the_first() {
         .code(2)
         .err_has("add --delays N");
 }
+
+#[test]
+fn the_help_fits_on_two_screens_and_list_has_the_bugs() {
+    let lab = Lab::new();
+    let help = lab.run_line("isrlab check cluster --help").code(0).out;
+    assert!(help.lines().count() <= 100, "{help}");
+    assert!(
+        unwrapped(&help).contains("isrlab list --profiles"),
+        "{help}"
+    );
+    lab.run_line("isrlab list --profiles")
+        .out_has("\nKAFKA-1097 ");
+}

@@ -40,7 +40,7 @@ fn any_selection_fails_on_a_known_violation() {
 }
 
 #[test]
-fn a_violation_that_is_not_promised_fails_only_if_it_is_named() {
+fn a_known_violation_fails_only_if_it_is_named() {
     let cases = [
         (
             "isr --profile post-4485 --lag 2 --start election --behaviour any",
@@ -109,8 +109,8 @@ fn a_survey_expects_its_stored_violations_unless_they_are_named() {
 #[test]
 fn the_reason_for_an_excuse_is_in_the_detailed_results() {
     let line = "check timestamps --profile kafka-4.0 --condition clock-back --verbose";
-    let reason = "not promised: a leader stamps records with its clock as it is";
+    let reason = "known violation: a leader stamps records with its clock as it is";
     let lab = Lab::new();
-    run_in(&lab, line).code(0).out_has("; not promised:");
+    run_in(&lab, line).code(0).out_has("steps; known");
     assert!(lab.read("j.xml").contains(reason));
 }

@@ -268,6 +268,17 @@ fn a_limit_stops_a_huge_number_of_elections() {
 }
 
 #[test]
+fn only_a_rule_that_counts_no_replicas_is_advised_to_use_one_follower() {
+    let lab = Lab::new();
+    for (joins, is_advised) in [("base", true), ("base || isr_size > 2", false)] {
+        lab.write("mine.toml", format!("joins = '{joins}'"));
+        let got = lab.run_line("isrlab check isr --rule mine.toml --max-states 10");
+        let text = crate::common::unwrapped(&got.out_has("Not finished: mine.").out);
+        assert_eq!(text.contains("--followers 1"), is_advised, "{text}");
+    }
+}
+
+#[test]
 fn a_rule_runs_on_top_of_the_profile() {
     let lab = Lab::new();
     lab.write("same.toml", "joins = 'base'");

@@ -293,3 +293,22 @@ fn the_output_says_why_a_broker_gave_up() {
         .code(0)
         .out_has("Broker 3 gave up and exited at 310.000 s. No controller approved its shutdown");
 }
+
+#[test]
+fn an_election_without_a_partition_affects_the_whole_topic() {
+    let lab = Lab::new();
+    // Broker 2 hands over partitions 1 and 2, and gets back those in which an election is requested.
+    for (keys, changes) in [("topic = 't'", 4), ("partition = 1", 3)] {
+        let scenario = format!(
+            "title = 't'\nduration = '30s'\nbrokers = 2\n\
+             topic = [{{ name = 't', replicas = [[1, 2], [2, 1], [2, 1]] }}]\n\
+             producer = [{{ name = 'p', rate = '3/s', partition = 'round-robin' }}]\n\
+             fault = [{{ name = 'stop', kind = 'shutdown', broker = 2, at = '1s', restart.after = '1s' }},\
+             {{ name = 'back', kind = 'preferred-election', at = '25s', {keys} }}]\n\
+             expect = [{{ that = 'leaders return', holds = 'leader_changes == {changes}' }}]"
+        );
+        lab.write("s.toml", scenario);
+        lab.run_line("isrlab replay s.toml --strict --no-files")
+            .code(0);
+    }
+}

@@ -63,7 +63,7 @@ fn separate_periods_out_of_sync_are_counted() {
     let got = run(&format!("replay {scenario}"))
         .out_has("13.204 s")
         .out_has("Periods with replicas out of sync: 3; the longest took ");
-    assert!(!got.out.contains("in sync after"), "{}", got.shown());
+    assert!(!got.out.contains("out of sync for"), "{}", got.shown());
 
     // The periods are the 13.204 s with a reduced ISR.
     let (_, rest) = got.out.split_once("the longest took ").unwrap();
@@ -89,7 +89,8 @@ fn a_request_that_no_controller_answers_is_no_refused_change() {
 
 #[test]
 fn a_throttled_move_names_the_lists_of_kafkas_tool() {
-    let got = run("replay small-move.toml --verbose --no-files").out_has("in sync after 12.079 s");
+    let got =
+        run("replay small-move.toml --verbose --no-files").out_has("were out of sync for 12.079 s");
 
     let mut options = String::new();
     for side in ["leader", "follower"] {
@@ -101,7 +102,7 @@ fn a_throttled_move_names_the_lists_of_kafkas_tool() {
     let listed = run(&format!(
         "replay small-move.toml --verbose --no-files{options}"
     ))
-    .out_has("in sync after 20.");
+    .out_has("were out of sync for 20.");
     assert!(!listed.out.contains("kafka-reassign-partitions"));
 }
 

@@ -1,9 +1,150 @@
-//! The pages on Kafka's bugs agree with each other, and with the stored runs that they quote.
+//! The pages on Kafka's bugs agree with the list of bugs, and with the stored runs that they quote.
+//!
+//! The list is the table in `docs/findings/fuzzing.md`. A page's *stored runs* are the `.json` and `.txt` files
+//! of `kafka/validation` that it names.
 
-const PAGE: &str = include_str!("../../../docs/findings/stale-elr-index.md");
-const RELEASED: &str = include_str!("../../../kafka/validation/findings/stale-elr-index-4.4.0.txt");
-const FIXED: &str =
-    include_str!("../../../kafka/validation/findings/stale-elr-index-4.4.0-fixed.txt");
+use itertools::Itertools;
+use serde_json::Value;
+
+use crate::common::root;
+use crate::links::anchor;
+
+const LIST: &str = "docs/findings/fuzzing.md";
+
+fn read(path: &str) -> String {
+    std::fs::read_to_string(root().join(path)).expect(path)
+}
+
+/// One row of the list.
+struct Bug {
+    name: String,
+    /// The text of its page, or of its section if it shares a page.
+    page: String,
+    /// Starts with its kind, such as "Loss:".
+    effect: String,
+    needs: String,
+    is_known: bool,
+    evidence: String,
+}
+
+impl Bug {
+    fn parse(row: &str) -> Bug {
+        let cells: Vec<&str> = row.trim_matches('|').split('|').map(str::trim).collect();
+        let [link, effect, needs, _versions, known, evidence] = cells[..] else {
+            panic!("a row needs six cells: {row}");
+        };
+        let (name, target) = link.split_once("](").unwrap();
+        Bug {
+            name: name.trim_matches(['[', '`']).to_owned(),
+            page: linked_text(target.trim_end_matches(')')),
+            effect: effect.to_owned(),
+            needs: needs.to_owned(),
+            is_known: known != "not found",
+            evidence: evidence.to_owned(),
+        }
+    }
+
+    fn has_command(&self) -> bool {
+        self.evidence.contains("command")
+    }
+
+    fn stored_runs(&self) -> Vec<StoredRun> {
+        self.page
+            .split('`')
+            .filter(|span| span.starts_with("kafka/validation/"))
+            .filter(|path| path.ends_with(".json") || path.ends_with(".txt"))
+            .map(StoredRun::load)
+            .collect()
+    }
+}
+
+/// Returns the page or the section to which a link of the list leads.
+fn linked_text(target: &str) -> String {
+    let (file, fragment) = target.split_once('#').unwrap_or((target, ""));
+    let page = read(&format!("docs/findings/{file}"));
+    if fragment.is_empty() {
+        return page;
+    }
+    page.split("\n## ")
+        .find(|section| anchor(section.lines().next().unwrap()) == fragment)
+        .expect(target)
+        .to_owned()
+}
+
+fn bugs() -> Vec<Bug> {
+    read(LIST)
+        .lines()
+        .filter(|row| row.starts_with("| [`"))
+        .map(Bug::parse)
+        .collect()
+}
+
+/// A run on real brokers.
+struct StoredRun {
+    has_fix: bool,
+    log: Vec<String>,
+    /// The words in which a page must give the result.
+    result: String,
+    /// The command, or the scenario's file.
+    input: String,
+}
+
+impl StoredRun {
+    fn load(path: &str) -> StoredRun {
+        let text = read(path);
+        if path.ends_with(".json") {
+            return StoredRun::of_recording(path, &serde_json::from_str(&text).unwrap());
+        }
+
+        let line_after = |prefix: &str| {
+            let rest = text.lines().find_map(|line| line.strip_prefix(prefix));
+            rest.expect(path).to_owned()
+        };
+        StoredRun {
+            has_fix: text.contains("Fixes.java"),
+            log: text.lines().map(str::to_owned).collect(),
+            result: line_after("Result: "),
+            input: line_after("$ "),
+        }
+    }
+
+    fn of_recording(path: &str, recording: &Value) -> StoredRun {
+        let has_fix = recording["setup"]["fixes"].is_array();
+        let values = &recording["observed"]["values"];
+        let lost = values["records_lost"].as_u64().unwrap();
+        let violated = values["violated"].as_str().unwrap();
+
+        let result = if lost > 0 {
+            let acknowledged = &values["records_acked"];
+            format!("lost {lost} of {acknowledged} acknowledged records")
+        } else if let Some(faults) = recording["controller_faults"].as_array() {
+            format!("resigned {} times", faults.len())
+        } else if violated != "none" {
+            format!("violated `{violated}`")
+        } else if has_fix {
+            "violated no guarantee".to_owned()
+        } else {
+            let isr_and_replicas = values["isrs_at_end"].as_str().unwrap();
+            let (_, replicas) = isr_and_replicas.split_once(" of ").unwrap();
+            format!("ended with the replicas [{}]", replicas.replace(',', ", "))
+        };
+
+        let (folder, _) = path.rsplit_once('/').unwrap();
+        let name = recording["name"].as_str().unwrap();
+        let log = ["log", "controller_faults"]
+            .into_iter()
+            .filter_map(|key| recording[key].as_array())
+            .flatten()
+            .map(|line| line.as_str().unwrap().to_owned())
+            .collect();
+        StoredRun {
+            has_fix,
+            log,
+            result,
+            input: format!("{folder}/{name}.toml"),
+        }
+    }
+}
 
 /// Checks whether `line` has the parts of `quote` in order. The mark `…` stands for omitted text.
 fn is_shortened(quote: &str, line: &str) -> bool {
@@ -17,41 +158,163 @@ fn is_shortened(quote: &str, line: &str) -> bool {
     true
 }
 
+/// Returns the lines of a page's `text` blocks. A block after an HTML comment belongs to another test.
+fn quoted_lines(page: &str) -> Vec<&str> {
+    page.split("```text\n")
+        .tuple_windows()
+        .filter(|(before, _): &(&str, &str)| !before.ends_with("-->\n"))
+        .flat_map(|(_, block)| block.split_once("\n```").unwrap().0.lines())
+        .collect()
+}
+
 #[test]
-fn the_report_on_the_stale_elr_index_quotes_its_stored_runs() {
-    let page = PAGE.replace("&&\n", "&& ");
-    for (run, exit_code) in [(RELEASED, 1), (FIXED, 0)] {
-        for prefix in ["$ ", "Result: "] {
-            let stored = run.lines().find_map(|line| line.strip_prefix(prefix));
-            assert!(page.contains(stored.unwrap()), "the page lacks {stored:?}");
+fn each_page_gives_the_results_of_its_stored_runs() {
+    for bug in bugs() {
+        let name = &bug.name;
+        let runs = bug.stored_runs();
+        let page = bug.page.replace("&&\n", "&& ");
+        for run in &runs {
+            assert!(
+                page.contains(&run.result),
+                "{name} must say: {}",
+                run.result
+            );
+            assert!(page.contains(&run.input), "{name} must name: {}", run.input);
         }
+
+        for (start, verb) in page.match_indices("lost ") {
+            let claim = &page[start..];
+            let has_figure = claim[verb.len()..].starts_with(|next: char| next.is_ascii_digit());
+            let is_stored = runs.iter().any(|run| claim.starts_with(&run.result));
+            assert!(is_stored || !has_figure, "no run of {name} {claim:.20}");
+        }
+    }
+}
+
+#[test]
+fn each_page_quotes_only_stored_log_lines() {
+    let mut count = 0;
+    for bug in bugs() {
+        let runs = bug.stored_runs();
+        for quote in quoted_lines(&bug.page) {
+            let is_stored = runs
+                .iter()
+                .flat_map(|run| &run.log)
+                .any(|line| is_shortened(quote, line));
+            assert!(is_stored, "no run of {} has {quote}", bug.name);
+            count += 1;
+        }
+    }
+    assert!(count > 0);
+}
+
+#[test]
+fn the_runs_of_the_stale_elr_index_show_the_fix_and_the_workaround() {
+    let released = read("kafka/validation/findings/stale-elr-index-4.4.0.txt");
+    let fixed = read("kafka/validation/findings/stale-elr-index-4.4.0-fixed.txt");
+    for (run, exit_code) in [(&released, 1), (&fixed, 0)] {
         assert!(run.contains("Kafka version: 4.4.0\n"));
         assert!(run.ends_with(&format!("exit code {exit_code}\n")));
     }
 
-    // These steps are the evidence for the workaround.
-    assert!(RELEASED.contains("without a snapshot, and broker 2 made it resign again"));
-    assert!(RELEASED.contains("from the snapshot, and broker 2 is unfenced"));
+    assert!(released.contains("without a snapshot, and broker 2 made it resign again"));
+    assert!(released.contains("from the snapshot, and broker 2 is unfenced"));
+}
 
-    let (_, block) = PAGE.split_once("```text\n").unwrap();
-    let (quotes, _) = block.split_once("\n```").unwrap();
-    for quote in quotes.lines() {
-        let is_stored = RELEASED.lines().any(|line| is_shortened(quote, line));
-        assert!(is_stored, "the stored run lacks {quote}");
+#[test]
+fn the_list_names_the_evidence_that_exists() {
+    for bug in bugs() {
+        let (fixed, released): (Vec<StoredRun>, Vec<StoredRun>) =
+            bug.stored_runs().into_iter().partition(|run| run.has_fix);
+        let has_command = bug.page.contains(" --kafka 4.4.0") || bug.page.contains("\njava -cp ");
+        let kinds = [
+            ("by hand", !has_command),
+            ("command", has_command),
+            ("result", !released.is_empty()),
+            ("log", released.iter().any(|run| !run.log.is_empty())),
+            ("fix", !fixed.is_empty()),
+        ];
+        let evidence = kinds
+            .into_iter()
+            .filter_map(|(kind, exists)| exists.then_some(kind))
+            .join(", ");
+        assert_eq!(bug.evidence, evidence, "{}", bug.name);
     }
 }
 
 #[test]
 fn the_numbers_of_bugs_are_those_of_the_list() {
-    let list = include_str!("../../../docs/findings/fuzzing.md");
-    let rows: Vec<&str> = list.lines().filter(|row| row.starts_with("| [`")).collect();
-    let simulated = rows.iter().filter(|row| row.contains("| Simulator: "));
-    let listed = rows.len();
-    let repeatable = listed - simulated.count();
+    let bugs = bugs();
+    let count = |applies: fn(&Bug) -> bool| bugs.iter().filter(|bug| applies(bug)).count();
+    let listed = bugs.len();
+    let repeatable = count(Bug::has_command);
+    let by_hand = listed - repeatable;
+    let stored = count(|bug| bug.evidence.contains("result"));
+    let known = count(|bug| bug.is_known);
+    let not_found = listed - known;
 
-    let sentences = format!("lists {listed} bugs. You can reproduce {repeatable} of them");
-    assert!(list.contains(&sentences), "the list must say: {sentences}");
-    let link = format!("[{repeatable} bugs](docs/findings/fuzzing.md)");
-    let readme = include_str!("../../../README.md");
-    assert!(readme.contains(&link), "the README must say: {link}");
+    let is_worst_loss = |bug: &Bug| {
+        bug.has_command() && bug.effect.starts_with("Loss:") && !bug.needs.contains("lost disk")
+    };
+    let losses = count(is_worst_loss);
+    let other_known = bugs
+        .iter()
+        .filter(|bug| bug.is_known && bug.has_command() && !is_worst_loss(bug))
+        .count();
+
+    let in_list = [
+        format!("lists {listed} bugs. You can reproduce {repeatable} of them"),
+        format!("a real run for {stored} of those. The remaining {by_hand} of the table"),
+        format!("{known} are known or partly known. For the other {not_found} we"),
+    ];
+    let in_readme = [
+        format!("[{repeatable} bugs]({LIST})"),
+        format!("a real run for {stored}. Of the {repeatable}, {losses} lose records"),
+        format!("{other_known} others were at least partly known"),
+    ];
+    let mut in_releasing = vec![format!("These {losses} bugs lose acknowledged records")];
+    for bug in &bugs {
+        if is_worst_loss(bug) || bug.effect.starts_with("Resignation:") {
+            in_releasing.push(format!("[`{}`]", bug.name));
+        }
+    }
+
+    assert_says(LIST, &in_list);
+    assert_says("README.md", &in_readme);
+    assert_says("RELEASING.md", &in_releasing);
+}
+
+#[test]
+fn the_range_of_errors_is_that_of_the_twenty_runs() {
+    let table = read("kafka/validation/recordings/twenty/blind.md");
+    let errors: Vec<u32> = table
+        .lines()
+        .filter_map(|row| row.strip_suffix(" % |"))
+        .map(|row| row.rsplit(' ').next().unwrap().parse().unwrap())
+        .collect();
+    let lowest = errors.iter().min().unwrap();
+    let highest = errors.iter().max().unwrap();
+
+    let crash = table.lines().find(|row| row.contains("| broker-killed |"));
+    let crash_error = crash.unwrap().rsplit('|').nth(1).unwrap().trim();
+
+    let claims = [
+        format!("errors of {lowest} to {highest} %"),
+        format!("a plain crash is {crash_error} off"),
+    ];
+    assert_says("README.md", &claims);
+    assert_says("docs/findings/validation.md", &claims);
+}
+
+#[test]
+fn the_readme_has_fewer_than_1000_words() {
+    assert!(read("README.md").split_whitespace().count() < 1_000);
+}
+
+#[track_caller]
+fn assert_says(path: &str, claims: &[String]) {
+    let page = read(path);
+    for claim in claims {
+        assert!(page.contains(claim.as_str()), "{path} must say: {claim}");
+    }
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use crate::common::{Lab, unwrapped};
+use crate::common::{Lab, total, unwrapped};
 
 const MIRROR: &str = "end_offset - lro - 1";
 const SHARE: &str = "end_offset - start_offset - delivery_complete_count";
@@ -395,5 +395,101 @@ fn a_share_formula_reads_the_log_start_offset() {
         let finished = get("start_offset") + get("delivery_complete_count");
         let lag = get("end_offset") - finished.max(get("log_start_offset"));
         assert_eq!(get("reported_records"), lag, "{row:?}");
+    }
+}
+
+/// The mirror copies everything, but never flushes its offset.
+const DRAINED_MIRROR: &str = "title = 't'
+    duration = '3s'
+    brokers = 1
+    compare = 'kafka-4.4'
+    topic = [{ name = 'a', replicas = [1] }, { name = 'b', replicas = [1] }]
+    producer = [{ name = 'p', topic = 'a', arrivals = { rate = '10/s', until = '1s' } }]
+    mirror = [{ name = 'm', source = 'a', target = 'b' }]
+    rule = [{ name = 'mine', lag = 'end_offset - lro + 4' }]
+";
+
+#[test]
+fn an_expectation_chooses_its_formula() {
+    let lab = Lab::new();
+    let expectations = "expect = [
+        { that = 'default', holds = 'reported_lag_last == 0' },
+        { that = 'ticket', of = 'formula proposed-14112', holds = 'reported_lag_last == 0' },
+        { that = 'own', of = 'formula mine', holds = 'reported_lag_last == 5' },
+        { that = 'silent', of = 'formula flushed', holds = 'reported_lag_above_max == 0' },
+    ]";
+    lab.write("s.toml", format!("{DRAINED_MIRROR}{expectations}"));
+    let results = lab
+        .run_line("isrlab replay s.toml --no-files --format json")
+        .json();
+
+    for (name, status) in [
+        ("default", "held"),
+        ("ticket", "violated"),
+        ("own", "held"),
+        ("silent", "not-tested"),
+    ] {
+        assert_eq!(total(&results, name)["check"]["status"], status, "{name}");
+    }
+}
+
+#[test]
+fn a_formula_must_fit_the_readers_and_the_metric() {
+    let lab = Lab::new();
+    for (of, metric, message) in [
+        ("formula kip-1226", "reported_lag_max", "is not known here"),
+        ("formula flushed", "records_lost", "cannot be combined"),
+        ("topic a", "reported_lag_max", "a metric of formulas"),
+    ] {
+        let expectation = format!("{{ that = 'x', of = '{of}', holds = '{metric} == 0' }}");
+        lab.write(
+            "s.toml",
+            format!("{DRAINED_MIRROR}expect = [{expectation}]"),
+        );
+        lab.run_line("isrlab replay s.toml --no-files")
+            .code(2)
+            .err_has(message);
+    }
+}
+
+#[test]
+fn a_sweep_has_a_row_for_each_run_and_formula() {
+    let lab = Lab::new();
+    lab.write("s.toml", DRAINED_MIRROR);
+    lab.run_line("isrlab sweep s.toml --seeds 2 --out o");
+
+    let rows = lab.rows("o/formulas.csv");
+    let last_lags = |formula: &str| -> Vec<&str> {
+        rows.iter()
+            .filter(|row| row["formula"] == formula)
+            .map(|row| row["reported_lag_last"].as_str())
+            .collect()
+    };
+    assert_eq!(rows.len(), 2 * 6);
+    assert_eq!(last_lags("proposed-14112"), ["1", "1"]);
+    assert_eq!(last_lags("mine"), ["5", "5"]);
+    assert_eq!(lab.rows("o/summary.csv")[0]["reported_lag_last"], "0");
+}
+
+#[test]
+fn the_lag_of_a_mirror_passes_no_limit_for_a_share_group_without_one() {
+    // Share groups report a lag from Kafka 4.2 on.
+    let scenario = "
+        title = 't'
+        duration = '20s'
+        brokers = 1
+        topic = [{ name = 'a', replicas = [1] }, { name = 'b', replicas = [1] }]
+        producer = [{ name = 'p', topic = 'a', rate = '10/s' }]
+        mirror = [{ name = 'm', source = 'a', target = 'b' }]
+        share-group = [{ name = 'g', topic = 'a', share.auto.offset.reset = 'earliest' }]
+        expect = [{ that = 'the lag is small', holds = 'reported_lag_max < 50' }]
+    ";
+    let lab = Lab::new();
+    lab.write("s.toml", scenario);
+    for (profile, code) in [("kafka-4.1", 3), ("kafka-4.4", 0)] {
+        lab.run_line(&format!(
+            "isrlab replay s.toml --profile {profile} --strict --no-files"
+        ))
+        .code(code);
     }
 }

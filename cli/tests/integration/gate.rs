@@ -177,10 +177,7 @@ fn a_missed_period_leaves_each_shorter_upper_limit_untested() {
             "produce_latency_max_ms <= 15s && consumer_gap_ms_max <= 15s",
             0,
         ),
-        (
-            "produce_latency_min_ms <= 2s && produce_latency_max_ms >= 1ms",
-            0,
-        ),
+        ("produce_latency_max_ms >= 1ms", 0),
         ("records_failed == 0", 0),
     ] {
         let edits = [("produce_latency_max_ms <= 2s", condition), consumer];

@@ -42,8 +42,8 @@ fn followers_do_not_lag_behind_a_leader_that_lost_its_log() {
 #[test]
 fn a_share_group_reports_its_lag_while_the_producer_is_cut_off() {
     let cases = ["share-cut-alone.toml", "share-cut-bystander.toml"].map(metrics);
-    assert_eq!(cases[0]["share_lag_last"]["max"], 0.0);
-    for name in ["share_lag_last", "share_lag_max", "share_backlog_max"] {
+    assert_eq!(cases[0]["reported_lag_last"]["max"], 0.0);
+    for name in ["reported_lag_last", "reported_lag_max", "share_backlog_max"] {
         assert_eq!(cases[0][name], cases[1][name], "{name}");
     }
 }
@@ -51,8 +51,13 @@ fn a_share_group_reports_its_lag_while_the_producer_is_cut_off() {
 #[test]
 fn a_request_for_end_offsets_needs_only_the_link_of_its_mirror() {
     let highest = |cut| {
-        let case = format!("readers.toml --set fault.cut.from={cut} --set fault.cut.for=25s");
-        metric(&case, "mirror_lag_end_offsets_max")
+        let lab = lab();
+        lab.run_line(&format!(
+            "isrlab replay readers.toml --set fault.cut.from={cut} --set fault.cut.for=25s --out o"
+        ));
+        let rows = lab.rows("o/formulas.csv");
+        let row = rows.iter().find(|row| row["formula"] == "end-offsets");
+        row.unwrap()["reported_lag_max"].parse::<f64>().unwrap()
     };
     // The mirror copies nothing in both cases. It only notices that if it reaches the source.
     assert!(highest("m.producer") > 400.0);
@@ -131,7 +136,7 @@ fn a_total_lag_has_no_value_if_it_omits_a_backlog() {
         topic = [{ name = 't', replicas = [[1], [2]] }]
         producer = [{ name = 'p', partition = 'round-robin', rate = '20/s' }]
         share-group = [{ name = 'g', start = '1s', share.auto.offset.reset = 'earliest' }]
-        expect = [{ that = 'the lag is small', holds = 'share_lag_last < 1000' }]
+        expect = [{ that = 'the lag is small', holds = 'reported_lag_last < 1000' }]
         [[fault]]\nname = 'f'\nkind = 'crash'\nbroker = 2";
     // A partition that the group has never read has no start offset.
     for (at, code) in [("500ms", 3), ("10s", 0)] {

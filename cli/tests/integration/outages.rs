@@ -370,3 +370,15 @@ fn a_failed_record_waits_until_its_own_failure() {
     let wait_s = seconds(&results, "produce_wait_ms_max");
     assert!((120.0..121.0).contains(&wait_s), "{wait_s}");
 }
+
+#[test]
+fn a_record_each_second_misses_no_period() {
+    // The failover and the waits together last for more than 15 s. But a record waits from its first second on.
+    let scenario = "title = 't'\nduration = '120s'\nbrokers = 3\ncompare = 'kafka-4.4'\n\
+        settings = { min.insync.replicas = 2, broker.session.timeout.ms = 13500 }\n\
+        topic = [{ name = 'orders', partitions = 3, replication.factor = 3 }]\n\
+        producer = [{ name = 'app', rate = '3/s', partition = 'round-robin' }]\n\
+        fault = [{ name = 'crash', kind = 'crash', broker = 1, at = '10s', restart.after = '30s' }]\n\
+        expect = [{ that = 'limit', holds = 'unavailable_ms_max <= 15s' }]";
+    replay(scenario, "--seed 14").code(0);
+}

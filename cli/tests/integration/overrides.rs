@@ -311,3 +311,17 @@ fn a_range_may_have_negative_durations() {
     column.dedup();
     assert_eq!(column, ["producer.p.clock.offset_ms", "-1000", "0", "1000"]);
 }
+
+#[test]
+fn an_error_names_the_option_that_has_the_value() {
+    for (options, start) in [
+        ("--duration 120", "error: --duration: "),
+        ("--set duration=120", "error: --set: "),
+        ("--duration 1s --set seed=-1", "error: --set: "),
+    ] {
+        Lab::new()
+            .run_line(&format!("isrlab replay healthy --no-files {options}"))
+            .code(2)
+            .err_has(start);
+    }
+}

@@ -79,14 +79,24 @@ fn the_report_counts_the_runs_and_shows_only_observed_facts() {
         compared_run: 2,
         late_faults: late_controller().late_faults(),
         controller_resignations: 3,
-        comparison: vec![Row {
-            name: "election_first_ms after 7 s".into(),
-            real: "198".into(),
-            simulated: "500 to 2000".into(),
-            width: "75 %".into(),
-            agrees: true,
-            is_trivial: false,
-        }],
+        comparison: vec![
+            Row {
+                name: "election_first_ms after 7 s".into(),
+                real: "198".into(),
+                simulated: "500 to 2000".into(),
+                width: "75 %".into(),
+                agrees: true,
+                is_trivial: false,
+            },
+            Row {
+                name: "produce_wait_ms_max".into(),
+                real: "3011".into(),
+                simulated: "3000".into(),
+                width: "0 %".into(),
+                agrees: true,
+                is_trivial: false,
+            },
+        ],
         simulated: summary.history.violations.first().copied(),
         ..Reproduction::default()
     };
@@ -110,6 +120,7 @@ fn the_report_counts_the_runs_and_shows_only_observed_facts() {
         "The controller resigned 3 times after an exception.",
         "A violation occurred in 1 of 3 runs; 1 had no verdict. The table shows run-2.",
         "There the cause is forgotten-proposal.",
+        "slowest producer callback 3.011 s",
         "first election, from 7 s 198 ms 500 ms to 2 s 75 % yes",
     ] {
         assert!(text.contains(part) && !text.contains("unknown"), "{text}");

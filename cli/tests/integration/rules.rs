@@ -181,3 +181,29 @@ fn a_part_that_was_never_tested_is_listed_once() {
         "{text}"
     );
 }
+
+#[test]
+fn a_file_without_a_rule_is_refused() {
+    let lab = Lab::new();
+    for text in ["", "# Later.\nname = 'mine'"] {
+        lab.write("r.toml", text);
+        lab.run_line("isrlab replay healthy --rule r.toml --no-files")
+            .code(2)
+            .err_has("has no rule");
+    }
+}
+
+#[test]
+fn a_version_that_runs_only_without_the_rule_gets_a_note() {
+    let profiles = "--profile kafka-3.9 --profile kafka-4.4 --profile kafka-4.4+hybrid";
+    let line = format!("isrlab replay healthy --duration 10ms --rule hybrid {profiles} --no-files");
+    let got = Lab::new()
+        .run_line(&line)
+        .err_has("kafka-3.9 runs without --rule");
+    assert_eq!(
+        got.err.matches("runs without").count(),
+        1,
+        "{}",
+        got.shown()
+    );
+}

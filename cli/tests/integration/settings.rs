@@ -490,7 +490,8 @@ fn a_setting_takes_effect_or_is_named() {
         &lab,
         "replay own.toml --strict --no-files --properties min-isr-3.properties",
     )
-    .code(3);
+    .code(0)
+    .err_has("which has its own min.insync.replicas = 2");
     run("replay gate.toml --strict --properties min-isr-3.properties --set min.insync.replicas=2")
         .code(0);
     run(

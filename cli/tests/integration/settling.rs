@@ -1,6 +1,7 @@
 //! Runs settle, and one check says whether they were cut short.
 
 use crate::cases::{lab, metric, run, run_in};
+use crate::common::Lab;
 
 const CUT_SHORT: &str = "The run was cut short";
 
@@ -190,6 +191,40 @@ fn the_move_of_one_partition_is_an_operation() {
     let time = metric("replay single-move.toml", "operation_ms");
     assert!(time > 109e3, "{time}");
     run("replay single-move.toml").code(1);
+}
+
+#[test]
+fn a_reassignment_that_copies_nothing_takes_no_time() {
+    let lab = Lab::new();
+    for replicas in ["[1, 3]", "[2, 1, 3]"] {
+        let scenario = format!(
+            "title = 't'\nduration = '10s'\nbrokers = 3\n\
+             topic = [{{ name = 't', replicas = [1, 2, 3] }}]\n\
+             producer = [{{ name = 'p', rate = '5/s' }}]\n\
+             fault = [{{ name = 'f', kind = 'reassignment', replicas = {replicas}, at = '2s' }}]\n\
+             expect = [{{ that = 'limit', holds = 'operation_ms <= 1s' }}]"
+        );
+        lab.write("s.toml", scenario);
+        run_in(&lab, "replay s.toml --strict --no-files").code(0);
+    }
+}
+
+#[test]
+fn a_consumer_that_is_behind_when_the_load_ends_is_a_warning() {
+    let lab = Lab::new();
+    let scenario = "title = 't'\nduration = '20s'\nbrokers = 3\n\
+        topic = [{ name = 't', replicas = [1, 2, 3] }]\n\
+        producer = [{ name = 'p', arrivals = { kind = 'recorded', times = ['1s'], records = [580] }, batch.size = 1000000 }]\n\
+        consumer = [{ name = 'c', rate = '20/s' }]";
+    lab.write("s.toml", scenario);
+
+    // The burst takes 29 s. In the first 3 s of those, no record is overdue.
+    run_in(&lab, "replay s.toml --strict --no-files")
+        .code(0)
+        .out_has("! A consumer was behind for 2");
+    run_in(&lab, "replay s.toml --strict --no-files --duration 40s")
+        .code(0)
+        .out_has("✓");
 }
 
 #[test]

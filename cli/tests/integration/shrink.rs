@@ -322,7 +322,7 @@ fn only_the_offset_reset_that_matters_stays() {
         topic = [{ name = 'a', replicas = [1] }]
         producer = [{ name = 'p', rate = '1/s' }]
         share-group = [{ name = 's', alter.at = ['5s', '10s', '15s'], alter.to = [0, 100, 3] }]
-        expect = [{ that = 'the lag is never negative', holds = 'share_lag_min >= 0' }]",
+        expect = [{ that = 'the lag is never negative', holds = 'reported_lag_min >= 0' }]",
     );
     assert_eq!(shrunk.scenario.file().share_groups[0].alter_to, [100]);
 }

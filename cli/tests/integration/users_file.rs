@@ -155,6 +155,15 @@ fn a_pass_says_how_weak_it_is() {
 }
 
 #[test]
+fn a_sweep_without_expectations_does_not_explain_a_pass() {
+    let lab = Lab::new();
+    lab.write("s.toml", SMALL);
+    run_in(&lab, "sweep s.toml --seeds 2 --no-files")
+        .code(0)
+        .out_lacks("A pass means");
+}
+
+#[test]
 fn the_evidence_of_several_seeds_is_closest_to_the_limit() {
     for (holds, end) in [
         ("records_appended <= 999", "max"),
@@ -221,8 +230,6 @@ fn a_setting_at_its_default_changes_no_verdict() {
             "zookeeper.session.timeout.ms=18000",
             "zookeeper.session.timeout.ms=6000",
         ),
-        ("own", "min.insync.replicas=1", "min.insync.replicas=3"),
-        ("own", "log.retention.hours=168", "log.retention.hours=1"),
         ("own", "request.timeout.ms=30000", "request.timeout.ms=9000"),
     ] {
         let command =
@@ -232,6 +239,13 @@ fn a_setting_at_its_default_changes_no_verdict() {
         lab.write("p", format!("{other}\ncompression.type=producer"));
         run_in(&lab, &command).code(3).out_has("is not used");
     }
+
+    // A topic may override the defaults of its brokers.
+    lab.write("p", "min.insync.replicas=3\nlog.retention.hours=1");
+    let command = "replay own.toml --profile kafka-4.4 --strict --no-files --properties p";
+    run_in(&lab, command)
+        .code(0)
+        .err_has("which has its own retention.ms");
 }
 
 #[test]

@@ -558,6 +558,8 @@ impl History {
                     })
                 }
                 LogEvent::FetchesFrom(name, leader) => history.fetch_from(name, *leader, entry),
+                LogEvent::LeaderUnavailable(name) if deleting.contains(&name.topic) => {}
+                LogEvent::LeaderUnavailable(name) => history.lose_leader(name, entry),
                 LogEvent::Refusal(..) | LogEvent::Truncation(..) | LogEvent::QuorumLeader(..) => {}
             }
         }
@@ -779,6 +781,24 @@ impl History {
             && entry.time_ms - partition.cursor.changed_ms <= SAME_EVENT_MS;
         if has_other_leader && !may_be_late && !partition.is_deleted {
             self.set_leader(index, leader, &State::default(), entry);
+        }
+    }
+
+    /// Applies a line in which a broker learns that a partition has no leader.
+    ///
+    /// The line has no leader epoch, and may be late. So it does not count soon after an election has ended an outage.
+    fn lose_leader(&mut self, name: &Name, entry: &Entry) {
+        let state = State::default();
+        let index = self.find_or_add_partition(name, &state, entry);
+
+        let last_election = self.partitions[index].cursor.last_election;
+        let may_be_late = last_election.is_some_and(|last| {
+            let election = &self.elections[last];
+            let age_ms = entry.time_ms - election.time_ms.unwrap_or(entry.time_ms);
+            election.from == Some(NO_LEADER) && age_ms <= SAME_EVENT_MS
+        });
+        if !may_be_late {
+            self.set_leader(index, NO_LEADER, &state, entry);
         }
     }
 

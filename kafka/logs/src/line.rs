@@ -25,6 +25,8 @@ pub(crate) enum LogEvent {
     Truncation(Name, TruncationLine),
     /// A follower begins to fetch the partition from the broker with this id.
     FetchesFrom(Name, i32),
+    /// A broker learns from a ZooKeeper controller that the partition has no leader.
+    LeaderUnavailable(Name),
     /// The broker with this id starts, stops, or is fenced or unfenced.
     Broker(i32, BrokerChangeKind),
     /// The version of Kafka, such as `3.9.1`.
@@ -296,6 +298,11 @@ pub(crate) fn role_change(line: &str) -> Option<Vec<LogEvent>> {
         ..State::default()
     };
     state_in(line, state)
+}
+
+/// A broker cannot become a follower, because the partition has no leader.
+pub(crate) fn leader_unavailable(line: &str) -> Option<Vec<LogEvent>> {
+    Some(vec![LogEvent::LeaderUnavailable(named_partition(line)?)])
 }
 
 /// A follower adds partitions to its fetchers.

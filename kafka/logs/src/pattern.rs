@@ -30,6 +30,7 @@ const EVENTS: &[(&str, Parser)] = &[
     (" starts at Leader Epoch ", line::role_change),
     ("since it is already the leader with", line::same_role),
     ("since it is already a follower with", line::same_role),
+    ("new leader -1 is unavailable", line::leader_unavailable),
     // Truncations and fetchers. The last row only shows which broker writes the file.
     ("Truncating partition ", line::fetcher_truncates),
     ("] Truncating to offset ", line::log_truncates),

@@ -342,11 +342,15 @@ impl Driver<'_, '_> {
                 return Ok(());
             }
             Command::CancelReassignment(partition) => command("cancel", partition, &[]),
-            Command::Elect(partition, ManualElection::Preferred) => {
-                command("elect-preferred", partition, &[])
-            }
-            Command::Elect(partition, ManualElection::Unclean) => {
-                command("elect-unclean", partition, &[])
+            Command::Elect(ref partitions, how) => {
+                let action = match how {
+                    ManualElection::Preferred => "elect-preferred",
+                    ManualElection::Unclean => "elect-unclean",
+                };
+                for &partition in partitions {
+                    self.clients.command(&command(action, partition, &[]))?;
+                }
+                return Ok(());
             }
             // Every command names a partition, but this one only uses its topic.
             Command::SetMinIsr(topic, value) => command("set-min-isr", (topic, 0), &[value as i32]),

@@ -5,7 +5,7 @@
 //! the real cluster had the same event by then.
 
 use isrlab_logs::{Author, Logs, number_after, parse_time};
-use isrlab_sim::spec::FaultTrigger;
+use isrlab_sim::spec::{Command, Effect, FaultTrigger};
 
 use crate::Plan;
 use crate::driver::Applied;
@@ -70,9 +70,14 @@ pub(crate) fn results(
                     && start.subject.is_none_or(|id| id == event.subject)
             };
             // A response has the index of its fault as its number, and the errors as its detail.
-            let mut responses = seen.clients.events("admin");
-            let error = responses
-                .find(|response| response.number == index as i64 && !response.detail.is_empty());
+            let responses = seen.clients.events("admin");
+            let (successes, errors): (Vec<_>, Vec<_>) = responses
+                .filter(|response| response.number == index as i64)
+                .partition(|response| response.detail.is_empty());
+            // Most partitions of a topic may need no election, so one success is enough.
+            let is_election = matches!(fault.effect, Effect::Admin(Command::Elect(..)));
+            let has_elected = is_election && !successes.is_empty();
+            let error = errors.first().filter(|_| !has_elected);
 
             let status = match (&trigger_events, error) {
                 (Some(events), _) if !events.iter().any(is_trigger) => FaultStatus::NotTriggered,

@@ -1,8 +1,10 @@
-//! The violations that nobody promises to avoid: the list in `models/expected/excuses.csv`.
+//! The known violations: the list in `models/expected/excuses.csv`.
 //!
 //! For example, no broker keeps its timestamps in order if its clock steps back. A listed violation is *excused*: it
 //! has the mark `!`, and does not fail the check unless the user names its guarantee. No search adds to the list, so
 //! a new bug cannot excuse itself.
+//!
+//! The rows on lags are our findings about the recommended formulas. So another formula fails only where it is worse.
 
 use std::sync::LazyLock;
 
@@ -23,7 +25,7 @@ struct Excuse {
     condition: Option<String>,
     /// The names of the guarantees, separated by spaces.
     properties: String,
-    /// A few words on why they are not promised.
+    /// A few words on why they are violated.
     reason: String,
 }
 
@@ -51,7 +53,7 @@ impl Excuse {
     }
 }
 
-/// Returns why `property` is not promised in this situation; `None` if it is.
+/// Returns why `property` is known to be violated in this situation; `None` if it is not listed.
 pub(super) fn reason(situation: Situation<'_>, property: &str) -> Option<&'static str> {
     EXCUSES
         .iter()

@@ -15,7 +15,7 @@
 //! | the violation is | meaning                                          | mark |
 //! |------------------|--------------------------------------------------|------|
 //! | *expected*       | a survey finds it as `models/expected` stores it | ✗    |
-//! | *excused*        | nobody promises to avoid it: see `excuses.rs`    | !    |
+//! | *excused*        | it is listed as known: see `excuses.rs`          | !    |
 //! | *allowed*        | the settings or `--allow` permit it              | !    |
 //!
 //! A *survey* is a check without a selection. For example, `weak-isr` has a stored violation under `truncate-to-hw`.
@@ -160,7 +160,7 @@ pub struct Cell {
     pub counterexample_states: Option<usize>,
     /// How the result compares with the expected one.
     pub comparison: Comparison,
-    /// Why nobody promises to avoid this violation, if it is excused.
+    /// The listed reason for this violation, if it is excused.
     pub excuse: Option<&'static str>,
     /// Whether a survey expects this violation. It is set once all searches have ended.
     #[serde(skip)]
@@ -554,7 +554,7 @@ impl Results {
         };
         let statement = &self.property(cell).statement;
         let violated = match cell.excuse {
-            Some(reason) => format!("{statement} (not promised: {reason})"),
+            Some(reason) => format!("{statement} (known violation: {reason})"),
             None => statement.clone(),
         };
         let (status, evidence) = match cell.verdict {

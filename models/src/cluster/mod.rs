@@ -67,7 +67,7 @@ pub(crate) static CHECK: ModelFamily = ModelFamily {
         Parameter::names(
             "search",
             || SEARCHES.iter().map(|search| search.name).collect(),
-            "Take the profile and limits of this default search; repeatable. Other options change them",
+            "Take the profile and limits of this default search, such as cleared-elr; repeatable. Other options change them. An unknown name lists all",
         ),
         Parameter::flag(
             "all",
@@ -77,13 +77,13 @@ pub(crate) static CHECK: ModelFamily = ModelFamily {
         Parameter::names(
             "profile",
             || Profile::all().map(|profile| profile.base_name()).collect(),
-            "Check this profile or release, such as kafka-3.9.1; repeatable [default: the latest]",
+            "Check this profile or release, such as kafka-3.9.1 (see `isrlab list --profiles`); repeatable [default: the latest]",
         )
         .covering(|profile| Some(profile.base_name())),
         Parameter::names(
             "defect",
             || Defect::NAMES.to_vec(),
-            "Add this known bug; repeatable",
+            "Add this known bug (see `isrlab list --profiles`); repeatable",
         ),
         Parameter::names(
             "fixed",

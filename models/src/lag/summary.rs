@@ -185,16 +185,18 @@ fn verdicts(results: &Results) -> Vec<String> {
             continue;
         }
 
-        passes.push(if let Some(allowed) = violated(&|cell| cell.excuse.is_none()) {
-            format!("Violated by {name}, but allowed: {allowed}.")
-        } else if violated(&|_| true).is_none() {
-            format!("{name} violates no guarantee, within the limits of the search.")
-        } else {
-            format!(
-                "{name} violates guarantees only after faults under which they are not promised (!). \
+        passes.push(
+            if let Some(allowed) = violated(&|cell| cell.excuse.is_none()) {
+                format!("Violated by {name}, but allowed: {allowed}.")
+            } else if violated(&|_| true).is_none() {
+                format!("{name} violates no guarantee, within the limits of the search.")
+            } else {
+                format!(
+                    "{name} has only the violations that we found in the recommended formula (!). \
                  The search has few records; --records N tries more."
-            )
-        });
+                )
+            },
+        );
     }
     [failures, passes].concat()
 }

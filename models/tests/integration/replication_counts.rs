@@ -4,7 +4,9 @@
 //! The specification is <https://github.com/hachikuji/kafka-specification> at d68782b5772f93e2ef01f8a9ff68bbd9370f6b7f.
 //! Results are in the order of its modules `KafkaTruncateToHighWatermark`, `Kip101`, `Kip279`, `Kip320FirstTry` and `Kip320`.
 //! The constants are the size of `Replicas` (R), `LogSize` (L), `MaxRecords` and `MaxLeaderEpoch` (E).
-//! `docs/findings/replication.md` shows how to run TLC.
+//! To repeat a count, run `java -cp tla2tools.jar tlc2.TLC -deadlock Kip320` with a `Kip320.cfg` such as
+//! `INIT Init NEXT Next CONSTANTS Replicas = {a, b} LogSize = 2 MaxRecords = 2 MaxLeaderEpoch = 1`.
+//! It must have no symmetry or invariants.
 
 use isrlab_checker::{Limits, Report, check};
 use isrlab_models::replication::{Constants, History, Replication, ReplicationProfile};

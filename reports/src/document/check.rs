@@ -481,7 +481,7 @@ fn result_table(check: &Results, view: &CheckView) -> Block {
         .text("result", |result| {
             let mut text = describe(result);
             if let Some(reason) = result.excuse {
-                text += &format!("; not promised: {reason}");
+                text += &format!("; known violation: {reason}");
             }
             if result.comparison.is_changed() {
                 text += &format!("; {}", result.comparison);

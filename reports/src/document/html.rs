@@ -80,9 +80,9 @@ impl Verdict {
     /// Renders the verdict as an HTML fragment.
     pub fn markup(&self) -> Markup {
         html! { div class={ "verdict " (self.mark.css_class()) } {
-            p.headline { (self.mark) " " span { (self.headline) } }
+            p.headline { (self.mark) " " span { (inline(&self.headline)) } }
             @if !self.remarks.is_empty() {
-                ul { @for remark in &self.remarks { li { (remark) } } }
+                ul { @for remark in &self.remarks { li { (inline(remark)) } } }
             }
         } }
     }
@@ -218,8 +218,8 @@ impl Render for Mark {
 impl Render for Block {
     fn render(&self) -> Markup {
         html! { @match self {
-            Block::Text(text) => p { (text) },
-            Block::Note(text) => p.hint { (text) },
+            Block::Text(text) => p { (inline(text)) },
+            Block::Note(text) => p.hint { (inline(text)) },
             Block::Table(table) => (table),
             Block::Items(items) => ul.items { @for item in items { (item) } },
             Block::Rendered(_, markup) => (markup),
@@ -228,6 +228,40 @@ impl Render for Block {
             Block::Verbose(blocks) => { @for block in blocks { (block) } },
             Block::Brief(_) => {},
         } }
+    }
+}
+
+/// Renders text with Markdown's marks for code and emphasis. A mark without a partner stays.
+pub(super) fn inline(text: &str) -> Markup {
+    let pieces = text.split('`').collect_vec();
+    let pairs = pieces.iter().copied().tuples::<(_, _)>();
+    if pieces.len().is_multiple_of(2) {
+        return html! { (text) };
+    }
+
+    html! {
+        @for (before, inside) in pairs { (emphasized(before)) code { (inside) } }
+        (emphasized(pieces[pieces.len() - 1]))
+    }
+}
+
+/// Renders words between stars in italics. The stars of `2 * 3` and `a*b*c` stay.
+fn emphasized(text: &str) -> Markup {
+    let pieces = text.split('*').collect_vec();
+    let pairs = || pieces.iter().copied().tuples::<(_, _)>();
+    let is_emphasis = |(before, inside): (&str, &str)| {
+        let starts_word = before.is_empty() || before.ends_with(char::is_whitespace);
+        starts_word
+            && inside.starts_with(char::is_alphabetic)
+            && !inside.ends_with(char::is_whitespace)
+    };
+    if pieces.len().is_multiple_of(2) || !pairs().all(is_emphasis) {
+        return html! { (text) };
+    }
+
+    html! {
+        @for (before, inside) in pairs() { (before) em { (inside) } }
+        (pieces[pieces.len() - 1])
     }
 }
 
@@ -242,8 +276,8 @@ pub(super) fn command_line(label: &str, command: &str) -> Markup {
 impl Render for Item {
     fn render(&self) -> Markup {
         html! { li {
-            p.item { (self.mark) " " (self.text) }
-            @for detail in &self.details { p.detail { (detail) } }
+            p.item { (self.mark) " " (inline(&self.text)) }
+            @for detail in &self.details { p.detail { (inline(detail)) } }
             @if let Some(command) = &self.command { (command_line("Repeat it:", command)) }
         } }
     }
@@ -281,7 +315,7 @@ impl Render for Table {
             table class=(self.css_class()) {
                 caption.visually-hidden { (self.caption) }
                 thead { tr { @for column in &self.columns {
-                    @let tooltip = (!column.help.is_empty()).then_some(&column.help);
+                    @let tooltip = (!column.help.is_empty()).then(|| column.help.replace('`', ""));
                     th scope="col" class=[column.is_number.then_some("num")] title=[tooltip] { (column.title) }
                 } } }
                 tbody { @for row in 0..self.row_count() { tr { @for column in &self.columns {
@@ -298,7 +332,7 @@ impl Render for Cell {
         html! {
             @if let Some(mark) = self.mark { (mark) }
             (self.text)
-            @if !self.subtext.is_empty() { small { (self.subtext) } }
+            @if !self.subtext.is_empty() { small { (inline(&self.subtext)) } }
         }
     }
 }
@@ -307,6 +341,15 @@ impl Render for Cell {
 mod tests {
     use super::super::TableBuilder;
     use super::*;
+
+    #[test]
+    fn only_pairs_of_marks_are_rendered() {
+        let marked = inline("the *last* `a*<b>*` fetch").into_string();
+        assert_eq!(marked, "the <em>last</em> <code>a*&lt;b&gt;*</code> fetch");
+        for text in ["2 * 3 * 4", "a*b*c", "one ` mark", "*.log"] {
+            assert_eq!(inline(text).into_string(), text);
+        }
+    }
 
     #[test]
     fn names_are_escaped() {

@@ -322,7 +322,7 @@ impl<'a> View<'a> {
         let offline = elections
             .iter()
             .filter(|election| election.to == Some(NO_LEADER))
-            .unique_by(|election| election.partition);
+            .unique_by(|election| &self.logs.history.partitions[election.partition].name);
 
         let remarks = [
             count_remark(
@@ -361,8 +361,12 @@ impl<'a> View<'a> {
             .flat_map(|change| change.replicas());
         let unmatched = partitions
             .iter()
-            .filter(|partition| partition.unmatched_updates > 0);
-        let replaced = partitions.iter().filter(|partition| partition.is_replaced);
+            .filter(|partition| partition.unmatched_updates > 0)
+            .unique_by(|partition| &partition.name);
+        let replaced = partitions
+            .iter()
+            .filter(|partition| partition.is_replaced)
+            .unique_by(|partition| &partition.name);
 
         let remarks = [
             count_remark(

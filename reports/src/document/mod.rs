@@ -218,7 +218,7 @@ impl Block {
             .map(|(name, value)| text::wrap(&format!("{name}: {value}"), 2, 4));
         let markup = html! {
             @if !pairs.is_empty() {
-                dl.facts { @for (name, value) in &pairs { dt { (name) } dd { (value) } } }
+                dl.facts { @for (name, value) in &pairs { dt { (name) } dd { (html::inline(value)) } } }
             }
         };
         Block::Rendered(lines.collect(), markup)
@@ -260,7 +260,7 @@ impl Block {
                 return block(chunk[0].to_owned());
             }
             let lines = chunk.iter().map(|entry| text::wrap(entry, 0, 2));
-            let markup = html! { ul { @for entry in chunk { li { (entry["- ".len()..]) } } } };
+            let markup = html! { ul { @for entry in chunk { li { (html::inline(&entry["- ".len()..])) } } } };
             Block::Rendered(lines.collect(), markup)
         });
         blocks.collect()

@@ -58,6 +58,24 @@ pub(crate) fn figure(details: &Details) -> Option<Figure> {
     Some(figure)
 }
 
+/// Builds a row with the backlog of the first reader, and the lag that its recommended formula reports.
+/// Returns `None` if the run has no reader.
+pub(super) fn first_reader(run: &RunDetails) -> Option<Row> {
+    let lag = run.log.series.lags.first()?;
+    let mut lines = rows(lag, run)?.into_iter().next()?.series.into_iter();
+
+    let backlog = Series {
+        name: format!("backlog of {}", lag.actor),
+        ..lines.next()?
+    };
+    let reported = lines.next().map(|line| Series {
+        name: format!("lag ({})", line.name),
+        colour: BLUE.into(),
+        ..line
+    });
+    Some(Row::new("", Scale::Count, chain!([backlog], reported)))
+}
+
 /// Returns the formulas to draw. The recommended one is first, so its solid line is below the others.
 fn drawn(reader: &ReaderSummary) -> impl Iterator<Item = &(Formula, LagCounts)> {
     let main = reader

@@ -271,6 +271,8 @@ impl ClusterState {
 }
 
 /// Builds the strip behind the playground's time slider: each profile's throughput, and the state of its cluster.
+///
+/// With a mirror or a share group, the lag in the last run replaces the throughput.
 pub fn slider(details: &Details) -> Figure {
     let mut runs = Vec::new();
     let mut series = Vec::new();
@@ -287,17 +289,18 @@ pub fn slider(details: &Details) -> Figure {
         height: lanes.height.min(SLIDER_LANES_HEIGHT_MAX),
         ..lanes
     };
-    let rates = Row {
+    let lag = details.runs.last().and_then(super::lag::first_reader);
+    let lines = Row {
         title: String::new(),
         note: String::new(),
         height: SLIDER_HEIGHT - lanes.height,
-        ..throughput(&runs, SLIDER_RATE_CAP)
+        ..lag.unwrap_or_else(|| throughput(&runs, SLIDER_RATE_CAP))
     };
 
     Figure {
         x_range: (0.0, ms(replay::duration_ns(details))),
         panels: vec![Panel {
-            rows: vec![rates, lanes],
+            rows: vec![lines, lanes],
             ..Panel::default()
         }],
         ..Figure::default()

@@ -19,7 +19,10 @@ pub(crate) fn describe_fault(
     use FaultKind::*;
     let subject = brokers(fault, broker);
     let topic = fault.topic.as_ref().unwrap_or(&followed.topic);
-    let partition = format!("{topic}-{}", fault.partition.unwrap_or(0));
+    let partition = match (fault.kind, fault.partition) {
+        (PreferredElection | UncleanElection, None) => format!("each partition of {topic}"),
+        (_, number) => format!("{topic}-{}", number.unwrap_or(0)),
+    };
 
     // Only the clauses that depend on other keys are here.
     let action = match fault.kind {

@@ -5,7 +5,7 @@
 //! 1. During a run, [`EventFiles`] writes its rows to files of its own, without headers. They are in the folder of the
 //!    *parts*, which are the saved runs from which an interrupted command resumes.
 //! 2. [`RunTables`] gets the finished runs in the order of the plan, and appends their files to the tables.
-//!    It also writes `summary.csv`, `producers.csv` and `cells.csv`.
+//!    It also writes `summary.csv`, `producers.csv`, `formulas.csv` and `cells.csv`.
 
 use std::borrow::Cow;
 use std::cell::OnceCell;
@@ -18,6 +18,7 @@ use isrlab_runner::folder::{AtomicFile, Folder, checksum, open_member};
 use isrlab_runner::{Cell, CellResult, Parts, Results, RunError, RunRecord, Statistic};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{Event, Interest, Observer};
+use isrlab_sim::summary::metric::Component;
 use itertools::Itertools;
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -26,7 +27,7 @@ use super::events::EventRow;
 use super::format::{Column, Digits, Millis, Place, Table, writer};
 use super::plan::{Identity, RowScope, identity_columns, omitted_columns};
 use super::results::{
-    CellRow, CheckRow, DifferenceRow, Distribution, MapRow, ProducerRow, SummaryRow,
+    CellRow, CheckRow, DifferenceRow, Distribution, FormulaRow, MapRow, ProducerRow, SummaryRow,
 };
 use super::run::{IsrRow, Rows, tables, write_change, write_end, write_event};
 use crate::grid::{Estimate, Grid, Region};
@@ -222,6 +223,8 @@ pub struct RunTables<'a> {
     summary: CsvFile,
     /// `producers.csv`; `None` for runs on real brokers.
     producers: Option<CsvFile>,
+    /// `formulas.csv`; `None` without a mirror or share group, and for runs on real brokers.
+    formulas: Option<CsvFile>,
     /// `cells.csv`; `None` in a replay of one seed.
     cells: Option<CsvFile>,
     /// The number of the cell whose runs are being added.
@@ -248,10 +251,20 @@ impl<'a> RunTables<'a> {
             &ProducerRow::table(),
             RowScope::Run,
         )?);
+
+        let corners = identity.plan.corner_cells();
+        if corners
+            .iter()
+            .any(|cell| Component::Formulas.is_in(&cell.spec))
+        {
+            let table = FormulaRow::table();
+            let file = CsvFile::with_header(folder, identity, &table, RowScope::Run)?;
+            tables.formulas = Some(file);
+        }
         Ok(tables)
     }
 
-    /// Like [`Self::create`], for runs on real brokers, which have no results for single producers.
+    /// Like [`Self::create`], for runs on real brokers, which have no results for single producers or formulas.
     ///
     /// # Errors
     /// If a file cannot be written.
@@ -292,6 +305,7 @@ impl<'a> RunTables<'a> {
             omitted,
             summary,
             producers: None,
+            formulas: None,
             cells,
             current_cell: 0,
             current_metrics: BTreeMap::new(),
@@ -311,6 +325,11 @@ impl<'a> RunTables<'a> {
         if let Some(file) = &mut self.producers {
             for producer in &record.producers {
                 file.push((&identity, ProducerRow::new(producer)))?;
+            }
+        }
+        if let Some(file) = &mut self.formulas {
+            for formula in &record.formulas {
+                file.push((&identity, FormulaRow::new(formula)))?;
             }
         }
 
@@ -356,6 +375,7 @@ impl<'a> RunTables<'a> {
         [self.summary]
             .into_iter()
             .chain(self.producers)
+            .chain(self.formulas)
             .chain(self.cells)
             .try_for_each(|file| file.into_file()?.commit())
     }

@@ -10,7 +10,9 @@ use itertools::Itertools;
 
 use super::events::kinds;
 use super::format::Table;
-use super::results::{CellRow, CheckRow, DifferenceRow, MapRow, ProducerRow, SummaryRow};
+use super::results::{
+    CellRow, CheckRow, DifferenceRow, FormulaRow, MapRow, ProducerRow, SummaryRow,
+};
 use super::run::tables;
 
 const INTRODUCTION: &str = "\
@@ -21,7 +23,7 @@ const INTRODUCTION: &str = "\
 isrlab writes its results as CSV files. Start with `summary.csv`, which has one row of [metrics](#metrics) for each run.
 To plot a run over time, use `overview.csv` for the cluster, or `timeline.csv` for each replica.
 
-`isrlab replay` writes the tables that apply to its scenario. `sweep` writes `summary.csv`, `producers.csv`, `checks.csv`, `cells.csv`, `differences.csv` and `map.csv`, and `fuzz` only `checks.csv`.
+`isrlab replay` writes the tables that apply to its scenario. `sweep` writes `summary.csv`, `producers.csv`, `formulas.csv`, `checks.csv`, `cells.csv`, `differences.csv` and `map.csv`, and `fuzz` only `checks.csv`.
 They follow RFC 4180. Times are virtual, lists look like `1;2;3`, and an unknown value is empty.
 A text that a spreadsheet would run as a formula gets an apostrophe before it.
 
@@ -50,7 +52,7 @@ A metric is one number about a run. You can plot it in a sweep, or limit it in a
 
 Each metric is read either at `duration`, when the load stops, or after the cluster has [settled](verdicts.md#runs-settle). \"The end\" means that time.
 The time of something that never happened has no value.
-`mirror_lag_FORMULA_*` is the lag that one of [the formulas](../findings/lag.md) reports. `share_lag_*` follows `kip-1226` unless it names a formula, and `own_lag_*` combines [your own formulas](../guides/own-formula.md). Records in flight do not count as being behind.
+`reported_lag_*` follows [the recommended formula](../findings/lag.md) of each mirror and share group. An expectation chooses another with `of = \"formula NAME\"`. Records in flight do not count as being behind.
 ";
 
 const EVENTS_INTRODUCTION: &str = "
@@ -82,6 +84,7 @@ pub fn output_reference() -> String {
     let results = [
         Table::of::<SummaryRow>(),
         ProducerRow::table(),
+        FormulaRow::table(),
         Table::of::<CheckRow<'_>>(),
         Table::of::<DifferenceRow>(),
         Table::of::<MapRow>(),

@@ -5,7 +5,8 @@
 
 use isrlab_runner::estimates::{Moments, Quantiles};
 use isrlab_runner::{
-    CheckKind, CheckTotal, Comparison, Outcome, ProducerRecord, RunRecord, Statistic, Status,
+    CheckKind, CheckTotal, Comparison, FormulaRecord, Outcome, ProducerRecord, RunRecord,
+    Statistic, Status,
 };
 use isrlab_sim::summary::{METRICS, MetricValue, Subset};
 use schemars::JsonSchema;
@@ -95,6 +96,38 @@ impl ProducerRow {
         ProducerRow {
             producer: text_field(&record.name),
             topic: record.topic.as_deref().map(text_field),
+            metrics: record
+                .metrics
+                .iter()
+                .map(|value| value.map(metric_field))
+                .collect(),
+        }
+    }
+}
+
+/// One row is one [formula for the lag](../findings/lag.md) in one run.
+#[derive(Serialize, JsonSchema)]
+#[schemars(rename = "formulas")]
+pub(crate) struct FormulaRow {
+    /// Its name.
+    formula: String,
+    #[schemars(skip)]
+    metrics: Vec<Option<String>>,
+}
+
+impl FormulaRow {
+    /// Returns the definition of `formulas.csv`, with the metrics of a reported lag.
+    pub(crate) fn table() -> Table {
+        let doc = "Its [metrics](#metrics).";
+        let columns = Subset::formula_metrics().map(|metric| Column::new(metric.name, doc));
+        let mut table = Table::of::<Self>();
+        table.columns.extend(columns);
+        table
+    }
+
+    pub(crate) fn new(record: &FormulaRecord) -> Self {
+        FormulaRow {
+            formula: text_field(&record.name),
             metrics: record
                 .metrics
                 .iter()

@@ -61,7 +61,7 @@ fn a_move_that_fills_a_card_names_it_and_the_other_topic() {
     let parts = [
         "network of broker",
         "was full for 2",
-        "in sync after 2",
+        "out of sync for 2",
         "writes to live waited",
     ];
     assert_has(&document.verbose_text(), &parts);

@@ -317,10 +317,8 @@ pub(crate) fn violating(property: Property) -> RunSummary {
 pub(crate) fn summary() -> RunSummary {
     let latency = LatencyQuantiles {
         count: 2,
-        min_ns: 1_234_567,
         mean_ns: 1_617_284,
         p50_ns: 1_234_567,
-        p90_ns: 2_000_000,
         p99_ns: 2_000_000,
         p999_ns: 2_000_000,
         max_ns: 2_000_000,
@@ -342,7 +340,6 @@ pub(crate) fn summary() -> RunSummary {
         bytes_appended: 200_000,
         records_acked: 2_000,
         fetches: 5_000,
-        fetches_delayed: 10,
         history: Findings {
             producers: vec![isrlab_sim::history::ProducerFindings {
                 records: isrlab_sim::history::RecordCounts {
@@ -358,6 +355,7 @@ pub(crate) fn summary() -> RunSummary {
         },
         exercised: Exercised {
             has_throttle: false,
+            has_reassigned: false,
             faults: vec![("broker 3 paused".to_owned(), 0)],
             isr_checks: 3,
             join_attempts: 1,

@@ -23,6 +23,16 @@ fn the_library_scenario_reads_as_recorded() {
 }
 
 #[test]
+fn the_page_explains_the_scenario_before_its_results() {
+    let about = "about = 'The *old* rule is `pre-4485`.'";
+    let text = about.to_owned() + &crate::common::DEMO.replace("30s", "1s");
+    let plan = crate::common::plan_of(&text, "demo", &["pre-4485"], 1);
+    let page = run(&plan).document.page();
+    let (top, _) = page.split_once("id=\"results\"").unwrap();
+    assert!(top.contains("The <em>old</em> rule is <code>pre-4485</code>."));
+}
+
+#[test]
 fn many_seeds_read_as_recorded() {
     let report = run(&plan(&["pre-4485", "kafka-2.5"], 3));
     assert_data_eq!(

@@ -114,6 +114,7 @@ fn each_case_has_its_facts() {
             "",
             "1 partition was created again",
         ),
+        ("created-three-times", "", "1 partition was created again"),
         (
             "failure-dropped-second-timeout",
             "fenced:2 unfenced:2 fenced:2",
@@ -125,6 +126,11 @@ fn each_case_has_its_facts() {
             "leader-does-not-take-over",
             "",
             "35× INFO, 09:00:01.000 to 09:00:35.000",
+        ),
+        (
+            "leader-unavailable",
+            "?>-1 ?>-1 started:1",
+            "2 partitions had no leader",
         ),
         ("log-dir-broker-only", "", "No space left on device"),
         (
@@ -185,6 +191,16 @@ fn each_case_has_its_facts() {
         assert_eq!(facts(&logs), expected, "{name}");
         assert_shows(&logs, &[part, "Not understood: 0 of"]);
     }
+}
+
+#[test]
+fn a_late_line_about_a_missing_leader_starts_no_second_outage() {
+    let unavailable = "ERROR [Broker id=1] Received LeaderAndIsrRequest for partition t-0 but cannot become \
+                       follower since the new leader -1 is unavailable.";
+    let elected = "INFO [Controller id=1 epoch=1] Changed partition t-0 from OfflinePartition to OnlinePartition \
+                   with state LeaderAndIsr(leader=2, leaderEpoch=2, isr=List(2), zkVersion=2)";
+    let logs = read_lines(&[unavailable, elected, unavailable]);
+    assert_eq!(facts(&logs), "?>-1 -1>2");
 }
 
 #[test]

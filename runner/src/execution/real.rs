@@ -133,6 +133,7 @@ impl RunRecord {
         }
         record.not_validated.clear();
         record.producers.clear();
+        record.formulas.clear();
 
         let mut checks = std::mem::take(&mut record.checks);
         checks.retain_mut(keep_observed);

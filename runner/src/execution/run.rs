@@ -57,6 +57,7 @@ impl Run {
                 .map(|metric| metric.value(&summary))
                 .collect(),
             producers: ProducerRecord::all(cell, &summary),
+            formulas: FormulaRecord::all(cell, &summary),
             checks,
             reported_bugs: summary.reported_bugs.iter().collect(),
             not_validated: unvalidated::parts(&cell.spec, &summary),
@@ -108,6 +109,35 @@ impl ProducerRecord {
     }
 }
 
+/// The lags that one formula reported in one run.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct FormulaRecord {
+    /// The name of the formula, such as `corrected-14112`.
+    pub name: String,
+    /// The formula's values, in the order of [`Subset::formula_metrics`].
+    pub metrics: Vec<Option<MetricValue>>,
+}
+
+impl FormulaRecord {
+    /// Returns a record for each formula of a run; none for a fuzzed run.
+    fn all(cell: &Cell, summary: &RunSummary) -> Vec<Self> {
+        if cell.is_fuzzed {
+            return Vec::new();
+        }
+
+        let formulas = cell.spec.lag.formulas_in_use();
+        let records = formulas.iter().map(|formula| {
+            let name = formula.name().to_owned();
+            let own = summary.select(&Subset::Formula(name.clone()));
+            let metrics = Subset::formula_metrics()
+                .map(|metric| metric.value(&own))
+                .collect();
+            FormulaRecord { name, metrics }
+        });
+        records.collect()
+    }
+}
+
 /// The part of a run that every command keeps.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct RunRecord {
@@ -124,6 +154,9 @@ pub struct RunRecord {
     /// The results of each producer, in the order of the scenario. Empty for a fuzzed or real run.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub producers: Vec<ProducerRecord>,
+    /// The results of each formula for the lag, in the order of the reports. Empty for a fuzzed or real run.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub formulas: Vec<FormulaRecord>,
     /// The checks of the run's properties, invariants, expectations, faults and harms.
     pub checks: Vec<Check>,
     /// The bugs that the brokers' state has shown, although they violate no guarantee.

@@ -88,6 +88,7 @@ pub static HEADLINES: &[Headline] = &[
     metric(LeaderlessMsMax).above(1_000.0, "a partition had no running leader for up to {}"),
     metric(ConsumerGapMsMax)
         .above(ConsumerStats::LONG_GAP.as_nanos() as f64 / 1e6, "consumers got no records for up to {}"),
+    metric(ConsumerBehindMsMax).above(0.0, "a consumer was behind for {}"),
     metric(UnderMinIsrClockMs).above(0.0, "an ISR was below min.insync.replicas for {}"),
     metric(IsrFlaps).above(0.0, "replicas left the ISR and came back"),
     metric(IsrStayedOut).above(0.0, "replicas left the ISR and were out at the end"),

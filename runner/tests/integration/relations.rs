@@ -407,7 +407,7 @@ fn a_producer_of_another_topic_changes_no_outage_or_lag() {
         prop_assert_eq!(alone, beside);
         for metric in METRICS.iter().filter(|metric| {
             use Component::*;
-            let is_of_reader = matches!(metric.needs, Consumers | Mirrors | ShareGroups);
+            let is_of_reader = matches!(metric.needs, Consumers | Mirrors | ShareGroups | Formulas);
             is_of_reader && metric.read_at == ReadAt::EndOfLoad
                 || metric.id == MetricId::LagMessagesMax
         }) {

@@ -8,7 +8,7 @@
 
 use std::collections::HashSet;
 
-use isrlab_protocol::client::{ProducerSettings, Stickiness};
+use isrlab_protocol::client::{ProducerSettings, ProducerSettingsError, Stickiness};
 use isrlab_protocol::profile::ClientProfile;
 use isrlab_protocol::{Acks, Profile};
 use isrlab_sim::engine::SimDuration;
@@ -187,7 +187,10 @@ fn check_producer_keys(table: &Producer, at: &Location) -> Result<(), Problem> {
     let is_librdkafka = table.client_library == Some(ClientLibrary::Librdkafka);
     if is_librdkafka && table.client_version.is_some() {
         let message = "is a version of the Java client, but `client.library` is \"librdkafka\"";
-        return at.refuse("client.version", message, "only one of these keys");
+        let keys = ["client.version", "client.library"];
+        return at
+            .refuse("client.version", message, "only one of these keys")
+            .map_err(|problem| at.blame_override(problem, "", &keys));
     }
     if !is_librdkafka && table.socket_timeout_ms.is_some() {
         let message = "is a setting of librdkafka, but this is a Java producer";
@@ -445,18 +448,40 @@ fn producer_settings(
     let batch = settings.batch_size;
     let memory = settings.buffer_memory;
     if u64::from(batch) > memory && !settings.arrival_is_request && !settings.rules.is_librdkafka {
-        return at.refuse(
-            &format!("{prefix}buffer.memory"),
-            format!("is {memory} bytes, so the producer could never send a batch"),
-            format!("at least {batch}, the batch.size"),
-        );
+        return at
+            .refuse(
+                &format!("{prefix}buffer.memory"),
+                format!("is {memory} bytes, so the producer could never send a batch"),
+                format!("at least {batch}, the batch.size"),
+            )
+            .map_err(|problem| {
+                at.blame_override(problem, prefix, &["buffer.memory", "batch.size"])
+            });
     }
 
-    let message = |error| format!("has settings that Kafka's producer refuses: {error}");
-    settings
-        .check()
-        .map_err(|error| at.problem(message(error)))?;
+    settings.check().map_err(|error| {
+        let problem = at.problem(format!(
+            "has settings that Kafka's producer refuses: {error}"
+        ));
+        at.blame_override(problem, prefix, &refused_keys(error))
+    })?;
     Ok(settings)
+}
+
+/// Returns the settings that together cause an error of Kafka's producer.
+fn refused_keys(error: ProducerSettingsError) -> Vec<&'static str> {
+    const IDEMPOTENCE: &str = "enable.idempotence";
+    match error {
+        ProducerSettingsError::Zero { key } => vec![key],
+        ProducerSettingsError::DeliveryTimeoutTooShort { .. } => {
+            vec!["delivery.timeout.ms", "linger.ms", "request.timeout.ms"]
+        }
+        ProducerSettingsError::IdempotenceWithoutAcksAll(_) => vec![IDEMPOTENCE, "acks"],
+        ProducerSettingsError::IdempotenceWithTooManyInFlight(_) => {
+            vec![IDEMPOTENCE, "max.in.flight.requests.per.connection"]
+        }
+        ProducerSettingsError::IdempotenceWithoutRetries => vec![IDEMPOTENCE, "retries"],
+    }
 }
 
 /// Returns the time that a consumer of a topic needs for one record.

@@ -284,18 +284,19 @@ impl CheckBuilder<'_> {
         Ok(Check::Metrics { condition, subset })
     }
 
-    /// Returns the records that `of` names. They must have all `metrics`.
+    /// Returns the results that `of` names. They must have all `metrics`.
     fn subset(&self, of: &str, metrics: &[&Metric]) -> Result<Subset, Problem> {
         let subset = match Vec::from_iter(of.split_whitespace())[..] {
             ["producer", name] => self.producers(name)?,
             ["topic", name] => self.topic(name)?,
+            ["formula", name] => self.formula(name)?,
             [name] => {
                 let is_producer = self.producers(name).is_ok();
                 let help = is_producer.then(|| format!("did you mean \"producer {name}\"?"));
                 with_help(self.topic(name), help)?
             }
             _ => {
-                let accepted = "\"producer NAME\" or \"topic NAME\"; other subjects need `at`";
+                let accepted = "\"producer NAME\", \"topic NAME\" or \"formula NAME\"; other subjects need `at`";
                 return self
                     .at
                     .refuse("of", format!("is \"{}\"", excerpt(of)), accepted);
@@ -305,14 +306,21 @@ impl CheckBuilder<'_> {
         if let Some(metric) = metrics.iter().find(|metric| !subset.has(metric)) {
             let owner = match metric.needs {
                 Component::Timestamps => "topics",
+                Component::Formulas => "formulas",
                 _ => "the whole cluster",
             };
             let message = format!(
                 "cannot be combined with {}, a metric of {owner}",
                 metric.name
             );
-            let names = Subset::METRICS.iter().map(|id| id.metric().name).join(", ");
-            let accepted = format!("{names}; for a topic also the metrics about timestamps");
+            let accepted = if let Subset::Formula(_) = subset {
+                Subset::formula_metrics()
+                    .map(|metric| metric.name)
+                    .join(", ")
+            } else {
+                let names = Subset::METRICS.iter().map(|id| id.metric().name).join(", ");
+                format!("{names}; for a topic also the metrics about timestamps")
+            };
             return self.at.refuse("of", message, accepted);
         }
 
@@ -374,6 +382,19 @@ impl CheckBuilder<'_> {
             index,
             partitions: first..first + count,
         })
+    }
+
+    /// Returns the lags of the formula with this name. A mirror or share group of the scenario must compute it.
+    fn formula(&self, name: &str) -> Result<Subset, Problem> {
+        let formulas = self.blueprint.lag.formulas_in_use();
+        if formulas.is_empty() {
+            let message = "names a formula, but nothing reports a lag";
+            let accepted = "a scenario with a [[mirror]] or a [[share-group]]";
+            return self.at.refuse("of", message, accepted);
+        }
+
+        let formula = choose(name, &formulas, Formula::name, self.at.entry("of"))?;
+        Ok(Subset::Formula(formula.name().to_owned()))
     }
 
     /// Builds the check of a condition on the subject's sample at `time`.

@@ -159,8 +159,8 @@ impl FaultBuilder<'_> {
                 partition()?,
                 self.required("leader", table.leader)?,
             )),
-            PreferredElection => admin(Command::Elect(partition()?, ManualElection::Preferred)),
-            UncleanElection => admin(Command::Elect(partition()?, ManualElection::Unclean)),
+            PreferredElection => self.election(ManualElection::Preferred),
+            UncleanElection => self.election(ManualElection::Unclean),
             Reassignment => admin(Command::Reassign(reassignment::build(
                 blueprint, table, at, earlier, inputs,
             )?)),
@@ -195,6 +195,23 @@ impl FaultBuilder<'_> {
                 .check_brokers(id.as_slice(), self.at.entry(key))?;
         }
         Ok(())
+    }
+
+    /// Returns an election in the partition that the table names, or else in all partitions of its topic.
+    fn election(&self, how: ManualElection) -> Result<Effect, Problem> {
+        let FaultBuilder {
+            blueprint,
+            table,
+            at,
+        } = *self;
+        let topic = blueprint.topic(table.topic.as_deref(), at, "topic")?;
+        let partitions = if table.partition.is_some() {
+            vec![blueprint.partition(topic, table.partition, at, "partition")?]
+        } else {
+            let count = blueprint.topics[topic].partitions.len();
+            (0..count).map(|number| (topic, number)).collect()
+        };
+        Ok(Effect::Admin(Command::Elect(partitions, how)))
     }
 
     fn slow_disk(&self) -> Result<BrokerFault, Problem> {

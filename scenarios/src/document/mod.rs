@@ -251,6 +251,18 @@ impl Location {
         Err(Problem::new(self.entry(key).span, path, message).accepted(accepted))
     }
 
+    /// Moves a problem to the last override among the `keys` that cause it, because the file alone may be valid.
+    /// Each key of this table is `prefix` and one of the `keys`.
+    pub(crate) fn blame_override(&self, problem: Problem, prefix: &str, keys: &[&str]) -> Problem {
+        let spans = keys
+            .iter()
+            .map(|key| self.entry(&format!("{prefix}{key}")).span);
+        match spans.filter(|span| span.is_override()).max() {
+            Some(span) => problem.moved_to(span),
+            None => problem,
+        }
+    }
+
     /// Fails unless the table has exactly one of two keys.
     pub(crate) fn require_one_of(
         &self,

@@ -17,7 +17,7 @@ use crate::import::CLIENTS;
 use crate::layer::{LayerKind, TableKey};
 use crate::schema::SchemaNode;
 use crate::source::{Sources, Span};
-use crate::suggest::{did_you_mean, excerpt};
+use crate::suggest::{did_you_mean, excerpt, nearest};
 
 /// The most tables that a help text lists, so that it stays short.
 const LISTED_TABLES_MAX: usize = 10;
@@ -340,7 +340,36 @@ fn find_named_target<'t, 'a>(
     // Names may contain dots, so the longest name that fits wins.
     targets
         .min_by_key(|target| target.key.len())
-        .ok_or_else(|| suggest_table(section, path, &names))
+        .ok_or_else(|| {
+            suggest_key(section, path, &names).or_else(|| suggest_table(section, path, &names))
+        })
+}
+
+/// Suggests a full key if `path` resembles a key without the name of its table. `names` are the section's tables.
+fn suggest_key(section: &str, path: &str, names: &[String]) -> Option<String> {
+    // If a valid key follows the first word, that word is a wrong name of a table.
+    let schema = SchemaNode::section(section);
+    if let Some((_, key)) = path.split_once('.')
+        && schema.key(key).is_some()
+    {
+        return None;
+    }
+
+    // Some keys of `[settings]` start with `broker.` too.
+    if section == "broker" {
+        let settings = SchemaNode::section("settings").key_names().iter().copied();
+        if let Some(help) = did_you_mean(&format!("broker.{path}"), settings) {
+            return Some(help);
+        }
+    }
+
+    let table = names.first()?;
+    let key = nearest(path, schema.key_names().iter().copied())?;
+    Some(if CLIENTS.contains(&section) {
+        format!("did you mean \"{section}.{key}\"?")
+    } else {
+        format!("did you mean \"{section}.{}.{key}\"?", excerpt(table))
+    })
 }
 
 /// Returns the help for a `path` that starts with none of the `names` of a section's tables.

@@ -162,6 +162,7 @@ impl<'a> Overridden<'a> {
 ///
 /// An override counts as unused if a value of an earlier kind of layer hides it. A value of the same or a later kind
 /// is a deliberate exception. Exceptions make a value of `--set` or `--vary` unused only if every table has one.
+/// A topic's value never makes a default of `--properties` unused, because real topics override their brokers too.
 pub(super) fn resolve(
     root: &mut DeTable<'_>,
     sources: &Sources,
@@ -185,6 +186,7 @@ pub(super) fn resolve(
                 let is_hidden_everywhere = layer.kind.is_set_or_vary()
                     && COMPLETE_SECTIONS.contains(section)
                     && hiding_by_table.iter().all(|(_, hiding)| !hiding.is_empty());
+                let is_default_of_topics = layer.kind == LayerKind::Property && *section == "topic";
 
                 for (path, hiding) in hiding_by_table {
                     for (key, own_span) in hiding {
@@ -193,7 +195,7 @@ pub(super) fn resolve(
                         notes.push(format!("{setting} {reason} = {own_value}"));
 
                         let is_earlier = sources.layer(own_span).kind.applies_before(layer.kind);
-                        if is_hidden_everywhere || is_earlier {
+                        if is_hidden_everywhere || (is_earlier && !is_default_of_topics) {
                             let clause = format!("it {reason}");
                             hidden.push(UnusedSetting::new(setting, &layer.place, &clause));
                         }

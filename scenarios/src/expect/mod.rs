@@ -68,7 +68,7 @@ pub(crate) enum Check {
     /// A condition must hold for the metrics of the whole run.
     Metrics {
         condition: Condition<RunQuantity>,
-        /// The records in `of`; `None` for the whole cluster.
+        /// The results in `of`; `None` for the whole cluster.
         subset: Option<Subset>,
     },
     /// A condition must hold for the state at one time.
@@ -182,9 +182,14 @@ impl Expectation {
         self.index
     }
 
-    /// Returns the metrics in `holds`, each once.
+    /// Returns the metrics in `holds`, each once. None if `of` names a formula, because tables and figures
+    /// would show the values of the recommended one.
     pub fn metrics(&self) -> Vec<&'static Metric> {
         match &self.check {
+            Check::Metrics {
+                subset: Some(Subset::Formula(_)),
+                ..
+            } => Vec::new(),
             Check::Metrics { condition, .. } => condition.metrics(),
             _ => Vec::new(),
         }
@@ -301,7 +306,7 @@ impl Expectation {
         }
     }
 
-    /// Returns the records in `of`; `None` for the whole cluster.
+    /// Returns the results in `of`; `None` for the whole cluster.
     pub(crate) fn subset(&self) -> Option<&Subset> {
         match &self.check {
             Check::Metrics { subset, .. } => subset.as_ref(),

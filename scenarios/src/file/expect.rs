@@ -27,7 +27,7 @@ pub struct Expect {
     /// If it is false, the result is "not tested". One that names only faults does not excuse a
     /// failure. Default: none.
     pub given: Option<String>,
-    /// The subject: [`producer NAME` or `topic NAME`](verdicts.md#one-producer-or-topic) for metrics,
+    /// The subject: [`producer NAME` or `topic NAME`](verdicts.md#one-producer-or-topic) or `formula NAME` for metrics,
     /// and otherwise a partition such as `orders-0`. With `at`
     /// also `share-group NAME` or `mirror NAME`, optionally followed by `by FORMULA` and `on orders-0`.
     ///

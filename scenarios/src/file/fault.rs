@@ -87,7 +87,7 @@ pub struct Fault {
     pub share_group: Option<String>,
     /// The topic of the affected partition. Default: the only topic.
     pub topic: Option<String>,
-    /// The affected partition. Default: `0`.
+    /// The affected partition. Default: 0, but all for a preferred or unclean election.
     pub partition: Option<usize>,
     /// The new leader; it must have a replica of the partition. Default: none.
     pub leader: Option<i32>,

@@ -32,7 +32,7 @@ const CLUSTERS_MAX: usize = 16;
 const ALIAS_PARTS_MAX: usize = 16;
 
 /// The aliases of the two clusters in `SOURCE->TARGET`.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
 struct Flow<'a> {
     source: &'a str,
     target: &'a str,
@@ -112,7 +112,22 @@ fn enabled_flows<'a>(entries: &'a [Entry], last: &BTreeMap<&str, &'a Entry>) -> 
     named
         .chain(pairs)
         .filter(|&flow| is_enabled(flow, last))
+        .unique()
         .collect()
+}
+
+/// Returns the flow that a mirror takes: the one whose source has its name, or else the first.
+fn flow_for<'a>(mirror: &Mirror, flows: &[Flow<'a>]) -> Option<Flow<'a>> {
+    let named = flows.iter().find(|flow| flow.source == mirror.name);
+    named.or(flows.first()).copied()
+}
+
+/// Whether a file lists both clusters of a flow, or enables it by name. Any other flow may be a typo.
+fn is_declared(Flow { source, target }: Flow<'_>, last: &BTreeMap<&str, &Entry>) -> bool {
+    let listed = last.get("clusters").map_or("", |entry| &entry.value);
+    let is_listed = |alias: &str| listed.split(',').any(|other| other.trim() == alias);
+    let own_flag = format!("{source}->{target}.enabled");
+    last.contains_key(own_flag.as_str()) || (is_listed(source) && is_listed(target))
 }
 
 /// Whether a flow copies records. Its own `enabled` takes precedence over the one for all flows.
@@ -169,6 +184,22 @@ struct Route {
     name_prefix: String,
     /// The beginning of the mirror's keys that replaces it, such as `producer.override.`.
     key_prefix: &'static str,
+}
+
+impl Route {
+    /// Returns the mirror's key for a name in the file; `None` unless the route brings a known setting to a task.
+    fn key_for(&self, name: &str) -> Option<String> {
+        let rest = name.strip_prefix(&self.name_prefix)?;
+        let key = format!("{}{rest}", self.key_prefix);
+        let is_simulated = SchemaNode::section("mirror").key(&key).is_some();
+        (is_simulated || is_setting_of(self.client(), rest)).then_some(key)
+    }
+
+    /// Returns `producer` or `consumer` for a route to a client. No setting belongs to another word.
+    fn client(&self) -> &'static str {
+        let (client, _) = self.key_prefix.split_once('.').unwrap_or_default();
+        client
+    }
 }
 
 /// Returns all routes, with `None` for those that the reader lacks. The index of a route is its *rank*, and a
@@ -230,40 +261,61 @@ impl Properties {
         let mut handled = BTreeSet::new();
         let mut used = 0;
         for mirror in mirrors {
-            // A mirror takes the flow whose source has its name, or else the first flow.
-            let flow = flows
-                .iter()
-                .find(|flow| flow.source == mirror.name)
-                .or(flows.first());
-            for (rank, route) in routes(reader, flow.copied()).into_iter().enumerate() {
+            let flow = flow_for(mirror, &flows);
+            for (rank, route) in routes(reader, flow).into_iter().enumerate() {
                 let Some(route) = route else { continue };
-                // This is `producer` or `consumer` for the routes to a client. No setting belongs to another word.
-                let (client, _) = route.key_prefix.split_once('.').unwrap_or_default();
                 for Entry { name, value, line } in last.values() {
-                    let Some(rest) = name.strip_prefix(&route.name_prefix) else {
+                    let Some(key) = route.key_for(name) else {
                         continue;
                     };
 
-                    let key = format!("{}{rest}", route.key_prefix);
                     let place = format!("{file}:{line}");
                     if let Some(schema) = SchemaNode::section("mirror").key(&key) {
                         let full_key = format!("mirror.{}.{key}", mirror.name);
                         self.insert(&full_key, rank, value, schema, &place, scenario)?;
                         used += 1;
-                    } else if is_setting_of(client, rest) {
-                        let default = fixed_default(client, rest);
+                    } else {
+                        let default = fixed_default(route.client(), &key[route.key_prefix.len()..]);
                         used += self.check_default(Owner::Mirrors, &key, value, default, &place);
                         self.not_simulated.insert(key);
-                    } else {
-                        continue;
                     }
                     handled.insert(name);
                 }
             }
         }
 
+        // A flow that no mirror takes cannot change the result, and neither can its settings.
+        let mut other_flows = flows.clone();
+        other_flows.truncate(CLUSTERS_MAX * CLUSTERS_MAX);
+        other_flows.retain(|&flow| {
+            let is_taken = mirrors
+                .iter()
+                .any(|mirror| flow_for(mirror, &flows) == Some(flow));
+            !mirrors.is_empty() && !is_taken && is_declared(flow, &last)
+        });
+        if !other_flows.is_empty() {
+            self.readings.push(format!(
+                "{file}: a flow without its own [[mirror]] is not simulated ({} of {} flows)",
+                other_flows.len(),
+                flows.len()
+            ));
+        }
+        let other_routes: Vec<Route> = other_flows
+            .into_iter()
+            .flat_map(|flow| routes(reader, Some(flow)))
+            .flatten()
+            .collect();
+
         for entry in last.values() {
-            if !handled.contains(&entry.name) {
+            if handled.contains(&entry.name) {
+                continue;
+            }
+            if let Some(key) = other_routes
+                .iter()
+                .find_map(|route| route.key_for(&entry.name))
+            {
+                self.not_applicable.insert(format!("{key} of another flow"));
+            } else {
                 let place = format!("{file}:{}", entry.line);
                 used += self.add_other(&entry.name, &entry.value, &place, mirrors);
             }
@@ -319,7 +371,8 @@ impl Properties {
             None => {
                 let bare = ["override.", "producer.", "consumer."]
                     .iter()
-                    .find_map(|prefix| name.rsplit_once(prefix));
+                    .find_map(|prefix| name.rsplit_once(prefix))
+                    .or_else(|| name.split_once("->")?.1.split_once('.'));
                 self.add_unknown(bare.map_or(name, |(_, rest)| rest), place);
             }
         }

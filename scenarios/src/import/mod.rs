@@ -41,7 +41,7 @@ use crate::kafka::{fixed_default, is_not_simulated, is_setting, is_setting_of, s
 use crate::layer::{Layer, LayerKind};
 use crate::read::read_bytes;
 use crate::schema::SchemaNode;
-use crate::suggest::nearest;
+use crate::suggest::{has_same_words, nearest};
 
 const BROKER: &str = "broker";
 const TOPIC: &str = "topic";
@@ -81,6 +81,9 @@ const PLUGIN_PREFIXES: [&str; 4] = ["confluent.", "cruise.control.", "rlmm.", "r
 pub(crate) const YAML_HELP: &str = "isrlab reads no YAML or JSON. Extract the settings of one broker or client, and pass \
     the result to --properties. For example, with Strimzi:\n    \
     yq -o props 'select(.kind == \"Kafka\") | .spec.kafka.config' kafka.yaml > server.properties";
+
+const TOPIC_HELP: &str =
+    "isrlab reads no files of topics; put a topic's settings into its [[topic]] in the scenario";
 
 // The reasons why a setting is unused.
 const DIFFERS: &str = "it is not simulated, and differs from its default";
@@ -403,7 +406,7 @@ impl Properties {
         layers
     }
 
-    /// Adds the settings of a file. Fails if it cannot be read, or if `scenario` uses nothing of it.
+    /// Adds the settings of a file. Fails if it cannot be read, is a topic's, or if `scenario` uses nothing of it.
     pub(crate) fn read(&mut self, path: &Path, scenario: &ScenarioFile) -> Result<(), LoadError> {
         let file = path.display().to_string();
         let mut entries = read_entries(path)?;
@@ -420,6 +423,14 @@ impl Properties {
             .any(|entry| BROKER_MARKS.contains(&setting_name(&entry.name).as_str()));
         let used = match Reader::of(&entries, scenario).filter(|_| !is_broker) {
             Some(reader) => self.add_connect(reader, &entries, &file, scenario)?,
+            None if is_topic_file(&entries) => {
+                let message = "looks like the settings of a topic";
+                return Err(LoadError::in_file(
+                    &file,
+                    message,
+                    Some(TOPIC_HELP.to_owned()),
+                ));
+            }
             None => {
                 self.translate_names(&mut entries, is_broker, &file);
                 self.add_entries(&entries, &file, scenario)?
@@ -724,8 +735,12 @@ impl Properties {
             }
         } else if let Some(earlier) = earlier.filter(|earlier| earlier.value != value) {
             let message = format!("{name} is {value}, and {} in another file", earlier.value);
-            let help = "all brokers share their settings, and so do all clients; keep one value";
-            return Err(LoadError::in_file(place, message, Some(help.to_owned())));
+            let help = if is_setting_of(TOPIC, name) {
+                format!("all brokers share one value, and {TOPIC_HELP}")
+            } else {
+                "all brokers share their settings, and so do all clients; keep one value".to_owned()
+            };
+            return Err(LoadError::in_file(place, message, Some(help)));
         }
 
         let layers = layers_for(name, &value, place, scenario);
@@ -927,9 +942,22 @@ fn ambiguous_entries<'a>(entries: &'a [Entry], scenario: &ScenarioFile) -> Vec<&
     last.into_values().collect()
 }
 
+/// Whether topics have all the known settings of a file, and nobody else has one of them.
+fn is_topic_file(entries: &[Entry]) -> bool {
+    let known = || entries.iter().filter(|entry| is_known_entry(entry));
+    let has_other_owner = |name: &str| {
+        is_broker_setting(name)
+            || is_settings_key(name)
+            || CLIENTS.iter().any(|client| is_setting_of(client, name))
+    };
+    known().all(|entry| is_setting_of(TOPIC, &entry.name))
+        && known().any(|entry| !has_other_owner(&entry.name))
+}
+
 fn is_typo_of(name: &str, known: &str) -> bool {
-    name.len().abs_diff(known.len()) <= TYPO_EDITS_MAX
-        && strsim::osa_distance(name, known) <= TYPO_EDITS_MAX
+    let has_few_edits = name.len().abs_diff(known.len()) <= TYPO_EDITS_MAX
+        && strsim::osa_distance(name, known) <= TYPO_EDITS_MAX;
+    has_few_edits || has_same_words(name, known)
 }
 
 /// Converts the name of a container's variable, and drops the prefix of one listener's setting.

@@ -7,6 +7,8 @@
 use std::collections::HashSet;
 use std::str::FromStr;
 
+use isrlab_protocol::value::{parse_bandwidth, parse_duration};
+
 use super::quantity::Quantity;
 use super::range::{self, RangeError, Scale, VALUES_MAX};
 use crate::suggest::excerpt;
@@ -219,8 +221,8 @@ fn expand(key: &str, element: &str) -> Result<Vec<(String, Quantity)>, RangeErro
     };
 
     let values = range::values(
-        Quantity::of(key, first.trim()),
-        Quantity::of(key, last.trim()),
+        range_end(key, first.trim())?,
+        range_end(key, last.trim())?,
         count,
         scale,
     )?;
@@ -228,6 +230,24 @@ fn expand(key: &str, element: &str) -> Result<Vec<(String, Quantity)>, RangeErro
         .into_iter()
         .filter_map(|quantity| Some((quantity.as_override()?, quantity)))
         .collect())
+}
+
+/// Parses one end of a range. Fails if it is a number with a wrong unit, such as `400KB`.
+fn range_end(key: &str, text: &str) -> Result<Quantity, RangeError> {
+    let quantity = Quantity::of(key, text);
+    if quantity != Quantity::Text || !text.starts_with(|c: char| c.is_ascii_digit()) {
+        return Ok(quantity);
+    }
+
+    // No unit of time has one of these letters.
+    let error = if text.contains(['b', 'B', 'k', 'K', 'M', 'G']) {
+        parse_bandwidth(text).err()
+    } else {
+        parse_duration(text).err()
+    };
+    error.map_or(Ok(quantity), |error| {
+        Err(RangeError::End(error.to_string()))
+    })
 }
 
 /// Splits a list at its commas, except those within brackets, braces and quotes.
@@ -336,6 +356,8 @@ mod tests {
             ("k=1..3/x", "does not end in /COUNT"),
             ("k=1..3/3/lin", "not /log"),
             ("k=a..b/3", "from a text to a text"),
+            ("k=400KB..800KB/3", "\"400KB\", which is ambiguous"),
+            ("k=1s..5sec/3", "\"5sec\", which has an unknown unit"),
             ("k=1..3/20", "twice"),
             ("k=1..100000/20000", "2 to 10000"),
         ] {

@@ -32,6 +32,9 @@ pub(super) enum RangeError {
         first: &'static str,
         last: &'static str,
     },
+    /// An end is a number with a wrong unit. The text continues a sentence about it.
+    #[error("has an end that {0}")]
+    End(String),
     #[error("does not rise: its first value must be below its last")]
     NotRising,
     #[error("has a first value of 0 or less; with /log it must be above 0")]

@@ -75,14 +75,14 @@ fn a_prefix_without_effect_is_reported() {
             "producer.override.batch.size",
             "producer.override.batch.size",
         ),
-        ("A.producer.batch.size", "*.producer.batch.size"),
+        ("C.producer.batch.size", "*.producer.batch.size"),
         ("A->B.producer.batch.size", "*.producer.batch.size"),
         (
             "A->B.target.producer.batch.size",
             "*.target.producer.batch.size",
         ),
         (
-            "B->A.producer.override.batch.size",
+            "A->C.producer.override.batch.size",
             "*.producer.override.batch.size",
         ),
         ("B.producer.batch.sise", "batch.size"),
@@ -93,6 +93,8 @@ fn a_prefix_without_effect_is_reported() {
         ("offset.flush.interval.ms", "offset.flush.interval.ms"),
         ("hunter2.batch.size", "*.batch.size"),
         ("task.max", "tasks.max"),
+        ("max.tasks", "tasks.max"),
+        ("A->B.max.tasks", "tasks.max"),
     ] {
         let text = format!(
             "{FLOWS}tasks.max=2\nreplication.factor=3\nA.ssl.key.password=hunter2\nhunter2\n{name}=9"
@@ -392,5 +394,43 @@ fn a_sweep_compares_a_file_with_each_value_of_its_axis() {
         let axis: Axis = format!("{key}={values}").parse().unwrap();
         let unused = with_text(SCENARIO, text).unused_settings(&[axis]);
         assert_eq!(unused.len(), expected, "{key}={values}");
+    }
+}
+
+#[test]
+fn only_an_enabled_flow_accounts_for_settings_that_reach_no_mirror() {
+    let settings =
+        "A.consumer.fetch.min.bytes=2\nB.consumer.fetch.min.bytes=3\nA.producer.retries=1";
+    for (enabled, unused_count, note_count) in [(true, 0, 1), (false, 2, 0)] {
+        let text = format!("{FLOWS}B->A.enabled={enabled}\n{settings}");
+        let unused = check(&[&text], "mirror.A", "consumer.fetch.min.bytes=2");
+        assert_eq!(unused.len(), unused_count, "{unused:?}");
+
+        let notes = with_text(SCENARIO, &text).notes(&[]).concat();
+        assert_eq!(
+            notes.matches("is not simulated (1 of 2 flows)").count(),
+            note_count,
+            "{notes}"
+        );
+    }
+}
+
+#[test]
+fn the_file_of_a_topic_is_refused() {
+    let error = read("min.insync.replicas=2\nretention.ms=86400000").unwrap_err();
+    assert!(error.contains("reads no files of topics"), "{error}");
+}
+
+#[test]
+fn settings_that_contradict_each_other_are_blamed_on_their_file() {
+    for (text, line) in [
+        ("acks=1\nenable.idempotence=true", 2),
+        ("delivery.timeout.ms=5\nacks=1", 1),
+        ("acks=1\nbatch.size=99000000", 2),
+        ("tasks.max=1\nproducer.override.batch.size=99000000", 2),
+    ] {
+        let error = read(text).unwrap_err();
+        let has_place = error.contains(&format!(":{line}: "));
+        assert!(has_place && !error.contains("t.toml"), "{error}");
     }
 }

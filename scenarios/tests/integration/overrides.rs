@@ -137,6 +137,23 @@ fn wrong_overrides_are_named_as_such() {
             "tables of this scenario: producer.p",
         ),
         ("fault.f3-satll.for", "1s", "did you mean \"f3-stall\"?"),
+        (
+            "broker.sesion.timeout.ms",
+            "9s",
+            "did you mean \"broker.session.timeout.ms\"?",
+        ),
+        ("producer.ack", "1", "did you mean \"producer.acks\"?"),
+        ("topic.partitons", "1", "\"topic.orders.partitions\"?"),
+        (
+            "leader.replication.throttled.rate",
+            "0",
+            "or \"unlimited\" (integers of 1 or more)",
+        ),
+        (
+            "socket.send.buffer.bytes",
+            "0",
+            "3 MiB (integers from -1 to",
+        ),
         ("link.close.latency", "1s", "cannot be set"),
         ("duratoin", "1s", "did you mean \"duration\"?"),
         ("acks", "1", "did you mean \"producer.p.acks\""),

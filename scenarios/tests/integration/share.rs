@@ -156,7 +156,7 @@ fn rises_have_a_value_after_two_reports_even_under_load() {
             "rate = '20/s'",
             &format!("describe.interval = '{interval}'"),
         );
-        let metric = &METRICS[MetricId::ShareLagExcessRises as usize];
+        let metric = &METRICS[MetricId::ReportedLagExcessRises as usize];
         metric.reading(&summary).is_some()
     });
     assert_eq!(has_value, [false, true]);

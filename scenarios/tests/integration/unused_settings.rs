@@ -52,11 +52,7 @@ fn unused_settings_have_a_place_and_a_reason() {
             "typo.properties:1",
             "misspelt",
         ),
-        (
-            with_file(&own, "min-isr-3.properties"),
-            "3.properties:1",
-            "topic.own",
-        ),
+        (set(&own, "min.insync.replicas=3"), "", "topic.own"),
         (
             set(&own, "zookeeper.session.timeout.ms=6s"),
             "",

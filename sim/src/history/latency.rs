@@ -16,19 +16,15 @@ const PRECISION_BITS: u32 = 10;
 const PAGE_BUCKETS: usize = 32;
 
 /// Quantiles of a latency in nanoseconds, within 0.1 % of the exact value. Count, mean and
-/// extremes are exact.
+/// maximum are exact.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub struct LatencyQuantiles {
     /// The number of records. If it is 0, so is everything else.
     pub count: u64,
-    /// The shortest latency.
-    pub min_ns: u64,
     /// The mean, rounded to the nearest nanosecond.
     pub mean_ns: u64,
     /// The median.
     pub p50_ns: u64,
-    /// The 90th percentile.
-    pub p90_ns: u64,
     /// The 99th percentile.
     pub p99_ns: u64,
     /// The 99.9th percentile.
@@ -209,15 +205,13 @@ impl LatencyRecorder {
             }
             upper_bound(bucket).clamp(min_ns, max_ns)
         };
-        let [p50_ns, p90_ns, p99_ns, p999_ns] = [0.5, 0.9, 0.99, 0.999].map(quantile);
+        let [p50_ns, p99_ns, p999_ns] = [0.5, 0.99, 0.999].map(quantile);
 
         let mean_ns = ((self.sum_ns + u128::from(count / 2)) / u128::from(count)) as u64;
         LatencyQuantiles {
             count,
-            min_ns,
             mean_ns,
             p50_ns,
-            p90_ns,
             p99_ns,
             p999_ns,
             max_ns,
@@ -278,8 +272,8 @@ mod tests {
             let actual = LatencyRecorder::sum(&recorders).quantiles();
             prop_assert_eq!(actual.count, expected.len());
             prop_assert_eq!(
-                [actual.p50_ns, actual.p90_ns, actual.p99_ns, actual.p999_ns],
-                [0.5, 0.9, 0.99, 0.999].map(|share| expected.value_at_quantile(share).min(actual.max_ns))
+                [actual.p50_ns, actual.p99_ns, actual.p999_ns],
+                [0.5, 0.99, 0.999].map(|share| expected.value_at_quantile(share).min(actual.max_ns))
             );
         }
     }

@@ -203,15 +203,24 @@ impl Outages {
         commit, and for some of that time no record waited there. To meet such a period, set partition = \"round-robin\" in the \
         producer, and a rate that gives each partition a record every second";
 
-    /// Returns the length of the longest [impaired](Self::impaired) period that the load missed; 0 if it missed none.
+    /// Returns the [impaired](Self::impaired) periods that the load missed. Those that are no longer listed all count.
     ///
     /// The load *missed* a period if no late record waited during more than the threshold of it. `observed` has the
     /// outages that count, and `impaired` the periods of the same partition.
-    pub fn missed(&self, impaired: &Timeline, observed: &Timeline) -> SimDuration {
+    fn missed_periods(&self, impaired: &Timeline, observed: &Timeline) -> Timeline {
         let is_missed =
             |period: &&Outage| period.length() - observed.overlap(period) > self.threshold;
-        let missed = impaired.listed.iter().filter(is_missed);
-        missed.map(Outage::length).max().unwrap_or_default()
+        Timeline {
+            listed: impaired.listed.iter().filter(is_missed).copied().collect(),
+            omitted: impaired.omitted,
+        }
+    }
+
+    /// Returns the length of the longest period of one partition that the load missed; 0 if it missed none.
+    pub fn missed(&self, impaired: &Timeline, observed: &Timeline) -> SimDuration {
+        let missed = self.missed_periods(impaired, observed);
+        let lengths = missed.listed.iter().map(Outage::length);
+        lengths.max().unwrap_or_default()
     }
 
     /// Returns [`Self::missed`] of each partition.
@@ -224,12 +233,13 @@ impl Outages {
         timelines.map(|(impaired, observed)| self.missed(impaired, observed))
     }
 
-    /// Returns the outages if the load had missed none of [`Self::impaired`].
+    /// Returns the observed outages together with the periods that the load [missed](Self::missed).
     pub fn with_missed(&self) -> Timelines {
         let mut all = self.observed.clone();
-        all.cluster.add_all(&self.impaired.cluster);
         for (timeline, impaired) in all.partitions.iter_mut().zip(&self.impaired.partitions) {
-            timeline.add_all(impaired);
+            let missed = self.missed_periods(impaired, timeline);
+            timeline.add_all(&missed);
+            all.cluster.add_all(&missed);
         }
         all
     }

@@ -340,7 +340,6 @@ impl Monitor {
     pub(crate) fn tally(&mut self, event: &NodeEvent<'_>) -> bool {
         match event {
             NodeEvent::FetchServed => self.stats.fetches += 1,
-            NodeEvent::FetchWaits => self.stats.fetches_delayed += 1,
             NodeEvent::Held(_, properties) => {
                 // The history checker needs only the first time that a property holds.
                 return !properties.is_subset_of(self.reported.ever_held());
@@ -542,8 +541,7 @@ impl Monitor {
             | NodeEvent::RetentionSkewed { .. }
             | NodeEvent::LagTimedOut(..)
             | NodeEvent::BatchCommitted(_)
-            | NodeEvent::FetchServed
-            | NodeEvent::FetchWaits => {}
+            | NodeEvent::FetchServed => {}
         }
     }
 

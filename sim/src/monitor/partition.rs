@@ -271,7 +271,6 @@ impl Monitor {
         stats.hw_pause_max_ns = stats.hw_pause_max_ns.max(length);
         if length > HW_STALL_THRESHOLD.as_nanos() {
             stats.hw_stalls += 1;
-            stats.hw_stalled_ns += length;
         }
 
         let can_explain_outage = length > self.outage_threshold.as_nanos() / 2;

@@ -201,9 +201,10 @@ impl Effect {
         match self {
             Self::Partition(partition, _)
             | Self::Brokers(_, BrokerFault::FetcherStall(partition, _))
-            | Self::Admin(
-                PreferLeader(partition, _) | Elect(partition, _) | CancelReassignment(partition),
-            ) => visit(*partition),
+            | Self::Admin(PreferLeader(partition, _) | CancelReassignment(partition)) => {
+                visit(*partition)
+            }
+            Self::Admin(Elect(partitions, _)) => partitions.iter().copied().for_each(visit),
             Self::Admin(Reassign(moves)) => moves.targets.keys().copied().for_each(visit),
             Self::Brokers(..)
             | Self::Restarts(..)
@@ -413,8 +414,8 @@ impl Impairment {
 pub enum Command {
     /// Makes the broker with this id the leader and preferred replica, if it is in the ISR.
     PreferLeader(PartitionRef, i32),
-    /// Requests an election, as `kafka-leader-election` does.
-    Elect(PartitionRef, ManualElection),
+    /// Requests an election in each of these partitions, as `kafka-leader-election` does.
+    Elect(Vec<PartitionRef>, ManualElection),
     /// Moves replicas to other brokers, as `kafka-reassign-partitions` does.
     Reassign(Reassignment),
     /// Cancels the reassignment of a partition. Needs Kafka 2.4 or later.

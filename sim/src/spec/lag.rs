@@ -41,6 +41,21 @@ impl LagSpec {
         Formula::all(kind, &self.own_formulas)
     }
 
+    /// Returns each formula that a mirror or share group of the cluster computes, once.
+    pub fn formulas_in_use(&self) -> Vec<Formula> {
+        let mut formulas = Vec::new();
+        if !self.mirrors.is_empty() {
+            formulas = self.formulas(ReaderKind::Mirror);
+        }
+        if !self.share_groups.is_empty() {
+            // A formula of the user can fit both kinds.
+            let mut others = self.formulas(ReaderKind::ShareGroup);
+            others.retain(|formula| !formulas.contains(formula));
+            formulas.extend(others);
+        }
+        formulas
+    }
+
     /// Returns the indices of a mirror's tasks, counted across all mirrors.
     pub(crate) fn tasks_of(&self, mirror: usize) -> std::ops::Range<usize> {
         // Each task has one producer, and the producers of all tasks are consecutive.

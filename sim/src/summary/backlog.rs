@@ -222,6 +222,11 @@ impl Backlog {
         wait > self.cycle * 2 + IN_FLIGHT_MIN
     }
 
+    /// Returns the longest time for which the reader was behind without a break.
+    pub(crate) fn longest_time_behind(&self) -> SimDuration {
+        self.growth.longest_period()
+    }
+
     /// Whether the reader has been behind for longer than ever before, and its backlog does not shrink.
     pub(crate) fn is_falling_behind(&self) -> bool {
         self.growth.is_longest() && self.growth.change_per_s() >= 0.0

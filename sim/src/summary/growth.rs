@@ -59,6 +59,11 @@ impl Growth {
         !self.open_length().is_zero()
     }
 
+    /// Returns the length of the longest period, open or not.
+    pub(crate) fn longest_period(&self) -> SimDuration {
+        self.longest.max(self.open_length())
+    }
+
     /// Whether the open period is longer than each earlier one.
     pub(crate) fn is_longest(&self) -> bool {
         self.open_length() > self.longest

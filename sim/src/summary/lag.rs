@@ -48,6 +48,8 @@ pub struct LagSummary {
     pub unread: BTreeMap<PartitionIndex, i64>,
     /// The first violation of each guarantee by each formula of the user, also while the run settles.
     pub own_violations: Vec<FormulaViolation>,
+    /// The name of the formula that metrics read; `None` for the recommended formula of each reader.
+    pub(super) selected: Option<String>,
 }
 
 /// A report in which a formula of the user broke a guarantee, and did worse than the recommended one.
@@ -145,9 +147,28 @@ impl LagSummary {
         Self::sum(readers, |formula| formula.name() == name)
     }
 
-    /// Returns the counts of all formulas of the user, over all readers.
-    pub(crate) fn own_formulas(&self) -> LagCounts {
-        Self::sum(self.readers.values(), Formula::is_own)
+    /// Returns the counts of the formula that metrics read, over all readers.
+    ///
+    /// If a reader never reported a lag, only `unknown` is counted. The others' lags must not pass a limit for it.
+    pub(super) fn reported(&self) -> LagCounts {
+        let is_read = |formula: &Formula| match &self.selected {
+            Some(name) => formula.name() == name.as_str(),
+            None => formula.is_recommended(),
+        };
+        let sum = Self::sum(self.readers.values(), is_read);
+
+        let has_silent_reader = self
+            .readers
+            .values()
+            .flat_map(|reader| &reader.formulas)
+            .any(|(formula, counts)| is_read(formula) && counts.max.is_none());
+        if has_silent_reader {
+            return LagCounts {
+                unknown: sum.unknown,
+                ..LagCounts::default()
+            };
+        }
+        sum
     }
 
     fn sum<'a>(
@@ -247,8 +268,6 @@ pub struct ShareCounts {
     pub writes: u64,
     /// Writes that were lost, or whose response was lost, because of a fault.
     pub writes_failed: u64,
-    /// Writes that a fault delayed.
-    pub writes_late: u64,
 }
 
 impl ShareCounts {
@@ -257,7 +276,6 @@ impl ShareCounts {
         self.refused += other.refused;
         self.writes += other.writes;
         self.writes_failed += other.writes_failed;
-        self.writes_late += other.writes_late;
     }
 }
 

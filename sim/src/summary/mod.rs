@@ -97,8 +97,6 @@ pub struct RunSummary {
     /// Times the high watermark stayed below the log end offset for more than a second without
     /// advancing.
     pub hw_stalls: u64,
-    /// Nanoseconds in the stalls of `hw_stalls`, from the high watermark's last movement on.
-    pub hw_stalled_ns: u64,
     /// The longest time in which a high watermark stood still below the log end offset, in nanoseconds.
     /// It can be too short for a stall.
     pub hw_pause_max_ns: u64,
@@ -131,8 +129,6 @@ pub struct RunSummary {
 
     /// Fetches handled by leaders.
     pub fetches: u64,
-    /// Fetches that had to wait for data.
-    pub fetches_delayed: u64,
 
     /// Times the controller gave a partition another leader, or none.
     pub leader_changes: u64,
@@ -428,6 +424,8 @@ pub struct Exercised {
     pub join_attempts: u64,
     /// Whether a replication throttle lists any replica.
     pub has_throttle: bool,
+    /// Whether a reassignment has begun.
+    pub has_reassigned: bool,
 }
 
 /// The positions and waits of all consumers. [`crate::history::ReadCounts`] counts the records
@@ -451,6 +449,10 @@ pub struct ConsumerStats {
     pub caught_up_ns: Option<u64>,
     /// A lower bound for `caught_up_ns`. A consumer that has not caught up counts with the time since its start.
     pub caught_up_min_ns: u64,
+    /// Whether a consumer is [behind](Progress::is_behind).
+    pub is_behind: bool,
+    /// The longest time for which a consumer was behind without a break, in nanoseconds.
+    pub behind_max_ns: u64,
 }
 
 impl ConsumerStats {

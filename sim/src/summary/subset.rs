@@ -1,17 +1,17 @@
-//! The results of some producers, or of one topic.
+//! The results of some producers, of one topic, or of one formula for the lag.
 //!
-//! [`RunSummary::select`] builds a smaller summary of their records, from which metrics are read as usual.
+//! [`RunSummary::select`] builds a smaller summary of them, from which metrics are read as usual.
 //! It also fills in what the metrics' *premises* need: the conditions without which a metric tests nothing.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
 
 use super::metric::Component;
-use super::{Metric, MetricId, RunSummary};
+use super::{LagSummary, METRICS, Metric, MetricId, ReadAt, RunSummary};
 use crate::event::PartitionIndex;
 use crate::history::{Findings, LostRecords, ProducerFindings, Violation};
 
-/// A part of a run's records.
+/// A part of a run's results.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Subset {
     /// The records of the producers with these indices.
@@ -25,10 +25,12 @@ pub enum Subset {
         /// The cluster-wide indices of its partitions.
         partitions: Range<u32>,
     },
+    /// The lags that the formula with this name reported.
+    Formula(String),
 }
 
 impl Subset {
-    /// The metrics that every subset has.
+    /// The metrics that producers and topics have.
     pub const METRICS: &[MetricId] = &[
         MetricId::RecordsOffered,
         MetricId::RecordsAcked,
@@ -45,10 +47,21 @@ impl Subset {
         MetricId::UnavailableMsMax,
     ];
 
+    /// Returns the metrics that a formula has.
+    pub fn formula_metrics() -> impl Iterator<Item = &'static Metric> {
+        METRICS
+            .iter()
+            .filter(|metric| metric.needs == Component::Formulas)
+    }
+
     /// Whether the metric can be read from the result of [`RunSummary::select`].
     pub fn has(&self, metric: &Metric) -> bool {
-        let is_topic = matches!(self, Subset::Topic { .. });
-        Self::METRICS.contains(&metric.id) || (is_topic && metric.needs == Component::Timestamps)
+        let is_about_records = Self::METRICS.contains(&metric.id);
+        match self {
+            Subset::Producers(_) => is_about_records,
+            Subset::Topic { .. } => is_about_records || metric.needs == Component::Timestamps,
+            Subset::Formula(_) => metric.needs == Component::Formulas,
+        }
     }
 
     /// Whether the `subsets` together have all the records whose loss led to a violation.
@@ -61,7 +74,7 @@ impl Subset {
                 Subset::Topic { partitions, .. } if partitions.contains(&violation.partition.0) => {
                     return true;
                 }
-                Subset::Topic { .. } => {}
+                Subset::Topic { .. } | Subset::Formula(_) => {}
                 Subset::Producers(range) => indices.extend(range.clone()),
             }
         }
@@ -109,14 +122,27 @@ impl Subset {
             Subset::Topic { partitions, .. } => all
                 .filter(|producer| partitions.contains(&producer.partitions.start))
                 .collect(),
+            Subset::Formula(_) => Vec::new(),
         }
     }
 }
 
 impl RunSummary {
-    /// Returns a summary of the selected records. It has only the metrics that the subset
+    /// Returns a summary of the selected results. It has only the metrics that the subset
     /// [has](Subset::has), and their premises.
     pub fn select(&self, subset: &Subset) -> RunSummary {
+        if let Subset::Formula(name) = subset {
+            // The metrics of a formula are all read at the end of the load.
+            let lag = LagSummary {
+                selected: Some(name.clone()),
+                ..self.at(ReadAt::EndOfLoad).lag.clone()
+            };
+            return RunSummary {
+                lag,
+                ..RunSummary::default()
+            };
+        }
+
         let producers = subset.producers(&self.history);
         let history = self.history.of_producers(&producers);
         let records_acked = producers.iter().map(|producer| producer.acknowledged).sum();

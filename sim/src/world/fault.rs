@@ -416,9 +416,11 @@ impl Cluster {
                     both_ways: true,
                 },
             },
-            Effect::Partition(partition, _)
-            | Effect::Admin(Elect(partition, _) | CancelReassignment(partition)) => {
+            Effect::Partition(partition, _) | Effect::Admin(CancelReassignment(partition)) => {
                 Scope::Partitions(vec![index_of(partition)])
+            }
+            Effect::Admin(Elect(partitions, _)) => {
+                Scope::Partitions(partitions.iter().map(index_of).collect())
             }
             Effect::Admin(Reassign(moves)) => {
                 Scope::Partitions(moves.targets.keys().map(index_of).collect())

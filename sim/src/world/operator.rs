@@ -132,14 +132,21 @@ impl Cluster {
                     controller.prefer_leader(partition, broker)
                 })
             }
-            Command::Elect(target, how) => {
-                let partition = self.spec.partition_index(target);
+            Command::Elect(ref targets, how) => {
+                let partitions: Vec<PartitionIndex> = targets
+                    .iter()
+                    .map(|&target| self.spec.partition_index(target))
+                    .collect();
                 let author = match how {
                     ManualElection::Preferred => IsrAuthor::PREFERRED_ELECTION,
                     ManualElection::Unclean => IsrAuthor::UNCLEAN_ELECTION,
                 };
                 self.administer(author, observer, |controller| {
-                    controller.elect_leader(partition, how).is_ok()
+                    let mut has_elected = false;
+                    for partition in partitions {
+                        has_elected |= controller.elect_leader(partition, how).is_ok();
+                    }
+                    has_elected
                 })
             }
             Command::Reassign(ref moves) => self.reassign(index, moves, observer),

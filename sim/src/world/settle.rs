@@ -107,6 +107,10 @@ impl Cluster {
                     break 'run end;
                 }
             }
+
+            // A consumer can catch up long before the rest of the cluster has settled.
+            let monitor = &mut self.environment.monitor;
+            monitor.sample_consumers(&self.spec, view!(self), &self.consumers, now);
         };
 
         // The periodic checks of the lags have ended with the load.

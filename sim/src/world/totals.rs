@@ -53,6 +53,10 @@ impl Cluster {
             .collect();
         summary.throttled = self.throttle_usages();
         summary.exercised.has_throttle = self.spec.has_throttle();
+        summary.exercised.has_reassigned = self
+            .faults
+            .iter()
+            .any(|fault| fault.applied > 0 && fault.spec.effect.reassignment().is_some());
         summary.resources = self.environment.network.usage(now);
         summary.operations = Vec::from_iter(
             self.operators

@@ -31,7 +31,7 @@ fn a_fetch_without_data_waits_for_the_next_append() {
     // Samples show the state before the events of their time.
     assert_eq!(held_at(&log, 1, 1), 1_240);
     // Fetches at 1, 506, 1011, 1239, 1744, 2249, 2754 ms: each waits 500 ms and takes 5.
-    assert_eq!((summary.fetches, summary.fetches_delayed), (7, 7));
+    assert_eq!(summary.fetches, 7);
 }
 
 #[test]

@@ -96,6 +96,8 @@ impl Measurements {
             self.close_open_gaps(&findings.outages.observed, spec.end_of_load());
         }
 
+        self.close_open_pauses();
+
         // The gaps ascend, from the best partition to the worst. The wait for the first read counts from time 0.
         let ack_gaps = longest_gaps(&self.acks, None);
         let read_gaps = longest_gaps(&self.reads, Some(0));
@@ -188,6 +190,32 @@ impl Measurements {
         }
     }
 
+    /// Adds empty reads, so that the time from a partition's last read to its last acknowledgement is a gap.
+    ///
+    /// Without that, reads that stop for good would leave no gap.
+    fn close_open_pauses(&mut self) {
+        let last_times_ms = |deliveries: &[Delivery]| {
+            let times = deliveries
+                .iter()
+                .map(|delivery| (delivery.partition, delivery.at_ms));
+            times.into_grouping_map().max()
+        };
+        let last_reads_ms = last_times_ms(&self.reads);
+        let last_acks_ms = last_times_ms(&self.acks);
+
+        for (partition, read_ms) in last_reads_ms.into_iter().sorted() {
+            if let Some(&ack_ms) = last_acks_ms.get(&partition)
+                && ack_ms > read_ms
+            {
+                self.reads.push(Delivery {
+                    at_ms: ack_ms,
+                    partition,
+                    records: 0,
+                });
+            }
+        }
+    }
+
     /// Adds the values of a mirror or a share group.
     fn add_reader(&mut self, spec: &ClusterSpec, mut set: impl FnMut(&str, Value)) {
         if has_wide_reader(spec) {
@@ -244,6 +272,23 @@ mod tests {
     use isrlab_sim::event::PartitionIndex;
 
     use super::*;
+
+    #[test]
+    fn reads_that_stop_for_good_leave_a_gap_while_records_arrive() {
+        let delivery = |at_ms, partition| Delivery {
+            at_ms,
+            partition,
+            records: 1,
+        };
+        let mut measured = Measurements {
+            // Nobody reads partition 2.
+            acks: vec![delivery(40, 1), delivery(9_000, 0), delivery(9_500, 2)],
+            reads: vec![delivery(50, 1), delivery(60, 0)],
+            ..Measurements::default()
+        };
+        measured.close_open_pauses();
+        assert_eq!(longest_gaps(&measured.reads, Some(0)), [50, 8_940]);
+    }
 
     #[test]
     fn waits_before_the_first_and_after_the_last_acknowledgement_are_gaps() {

@@ -686,8 +686,11 @@ impl<'a> PartitionHistory<'a> {
         let partition = self.plan.partitions[self.partition.index()];
         self.plan.spec.faults.iter().any(|fault| {
             let age_ms = self.now - self.run.window.start - fault.schedule.at.as_millis() as i64;
-            fault.effect == Effect::Admin(Command::Elect(partition, ManualElection::Unclean))
-                && (0..ELECTION_MS).contains(&age_ms)
+            let Effect::Admin(Command::Elect(partitions, ManualElection::Unclean)) = &fault.effect
+            else {
+                return false;
+            };
+            partitions.contains(&partition) && (0..ELECTION_MS).contains(&age_ms)
         })
     }
 

@@ -199,12 +199,6 @@ fn coverage_warnings(tasks: &[Task]) -> Vec<String> {
     });
 
     let has_two_followers = settings().any(|setting| setting.replicas() > 2);
-    let needs_two_followers = |setting: &Setting| {
-        setting
-            .custom
-            .as_ref()
-            .is_some_and(|custom| custom.followers == 2)
-    };
     let too_few = settings()
         .filter(|setting| !has_two_followers && needs_two_followers(setting))
         .map(|setting| {
@@ -214,6 +208,12 @@ fn coverage_warnings(tasks: &[Task]) -> Vec<String> {
             )
         });
     chain!(lag_times, skipped, too_few).unique().collect()
+}
+
+/// Whether the user's rule or invariant counts replicas, so that one follower cannot test all of it.
+fn needs_two_followers(setting: &Setting) -> bool {
+    let custom = setting.custom.as_ref();
+    custom.is_some_and(|custom| custom.followers == 2)
 }
 
 /// Names the user's rules and invariants whose searches have reached a limit, and says how to finish them.
@@ -242,10 +242,16 @@ fn unfinished_warning(tasks: &[Task], default_timeout: Option<Duration>) -> Opti
         }
         _ => String::new(),
     };
+
+    // With one follower, `coverage_warnings` would give the opposite advice.
+    let options = if tasks.iter().any(|task| needs_two_followers(&task.setting)) {
+        "--writes 1 and --start established"
+    } else {
+        "--writes 1, --start established and --followers 1"
+    };
     Some(format!(
         "Not finished: {subjects}.{limit} A search gets smaller with constants that are small multiples of each \
-         other (--set rule.PARAMETER=VALUE). The options --writes 1, --start established and --followers 1 \
-         also help, but can hide violations."
+         other (--set rule.PARAMETER=VALUE). The options {options} also help, but can hide violations."
     ))
 }
 

@@ -443,6 +443,11 @@ pub(crate) fn tally(results: &Results) -> Option<String> {
 
 /// Says how often the runs of a passing cell can still fail; `None` unless a cell passes.
 pub(crate) fn failure_rate(results: &Results) -> Option<String> {
+    // Without expectations or invariants, a sweep measures, and the user has asked for no pass.
+    if checked_cells(results) == 0 {
+        return None;
+    }
+
     let seeds = results.plan.seeds.count;
     let highest = share(wilson_interval(0, seeds)?.high);
     let rate = if seeds < RATE_SEEDS_MIN {

@@ -39,12 +39,12 @@ const NEUTRAL_RESULTS: [NeutralResult; 6] = [
     NeutralResult {
         metric: RecoveryMs,
         requires: UtilisationPercentMax,
-        clause: "all replicas were in sync after {}",
+        clause: "replicas were out of sync for {}",
     },
     NeutralResult {
         metric: RecoveryMs,
         requires: ThrottledMaxMs,
-        clause: "all replicas were in sync after {}",
+        clause: "replicas were out of sync for {}",
     },
     NeutralResult {
         metric: MirrorBacklogMax,

@@ -143,6 +143,7 @@ fn simulated(
         Section::new("metrics", "All metrics", all_metrics(grid)),
         reproduce(results, &same_bytes()),
     ]);
+    sections.insert(0, background(results));
     if let Some(introduction) = introduction(results) {
         sections.insert(0, introduction);
     }
@@ -699,6 +700,16 @@ fn same_bytes() -> String {
     )
 }
 
+/// Builds the page's section with the scenario's `about`.
+fn background(results: &Results) -> Section {
+    // A paragraph can have several lines. An empty line or the entry of a list ends it.
+    let about = results.plan.scenario.file().about();
+    let about = about.replace("\n- ", "\n\n- ");
+    let paragraphs = about.split("\n\n").map(str::trim).collect_vec();
+    let blocks = Block::prose(&paragraphs, Block::Text);
+    Section::new("about", "About the scenario", [Block::on_page(blocks)])
+}
+
 /// Builds the page's section with the command and the input files. `repeatability` says how exact a repetition is.
 fn reproduce(results: &Results, repeatability: &str) -> Section {
     let plan = &results.plan;
@@ -726,14 +737,11 @@ fn reproduce(results: &Results, repeatability: &str) -> Section {
         ));
     }
 
-    // A paragraph of `about` can have several lines. An empty line or the entry of a list ends it.
-    let about = plan.scenario.file().about().replace("\n- ", "\n\n- ");
-    let paragraphs = about.split("\n\n").map(str::trim).collect_vec();
-    let blocks = Block::prose(&paragraphs, Block::Text).into_iter().chain([
+    let blocks = [
         Block::command("All runs:", &results.command),
         Block::note(repeatability),
         Block::collapsed("Scenario file", files),
-    ]);
+    ];
     Section::new("reproduce", "Reproduce", [Block::on_page(blocks)])
 }
 

@@ -21,11 +21,13 @@ const REPEATABILITY: &str =
 /// The rows that fit on a screen below the checks.
 const ROWS_MAX: usize = 12;
 
-/// Labels by row name, for the rows that are not in [`HEADLINES`] and whose name is not plain English.
+/// Labels by row name, for the rows that are no metric of [`HEADLINES`] and whose name is not plain English.
 const LABELS: &[(&str, &str)] = &[
     ("ack_gap_ms_worst", "longest ack gap"),
     ("ack_gap_ms_best", "ack gap, best partition"),
-    ("read_gap_ms_worst", "longest consumer pause"),
+    ("read_gap_ms_worst", "longest read gap"),
+    // The metric of this name adds up the waits of consecutive failed records. The row does not.
+    ("produce_wait_ms_max", "slowest producer callback"),
     ("loss_with_acks_all", "loss with acks=all"),
     ("election_first_ms", "first election"),
     ("election_epoch_max", "last elected epoch"),
@@ -58,6 +60,7 @@ pub fn reproduction(
     sections.extend([
         Section::new("figures", "Figures", figures.iter().map(Block::from)),
         Section::new("metrics", "All metrics", super::all_metrics(&grid)),
+        super::background(results),
         super::reproduce(results, REPEATABILITY),
     ]);
 

@@ -91,6 +91,7 @@ pub fn search(results: &Results, folder: Option<&Folder>) -> Document {
         Section::new("coverage", "Coverage", coverage(results)),
         checks::section(chain!([list], tally)),
         Section::new("", "Next", commands(results, &entries, folder)),
+        super::background(results),
         super::reproduce(results, &super::same_bytes()),
     ];
 
@@ -145,12 +146,13 @@ fn quote(results: &Results, total: &CheckTotal) -> Quotation {
 
 /// Returns the clause of the headline, such as `2 findings in 400 runs`.
 fn summary(results: &Results, entries: &[Entry<'_>]) -> String {
-    let mut runs = counted(results.runs_finished, "run");
     let classics = results.search.iter().flat_map(|search| &search.classics);
     let classic_runs: u64 = classics.map(|classic| classic.runs).sum();
+    let mut runs = counted(results.runs_finished + classic_runs, "run");
     if classic_runs > 0 {
         runs += &format!(
-            " with random faults, and {} with classic ones",
+            " ({} with random faults and {} with classic ones)",
+            count(results.runs_finished),
             count(classic_runs)
         );
     }

@@ -141,8 +141,6 @@ pub enum NodeEvent<'a> {
         /// emitted if [`super::Effects::emits_unchanged`] is true.
         is_unchanged: bool,
     },
-    /// A follower's fetch waits for data.
-    FetchWaits,
 
     /// A follower has appended these records.
     Replicated(&'a Replica, Span),

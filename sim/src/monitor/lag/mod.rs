@@ -358,15 +358,21 @@ impl Monitor {
         let mut longest = SimDuration::ZERO;
         let mut have_all_caught_up = !consumers.is_empty();
         let mut backlog = 0;
+        let mut is_behind = false;
+        let mut behind_max = SimDuration::ZERO;
         for (consumer, record) in consumers.iter().zip(&self.lags.consumers) {
             let time = record.catch_up_time(consumer, now);
             have_all_caught_up &= time.is_some();
             longest = longest.max(time.unwrap_or(now - consumer.start()));
             backlog += record.backlog.records;
+            is_behind |= record.backlog.progress().is_behind();
+            behind_max = behind_max.max(record.backlog.longest_time_behind());
         }
 
         let stats = &mut self.stats.consumers;
         stats.backlog = backlog;
+        stats.is_behind = is_behind;
+        stats.behind_max_ns = behind_max.as_nanos();
         stats.caught_up_min_ns = longest.as_nanos();
         stats.caught_up_ns = have_all_caught_up.then_some(longest.as_nanos());
     }

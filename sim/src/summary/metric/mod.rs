@@ -219,31 +219,19 @@ impl Premise {
                 .any(|group| group.backlog.had_records())
         },
     };
-    const MIRRORED: Premise = Premise {
-        sentence: "the lag of a mirror was checked",
-        holds: |summary| summary.lag.mirrors().count() > 0,
-    };
-    const SHARED: Premise = Premise {
-        sentence: "the lag of a share group was checked",
-        holds: |summary| summary.lag.share_groups().count() > 0,
-    };
     /// The lag of a mirror or share group was sampled.
     pub const LAG: Premise = Premise {
         sentence: "the lag of a mirror or share group was checked",
         holds: |summary| !summary.lag.readers.is_empty(),
     };
-    const OWN_LAG: Premise = Premise {
-        sentence: "your own formula reported a lag",
-        holds: |summary| summary.lag.own_formulas().max.is_some(),
+    const LAG_REPORTED: Premise = Premise {
+        sentence: "the formula reported a lag",
+        holds: |summary| summary.lag.reported().max.is_some(),
     };
 
     const CONSUMED: Premise = Premise {
         sentence: "a consumer read a record",
         holds: |summary| summary.history.reads.read > 0,
-    };
-    const FETCHED: Premise = Premise {
-        sentence: "a leader handled a fetch",
-        holds: |summary| summary.fetches > 0,
     };
 }
 
@@ -312,8 +300,8 @@ pub enum Component {
     ShareGroups,
     /// Mirrors or share groups.
     Readers,
-    /// The user's formulas for the lag.
-    OwnFormulas,
+    /// The formulas for the lag of those readers. [`RunSummary::select`] chooses one for such a metric.
+    Formulas,
     /// Topics that track timestamps. [`RunSummary::select`] restricts such a metric to one topic.
     Timestamps,
     /// Limited bandwidth, or a throttle.
@@ -333,8 +321,9 @@ impl Component {
             Self::Consumers | Self::ConsumerWaits => !spec.consumers.is_empty(),
             Self::Mirrors => !spec.lag.mirrors.is_empty(),
             Self::ShareGroups => !spec.lag.share_groups.is_empty(),
-            Self::Readers => Self::Mirrors.is_in(spec) || Self::ShareGroups.is_in(spec),
-            Self::OwnFormulas => !spec.lag.own_formulas.is_empty(),
+            Self::Readers | Self::Formulas => {
+                Self::Mirrors.is_in(spec) || Self::ShareGroups.is_in(spec)
+            }
             Self::Timestamps => spec.topics.iter().any(|topic| topic.timestamps.is_some()),
             Self::Limits => spec.has_limits(),
         }
@@ -413,7 +402,7 @@ impl Metric {
         let is_distorted = self.unit == Unit::PerSecond
             || matches!(
                 self.needs,
-                Component::Mirrors | Component::ShareGroups | Component::OwnFormulas
+                Component::Mirrors | Component::ShareGroups | Component::Formulas
             );
 
         if has_settled && self.read_at == ReadAt::EndOfLoad && !is_distorted {
@@ -449,8 +438,7 @@ impl Metric {
 mod tests {
     use super::*;
     use crate::engine::SimTime;
-    use isrlab_protocol::expression::{self, Expression};
-    use isrlab_protocol::formula::{Formula, OwnFormula, ReaderKind};
+    use isrlab_protocol::formula::{Formula, ReaderKind};
 
     #[test]
     fn names_are_unique_and_end_in_their_unit() {
@@ -533,15 +521,9 @@ mod tests {
             ..Default::default()
         };
         lag_counts.rises.compared = 1;
-        let own = [std::sync::Arc::new(OwnFormula {
-            name: "mine".into(),
-            text: "1".into(),
-            expression: Expression::Constant(1, expression::Unit::Records),
-        })];
         for kind in ReaderKind::ALL {
             let mut reader = crate::summary::ReaderSummary::new(kind);
-            let formulas = Formula::all(kind, &own).into_iter();
-            reader.formulas = formulas.map(|formula| (formula, lag_counts)).collect();
+            reader.formulas = vec![(Formula::recommended(kind), lag_counts)];
             summary.lag.readers.insert(kind.to_string(), reader);
         }
 

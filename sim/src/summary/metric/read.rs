@@ -91,11 +91,7 @@ pub(super) fn outages(
 /// Reads the longest wait of a record. It could have been as long as an outage that the load missed.
 pub(super) fn longest_wait(summary: &RunSummary) -> Option<Reading> {
     let outages = &summary.history.outages;
-    observed(
-        outages.wait_max,
-        outages.impaired.longest(),
-        SimDuration::ZERO,
-    )
+    observed(outages.wait_max, longest_missed(summary), SimDuration::ZERO)
 }
 
 /// Returns the longest period that the load missed in any partition.
@@ -123,6 +119,13 @@ pub(super) fn failures(value: u64, summary: &RunSummary) -> Option<Reading> {
 pub(super) fn late_records(summary: &RunSummary) -> Option<Reading> {
     let has_missed = !longest_missed(summary).is_zero();
     count_with_missed(summary.history.records.delayed, has_missed)
+}
+
+/// Reads the longest time for which a consumer was behind. It counts as rising while one is.
+pub(super) fn consumer_behind(summary: &RunSummary) -> Option<Reading> {
+    let consumers = &summary.consumers;
+    let longest = MetricValue::Nanos(consumers.behind_max_ns);
+    gauge(longest, consumers.is_behind)
 }
 
 /// Reads the longest gap of a consumer. It could have been as long as a period that the load missed.
@@ -183,20 +186,17 @@ pub(super) fn signed(value: i64) -> Option<Reading> {
     Some(Reading::Exact(MetricValue::Count(value)))
 }
 
-/// Reads the longest time for which one bottleneck of the counted kinds was the limit.
-pub(super) fn longest_bottleneck(
-    summary: &RunSummary,
-    is_counted: fn(LimitKind) -> bool,
-) -> Option<Reading> {
+/// Reads the longest time for which one bottleneck of this kind was the limit.
+pub(super) fn longest_bottleneck(summary: &RunSummary, kind: LimitKind) -> Option<Reading> {
     // The list has the longest first.
     let bottlenecks = summary.bottlenecks();
     let longest = bottlenecks
         .iter()
-        .find(|bottleneck| is_counted(bottleneck.kind));
+        .find(|bottleneck| bottleneck.kind == kind);
     let resources = summary
         .resources
         .iter()
-        .filter(|usage| is_counted(LimitKind::of(&usage.resource)));
+        .filter(|usage| LimitKind::of(&usage.resource) == kind);
     above_threshold(
         longest.map_or(0, |bottleneck| bottleneck.time.as_nanos()),
         resources.map(|usage| usage.full_ns).max().unwrap_or(0),
@@ -302,7 +302,11 @@ pub(super) fn recovery_after_faults(summary: &RunSummary) -> Option<Reading> {
 pub(super) fn longest_operation(summary: &RunSummary) -> Option<Reading> {
     let operations = summary.operations.iter();
     let lengths = operations.clone().filter_map(OperationSummary::duration);
-    let longest = lengths.chain(summary.history.reassignment_max).max();
+    // A reassignment that copies nothing can complete at once, so the history has no period for it.
+    let has_reassigned = summary.exercised.has_reassigned;
+    let instant = has_reassigned.then_some(SimDuration::ZERO);
+    let reassignment = summary.history.reassignment_max.or(instant);
+    let longest = lengths.chain(reassignment).max();
 
     let open = operations.filter(|operation| operation.finished.is_none());
     let starts = open.map(|operation| operation.started);
@@ -316,24 +320,12 @@ pub(super) fn longest_operation(summary: &RunSummary) -> Option<Reading> {
 }
 
 /// Reads a quantile of the produce latency. It could have been as long as a period that the load missed.
+/// Against a limit, an unacknowledged record waits forever.
 pub(super) fn latency(
     summary: &RunSummary,
     quantile: fn(&LatencyQuantiles) -> u64,
 ) -> Option<Reading> {
-    latency_with(summary, quantile, longest_missed(summary))
-}
-
-/// Reads the shortest produce latency. More records could not have raised it.
-pub(super) fn shortest_latency(summary: &RunSummary) -> Option<Reading> {
-    latency_with(summary, |quantiles| quantiles.min_ns, SimDuration::ZERO)
-}
-
-/// Reads a quantile, given the longest `missed` period. Against a limit, an unacknowledged record waits forever.
-fn latency_with(
-    summary: &RunSummary,
-    quantile: fn(&LatencyQuantiles) -> u64,
-    missed: SimDuration,
-) -> Option<Reading> {
+    let missed = longest_missed(summary);
     let history = &summary.history;
     let measured_ns = (history.latency.count > 0).then(|| quantile(&history.latency));
     let exceeds_measured = |worst_ns: u64| measured_ns.is_none_or(|measured| worst_ns > measured);

@@ -20,10 +20,9 @@ use super::read::*;
 use super::{Component, Metric, OnRealBrokers, OverSeeds, Premise, Unit};
 use crate::engine::SimTime;
 use crate::history::Timelines;
-use crate::summary::LimitKind::{Disk, Network, SocketBuffer, Throttle};
+use crate::summary::LimitKind::{Disk, Network, SocketBuffer};
 use crate::summary::{Progress, ReadAt, ReaderSummary};
 use isrlab_protocol::ProduceError;
-use isrlab_protocol::formula::{MirrorFormula, ShareFormula};
 
 /// Defines [`MetricId`] and [`METRICS`] from the same rows, so that both have the same order.
 macro_rules! metrics {
@@ -93,7 +92,7 @@ metrics! {
     UnderMinIsrClockMs, "under_min_isr_clock_ms", Some("time below min ISR"), Milliseconds, Mean, EndOfLoad, Controller, Unobserved, ISR_CHECKED,
         |run| elapsed(run.history.health.under_min_isr),
         "Elapsed time in which any partition had fewer in-sync replicas than `min.insync.replicas`.";
-    RecoveryMs, "recovery_ms", Some("in sync after"), Milliseconds, Mean, EndOfLoad, Brokers, Unobserved, RAN,
+    RecoveryMs, "recovery_ms", Some("time to resync"), Milliseconds, Mean, EndOfLoad, Brokers, Unobserved, RAN,
         time_to_sync,
         "Time until all replicas were in sync. It counts from when the first was missing or being added; 0 if none was.";
     OutOfSyncPeriods, "out_of_sync_periods", Some("periods out of sync"), Count, Mean, EndOfLoad, Brokers, Unobserved, RAN,
@@ -148,12 +147,9 @@ metrics! {
     HwStalls, "hw_stalls", None, Count, Mean, Settled, Brokers, Unobserved, APPENDED,
         |run| count(run.hw_stalls),
         "Times that a high watermark stood still below the log end for more than a second.";
-    HwStalledMs, "hw_stalled_ms", None, Milliseconds, Mean, Settled, Brokers, Unobserved, APPENDED,
-        |run| above_threshold(run.hw_stalled_ns, run.hw_pause_max_ns),
-        "Total time in which a high watermark stood still below the log end. Only periods above a second count.";
     HwStalledMsMax, "hw_stalled_ms_max", None, Milliseconds, Max, Settled, Brokers, Unobserved, APPENDED,
         |run| above_threshold(if run.hw_stalls > 0 { run.hw_pause_max_ns } else { 0 }, run.hw_pause_max_ns),
-        "Longest of the periods in `hw_stalled_ms`.";
+        "Longest of the periods in `hw_stalls`.";
     LagMessagesMax, "lag_messages_max", Some("most records behind"), Count, Max, EndOfLoad, Brokers, Unobserved, REPLICATED,
         follower_lag,
         "Most records of a leader's log that a follower lacked. Unlike Kafka's `MaxLag`, it also grows while the follower is down.";
@@ -183,9 +179,6 @@ metrics! {
     TooLargeErrors, "too_large_errors", Some("too large"), Count, Mean, Settled, Brokers, Unobserved, REQUESTED,
         |run| count(run.too_large.values().sum::<u64>()),
         "Attempts in which a record, a batch or a request exceeded a size limit.";
-    NetworkErrors, "network_errors", None, Count, Mean, Settled, Brokers, Unobserved, REQUESTED,
-        |run| count(run.produce_errors.of(ProduceError::NetworkException)),
-        "Attempts to send a batch that failed because the broker closed the connection.";
     OutOfOrderErrors, "out_of_order_errors", None, Count, Mean, Settled, Brokers, Unobserved, REQUESTED,
         |run| count(run.produce_errors.of(ProduceError::OutOfOrderSequenceNumber)),
         "Attempts to send a batch that failed with `OUT_OF_ORDER_SEQUENCE_NUMBER`.";
@@ -250,23 +243,14 @@ metrics! {
     Fetches, "fetches", None, Count, Mean, EndOfLoad, Brokers, Unobserved, RAN,
         |run| count(run.fetches),
         "Fetches handled by leaders.";
-    FetchesDelayed, "fetches_delayed", None, Count, Mean, EndOfLoad, Brokers, Unobserved, FETCHED,
-        |run| count(run.fetches_delayed),
-        "Fetches that had to wait for data.";
 
     // Produce latency
-    ProduceLatencyMinMs, "produce_latency_min_ms", None, Milliseconds, Mean, Settled, Waits, Unobserved, ACKNOWLEDGED,
-        shortest_latency,
-        "Shortest produce latency: the time from `send` to the acknowledgement. Long waits of failed or pending records count, too.";
     ProduceLatencyMeanMs, "produce_latency_mean_ms", None, Milliseconds, Mean, Settled, Waits, Unobserved, ACKNOWLEDGED,
         |run| latency(run, |quantiles| quantiles.mean_ns),
-        "Mean produce latency.";
+        "Mean produce latency: the time from `send` to the acknowledgement. Long waits of failed or pending records count, too.";
     ProduceLatencyP50Ms, "produce_latency_p50_ms", None, Milliseconds, Mean, Settled, Waits, Unobserved, ACKNOWLEDGED,
         |run| latency(run, |quantiles| quantiles.p50_ns),
         "Median produce latency, within 0.1 %.";
-    ProduceLatencyP90Ms, "produce_latency_p90_ms", None, Milliseconds, Mean, Settled, Waits, Unobserved, ACKNOWLEDGED,
-        |run| latency(run, |quantiles| quantiles.p90_ns),
-        "90th percentile of produce latency, within 0.1 %.";
     ProduceLatencyP99Ms, "produce_latency_p99_ms", Some("p99 latency"), Milliseconds, Mean, Settled, Waits, Unobserved, ACKNOWLEDGED,
         |run| latency(run, |quantiles| quantiles.p99_ns),
         "99th percentile of produce latency, within 0.1 %.";
@@ -299,20 +283,20 @@ metrics! {
     ConsumerCaughtUpMs, "consumer_caught_up_ms", None, Milliseconds, Mean, EndOfLoad, Consumers, Unobserved, CONSUMED,
         |run| run.consumers.caught_up_ns.map_or(unfinished(run.consumers.caught_up_min_ns), nanos),
         "Longest time from the start of a consumer until it had processed each partition up to its high watermark once.";
+    ConsumerBehindMsMax, "consumer_behind_ms_max", Some("longest time behind"), Milliseconds, Max, Settled, Consumers, Unobserved, CONSUMED,
+        consumer_behind,
+        "Longest time for which a consumer was behind without a break.";
     ConsumerGapMsMax, "consumer_gap_ms_max", Some("longest consumer pause"), Milliseconds, Max, Settled, ConsumerWaits, Unobserved, CONSUMED,
         consumer_gap,
         "Longest time in which a consumer received no records of a partition although there were new ones. It can include `fetch.max.wait.ms`.";
 
     // Timestamps and retention
-    TimestampBatchesAccepted, "timestamp_batches_accepted", None, Count, Mean, Settled, Timestamps, Unobserved, TIMESTAMPS_CHECKED,
-        |run| count(run.timestamps.batches_accepted),
-        "Batches appended to topics with timestamps.";
     TimestampBatchesRejected, "timestamp_batches_rejected", None, Count, Mean, Settled, Timestamps, Unobserved, TIMESTAMPS_CHECKED,
         |run| count(run.timestamps.batches_rejected),
         "Batches rejected because of their timestamps.";
     TimestampRecordsAccepted, "timestamp_records_accepted", None, Count, Mean, Settled, Timestamps, Unobserved, TIMESTAMPS_CHECKED,
         |run| count(run.timestamps.records_accepted),
-        "Records in accepted batches.";
+        "Records appended to topics with timestamps.";
     TimestampRecordsOverwritten, "timestamp_records_overwritten", None, Count, Mean, Settled, Timestamps, Unobserved, TIMESTAMPS_CHECKED,
         |run| count(run.timestamps.records_overwritten),
         "Accepted records whose timestamp the leader replaced with its own time (LogAppendTime).";
@@ -351,107 +335,44 @@ metrics! {
     CatchUpBytesMax, "catch_up_bytes_max", None, Bytes, Max, EndOfLoad, Brokers, Unobserved, HAD_RECORDS,
         |run| count(run.catch_up.bytes_max),
         "Largest backlog of replicas outside their ISRs. It is read 128 times in a run, and when replicas begin to catch up.";
-    ResourceFullMsMax, "resource_full_ms_max", None, Milliseconds, Max, EndOfLoad, Brokers, Unobserved, HAD_RECORDS,
-        |run| longest_bottleneck(run, |kind| kind != Throttle),
-        "Longest total time for which one network card, link between racks, disk or socket buffer was saturated. Less than 2 s counts as 0, also in the next three metrics.";
     NetworkFullMsMax, "network_full_ms_max", Some("network full"), Milliseconds, Max, EndOfLoad, Limits, Unobserved, NETWORK_LIMITED,
-        |run| longest_bottleneck(run, |kind| kind == Network),
-        "Longest total time for which one network card or link between racks was full.";
+        |run| longest_bottleneck(run, Network),
+        "Longest total time for which one network card or link between racks was full. Less than 2 s counts as 0, also in the next two metrics.";
     DiskFullMsMax, "disk_full_ms_max", Some("disk saturated"), Milliseconds, Max, EndOfLoad, Limits, Unobserved, DISK_LIMITED,
-        |run| longest_bottleneck(run, |kind| kind == Disk),
+        |run| longest_bottleneck(run, Disk),
         "Longest total time for which one disk was saturated.";
     SocketBufferFullMsMax, "socket_buffer_full_ms_max", Some("socket buffer full"), Milliseconds, Max, EndOfLoad, Brokers, Unobserved, HAD_RECORDS,
-        |run| longest_bottleneck(run, |kind| kind == SocketBuffer),
+        |run| longest_bottleneck(run, SocketBuffer),
         "Longest total time for which one socket buffer limited its connection.";
     UtilisationPercentMax, "utilisation_percent_max", None, Count, Max, EndOfLoad, Limits, Unobserved, LIMITED,
         peak_percent,
         "Peak utilisation of any resource, in percent.";
 
-    // The lag of mirrors: the same eight metrics for each formula
-    MirrorLagProposed14112Last, "mirror_lag_proposed_14112_last", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |run| last_lag(run.lag.formula(MirrorFormula::Proposed14112.name())), LAG_LAST;
-    MirrorLagProposed14112Min, "mirror_lag_proposed_14112_min", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |run| signed(run.lag.formula(MirrorFormula::Proposed14112.name()).min?), LAG_MIN;
-    MirrorLagProposed14112Max, "mirror_lag_proposed_14112_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |run| signed(run.lag.formula(MirrorFormula::Proposed14112.name()).max?), LAG_MAX;
-    MirrorLagProposed14112BelowMax, "mirror_lag_proposed_14112_below_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |run| signed(run.lag.formula(MirrorFormula::Proposed14112.name()).below_max), LAG_BELOW_MAX;
-    MirrorLagProposed14112AboveMax, "mirror_lag_proposed_14112_above_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |run| signed(run.lag.formula(MirrorFormula::Proposed14112.name()).above_max), LAG_ABOVE_MAX;
-    MirrorLagProposed14112Unknown, "mirror_lag_proposed_14112_unknown", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |run| count(run.lag.formula(MirrorFormula::Proposed14112.name()).unknown), LAG_UNKNOWN;
-    MirrorLagProposed14112ExcessRises, "mirror_lag_proposed_14112_excess_rises", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |run| count(run.lag.formula(MirrorFormula::Proposed14112.name()).tested_rises()?.count), LAG_EXCESS_RISES;
-    MirrorLagProposed14112ExcessRiseMax, "mirror_lag_proposed_14112_excess_rise_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |run| signed(run.lag.formula(MirrorFormula::Proposed14112.name()).tested_rises()?.max), LAG_EXCESS_RISE_MAX;
-
-    MirrorLagCorrected14112Last, "mirror_lag_corrected_14112_last", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |run| last_lag(run.lag.formula(MirrorFormula::Corrected14112.name())), LAG_LAST;
-    MirrorLagCorrected14112Min, "mirror_lag_corrected_14112_min", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |run| signed(run.lag.formula(MirrorFormula::Corrected14112.name()).min?), LAG_MIN;
-    MirrorLagCorrected14112Max, "mirror_lag_corrected_14112_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |run| signed(run.lag.formula(MirrorFormula::Corrected14112.name()).max?), LAG_MAX;
-    MirrorLagCorrected14112BelowMax, "mirror_lag_corrected_14112_below_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |run| signed(run.lag.formula(MirrorFormula::Corrected14112.name()).below_max), LAG_BELOW_MAX;
-    MirrorLagCorrected14112AboveMax, "mirror_lag_corrected_14112_above_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |run| signed(run.lag.formula(MirrorFormula::Corrected14112.name()).above_max), LAG_ABOVE_MAX;
-    MirrorLagCorrected14112Unknown, "mirror_lag_corrected_14112_unknown", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |run| count(run.lag.formula(MirrorFormula::Corrected14112.name()).unknown), LAG_UNKNOWN;
-    MirrorLagCorrected14112ExcessRises, "mirror_lag_corrected_14112_excess_rises", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |run| count(run.lag.formula(MirrorFormula::Corrected14112.name()).tested_rises()?.count), LAG_EXCESS_RISES;
-    MirrorLagCorrected14112ExcessRiseMax, "mirror_lag_corrected_14112_excess_rise_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |run| signed(run.lag.formula(MirrorFormula::Corrected14112.name()).tested_rises()?.max), LAG_EXCESS_RISE_MAX;
-
-    MirrorLagLastPolledLast, "mirror_lag_last_polled_last", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |run| last_lag(run.lag.formula(MirrorFormula::LastPolled.name())), LAG_LAST;
-    MirrorLagLastPolledMin, "mirror_lag_last_polled_min", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |run| signed(run.lag.formula(MirrorFormula::LastPolled.name()).min?), LAG_MIN;
-    MirrorLagLastPolledMax, "mirror_lag_last_polled_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |run| signed(run.lag.formula(MirrorFormula::LastPolled.name()).max?), LAG_MAX;
-    MirrorLagLastPolledBelowMax, "mirror_lag_last_polled_below_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |run| signed(run.lag.formula(MirrorFormula::LastPolled.name()).below_max), LAG_BELOW_MAX;
-    MirrorLagLastPolledAboveMax, "mirror_lag_last_polled_above_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |run| signed(run.lag.formula(MirrorFormula::LastPolled.name()).above_max), LAG_ABOVE_MAX;
-    MirrorLagLastPolledUnknown, "mirror_lag_last_polled_unknown", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |run| count(run.lag.formula(MirrorFormula::LastPolled.name()).unknown), LAG_UNKNOWN;
-    MirrorLagLastPolledExcessRises, "mirror_lag_last_polled_excess_rises", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |run| count(run.lag.formula(MirrorFormula::LastPolled.name()).tested_rises()?.count), LAG_EXCESS_RISES;
-    MirrorLagLastPolledExcessRiseMax, "mirror_lag_last_polled_excess_rise_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |run| signed(run.lag.formula(MirrorFormula::LastPolled.name()).tested_rises()?.max), LAG_EXCESS_RISE_MAX;
-
-    MirrorLagEndOffsetsLast, "mirror_lag_end_offsets_last", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |run| last_lag(run.lag.formula(MirrorFormula::EndOffsets.name())), LAG_LAST;
-    MirrorLagEndOffsetsMin, "mirror_lag_end_offsets_min", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |run| signed(run.lag.formula(MirrorFormula::EndOffsets.name()).min?), LAG_MIN;
-    MirrorLagEndOffsetsMax, "mirror_lag_end_offsets_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |run| signed(run.lag.formula(MirrorFormula::EndOffsets.name()).max?), LAG_MAX;
-    MirrorLagEndOffsetsBelowMax, "mirror_lag_end_offsets_below_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |run| signed(run.lag.formula(MirrorFormula::EndOffsets.name()).below_max), LAG_BELOW_MAX;
-    MirrorLagEndOffsetsAboveMax, "mirror_lag_end_offsets_above_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |run| signed(run.lag.formula(MirrorFormula::EndOffsets.name()).above_max), LAG_ABOVE_MAX;
-    MirrorLagEndOffsetsUnknown, "mirror_lag_end_offsets_unknown", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |run| count(run.lag.formula(MirrorFormula::EndOffsets.name()).unknown), LAG_UNKNOWN;
-    MirrorLagEndOffsetsExcessRises, "mirror_lag_end_offsets_excess_rises", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |run| count(run.lag.formula(MirrorFormula::EndOffsets.name()).tested_rises()?.count), LAG_EXCESS_RISES;
-    MirrorLagEndOffsetsExcessRiseMax, "mirror_lag_end_offsets_excess_rise_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |run| signed(run.lag.formula(MirrorFormula::EndOffsets.name()).tested_rises()?.max), LAG_EXCESS_RISE_MAX;
-
-    MirrorLagFlushedLast, "mirror_lag_flushed_last", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |run| last_lag(run.lag.formula(MirrorFormula::Flushed.name())), LAG_LAST;
-    MirrorLagFlushedMin, "mirror_lag_flushed_min", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |run| signed(run.lag.formula(MirrorFormula::Flushed.name()).min?), LAG_MIN;
-    MirrorLagFlushedMax, "mirror_lag_flushed_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |run| signed(run.lag.formula(MirrorFormula::Flushed.name()).max?), LAG_MAX;
-    MirrorLagFlushedBelowMax, "mirror_lag_flushed_below_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |run| signed(run.lag.formula(MirrorFormula::Flushed.name()).below_max), LAG_BELOW_MAX;
-    MirrorLagFlushedAboveMax, "mirror_lag_flushed_above_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |run| signed(run.lag.formula(MirrorFormula::Flushed.name()).above_max), LAG_ABOVE_MAX;
-    MirrorLagFlushedUnknown, "mirror_lag_flushed_unknown", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |run| count(run.lag.formula(MirrorFormula::Flushed.name()).unknown), LAG_UNKNOWN;
-    MirrorLagFlushedExcessRises, "mirror_lag_flushed_excess_rises", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |run| count(run.lag.formula(MirrorFormula::Flushed.name()).tested_rises()?.count), LAG_EXCESS_RISES;
-    MirrorLagFlushedExcessRiseMax, "mirror_lag_flushed_excess_rise_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |run| signed(run.lag.formula(MirrorFormula::Flushed.name()).tested_rises()?.max), LAG_EXCESS_RISE_MAX;
+    // The lag that a formula reports for mirrors and share groups
+    ReportedLagLast, "reported_lag_last", None, Count, Mean, EndOfLoad, Formulas, Unobserved, LAG,
+        |run| last_lag(run.lag.reported()),
+        "Last reported lag, in records: the sum of all partitions; no value if one with a backlog reports none.";
+    ReportedLagMin, "reported_lag_min", None, Count, Mean, EndOfLoad, Formulas, Unobserved, LAG,
+        |run| signed(run.lag.reported().min?),
+        "Lowest total lag that one mirror or share group reported.";
+    ReportedLagMax, "reported_lag_max", None, Count, Max, EndOfLoad, Formulas, Unobserved, LAG,
+        |run| signed(run.lag.reported().max?),
+        "Highest total lag that one mirror or share group reported.";
+    ReportedLagBelowMax, "reported_lag_below_max", None, Count, Max, EndOfLoad, Formulas, Unobserved, LAG_REPORTED,
+        |run| signed(run.lag.reported().below_max),
+        "Largest amount by which the reported lag was too low, in records.";
+    ReportedLagAboveMax, "reported_lag_above_max", None, Count, Max, EndOfLoad, Formulas, Unobserved, LAG_REPORTED,
+        |run| signed(run.lag.reported().above_max),
+        "Largest amount by which the reported lag was too high, in records.";
+    ReportedLagUnknown, "reported_lag_unknown", None, Count, Mean, EndOfLoad, Formulas, Unobserved, LAG,
+        |run| count(run.lag.reported().unknown),
+        "Samples of a partition in which no lag was reported.";
+    ReportedLagExcessRises, "reported_lag_excess_rises", None, Count, Mean, EndOfLoad, Formulas, Unobserved, LAG,
+        |run| count(run.lag.reported().tested_rises()?.count),
+        "Times that a partition's reported lag rose by more than the new records; no value without two reports.";
+    ReportedLagExcessRiseMax, "reported_lag_excess_rise_max", None, Count, Max, EndOfLoad, Formulas, Unobserved, LAG,
+        |run| signed(run.lag.reported().tested_rises()?.max),
+        "Largest rise of a partition's reported lag beyond the new records, in records.";
 
     // The records of mirrors
     MirrorRecordsDuplicated, "mirror_records_duplicated", Some("mirrored twice"), Count, Mean, Settled, Mirrors, Unobserved, MIRROR_LOADED,
@@ -460,43 +381,6 @@ metrics! {
     MirrorRecordsSkipped, "mirror_records_skipped", Some("not mirrored"), Count, Mean, Settled, Mirrors, Unobserved, MIRROR_LOADED,
         |run| count(run.history.mirrors.skipped),
         "Records of a source that a mirror passed and never copied.";
-
-    // The lag of share groups
-    ShareLagLast, "share_lag_last", None, Count, Mean, EndOfLoad, ShareGroups, Unobserved, SHARED,
-        |run| last_lag(run.lag.formula(ShareFormula::Kip1226.name())), LAG_LAST;
-    ShareLagMin, "share_lag_min", None, Count, Mean, EndOfLoad, ShareGroups, Unobserved, SHARED,
-        |run| signed(run.lag.formula(ShareFormula::Kip1226.name()).min?), LAG_MIN;
-    ShareLagMax, "share_lag_max", None, Count, Max, EndOfLoad, ShareGroups, Unobserved, SHARED,
-        |run| signed(run.lag.formula(ShareFormula::Kip1226.name()).max?), LAG_MAX;
-    ShareLagBelowMax, "share_lag_below_max", None, Count, Max, EndOfLoad, ShareGroups, Unobserved, SHARED,
-        |run| signed(run.lag.formula(ShareFormula::Kip1226.name()).below_max), LAG_BELOW_MAX;
-    ShareLagAboveMax, "share_lag_above_max", None, Count, Max, EndOfLoad, ShareGroups, Unobserved, SHARED,
-        |run| signed(run.lag.formula(ShareFormula::Kip1226.name()).above_max), LAG_ABOVE_MAX;
-    ShareLagUnknown, "share_lag_unknown", None, Count, Mean, EndOfLoad, ShareGroups, Unobserved, SHARED,
-        |run| count(run.lag.formula(ShareFormula::Kip1226.name()).unknown), LAG_UNKNOWN;
-    ShareLagExcessRises, "share_lag_excess_rises", None, Count, Mean, EndOfLoad, ShareGroups, Unobserved, SHARED,
-        |run| count(run.lag.formula(ShareFormula::Kip1226.name()).tested_rises()?.count), LAG_EXCESS_RISES;
-    ShareLagExcessRiseMax, "share_lag_excess_rise_max", None, Count, Max, EndOfLoad, ShareGroups, Unobserved, SHARED,
-        |run| signed(run.lag.formula(ShareFormula::Kip1226.name()).tested_rises()?.max), LAG_EXCESS_RISE_MAX;
-
-    ShareLagEndMinusStartLast, "share_lag_end_minus_start_last", None, Count, Mean, EndOfLoad, ShareGroups, Unobserved, SHARED,
-        |run| last_lag(run.lag.formula(ShareFormula::EndMinusStart.name())), LAG_LAST;
-    ShareLagEndMinusStartBelowMax, "share_lag_end_minus_start_below_max", None, Count, Max, EndOfLoad, ShareGroups, Unobserved, SHARED,
-        |run| signed(run.lag.formula(ShareFormula::EndMinusStart.name()).below_max), LAG_BELOW_MAX;
-    ShareLagEndMinusStartAboveMax, "share_lag_end_minus_start_above_max", None, Count, Max, EndOfLoad, ShareGroups, Unobserved, SHARED,
-        |run| signed(run.lag.formula(ShareFormula::EndMinusStart.name()).above_max), LAG_ABOVE_MAX;
-    ShareLagEndMinusStartExcessRises, "share_lag_end_minus_start_excess_rises", None, Count, Mean, EndOfLoad, ShareGroups, Unobserved, SHARED,
-        |run| count(run.lag.formula(ShareFormula::EndMinusStart.name()).tested_rises()?.count), LAG_EXCESS_RISES;
-
-    // The lag by the user's own formulas
-    OwnLagLast, "own_lag_last", None, Count, Mean, EndOfLoad, OwnFormulas, Unobserved, OWN_LAG,
-        |run| last_lag(run.lag.own_formulas()), LAG_LAST;
-    OwnLagBelowMax, "own_lag_below_max", None, Count, Max, EndOfLoad, OwnFormulas, Unobserved, OWN_LAG,
-        |run| signed(run.lag.own_formulas().below_max), LAG_BELOW_MAX;
-    OwnLagAboveMax, "own_lag_above_max", None, Count, Max, EndOfLoad, OwnFormulas, Unobserved, OWN_LAG,
-        |run| signed(run.lag.own_formulas().above_max), LAG_ABOVE_MAX;
-    OwnLagExcessRises, "own_lag_excess_rises", None, Count, Mean, EndOfLoad, OwnFormulas, Unobserved, OWN_LAG,
-        |run| count(run.lag.own_formulas().tested_rises()?.count), LAG_EXCESS_RISES;
 
     // The acknowledgements and writes of share groups
     ShareRecordsAcknowledged, "share_records_acknowledged", None, Count, Mean, Settled, ShareGroups, Unobserved, GROUP_LOADED,
@@ -508,9 +392,6 @@ metrics! {
     ShareWritesFailed, "share_writes_failed", None, Count, Mean, Settled, ShareGroups, Unobserved, GROUP_LOADED,
         |run| count(run.lag.groups.writes_failed),
         "Writes to the share coordinator that failed, or whose response was lost, because of a fault.";
-    ShareWritesLate, "share_writes_late", None, Count, Mean, Settled, ShareGroups, Unobserved, GROUP_LOADED,
-        |run| count(run.lag.groups.writes_late),
-        "Writes to the share coordinator that were delayed by a fault.";
 
     // The true backlogs of mirrors and share groups
     MirrorBacklogLast, "mirror_backlog_last", Some("final mirror backlog"), Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRROR_LOADED,
@@ -523,10 +404,9 @@ metrics! {
         |run| caught_up_at(run.lag.mirrors()).or(unfinished_since(run, SimTime::ZERO)), BACKLOG_GONE_MS;
     MirrorThroughputPerS, "mirror_throughput_per_s", Some("mirrored per s"), PerSecond, Mean, EndOfLoad, Mirrors, Unobserved, MIRROR_LOADED,
         |run| total_rate(run.lag.mirrors().map(|mirror| mirror.backlog.throughput_per_s())), THROUGHPUT_PER_S;
-    MirrorPartitionBacklogMax, "mirror_partition_backlog_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRROR_LOADED,
-        |run| peak(partitions(run.lag.mirrors())), PARTITION_BACKLOG_MAX;
     MirrorPartitionsBehind, "mirror_partitions_behind", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRROR_LOADED,
-        |run| count(partitions(run.lag.mirrors()).filter(|backlog| backlog.progress().is_behind()).count() as u64), PARTITIONS_BEHIND;
+        |run| count(partitions(run.lag.mirrors()).filter(|backlog| backlog.progress().is_behind()).count() as u64),
+        "Partitions of mirrors that are behind at the end.";
 
     ShareBacklogLast, "share_backlog_last", Some("final group backlog"), Count, Mean, EndOfLoad, ShareGroups, Unobserved, GROUP_LOADED,
         |run| signed(run.lag.share_groups().map(|group| group.backlog.records).sum()), BACKLOG_LAST;
@@ -538,10 +418,6 @@ metrics! {
         |run| caught_up_at(run.lag.share_groups()).or(unfinished_since(run, SimTime::ZERO)), BACKLOG_GONE_MS;
     ShareThroughputPerS, "share_throughput_per_s", Some("processed per s"), PerSecond, Mean, EndOfLoad, ShareGroups, Unobserved, GROUP_LOADED,
         |run| total_rate(run.lag.share_groups().map(|group| group.backlog.throughput_per_s())), THROUGHPUT_PER_S;
-    SharePartitionBacklogMax, "share_partition_backlog_max", None, Count, Max, EndOfLoad, ShareGroups, Unobserved, GROUP_LOADED,
-        |run| peak(partitions(run.lag.share_groups())), PARTITION_BACKLOG_MAX;
-    SharePartitionsBehind, "share_partitions_behind", None, Count, Mean, EndOfLoad, ShareGroups, Unobserved, GROUP_LOADED,
-        |run| count(partitions(run.lag.share_groups()).filter(|backlog| backlog.progress().is_behind()).count() as u64), PARTITIONS_BEHIND;
 
     MirrorTasksFailed, "mirror_tasks_failed", Some("mirror tasks failed"), Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRROR_LOADED,
         |run| count(run.lag.mirrors().map(|mirror| tasks(mirror, has_failed)).sum()),
@@ -566,19 +442,8 @@ metrics! {
 }
 
 // Mirrors and share groups have the same descriptions.
-const LAG_LAST: &str = "Last reported lag, in records: the sum of all partitions; no value if one with a backlog reports none.";
-const LAG_MIN: &str = "Lowest total lag that was reported.";
-const LAG_MAX: &str = "Highest total lag that was reported.";
-const LAG_BELOW_MAX: &str = "Largest amount by which the reported lag was too low, in records.";
-const LAG_ABOVE_MAX: &str = "Largest amount by which the reported lag was too high, in records.";
-const LAG_UNKNOWN: &str = "Samples of a partition in which no lag was reported.";
-const LAG_EXCESS_RISES: &str = "Times that a partition's reported lag rose by more than the new records; no value without two reports.";
-const LAG_EXCESS_RISE_MAX: &str =
-    "Largest rise of a partition's reported lag beyond the new records, in records.";
 const BACKLOG_LAST: &str = "True total backlog at the end, in records.";
 const BACKLOG_MAX: &str = "Largest backlog of one mirror or share group, in records.";
 const BACKLOG_GROWTH_PER_S: &str = "Change of the total backlog in records per second, over the second half of the time since the reader last kept up. A rise counts only if this is the longest time that the reader has been behind.";
 const BACKLOG_GONE_MS: &str = "When the reader last caught up; 0 if it was never behind.";
 const THROUGHPUT_PER_S: &str = "Records processed per second. Each mirror or share group counts from the first to the last time that it had any.";
-const PARTITION_BACKLOG_MAX: &str = "Largest backlog in one partition, in records.";
-const PARTITIONS_BEHIND: &str = "Partitions that are behind at the end.";

@@ -574,9 +574,6 @@ impl Partition {
         if will_fail {
             self.counts.writes_failed += 1;
         }
-        if !extra.is_zero() {
-            self.counts.writes_late += 1;
-        }
 
         // No write overtakes another.
         let arrives = self
