@@ -302,7 +302,7 @@ pub(super) fn recovery_after_faults(summary: &RunSummary) -> Option<Reading> {
 pub(super) fn longest_operation(summary: &RunSummary) -> Option<Reading> {
     let operations = summary.operations.iter();
     let lengths = operations.clone().filter_map(OperationSummary::duration);
-    // A reassignment that copies nothing can complete at once, so the history has no period for it.
+    // A reassignment that copies nothing can complete immediately, so the history has no period for it.
     let has_reassigned = summary.exercised.has_reassigned;
     let instant = has_reassigned.then_some(SimDuration::ZERO);
     let reassignment = summary.history.reassignment_max.or(instant);
