@@ -24,7 +24,8 @@ use crate::scenario::print_selected;
 const EXIT_CODES: &str = "\
 Exit codes:
   0  no guarantee has a ✗. A violation that is known or allowed has a ! and passes.
-     Without a profile, rule, condition or limit of the model, each stored result passes too
+     Without a profile, rule, condition or limit of the model, each stored result passes too.
+     With --property, only the named and the required guarantees count
   1  a guarantee has a ✗, or a default search does not give its stored result
   2  invalid options
   3  incomplete: interrupted, a limit was reached, a file could not be written, or a required
@@ -70,7 +71,7 @@ pub(crate) struct SearchOptions {
     pub strict: bool,
     #[command(flatten)]
     gate: GateArgs,
-    /// Show a counterexample to this property, and write or save only those; repeatable. A violated guarantee then fails, even if it is known
+    /// Judge only this property and the required ones, and show or save its counterexample; repeatable. A violated guarantee then fails, even if it is known. Naming only probes does not change the exit code
     #[arg(long = "property", value_name = "NAME", help_heading = "Output")]
     pub properties: Vec<String>,
 }

@@ -137,6 +137,7 @@ pub(crate) fn check(args: &CheckArgs) -> Result<ExitCode, RunError> {
 
     let mut document = document(&results, Outcome::of(&checks), &view);
     document.data["strict"] = json!(request.strict);
+    document.data["unjudged"] = json!(results.unjudged());
     let code = common.output.report(document, checks);
 
     if let Some(folder) = &common.out

@@ -83,6 +83,46 @@ fn a_known_violation_fails_only_if_it_is_named() {
 }
 
 #[test]
+fn only_the_named_and_the_required_properties_are_judged() {
+    let line = "check mirror-lag --profile proposed-14112 --condition no-fault --property monotone";
+    let lab = Lab::new();
+    run_in(&lab, line).code(0).out_lacks("reaches-zero");
+    assert!(!lab.read("j.xml").contains("reaches-zero"));
+
+    let json = lab
+        .run_line(&format!(
+            "isrlab {line} --require reaches-zero --format json"
+        ))
+        .code(1)
+        .out_has("The check fails because of reaches-zero.")
+        .json();
+    let cells = json["matrix"].as_array().unwrap().iter();
+    let failures: Vec<_> = cells
+        .filter(|cell| cell["fails"] == true)
+        .map(|cell| &cell["property"])
+        .collect();
+    assert_eq!(failures, ["reaches-zero"]);
+    assert_eq!(json["checks"].as_array().unwrap().len(), 2);
+
+    let is_unjudged = |name: &str| json["unjudged"].as_array().unwrap().contains(&name.into());
+    assert!(is_unjudged("never-overstated") && !is_unjudged("reaches-zero"));
+}
+
+#[test]
+fn an_untested_property_counts_only_if_it_is_judged() {
+    // A follower that keeps up never leaves the ISR under this rule.
+    let line = "check isr --profile equal-leo --followers 1 --lag 2 --start established --behaviour diligent --strict";
+    let lab = Lab::new();
+    run_in(&lab, line).code(3);
+    run_in(&lab, &format!("{line} --property stays-in-isr")).code(0);
+    run_in(
+        &lab,
+        &format!("{line} --property stays-in-isr --max-states 1"),
+    )
+    .code(3);
+}
+
+#[test]
 fn two_faults_have_the_excuses_of_both_and_no_others() {
     let line = "mirror-lag --profile corrected-14112 --condition";
     guarantees(&format!("{line} restart+gaps"), 0);

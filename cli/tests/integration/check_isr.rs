@@ -451,12 +451,18 @@ fn a_rule_can_keep_a_majority_when_all_followers_fall_behind_together() {
 }
 
 #[test]
-fn a_named_property_that_holds_does_not_hide_another_failure() {
-    Lab::new()
-        .run_line("isrlab check isr --followers 1 --profile proposed-4485 --property stays-in-isr")
+fn a_named_probe_does_not_hide_a_failure() {
+    let line = "isrlab check isr --followers 1 --lag 2 --start established --profile proposed-4485 --property tolerates";
+    let lab = Lab::new();
+    lab.run_line(line)
         .code(1)
-        .out_has("✗ The check fails because of rejoins-isr.")
-        .out_has("the property stays-in-isr holds");
+        .out_has("The check fails because of rejoins-isr.")
+        .out_has("the property tolerates");
+
+    // Beside a guarantee, the probe no longer matters.
+    lab.run_line(&format!("{line} --property stays-in-isr"))
+        .code(0)
+        .out_lacks("rejoins-isr");
 }
 
 #[test]

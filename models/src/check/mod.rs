@@ -9,6 +9,7 @@
 pub(crate) mod budget;
 mod excuses;
 pub(crate) mod expected;
+mod judged;
 mod results;
 mod search;
 pub(crate) mod summary;
@@ -21,6 +22,7 @@ use isrlab_checker::{Checker, Describe, Limits, PropertyKind};
 use isrlab_runner::{CheckId, Gate, Status, Strictness};
 use isrlab_scenarios::CheckNames;
 use itertools::Itertools;
+pub use judged::Judged;
 pub(crate) use results::CellSource;
 pub use results::{Cell, Glossary, ProfileNoun, ProfileResult, Results, Sentence};
 pub use search::Progress;
@@ -67,7 +69,8 @@ pub struct Request {
     /// The limit on states applies to each search, and the others to all together.
     pub limits: Limits,
     /// The properties whose counterexamples are wanted: see [`Results::selected`]. A violation of such a guarantee
-    /// fails, even if it is stored or excused.
+    /// fails, even if it is stored or excused. Unless all of them are probes, only these properties and the required
+    /// ones are [`Judged`].
     pub properties: Vec<String>,
     /// `--require` and `--allow`. A required probe becomes a guarantee.
     pub gate: Gate,

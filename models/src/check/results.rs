@@ -21,6 +21,7 @@
 //! A *survey* is a check without a selection. For example, `weak-isr` has a stored violation under `truncate-to-hw`.
 //! So `isrlab check replication` passes, but fails if the user selects that profile, or another bound.
 //! A guarantee that `--property` or `--require` names is neither expected nor excused.
+//! With `--property`, the other guarantees are not [`Judged`], and have no checks.
 //!
 //! # Life cycle
 //!
@@ -41,7 +42,7 @@ use itertools::Itertools;
 use serde::Serialize;
 
 use super::expected::{Comparison, compare, table};
-use super::{Request, Situation, StateSpace};
+use super::{Judged, Request, Situation, StateSpace};
 use crate::replay::ReplayError;
 
 /// The evidence of a cell with [`Cell::is_unconfirmed`].
@@ -115,11 +116,14 @@ pub struct Results {
     pub reports: Vec<Report>,
     /// Actions that were never taken and premises that were never true, one sentence each.
     pub unexercised: Vec<String>,
-    /// The properties, actions and comparisons of the user's rules that no search has tested.
+    /// The judged properties, the actions, and the comparisons of the user's rules that no search has tested.
     pub untested: Vec<String>,
     /// The user's `--require` and `--allow`.
     #[serde(skip)]
     pub gate: Gate,
+    /// The properties that decide the verdict.
+    #[serde(skip)]
+    pub judged: Judged,
 }
 
 /// A list of definitions.
@@ -396,13 +400,18 @@ impl Results {
 
     /// Applies the gate and `--strict`: sets the final kinds, which cells fail, and which sentences are allowed.
     fn judge(&mut self, request: &Request) {
+        // The rows also have the properties that no selected model can test.
+        let properties = self.sentences.iter().map(|row| (&*row.property, row.kind));
+        self.judged = Judged::of(request, properties);
+
         for cell in &mut self.matrix {
             cell.kind = request.kind_of(&cell.property, cell.kind);
             cell.is_expected = request.expects(&cell.property, &cell.comparison);
         }
         for index in 0..self.matrix.len() {
-            self.matrix[index].fails =
-                self.check_of(&self.matrix[index]).status == Status::Violated;
+            let cell = &self.matrix[index];
+            let is_judged = self.judged.contains(&cell.property);
+            self.matrix[index].fails = is_judged && self.check_of(cell).status == Status::Violated;
         }
 
         for sentence in &mut self.sentences {
@@ -427,6 +436,26 @@ impl Results {
         }
     }
 
+    /// Returns the names of the guarantees that were not judged, because `--property` names others.
+    ///
+    /// They are in the order of [`Results::sentences`], whatever their results. The list is empty without `--property`,
+    /// and if that option names only probes.
+    pub fn unjudged(&self) -> Vec<&str> {
+        self.sentences
+            .iter()
+            .filter(|sentence| sentence.kind == PropertyKind::Guarantee)
+            .map(|sentence| sentence.property.as_str())
+            .filter(|property| !self.judged.contains(property))
+            .collect()
+    }
+
+    /// Returns the rows of the properties that are judged.
+    fn judged_sentences(&self) -> impl Iterator<Item = &Sentence> {
+        self.sentences
+            .iter()
+            .filter(|sentence| self.judged.contains(&sentence.property))
+    }
+
     /// Returns the checks that decide the exit code. `story` renders the counterexample of a failure.
     pub fn checks(
         &self,
@@ -435,6 +464,10 @@ impl Results {
     ) -> Vec<CheckTotal> {
         let mut totals = Vec::new();
         for cell in &self.matrix {
+            if !self.judged.contains(&cell.property) {
+                continue;
+            }
+
             let mut check = self.check_of(cell);
             if let Some(trace) = self.trace(cell)
                 && cell.fails
@@ -487,11 +520,10 @@ impl Results {
         checks
     }
 
-    /// Returns the unconfirmed violations of guarantees: one for each guarantee and profile.
+    /// Returns the unconfirmed violations of the judged guarantees: one for each guarantee and profile.
     pub fn unconfirmed(&self) -> impl Iterator<Item = &Cell> {
         let guarantees = self
-            .sentences
-            .iter()
+            .judged_sentences()
             .filter(|sentence| sentence.kind == PropertyKind::Guarantee);
         let worst = guarantees
             .flat_map(|sentence| &sentence.results)
@@ -655,11 +687,10 @@ impl Results {
         self.selected.iter().map(|&index| &self.matrix[index])
     }
 
-    /// Names the untested properties, and the kinds of action that no search has taken.
+    /// Names the untested properties that are judged, and the kinds of action that no search has taken.
     fn untested_properties_and_actions(&self) -> Vec<String> {
         let properties = self
-            .sentences
-            .iter()
+            .judged_sentences()
             .filter(|sentence| self.is_untested(sentence))
             .map(|sentence| &*sentence.property);
 

@@ -174,7 +174,8 @@ fn of_property(results: &Results, sentence: &Sentence) -> Vec<String> {
     lines
 }
 
-/// Returns a summary of the properties that the user has named. It names others only if they fail the check.
+/// Returns a summary of the properties that the user has named. It names others only if they fail the check,
+/// which needs `--require`, or that all named properties are probes.
 pub(super) fn of_properties(results: &Results, names: &[String]) -> Vec<String> {
     let mut lines = Vec::new();
     for sentence in &results.sentences {

@@ -6,15 +6,15 @@
 
 use isrlab_checker::{StopReason, Verdict};
 use isrlab_sim::engine::SimDuration;
-use itertools::Itertools;
+use itertools::{Itertools, chain};
 
 use super::finding::Finding;
 use super::plan::{SMALL_STATES, Task};
-use crate::check::Request;
 use crate::check::budget::Budget;
+use crate::check::{Judged, Request};
 use crate::isr::bounds::exact_bound;
 use crate::isr::bounds::graph::Graph;
-use crate::isr::properties::{STAYS_IN_ISR, TOLERATES};
+use crate::isr::properties::{self, STAYS_IN_ISR, TOLERATES};
 use crate::isr::setting::Setting;
 
 /// Returns a hint for each of the user's rules that only fails because it removes followers sooner than Kafka.
@@ -39,9 +39,16 @@ pub(super) fn hints(tasks: &[Task], request: &Request, budget: &Budget<'_>) -> V
 
 /// Returns the hint for the findings of one rule, if it needs one.
 fn hint(findings: &[&Finding], request: &Request, budget: &Budget<'_>) -> Option<String> {
+    // Only the findings have the names of the user's invariants.
+    let built_in = properties::ALL.map(|counter| (counter.info.name, counter.info.kind));
+    let searched = findings
+        .iter()
+        .map(|finding| (finding.name(), finding.counter.info.kind));
+    let judged = Judged::of(request, chain!(built_in, searched));
+
     let failures = findings
         .iter()
-        .filter(|finding| finding.fails(request))
+        .filter(|finding| judged.contains(finding.name()) && finding.fails(request))
         .unique_by(|finding| finding.name())
         .collect_vec();
     let removal = failures
