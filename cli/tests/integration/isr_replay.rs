@@ -127,10 +127,20 @@ fn replay_witness(witness: &Witness) -> Vec<String> {
 }
 
 /// Replays the worst case of each property under each rule, and returns their number.
-/// The searches take the lengths of their ticks from `ticks_ms`, in turn.
 fn replay_all(followers: u8, lag: u8, ticks_ms: &[i64]) -> usize {
+    let witnesses = worst_cases(followers, lag, ticks_ms);
+    for (setting, witness) in &witnesses {
+        let property = witness.counter.info.name;
+        assert_eq!(replay_witness(witness), [""; 0], "{setting}: {property}");
+    }
+    witnesses.len()
+}
+
+/// Returns the worst case of each property under each rule.
+/// The searches take the lengths of their ticks from `ticks_ms`, in turn.
+fn worst_cases(followers: u8, lag: u8, ticks_ms: &[i64]) -> Vec<(Setting, Witness)> {
     let mut ticks_ms = ticks_ms.iter().copied().cycle();
-    let mut replayed = 0;
+    let mut witnesses = Vec::new();
     for rule in IsrProfile::ALL {
         for start in Start::ALL {
             for (behaviour, focus) in [
@@ -160,24 +170,14 @@ fn replay_all(followers: u8, lag: u8, ticks_ms: &[i64]) -> usize {
                         )
                     })
                     .collect();
-                for witness in verify(&setting, &bounds, &Budget::unlimited())
-                    .unwrap()
-                    .1
-                    .iter()
-                    .flatten()
-                {
-                    assert_eq!(
-                        replay_witness(witness),
-                        [""; 0],
-                        "{setting}: {}",
-                        witness.counter.info.name
-                    );
-                    replayed += 1;
+                let (_, found) = verify(&setting, &bounds, &Budget::unlimited()).unwrap();
+                for witness in found.into_iter().flatten() {
+                    witnesses.push((setting.clone(), witness));
                 }
             }
         }
     }
-    replayed
+    witnesses
 }
 
 const TICKS_MS: [i64; 3] = [1, 2_500, 7_500];
@@ -199,6 +199,34 @@ fn the_simulator_follows_each_worst_case_with_each_tick() {
 #[ignore = "a large search: .ci/full searches"]
 fn the_simulator_follows_each_worst_case_of_two_followers() {
     assert!(replay_all(2, 2, &[5_000]) > 80);
+}
+
+/// A story omits a comparison that contradicts the leader's decision, so this also tests them against the protocol.
+#[test]
+fn each_decision_of_a_built_in_rule_has_its_comparison() {
+    for (setting, witness) in worst_cases(1, 2, &[2_500]) {
+        let saved = parse(&scenario(&witness).unwrap());
+        let about = saved.file().about.as_deref().unwrap();
+        let steps = about.lines().filter(|line| line.contains("(step "));
+
+        for (step, timed) in steps.zip(&witness.schedule().events) {
+            let fetcher = timed.action.fetcher().map(usize::from);
+            let is_outside = fetcher.is_some_and(|slot| !timed.before.isr.contains(slot));
+            let decisions = usize::from(fetcher.is_some()) + usize::from(is_outside);
+            assert_eq!(
+                step.matches(", so it ").count(),
+                decisions,
+                "{setting}: {step}"
+            );
+
+            let is_removal = !timed.before.isr.is_subset_of(timed.after.isr);
+            assert_eq!(
+                step.contains("(the limit is "),
+                is_removal,
+                "{setting}: {step}"
+            );
+        }
+    }
 }
 
 #[test]

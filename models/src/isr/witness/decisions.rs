@@ -11,13 +11,14 @@ use isrlab_protocol::membership::{
 use isrlab_protocol::{Offset, UNKNOWN_OFFSET};
 use itertools::Itertools;
 
+use super::comparisons::Comparisons;
 use crate::isr::setting::Setting;
 use crate::isr::state::{Expanded, NOW};
 use crate::isr::step::{Action, advance_with};
 use crate::text::{broker, seconds};
 
 /// The decisions of the leader in one step.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Decisions {
     /// Whether a fetch counted as caught up; `No` if the step is no fetch.
     pub caught_up: CaughtUp,
@@ -25,6 +26,12 @@ pub(crate) struct Decisions {
     pub awaited_outside: Vec<usize>,
     /// A sentence without a full stop for each clause of the user that explains the step.
     pub explanations: Vec<String>,
+    /// The comparison behind `caught_up`; `None` if a clause of the user has a part in it.
+    pub caught_up_reason: Option<String>,
+    /// The comparison by which the built-in rule let a follower outside the ISR join, or kept it out.
+    pub join_reason: Option<String>,
+    /// The slot of each member that the built-in rule removed, with the values that it compared.
+    pub removals: Vec<(usize, Comparisons)>,
 }
 
 impl Decisions {
@@ -51,24 +58,48 @@ impl Decisions {
             CaughtUp::No
         };
 
-        let mut awaited_outside = Vec::new();
-        let mut explanations = Vec::new();
+        let mut step = Decisions {
+            caught_up,
+            awaited_outside: Vec::new(),
+            explanations: Vec::new(),
+            caught_up_reason: None,
+            join_reason: None,
+            removals: Vec::new(),
+        };
+        let is_built_in = |clause| {
+            let own_rule = setting.own_rule();
+            own_rule.is_none_or(|rule| rule.clause(clause).is_none())
+        };
         for (slot, decision) in decisions {
             let view = decision.view;
             let is_awaited = decision.clause == Clause::HighWatermarkWaits && decision.result;
             if is_awaited && !view.in_isr && view.offset < view.leo {
-                awaited_outside.push(slot);
+                step.awaited_outside.push(slot);
             }
             if decision.is_notable() {
-                explanations.extend(decision.explain(setting, slot, before, log_start));
+                let explanation = decision.explain(setting, slot, before, log_start);
+                step.explanations.extend(explanation);
+            }
+
+            // A clause of the user has its explanation above. The others need the values of the built-in rule.
+            if !is_built_in(decision.clause) {
+                continue;
+            }
+            let comparisons = Comparisons {
+                profile: setting.isr_profile,
+                follower: view,
+                log_start,
+            };
+            match decision.clause {
+                Clause::CaughtUpNow if is_built_in(Clause::CaughtUpAtPreviousFetch) => {
+                    step.caught_up_reason = comparisons.caught_up(caught_up);
+                }
+                Clause::Joins => step.join_reason = comparisons.join(decision.result),
+                Clause::Leaves if decision.result => step.removals.push((slot, comparisons)),
+                _ => {}
             }
         }
-
-        Decisions {
-            caught_up,
-            awaited_outside,
-            explanations,
-        }
+        step
     }
 }
 

@@ -7,6 +7,7 @@
 //! The witness of an unbounded counter repeats a cycle, and each repetition is a *round*. A *slot* numbers a replica:
 //! 0 is the leader, broker 1. A follower's `index` is its slot minus 1.
 
+mod comparisons;
 mod decisions;
 mod describe;
 mod offsets;
@@ -488,7 +489,7 @@ pub(super) fn describe_action(
             format!("the leader appends {}", records(before.log_end_offset..leo))
         }
         Action::Fetch(slot) | Action::SlowFetch(slot, _) | Action::Return(slot) => {
-            describe_fetch(setting, slot, before, after, decisions.caught_up)
+            describe_fetch(setting, slot, before, after, decisions)
         }
         Action::Restart(_) => {
             let lost = after.actual_leo[BROKER_2_INDEX]..before.actual_leo[BROKER_2_INDEX];
@@ -502,18 +503,22 @@ pub(super) fn describe_action(
         Action::Check if !removed.is_empty() => {
             let mut followers = removed
                 .iter()
-                .map(|slot| describe_removed(setting, slot, before, leo));
+                .map(|slot| describe_removed(setting, slot, before, decisions));
             format!("the leader removes {}", followers.join(", and "))
         }
         Action::Commit(_) => "the other followers let the high watermark rise".to_owned(),
         Action::Check | Action::Tick | Action::Resize(_) => action.label(setting),
     };
 
+    let has_joined = !after.isr.is_subset_of(before.isr);
+    match (&decisions.join_reason, has_joined) {
+        (Some(reason), true) => text += &format!(". {reason}, so it joins the ISR"),
+        (Some(reason), false) => text += &format!(". {reason}, so it may not join the ISR"),
+        (None, true) => text += ". It joins the ISR",
+        (None, false) => {}
+    }
     if matches!(action, Action::Return(_)) {
         text += ". From now on it keeps up";
-    }
-    if !after.isr.is_subset_of(before.isr) {
-        text += ". It joins the ISR";
     }
 
     for explanation in &decisions.explanations {
@@ -527,13 +532,13 @@ pub(super) fn describe_action(
     text
 }
 
-/// Says which records the follower in `slot` reads, and whether it then counts as caught up.
+/// Says which records the follower in `slot` reads, and why it then counts as caught up or not.
 fn describe_fetch(
     setting: &Setting,
     slot: u8,
     before: &Snapshot,
     after: &Snapshot,
-    caught_up: CaughtUp,
+    decisions: &Decisions,
 ) -> String {
     let index = usize::from(slot) - 1;
     let from = before.actual_leo[index];
@@ -555,35 +560,40 @@ fn describe_fetch(
     };
 
     let has_fetched = before.known_leo[index] >= 0;
-    let status = match (caught_up, after.caught_up_age[index]) {
+    let status = match (decisions.caught_up, after.caught_up_age[index]) {
         (CaughtUp::No, _) => "does not count as caught up".to_owned(),
         (CaughtUp::Now, _) => "counts as caught up".to_owned(),
         (CaughtUp::AtPreviousFetch, Some(ticks)) if has_fetched => {
             format!("counts as caught up as of {} ago", setting.time(ticks))
         }
         (CaughtUp::AtPreviousFetch, _) => {
-            "counts as caught up as of its previous fetch, which for a new leader is long ago"
+            "only counts as caught up as of its previous fetch, which for a new leader is long ago"
                 .to_owned()
         }
     };
-    format!("{} fetches {read}. It {status}", broker(slot))
+
+    let follower = broker(slot);
+    match &decisions.caught_up_reason {
+        Some(reason) => format!("{follower} fetches {read}. {reason}, so it {status}"),
+        None => format!("{follower} fetches {read}. It {status}"),
+    }
 }
 
-/// Names the removed follower in `slot`, and says how far behind it was. `leo` is the leader's log end offset.
-fn describe_removed(setting: &Setting, slot: usize, before: &Snapshot, leo: i64) -> String {
-    let index = slot - 1;
-    let mut text = format!(
-        "{}, which {}",
-        broker(slot),
-        caught_up(setting, before, index)
-    );
+/// Names the removed follower in `slot`, and says how far behind it was.
+fn describe_removed(
+    setting: &Setting,
+    slot: usize,
+    before: &Snapshot,
+    decisions: &Decisions,
+) -> String {
+    let age = caught_up(setting, before, slot - 1);
+    let reason = decisions
+        .removals
+        .iter()
+        .find(|(removed, _)| *removed == slot)
+        .and_then(|(_, comparisons)| comparisons.removal(&age));
 
-    let offset = before.known_leo[index];
-    if offset >= 0 && setting.counts_records() {
-        text += &format!(
-            " and whose last fetch offset is now {} below the log end",
-            leo - offset
-        );
-    }
-    text
+    // If a clause of the user has removed it, the next sentence gives the values that it read.
+    let reason = reason.unwrap_or_else(|| format!("which {age}"));
+    format!("{}, {reason}", broker(slot))
 }

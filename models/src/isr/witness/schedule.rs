@@ -15,7 +15,7 @@ use crate::isr::state::{Expanded, NOW, State};
 use crate::isr::step::Action;
 
 /// An action other than a tick, with its time in the simulator and the states around it.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq)]
 pub struct TimedEvent {
     /// The time in microseconds. It lies in the first millisecond of the tick. Every ISR check is at `CHECK_AT_MICROS`
     /// there, so that checks are whole periods apart.
@@ -96,7 +96,7 @@ impl Snapshot {
 }
 
 /// The timed events of a path.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq)]
 pub struct Schedule {
     /// The model that the path belongs to.
     pub setting: Setting,
