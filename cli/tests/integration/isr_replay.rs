@@ -7,7 +7,7 @@ use isrlab_models::isr::{
 use isrlab_protocol::IsrProfile;
 use isrlab_scenarios::{ExpectationObserver, Status};
 use isrlab_sim::engine::SimTime;
-use isrlab_sim::event::{Event, Interest, Observer, Step, StepKind};
+use isrlab_sim::event::{Event, Interest, NoObserver, Observer, Step, StepKind};
 
 use crate::common::Lab;
 use crate::counterexample::{parse, run};
@@ -227,6 +227,21 @@ fn each_decision_of_a_built_in_rule_has_its_comparison() {
             );
         }
     }
+}
+
+#[test]
+fn a_saved_loss_names_its_violation_and_replays_in_few_events() {
+    let lab = Lab::new();
+    let line = "isrlab check isr --profile post-4485 --start election --behaviour any --property earlier-commits --save saved.toml";
+    lab.run_line(line).code(1);
+
+    let saved = parse(&lab.read("saved.toml"));
+    let title = "A run that violates earlier-commits, and loses a committed record";
+    assert_eq!(saved.file().title, title);
+
+    // The previous leader fetches without a script after the election.
+    let summary = run(&saved, &saved.profiles()[0], &mut NoObserver);
+    assert!(summary.events < 5_000, "{} events", summary.events);
 }
 
 #[test]

@@ -4,7 +4,7 @@
 //! shows whether the simulator agrees. The replica in *slot* n becomes broker n + 1, and broker 1 is the leader.
 //!
 //! Microseconds order the events within the first millisecond of a tick. A record has one byte.
-//! Links take no time, and fetches return immediately.
+//! Scripted fetches and appends take no time, and fetches return immediately.
 
 use isrlab_checker::trace::Trace;
 use isrlab_protocol::{Acks, LeaderSettings, Offset, Profile, ReplicaSet, UNKNOWN_OFFSET};
@@ -78,7 +78,7 @@ pub fn scenario(witness: &Witness) -> Result<String, ReplayError> {
     );
     document.comment(
         "link/follower",
-        "The arrival of fetches is set above; the link only delays responses.",
+        "The fetches above arrive at their times. Only other requests have this latency.",
     );
     Ok(document.to_string())
 }
@@ -127,7 +127,7 @@ fn scenario_file(
     let trace = witness.trace();
     let name = &trace.violated.name;
     let (title, outcome) = if witness.violates() {
-        ("A counterexample to", "is violated")
+        ("A run that violates", "is violated")
     } else {
         ("The worst case of", "reaches its bound")
     };
@@ -191,6 +191,12 @@ fn broker_settings(setting: &Setting) -> Settings {
         .with("replica.fetch.min.bytes", 0)
 }
 
+/// The latency of a follower's requests that are not scripted, in microseconds.
+///
+/// After an election, the previous leader fetches without a script until the run has settled. Each fetch returns
+/// immediately, so only this latency limits their number. It allows 20 requests in [`ELECTION_MICROS`].
+const UNSCRIPTED_REQUEST_MICROS: u64 = 50_000;
+
 /// Returns the links of the producer and of the followers, with their names.
 fn links() -> [(String, Link); 2] {
     let producer = Link {
@@ -198,7 +204,7 @@ fn links() -> [(String, Link); 2] {
         ..Link::default()
     };
     let follower = Link {
-        request_latency: Some(micros(1)),
+        request_latency: Some(micros(UNSCRIPTED_REQUEST_MICROS)),
         response_latency: Some(micros(0)),
         ..Link::default()
     };
@@ -221,6 +227,7 @@ fn add_loss(file: &mut ScenarioFile, schedule: &Schedule, timing: Timing) {
         return;
     }
 
+    file.title += ", and loses a committed record";
     file.faults.push(Fault {
         name: "election".into(),
         kind: FaultKind::Election,
