@@ -7,7 +7,9 @@
 //! - `STEM.toml` is the shrunk scenario, and `STEM.story.md` has the story of that.
 
 use std::collections::BTreeMap;
+use std::sync::Mutex;
 
+use isrlab_reports::human;
 use isrlab_reports::story::{Story, Violations, write_shrunk};
 use isrlab_runner::folder::{Folder, is_plain_name};
 use isrlab_runner::fuzz::{Example, Shrinking};
@@ -17,12 +19,13 @@ use isrlab_scenarios::file::ScenarioFile;
 use isrlab_sim::engine::SimDuration;
 
 use crate::interrupt;
+use crate::progress::Display;
 
 /// The end of the file name of an example that is not shrunk.
 pub(crate) const FOUND: &str = ".found.toml";
 
 /// Writes each example, and adds its files and its story to `results`.
-/// An example that cannot be shrunk only gets a `note`.
+/// An example that cannot be shrunk only gets a note. After an interrupt, the finished ones are kept.
 ///
 /// Examples with the same scenario share one file, which has the name and the story of the first.
 ///
@@ -32,7 +35,7 @@ pub(crate) fn save(
     results: &mut Results,
     folder: &mut Folder,
     shrinking: Shrinking,
-    note: &(dyn Fn(&str) + Sync),
+    display: &Display,
 ) -> Result<(), RunError> {
     let plan = &results.plan;
     let shrinks = shrinking == Shrinking::On && results.is_complete();
@@ -45,7 +48,7 @@ pub(crate) fn save(
     copy_inputs(plan, folder)?;
 
     if shrinks {
-        let shrunk = shrink_all(plan, examples, note)?;
+        let shrunk = shrink_all(plan, examples, display)?;
         write_all_shrunk(examples, &shrunk, &stems, folder)?;
     }
     Ok(())
@@ -113,32 +116,56 @@ fn copy_inputs(plan: &Plan, folder: &mut Folder) -> Result<(), RunError> {
     Ok(())
 }
 
-/// Shrinks the examples in parallel. A failed attempt gives `None`, and an interrupt ends the list early.
+/// Shrinks the examples in parallel. An attempt that fails or is interrupted gives `None`.
 fn shrink_all(
     plan: &Plan,
     examples: &[Example],
-    note: &(dyn Fn(&str) + Sync),
+    display: &Display,
 ) -> Result<Vec<Option<Shrunk>>, RunError> {
-    parallel(plan.threads, examples.len(), |index| {
-        let example = &examples[index];
+    // Threads can overtake each other, so an example's index would not always grow.
+    let begun = Mutex::new(0);
+    let attempt = |example: &Example| {
+        if interrupt::is_caught() {
+            return None;
+        }
+        if let Ok(mut begun) = begun.lock() {
+            display.begin_step("minimising example", *begun, examples.len());
+            *begun += 1;
+        }
+        shrink_one(plan, example, display)
+    };
+
+    // No task ends the list, because that would drop the later examples that other threads have finished.
+    let shrunk = parallel(plan.threads, examples.len(), |index| {
+        Ok(Some(attempt(&examples[index])))
+    })?;
+
+    let finished = shrunk.iter().flatten().count();
+    if interrupt::is_caught() && finished < examples.len() {
+        let all = human::counted(examples.len(), "example");
+        display.note(&format!(
+            "note: minimised {finished} of {all} before the interrupt; the others are saved as they were found"
+        ));
+    }
+    Ok(shrunk)
+}
+
+fn shrink_one(plan: &Plan, example: &Example, display: &Display) -> Option<Shrunk> {
+    let shrunk = example.scenario(plan).and_then(|scenario| {
+        let profile = &scenario.profiles()[0];
+        let finding = example.finding_in_text(plan);
+        shrink(&scenario, profile, &finding, interrupt::control())
+    });
+    if interrupt::is_caught() {
+        return None;
+    }
+
+    if let Err(error) = &shrunk {
         // So far, the only file is that of `write_found`.
         let file = &example.files[0];
-        note(&format!("minimising {file} for {}", example.finding));
-
-        let shrunk = example.scenario(plan).and_then(|scenario| {
-            let profile = &scenario.profiles()[0];
-            let finding = example.finding_in_text(plan);
-            shrink(&scenario, profile, &finding, interrupt::control())
-        });
-        if let Err(error) = &shrunk {
-            note(&format!("note: {file} is not minimised: {error}"));
-        }
-
-        if interrupt::is_caught() {
-            return Ok(None);
-        }
-        Ok(Some(shrunk.ok()))
-    })
+        display.note(&format!("note: {file} is not minimised: {error}"));
+    }
+    shrunk.ok()
 }
 
 /// Writes each distinct shrunk scenario, and makes it the first file of its examples.

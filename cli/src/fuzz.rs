@@ -17,7 +17,7 @@ use isrlab_sim::engine::SimDuration;
 
 use crate::execute::{Remote, Rerun, RunOptions, parts_path};
 use crate::output::Error;
-use crate::progress::with_progress;
+use crate::progress::{BAR, Display, with_progress};
 use crate::scenario::{apply, print_notes_for};
 use crate::{examples, interrupt};
 
@@ -126,8 +126,8 @@ pub(crate) fn fuzz(args: &FuzzArgs) -> Result<ExitCode, Error> {
     })?;
 
     if let Some(folder) = &mut folder {
-        let note = |line: &str| options.output.note(line);
-        examples::save(&mut results, folder, fuzzer.shrinking, &note)?;
+        let display = Display::new(!options.output.quiet, BAR);
+        examples::save(&mut results, folder, fuzzer.shrinking, &display)?;
     }
 
     let identity = Identity::by_profile(plan);

@@ -6,6 +6,8 @@ use std::time::Duration;
 use indicatif::{ProgressBar, ProgressStyle};
 use isrlab_runner::{ClassicsProgress, Control, Progress};
 
+/// The layout of a bar with a message, for [`Display::new`].
+pub(crate) const BAR: &str = "{bar:30} {msg}";
 /// The time before the bar first appears.
 const BAR_DELAY: Duration = Duration::from_secs(1);
 const REDRAW_INTERVAL: Duration = Duration::from_millis(100);
@@ -18,7 +20,7 @@ const SHORT_VIRTUAL_NS_MAX: u64 = 3_600 * 1_000_000_000;
 
 /// Calls `run` with a progress display, and with Ctrl-C as its request to stop.
 pub(crate) fn with_progress<T>(is_shown: bool, run: impl FnOnce(Control<'_>) -> T) -> T {
-    let display = Display::new(is_shown, "{bar:30} {msg}");
+    let display = Display::new(is_shown, BAR);
     let progress = &|progress: &Progress| {
         if progress.runs > SHORT_RUNS_MAX || progress.virtual_ns > SHORT_VIRTUAL_NS_MAX {
             display.suggest_release_build();
@@ -101,11 +103,31 @@ impl Display {
         let elapsed = self.bar.elapsed();
         if self.is_shown && elapsed >= *due {
             *due = elapsed + self.interval;
-            if self.bar.is_hidden() {
-                crate::output::note(&line(elapsed))
-            } else {
-                self.bar.set_message(line(elapsed))
-            }
+            self.show(line(elapsed));
+        }
+    }
+
+    /// Shows immediately that a slow step begins, as in `20 %: minimising example 4 of 15`. `index` counts from 0.
+    pub(crate) fn begin_step(&self, action: &str, index: usize, total: usize) {
+        if self.is_shown {
+            let percent = 100 * index / total;
+            self.bar.set_position(percent as u64);
+            self.show(format!("{percent} %: {action} {} of {total}", index + 1));
+        }
+    }
+
+    /// Prints a line that stays, unless the display is hidden.
+    pub(crate) fn note(&self, line: &str) {
+        if self.is_shown {
+            self.bar.suspend(|| crate::output::note(line));
+        }
+    }
+
+    fn show(&self, line: String) {
+        if self.bar.is_hidden() {
+            crate::output::note(&line);
+        } else {
+            self.bar.set_message(line);
         }
     }
 }

@@ -4,6 +4,7 @@ use crate::common::*;
 
 #[cfg(unix)]
 mod unix {
+    use std::io::{BufRead, BufReader, Read};
     use std::process::{Child, Stdio};
     use std::time::{Duration, Instant};
 
@@ -91,6 +92,29 @@ mod unix {
         let begun = || started.elapsed() > Duration::from_millis(300);
         let got = interrupted(&lab, &args, "-INT", begun).code(3);
         got.out_has("0 of 40 runs");
+    }
+
+    #[test]
+    fn an_interrupt_keeps_the_findings_and_the_minimised_examples() {
+        let lab = Lab::new();
+        let args = "fuzz --profile kafka-0.10.2 --seeds 4 --threads 1 --out out";
+        let mut command = lab.command(&args.split(' ').collect::<Vec<_>>());
+        command.stdout(Stdio::piped()).stderr(Stdio::piped());
+        let mut child = command.spawn().unwrap();
+
+        let mut stderr = BufReader::new(child.stderr.take().unwrap());
+        let mut lines = stderr.by_ref().lines().map(Result::unwrap);
+        assert!(lines.any(|line| line.contains("minimising example 2 of ")));
+        signal(&child, "-INT");
+        let got = wait(child, args).code(1);
+
+        let notes = std::io::read_to_string(stderr).unwrap();
+        assert!(notes.contains("before the interrupt"), "{notes}");
+        let names = lab.names("out");
+        let stem = names.iter().find_map(|name| name.strip_suffix(".story.md"));
+        let minimised = format!("{}.toml", stem.expect("the first example is kept"));
+        assert!(names.contains(&minimised), "{names:?}");
+        got.out_has("✗");
     }
 
     #[test]
