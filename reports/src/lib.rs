@@ -30,6 +30,7 @@ mod grid;
 mod group;
 pub mod human;
 pub mod narrator;
+mod prose;
 pub mod run_log;
 pub mod story;
 pub mod table;

@@ -251,16 +251,22 @@ impl Block {
         Block::Folded(title, Box::new(block))
     }
 
-    /// Lays out a scenario's text. Each of its `paragraphs` becomes a block, and those that start with `- ` form lists.
+    /// Lays out a scenario's text. Its bullets and steps form lists, and each other paragraph becomes a `block`.
     fn prose(paragraphs: &[&str], block: fn(String) -> Block) -> Vec<Self> {
-        let is_entry = |paragraph: &str| paragraph.starts_with("- ");
-        let chunks = paragraphs.chunk_by(|one, next| is_entry(one) && is_entry(next));
+        use crate::prose::{Kind, parts};
+
+        let parts = parts(paragraphs);
+        let chunks =
+            parts.chunk_by(|one, next| one.kind == next.kind && one.kind != Kind::Paragraph);
         let blocks = chunks.map(|chunk| {
-            if !is_entry(chunk[0]) {
-                return block(chunk[0].to_owned());
-            }
-            let lines = chunk.iter().map(|entry| text::wrap(entry, 0, 2));
-            let markup = html! { ul { @for entry in chunk { li { (html::inline(&entry["- ".len()..])) } } } };
+            let entries = html! { @for entry in chunk { li { (html::inline(entry.content())) } } };
+            let markup = match chunk {
+                [first, ..] if first.kind == Kind::Bullet => html! { ul { (entries) } },
+                [first, _, ..] => html! { ol start=[first.number()] { (entries) } },
+                // A single step is no list.
+                _ => return block(chunk[0].text.clone()),
+            };
+            let lines = chunk.iter().map(|entry| text::wrap(&entry.text, 0, 2));
             Block::Rendered(lines.collect(), markup)
         });
         blocks.collect()

@@ -2,7 +2,7 @@
 
 use snapbox::{assert_data_eq, file};
 
-use crate::common::{assert_has, library, plan, run};
+use crate::common::{assert_has, library, plan, plan_of, run};
 
 /// Also checks that the lines fit 100 columns.
 fn text(name: &str) -> String {
@@ -60,4 +60,19 @@ fn a_scenario_about_timestamps_begins_with_its_records() {
     );
     assert_has(&text, &["create-time fast-2 30 s ahead 0 60 0"]);
     assert_has(&units, &["50.7 million years ahead", "(nanoseconds?)"]);
+}
+
+#[test]
+fn the_steps_of_a_scenario_are_a_list() {
+    let about =
+        "Steps:\nAt 1 s, a.\nAt 2 s, broker\n2. B.\n\nAt most, c.\n3. d\n4. e\n- f\n\nAt 3 s, g.";
+    let text = format!(
+        "about = {about:?}\ntitle = 't'\nduration = '1s'\nbrokers = 1\ntopic = [{{ name = 'a', replicas = [1] }}]"
+    );
+    let page = run(&plan_of(&text, "demo", &["post-4485"], 1))
+        .document
+        .page();
+    let wanted = "<p>Steps:</p><ol><li>At 1 s, a.</li><li>At 2 s, broker\n2. B.</li></ol><p>At most, c.</p>\
+                  <ol start=\"3\"><li>d</li><li>e</li></ol><ul><li>f</li></ul><p>At 3 s, g.</p>";
+    assert!(page.contains(wanted), "{page}");
 }

@@ -705,9 +705,7 @@ fn same_bytes() -> String {
 
 /// Builds the page's section with the scenario's `about`.
 fn background(results: &Results) -> Section {
-    // A paragraph can have several lines. An empty line or the entry of a list ends it.
     let about = results.plan.scenario.file().about();
-    let about = about.replace("\n- ", "\n\n- ");
     let paragraphs = about.split("\n\n").map(str::trim).collect_vec();
     let blocks = Block::prose(&paragraphs, Block::Text);
     Section::new("about", "About the scenario", [Block::on_page(blocks)])
