@@ -23,10 +23,12 @@
 
   /** Returns the text for the position of a pointer on a figure. It is empty outside the plots. */
   function valuesAt({ target: image, offsetX, offsetY }) {
-    const { narrow, wide, tips } = (image.hover ??= JSON.parse(image.dataset.hover));
-    const plots = matchMedia(image.previousElementSibling.media).matches ? narrow : wide;
+    const { plots, tips } = (image.hover ??= JSON.parse(image.dataset.hover));
+    // Each drawing has its own plots. The image comes after the sources, and fits any screen.
+    const drawings = [...image.parentNode.children];
+    const shown = drawings.findIndex(({ media }) => matchMedia(media ?? "all").matches);
     const scale = image.naturalWidth / image.width;
-    const found = plots.flatMap(([plotX, plotY, width, height], row) => {
+    const found = plots[shown].flatMap(([plotX, plotY, width, height], row) => {
       const x = (PARTS * (offsetX * scale - plotX)) / width;
       const y = (PARTS * (offsetY * scale - plotY)) / height;
       return tips[row].filter(

@@ -13,6 +13,7 @@ import {
   test,
 } from "./fixtures.js";
 
+const TABLET = { ...DESKTOP, name: "tablet", viewport: { width: 800, height: 1100 } };
 const BACKGROUND = { light: "rgb(255, 255, 255)", dark: "rgb(20, 23, 26)" };
 
 /** Checks the width and the theme, that the verdict is on the first screen, and that buttons have labels. */
@@ -80,9 +81,17 @@ for (const args of [
   });
 }
 
+test("the first figure fills the width, and half a window", async ({ report, open }) => {
+  const page = await open(report(["replay", "removed-replica-elected"]));
+  const image = await page.locator("figure img").first().boundingBox();
+  const heading = await page.locator("h1").boundingBox();
+  expect(image.width).toBe(heading.width);
+  expect(image.height).toBeLessThan(520);
+});
+
 test("a figure shows the values under the pointer, and has a link", async ({ report, open }) => {
   const url = report(["replay", SCENARIO]);
-  for (const view of [DESKTOP, PHONE]) {
+  for (const view of [DESKTOP, TABLET, PHONE]) {
     const page = await open(url, view);
     const image = page.locator("[data-figure=timeline] img");
     // The labels of the drawing itself give the position of the lane.
@@ -90,7 +99,7 @@ test("a figure shows the values under the pointer, and has a link", async ({ rep
       const [, y] = /<text [^>]*\by="([\d.]+)"[^>]*>broker 1</.exec(
         atob(it.currentSrc.split(",")[1]),
       );
-      return { x: it.width / 2, y: ((y - 3) * it.width) / it.naturalWidth };
+      return { x: it.width / 4, y: ((y - 3) * it.width) / it.naturalWidth };
     });
     await image.hover({ position });
     await expect(page.getByRole("tooltip")).toContainText("broker 1, leader: 0 to");

@@ -14,6 +14,8 @@ use crate::figure::{self, Figure};
 
 /// The width in pixels of the drawing that a narrow screen gets.
 const PHONE_WIDTH: f64 = 370.0;
+/// The width of the drawing for a wide screen. The page enlarges it by a tenth, so that its text is easy to read.
+const DESKTOP_WIDTH: f64 = 1_040.0;
 /// A table with more columns is shown as cards on a phone, so that nothing is cut off.
 const PHONE_COLUMNS_MAX: usize = 4;
 const STYLE: &str = include_str!("../../assets/page.css");
@@ -175,18 +177,22 @@ fn data_url(svg: &str) -> String {
     format!("data:image/svg+xml;base64,{}", BASE64_STANDARD.encode(svg))
 }
 
-/// Embeds a figure in the page in two widths, from which the browser chooses. The terminal does not show it.
+/// Embeds a figure in the page in three widths, from which the browser chooses. The terminal does not show it.
 impl From<&Figure> for Block {
     fn from(figure: &Figure) -> Block {
         let text = format!("{}. {}", figure.title, figure.caption.join(" "));
         let narrow = figure.draw(PHONE_WIDTH, figure.x_range);
-        let wide = figure.draw(figure::WIDTH, figure.x_range);
+        let medium = figure.draw(figure::WIDTH, figure.x_range);
+        let wide = figure.draw_wide(DESKTOP_WIDTH);
+
         // The page's script uses this data to show the values under the pointer.
-        let hover = serde_json::json!({ "narrow": narrow.plots, "wide": wide.plots, "tips": figure.tips() });
+        let plots = [&narrow.plots, &medium.plots, &wide.plots];
+        let hover = serde_json::json!({ "plots": plots, "tips": figure.tips() });
 
         let markup = html! { figure data-figure=(figure.name) {
             picture {
                 source media="(max-width: 560px)" srcset=(data_url(&narrow.svg));
+                source media="(max-width: 980px)" srcset=(data_url(&medium.svg));
                 img alt=(text) src=(data_url(&wide.svg)) data-hover=(hover);
             }
         } };

@@ -96,23 +96,29 @@ impl Figure {
         self.title.is_empty()
     }
 
-    /// Whether the legend at the top also names the lines. Otherwise each row names its own, on its right.
-    fn has_one_legend(&self, width: f64) -> bool {
-        self.is_strip() || !self.legend_title.is_empty() || width < COLUMNS_WIDTH_MIN
-    }
-
     /// Draws the part within a range of x, or the whole figure if that part is empty.
     ///
     /// `width` is in pixels, and is clamped to the range from 320 to 4,000.
     pub fn draw(&self, width: f64, range: Span) -> Drawing {
+        self.draw_in_columns(self.columns, width, range)
+    }
+
+    /// Draws the whole figure for a wide screen. Panels over time also stand side by side, to save height.
+    pub(crate) fn draw_wide(&self, width: f64) -> Drawing {
+        // A third column is narrow, so it is only used if it saves the second line of panels.
+        let columns = if self.panels.len() == 3 { 3 } else { 2 };
+        self.draw_in_columns(self.columns.max(columns), width, ALL)
+    }
+
+    fn draw_in_columns(&self, columns_max: usize, width: f64, range: Span) -> Drawing {
         let width = width.clamp(WIDTH_MIN, WIDTH_MAX);
         let columns = if width < COLUMNS_WIDTH_MIN {
             1
         } else {
-            self.columns.min(self.panels.len()).max(1)
+            columns_max.min(self.panels.len()).max(1)
         };
         let panel_width = width / columns as f64;
-        let mut sheet = Sheet::new(self, width, self.visible_range(range));
+        let mut sheet = Sheet::new(self, width, columns, self.visible_range(range));
         sheet.choose_margins(panel_width);
         sheet.header();
 
@@ -216,6 +222,8 @@ struct Sheet<'a> {
     extents: Vec<(&'a Row, Span)>,
     /// The visible range of x, in data units.
     x_range: Span,
+    /// The number of panels side by side.
+    columns: usize,
     /// The left edge of the current panel.
     panel_left: f64,
     /// The width of the current panel, or of the whole figure while its header or caption is drawn.
@@ -233,12 +241,13 @@ struct Sheet<'a> {
 
 impl<'a> Sheet<'a> {
     /// Creates an empty sheet for the part of a figure within the range `x`.
-    fn new(figure: &'a Figure, width: f64, x: Span) -> Self {
+    fn new(figure: &'a Figure, width: f64, columns: usize, x: Span) -> Self {
         Sheet {
             scene: Scene::new(width, 0.0),
             figure,
             extents: figure.rows().map(|row| (row, row.extent(x))).collect(),
             x_range: x,
+            columns,
             panel_left: 0.0,
             width,
             margin_left: 0.0,
@@ -261,7 +270,7 @@ impl<'a> Sheet<'a> {
         self.margin_left = (label_width + 2.0 * PADDING).min(margin_max);
 
         self.margin_right = 2.0 * PADDING;
-        if !figure.has_one_legend(self.width) {
+        if !self.has_one_legend() {
             let lines = figure.series().filter(|series| series.is_named_line());
             let widths =
                 lines.map(|line| WIDE_FONT * text_width(&line.name) + SYMBOL_WIDTH + PADDING);
@@ -285,7 +294,7 @@ impl<'a> Sheet<'a> {
         let named = figure.series().filter(|series| !series.name.is_empty());
         let (lines, mut entries): (Vec<&Series>, Vec<&Series>) =
             named.partition(|series| series.is_named_line());
-        if figure.has_one_legend(self.width) {
+        if self.has_one_legend() {
             entries.extend(lines);
         }
         if figure.panels.iter().any(|panel| !panel.faults.is_empty()) {
@@ -306,6 +315,12 @@ impl<'a> Sheet<'a> {
 }
 
 impl Sheet<'_> {
+    /// Whether the legend at the top also names the lines. Otherwise each row names its own, on its right.
+    fn has_one_legend(&self) -> bool {
+        let has_narrow_panels = self.columns > 1 || self.scene.width < COLUMNS_WIDTH_MIN;
+        has_narrow_panels || self.figure.is_strip() || !self.figure.legend_title.is_empty()
+    }
+
     fn plot_width(&self) -> f64 {
         self.width - self.margin_left - self.margin_right
     }
@@ -518,6 +533,37 @@ impl Sheet<'_> {
         }
     }
 
+    /// Writes each label of a lane after its range of x, or else before it. `height` is that of one lane.
+    fn lane_labels(&mut self, row: &Row, height: f64) {
+        for series in &row.series {
+            let Data::Label { beside, lane, text } = &series.data else {
+                continue;
+            };
+            let [(from, to)] = self.visible(&[*beside])[..] else {
+                continue;
+            };
+
+            let width = WIDE_FONT * text_width(text);
+            let after = self.x_of(to) + LABEL_GAP;
+            let before = self.x_of(from) - LABEL_GAP;
+            let (x, anchor) = if after + width <= self.width - self.margin_right {
+                (after, TextAnchor::Start)
+            } else if before - width >= self.margin_left {
+                (before, TextAnchor::End)
+            } else {
+                continue;
+            };
+            let baseline = self.cursor_y + (lane + 0.5) * height + 3.5;
+            self.text(
+                (x, baseline),
+                text.clone(),
+                FONT_SIZE,
+                anchor,
+                &series.colour,
+            );
+        }
+    }
+
     /// Draws an entry for each name from left to right, on as many lines as they need.
     fn legend<'a>(&mut self, series: impl Iterator<Item = &'a Series>) {
         let title = &self.figure.legend_title;
@@ -691,7 +737,7 @@ impl Sheet<'_> {
             .panels
             .last()
             .is_some_and(|last| std::ptr::eq(last, panel));
-        if figure.columns > 1 || is_last {
+        if figure.columns > 1 || self.columns > 1 || is_last {
             let (from, to) = self.x_range;
             for line in wrapped(
                 &figure.x_title,
@@ -725,9 +771,10 @@ impl Sheet<'_> {
         let (low, high) = y_axis_ends(row, range);
         self.axes_and_data(row, faults, range, x_labels);
         self.cell_marks(row, row.height / (high - low));
+        self.lane_labels(row, row.height / (high - low).abs());
 
         let mut legend_bottom = top;
-        if !self.figure.has_one_legend(self.scene.width) {
+        if !self.has_one_legend() {
             for line in row.series.iter().filter(|series| series.is_named_line()) {
                 let corner = (self.width - self.margin_right + 4.0, legend_bottom);
                 legend_bottom += self.legend_entry(corner, self.margin_right - PADDING, line);
@@ -946,6 +993,7 @@ impl Sheet<'_> {
                 1.0,
                 LIMIT_DASH,
             )],
+            Data::Label { .. } => Vec::new(),
             // kuva's own heat map cannot share its colour scale between panels, and has no empty cells.
             // A cell is slightly smaller than 1 × 1, which leaves a seam between neighbours.
             Data::Cell { at: (x, y), .. } => vec![rectangle(

@@ -1,16 +1,20 @@
 //! A row with one *lane*, a horizontal strip, for each replica of a partition.
 //!
-//! A lane shows when the replica was in the ISR, when its broker was down, and when it led.
+//! A lane shows when the replica was in the ISR or the ELR, when its broker was down, and when it led.
+//! The *ELR* has the eligible leader replicas (KIP-966), which have left the ISR but may still be elected.
 //! Lane `n` is centred on y = `n`, and is 1 high. The times of periods are milliseconds.
+
+use isrlab_sim::history::LostRecords;
 
 use super::downtime::without;
 use super::model::{Data, GREY, INK, Marker, PALE_BLUE, RED, Row, Series, Span, spans_where};
 use super::scale::Scale;
-use crate::human::ms;
+use crate::human::{self, ms};
 use crate::run_log::PartitionHistory;
 
 /// The colour of a replica outside the ISR, and of a partition that has one.
 pub(super) const OUT_OF_SYNC: &str = "#f0a860";
+const ELR_COLOUR: &str = "#f0e442";
 const STALE_LEADER_COLOUR: &str = "#aa3377";
 const LEAVE_COLOUR: &str = "#7a4100";
 const JOIN_COLOUR: &str = "#004f7c";
@@ -51,6 +55,11 @@ pub(crate) fn lanes(
     for (lane, (&broker, isr)) in brokers.iter().zip(&history.isr).enumerate() {
         let inside = periods_with(isr, Some(true), end);
         let outside = periods_with(isr, Some(false), end);
+        let memberships = history
+            .elr
+            .iter()
+            .map(|(at, elr)| (ms(*at), elr.contains(&broker)));
+        let eligible = spans_where(memberships, end);
         let leads = without(
             periods_with(&history.leaders, Some(broker), end),
             &down[lane],
@@ -66,6 +75,13 @@ pub(crate) fn lanes(
         series.extend([
             bars("in the ISR", PALE_BLUE, lane, FULL_BAR, inside),
             bars("out of the ISR", OUT_OF_SYNC, lane, FULL_BAR, outside),
+            bars(
+                "eligible leader replica (ELR)",
+                ELR_COLOUR,
+                lane,
+                FULL_BAR,
+                eligible,
+            ),
             bars(down_name, GREY, lane, DOWN_BAR, down[lane].clone()),
             bars("leader", INK, lane, LEADER_BAR, leads),
             bars(
@@ -89,6 +105,40 @@ pub(crate) fn lanes(
         height: LANE_HEIGHT * labels.len() as f64,
         ..Row::new("", Scale::categories(labels), series)
     }
+}
+
+/// Adds a lane to a row of [`lanes`], with a cross for each loss. A loss after `end` is marked at `end`.
+pub(super) fn add_losses(row: &mut Row, losses: &[&LostRecords], end: f64) {
+    let (Scale::Named(labels), Some(first), Some(last)) =
+        (&mut row.y, losses.first(), losses.last())
+    else {
+        return;
+    };
+    let lane = labels.len() as f64;
+    labels.push((lane, "records lost".into()));
+    row.height += LANE_HEIGHT;
+
+    let time = |loss: &LostRecords| ms(loss.at.as_nanos());
+    let x = |loss: &LostRecords| time(loss).min(end);
+    let crosses = losses.iter().map(|loss| (x(loss), lane)).collect();
+
+    let records: u64 = losses.iter().map(|loss| loss.records).sum();
+    let records = human::counted(records, "record");
+    let since = human::time(time(first));
+    let text = if first.at == last.at {
+        format!("{records} at {since}")
+    } else {
+        format!("{records}, first at {since}")
+    };
+    let label = Data::Label {
+        beside: (x(first), x(last)),
+        lane,
+        text,
+    };
+
+    row.series
+        .push(Series::new("", RED, Data::Points(Marker::Cross, crosses)));
+    row.series.push(Series::new("", RED, label));
 }
 
 /// Returns the periods in which a step function has the value `wanted`. The times of `steps` are nanoseconds.

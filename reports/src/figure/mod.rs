@@ -2,7 +2,7 @@
 //!
 //! A [`Figure`] has panels, a panel has rows that share the x axis, and a row has series in data units.
 //! `chart.rs` draws it. To add a figure of a replay, write a function that builds its rows, and add it to
-//! [`figures`].
+//! `of_replay`.
 
 mod chart;
 mod downtime;
@@ -22,28 +22,19 @@ mod timestamps;
 pub use chart::Drawing;
 pub(crate) use chart::WIDTH;
 use isrlab_runner::{Plan, Results};
+use isrlab_sim::summary::metric::MetricId;
 pub use model::{Data, ErrorBar, Figure, Marker, Panel, Point, Row, Series, Span};
 pub use overview::slider;
 pub use timeline::observed;
 
 use crate::grid::Grid;
-use crate::run_log::Details;
+use crate::run_log::{Details, RunDetails};
 
-/// Builds the figures that have data: those of a replay, and those over the varied keys.
+/// Builds the figures that have data, the most telling first. Those of a replay precede those over the varied keys.
 pub fn figures(results: &Results, details: &Details) -> Vec<Figure> {
     let plan = &results.plan;
-    let of_replay = [
-        overview::figure,
-        timeline::figure,
-        lag::figure,
-        timestamps::figure,
-        latency::figure,
-    ];
+    let mut figures = of_replay(details);
 
-    let mut figures: Vec<_> = of_replay
-        .iter()
-        .filter_map(|figure| figure(details))
-        .collect();
     // The figures of a replay show only one seed.
     let mut inputs = if !figures.is_empty() && plan.seeds.count > 1 {
         format!(
@@ -70,6 +61,34 @@ pub fn figures(results: &Results, details: &Details) -> Vec<Figure> {
             .push(format!("Scenario {scenario}, {inputs}, isrlab {version}."));
     }
     figures
+}
+
+/// Builds the figures of a replay. A figure about lag or timestamps is more telling than the general ones.
+fn of_replay(details: &Details) -> Vec<Figure> {
+    let mut figures = vec![
+        lag::figure(details),
+        timestamps::figure(details),
+        overview::figure(details),
+    ];
+
+    let position = if details.runs.iter().any(needs_timeline_first) {
+        0
+    } else {
+        figures.len()
+    };
+    figures.insert(position, timeline::figure(details));
+    figures.push(latency::figure(details));
+    figures.into_iter().flatten().collect()
+}
+
+/// Whether a run lost records, or is about the ISR of one partition. Only the timeline shows how either came about.
+fn needs_timeline_first(run: &RunDetails) -> bool {
+    let value = |metric| run.record.value(metric).unwrap_or(0.0);
+    let is_about_one_isr = run.log.layout.partitions.len() == 1
+        && !run.spec.has_limits()
+        && value(MetricId::IsrShrinks) > 0.0
+        && value(MetricId::LeaderChanges) == 0.0;
+    is_about_one_isr || !run.summary.history.losses.is_empty()
 }
 
 /// Whether the plan varies the key of a `key=value` text. A varied value replaces that of a properties file.

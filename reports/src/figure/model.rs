@@ -154,6 +154,15 @@ pub enum Data {
     Spans(Span, Vec<Span>),
     /// A horizontal line.
     Limit(f64),
+    /// A text in a lane. It is left out if it has no room.
+    Label {
+        /// The range of x that the text describes, and does not cover.
+        beside: Span,
+        /// The lane, from 0 at the top.
+        lane: f64,
+        /// One line.
+        text: String,
+    },
     /// A cell of a heat map.
     Cell {
         /// The column and the row, from 0 at the top left.
@@ -270,7 +279,7 @@ impl Row {
                     .collect(),
                 Data::Intervals(bars) => bars.iter().flat_map(|bar| [bar.low, bar.high]).collect(),
                 Data::Limit(y) => vec![*y],
-                Data::Spans(..) | Data::Cell { .. } => Vec::new(),
+                Data::Spans(..) | Data::Label { .. } | Data::Cell { .. } => Vec::new(),
             }
         }))
     }

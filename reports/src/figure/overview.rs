@@ -142,12 +142,12 @@ fn throughput(runs: &[(&RunDetails, String)], cap: f64) -> Row {
 /// Builds the row with the longest and the mean wait of the records of each interval.
 fn waits(run: &RunDetails) -> Row {
     let mut waits = vec![
-        line(run, "maximum", ("#ecdf7a", ""), |interval| {
+        line(run, "maximum wait", ("#ecdf7a", ""), |interval| {
             let has_waits = interval.wait_mean().is_some();
             has_waits.then(|| ms(interval.wait_max.as_nanos()))
         })
         .wide(),
-        line(run, "mean", ("#5f5410", ""), |interval| {
+        line(run, "mean wait", ("#5f5410", ""), |interval| {
             Some(ms(interval.wait_mean()?.as_nanos()))
         }),
     ];

@@ -93,7 +93,17 @@ enum Aggregate {
     Mean,
 }
 
+/// Whether an expectation limits a metric. The variants are in the order of their figures.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Limit {
+    Exceeded,
+    Kept,
+    Absent,
+}
+
 /// Builds the heat maps and the line charts of a sweep. A metric that is equal in all cells gets none.
+///
+/// The metrics with a [`Limit`] come first. The differences between profiles follow all other figures.
 pub(super) fn figures(grid: &Grid<'_>) -> Vec<Figure> {
     let own_point = if grid.keys.len() > 1 {
         grid.own_point()
@@ -102,21 +112,27 @@ pub(super) fn figures(grid: &Grid<'_>) -> Vec<Figure> {
     };
     let own_point = own_point.as_deref();
 
-    let figures = grid.metrics().into_iter().flat_map(|metric| {
+    // If followers behave differently across the map, only an exceeded limit matters more.
+    let mut ranked = vec![(Limit::Kept, regions(grid, own_point))];
+    let mut differences = Vec::new();
+    for metric in grid.metrics() {
         let format = |value| wording::value(metric, value);
         let plot = || MetricPlot::new(grid, metric, |cell| Estimate::of(cell, metric), &format);
-        let lines = match grid.results.plan.profiles.len() {
-            1 => plot().lines(),
-            _ => MetricPlot::new(grid, metric, |cell| Estimate::mean(cell, metric), &format)
-                .differences(),
-        };
-        [plot().heat_map(own_point), lines]
-    });
+        let limit = plot().limit();
 
-    [regions(grid, own_point)]
+        ranked.push((limit, plot().heat_map(own_point)));
+        if grid.results.plan.profiles.len() == 1 {
+            ranked.push((limit, plot().lines()));
+        } else {
+            let means = MetricPlot::new(grid, metric, |cell| Estimate::mean(cell, metric), &format);
+            differences.push((limit, means.differences()));
+        }
+    }
+
+    [ranked, differences]
         .into_iter()
-        .chain(figures)
-        .flatten()
+        .flat_map(|figures| figures.into_iter().sorted_by_key(|(limit, _)| *limit))
+        .filter_map(|(_, figure)| figure)
         .filter(|figure| !figure.panels.is_empty())
         .collect()
 }
@@ -253,6 +269,25 @@ impl<'a> MetricPlot<'a> {
             notes: Vec::new(),
             range,
             limits,
+        }
+    }
+
+    fn is_beyond_limit(&self, value: f64) -> bool {
+        self.limits
+            .iter()
+            .any(|&(low, high)| value < low || value > high)
+    }
+
+    /// Compares the values of all cells with the expected limits.
+    fn limit(&self) -> Limit {
+        let estimates = self.groups.iter().flat_map(|group| group.values.values());
+        let mut values = estimates.filter_map(|estimate| estimate.value);
+        if values.any(|value| self.is_beyond_limit(value)) {
+            Limit::Exceeded
+        } else if self.limits.is_empty() {
+            Limit::Absent
+        } else {
+            Limit::Kept
         }
     }
 
@@ -450,11 +485,6 @@ impl<'a> MetricPlot<'a> {
         is_marked: bool,
         paint: impl Fn(f64) -> Fill,
     ) -> Series {
-        let is_beyond = |value: f64| {
-            self.limits
-                .iter()
-                .any(|&(low, high)| value < low || value > high)
-        };
         let (text, fill) = match value {
             None => (
                 "–".to_owned(),
@@ -463,7 +493,7 @@ impl<'a> MetricPlot<'a> {
                     is_dark: false,
                 },
             ),
-            Some(value) if is_beyond(value) => (
+            Some(value) if self.is_beyond_limit(value) => (
                 (self.format)(value) + "*",
                 Fill {
                     colour: BEYOND_LIMIT.colour.into(),

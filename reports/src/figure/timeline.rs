@@ -1,4 +1,4 @@
-//! The timeline of partitions: their leaders, their ISR, and the lag of their followers.
+//! The timeline of partitions: their leaders, their ISR, their losses, and the lag of their followers.
 //!
 //! A cluster can have far more partitions than a figure has panels. So the partitions are ranked by what happened
 //! to them, and one panel stands for each group of similar ones. [`figure`] draws a replay, and [`observed()`]
@@ -14,7 +14,7 @@ use isrlab_sim::event::ReplicaSample;
 use itertools::Itertools;
 
 use super::downtime::{self, PAUSED, STOPPED, without};
-use super::lanes::{lanes, periods_with};
+use super::lanes::{add_losses, lanes, periods_with};
 use super::model::{Data, Figure, INK, Panel, Row, Series, by_start};
 use super::replay::{self, BY_NAME, PANELS_MAX, STYLES};
 use super::scale::Scale;
@@ -43,11 +43,10 @@ impl Harm {
     /// Returns the harm to the partition with this index in each run.
     fn in_runs(details: &Details, index: usize) -> impl Iterator<Item = Harm> {
         details.runs.iter().map(move |run| {
-            let losses = &run.summary.history.losses;
             let outages = run.partitions[index].outages.iter();
             let outage_ns: u64 = outages.map(|outage| outage.until_ns - outage.from_ns).sum();
             Harm {
-                has_loss: losses.iter().any(|loss| loss.partition.index() == index),
+                has_loss: run.losses(index).next().is_some(),
                 outage_magnitude: (outage_ns / 1_000_000_000).checked_ilog2(),
             }
         })
@@ -86,12 +85,14 @@ impl Importance {
     }
 }
 
-/// Counts a partition's ISR changes, elections and phases of outages, in all runs.
+/// Counts a partition's ISR changes, elections, phases of outages and losses, in all runs.
 fn count_events(details: &Details, index: usize) -> u64 {
-    let histories = details.runs.iter().map(|run| &run.partitions[index]);
-    histories
-        .map(|history| history.changes() + history.outages.len() as u64)
-        .sum()
+    let in_run = |run: &RunDetails| {
+        let history = &run.partitions[index];
+        let harms = history.outages.len() + run.losses(index).count();
+        history.changes() + harms as u64
+    };
+    details.runs.iter().map(in_run).sum()
 }
 
 /// Draws one of each group of similar partitions that something happened to.
@@ -138,7 +139,7 @@ pub(crate) fn figure(details: &Details) -> Option<Figure> {
         figure.caption.insert(
             0,
             format!(
-                "{affected} of {total} partitions changed their ISR or leader, or had an outage."
+                "{affected} of {total} partitions changed their ISR or leader, or had an outage or a loss."
             ),
         );
     }
@@ -308,17 +309,24 @@ fn panel(run: &RunDetails, index: usize) -> Option<Panel> {
         .joined_outages()
         .map(|parts| (ms(parts[0].from_ns), ms(parts[parts.len() - 1].until_ns)));
 
-    let mut rows = vec![lanes(
+    let losses = run.losses(index).collect_vec();
+
+    let mut replicas = lanes(
         brokers,
         partition,
         ("down or paused", &down),
         ("outage", outages.collect()),
         run.end_ms(),
-    )];
+    );
+    add_losses(&mut replicas, &losses, run.end_ms());
+    let mut rows = vec![replicas];
     rows.extend(lag_rows(run, index)?);
     rows.retain(|row| !row.series.is_empty());
 
-    let summary = summary(partition, "no replica left the ISR");
+    let summary = match losses.iter().map(|loss| loss.records).sum::<u64>() {
+        0 => summary(partition, "no replica left the ISR"),
+        lost => counted(lost, "acknowledged record") + " lost",
+    };
     Some(replay::panel(run, None, summary, rows))
 }
 

@@ -5,6 +5,7 @@
 
 use isrlab_runner::{Cell, Run, RunRecord};
 use isrlab_sim::engine::SimTime;
+use isrlab_sim::history::LostRecords;
 use isrlab_sim::spec::ClusterSpec;
 use isrlab_sim::summary::{ReadAt, RunSummary};
 
@@ -47,6 +48,12 @@ impl RunDetails {
     /// Returns the totals at `duration`, where figures end. Gauges, rates and counts of ISR changes come from them.
     pub fn end_of_load(&self) -> &RunSummary {
         self.summary.at(ReadAt::EndOfLoad)
+    }
+
+    /// Returns the losses of the partition with this index, in order of time. Some may follow the end of the load.
+    pub(crate) fn losses(&self, index: usize) -> impl Iterator<Item = &LostRecords> {
+        let losses = self.summary.history.losses.iter();
+        losses.filter(move |loss| loss.partition.index() == index)
     }
 
     /// Returns the time at which figures end.

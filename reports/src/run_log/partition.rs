@@ -53,6 +53,8 @@ pub struct PartitionHistory {
     pub(super) slow_removals: Vec<(u64, i32)>,
     /// Whether the replica in each slot is in the ISR, from each time on. `None` while the broker has no replica.
     pub isr: Vec<Vec<(u64, Option<bool>)>>,
+    /// The eligible leader replicas (ELR, KIP-966) from each time on, as broker ids. It is empty at first.
+    pub(crate) elr: Vec<(u64, Vec<i32>)>,
     /// The outages of the history checker, in order of time. Each is split where its reason changes.
     pub outages: Vec<Outage>,
     /// The periods in which the brokers' state blocked commits, whether or not a record waited.
@@ -303,6 +305,9 @@ impl RunLog {
                     let brokers = &names[election.partition].brokers;
                     all[election.partition].add_election(at, election, brokers);
                 }
+                Change::Elr {
+                    partition, new_elr, ..
+                } => all[*partition].elr.push((at, new_elr.to_vec())),
                 Change::Role(role) => all[role.partition].add_role(at, role),
                 Change::Unavailable(obstacle) => {
                     all[obstacle.partition].obstacles.push(Outage {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use isrlab_reports::figure::{Data, Panel, Point, Row};
+use isrlab_reports::figure::{Data, Marker, Panel, Point, Row};
 use itertools::Itertools;
 
 use crate::common::{Report, library, plan_of, run, scripted, summary, varied};
@@ -166,8 +166,8 @@ fn the_timeline_and_the_overview_of_a_cut_zone_equal_their_tables() {
     for (row, name, column, factor) in [
         (0, "offered", "records_offered", 2.0),
         (0, "acknowledged", "records_acked", 2.0),
-        (1, "maximum", "produce_wait_max_ms", 1.0),
-        (1, "mean", "produce_wait_mean_ms", 1.0),
+        (1, "maximum wait", "produce_wait_max_ms", 1.0),
+        (1, "mean wait", "produce_wait_mean_ms", 1.0),
         (2, "under-replicated", "under_replicated_partitions", 1.0),
         (2, "outage", "unavailable_partitions", 1.0),
         (2, "no elected leader", "offline_partitions", 1.0),
@@ -689,7 +689,7 @@ fn the_overview_draws_waits_that_end_after_the_load() {
     ));
     let row = &panels(&report, "overview")[0].rows[1];
     assert!(row.title.starts_with("wait of"));
-    let (line, table) = (points(row, "maximum"), report.rows("overview.csv"));
+    let (line, table) = (points(row, "maximum wait"), report.rows("overview.csv"));
     assert!(line.last().unwrap().1 > 15_000.0);
     assert_steps(&line, &select(&table, &[]), |interval| {
         number(interval, "produce_wait_max_ms")
@@ -707,4 +707,39 @@ fn an_interval_from_zero_is_rounded_by_its_margin() {
         summary
     });
     crate::common::assert_has(&report.document.page(), &[">1 (0 to 5)<"]);
+}
+
+#[test]
+fn the_first_figure_shows_a_loss_and_the_elr() {
+    let report = run(&library("removed-replica-elected"));
+    let [kept, lost] = &report.figures[0].panels[..] else {
+        panic!("each profile has a panel")
+    };
+    let has_cross = |panel: &Panel| {
+        let mut series = panel.rows[0].series.iter();
+        series.any(|series| matches!(series.data, Data::Points(Marker::Cross, _)))
+    };
+    assert!(has_cross(lost) && !has_cross(kept));
+
+    // Broker 1 is in the ELR from the reassignment until its election.
+    let [(from, until)] = bars(&lost.rows[0], "eligible leader replica (ELR)", 0.0)[..] else {
+        panic!("broker 1 is in the ELR once")
+    };
+    assert_eq!([from, until].map(|ms| (ms / 1e3).floor()), [7.0, 18.0]);
+    let (_, svg) = report.figures[0].svg_file();
+    assert!(svg.contains(">50 records at 18.7"), "{svg}");
+}
+
+#[test]
+fn a_sweep_starts_with_the_limit_that_is_exceeded_and_ends_with_differences() {
+    let text = "title = 't'\nduration = '1s'\nbrokers = 2\ntopic = [{ name = 'a', replicas = [1, 2] }]\n\
+        producer = [{ name = 'p', rate = '10/s' }]\n\
+        expect = [{ that = 'kept', holds = 'records_offered < 99' }, { that = 'exceeded', holds = 'records_appended < 15' }]";
+    let plan = plan_of(text, "demo", &["pre-4485", "post-4485"], 1);
+    let keys = ["duration=1s,2s", "replica.lag.time.max.ms=5s,10s"];
+    let figures = run(&varied(plan, &keys)).figures;
+
+    assert_eq!(figures[0].name, "heat-map-records_appended");
+    assert_eq!(figures[1].name, "heat-map-records_offered");
+    assert!(figures.is_sorted_by_key(|figure| figure.name.starts_with("differences")));
 }
