@@ -7,8 +7,10 @@ isrlab.faultEditor = (() => {
   const { seconds, tomlDuration, duration } = isrlab.format;
 
   const ROWS_MAX = 4;
-  /** About this many letters of a label fit across the whole run. */
-  const TRACK_LETTERS = 130;
+  /** In pixels: the narrowest bar, and the space between its edge and its label, as in play.css. */
+  const BAR_WIDTH_MIN = 10;
+  const LABEL_GAP = 6;
+  const LABEL_FONT_SIZE = "0.72rem";
   /** The milliseconds by which a drag or an arrow key moves a fault. */
   const DRAG_STEP = 100;
   const KEY_STEP = 1000;
@@ -23,16 +25,27 @@ isrlab.faultEditor = (() => {
   const clampedStart = (run, at, margin) =>
     tomlDuration(Math.max(0, Math.min(run.duration_ms - margin, at)));
 
-  /** Returns a row for each fault: the first that is free, or else the one that is free soonest. */
-  function assignRows(run) {
+  const ruler = document.createElement("canvas").getContext("2d");
+
+  /**
+   * Places a label inside its bar, or else after it, or else before it. All values are pixels.
+   * `indent` moves it from the inside, and `from` and `until` are the ends of both together.
+   */
+  function placeLabel(label, left, right, trackWidth) {
+    const width = ruler.measureText(label).width + 2 * LABEL_GAP;
+    if (left + width <= right) return { indent: 0, from: left, until: right };
+    if (right + width <= trackWidth || left < width)
+      return { indent: right - left, from: left, until: right + width };
+    return { indent: -width, from: left - width, until: right };
+  }
+
+  /** Returns a row for each place: the first that is free, or else the one that is free soonest. */
+  function assignRows(places) {
     const freeFrom = new Array(ROWS_MAX).fill(0);
-    // A bar is at least as long as its label.
-    const msPerLetter = run.duration_ms / TRACK_LETTERS;
-    return run.outline.faults.map((fault) => {
-      const from = start(run, fault);
+    return places.map(({ from, until }) => {
       const soonest = Math.max(from, Math.min(...freeFrom));
-      const row = freeFrom.findIndex((time) => time <= soonest);
-      freeFrom[row] = from + Math.max(fault.length ?? Infinity, msPerLetter * fault.name.length);
+      const row = freeFrom.findIndex((x) => x <= soonest);
+      freeFrom[row] = until;
       return row;
     });
   }
@@ -74,9 +87,24 @@ isrlab.faultEditor = (() => {
     set(index, "at", clampedStart(run, run.outline.faults[index].at + shift, KEY_STEP));
   }
 
-  function bars(run, selected, handlers) {
+  /** `track` is the element that will contain the bars. */
+  function bars(run, selected, handlers, track) {
     const { duration_ms: end, outline } = run;
-    const rows = assignRows(run);
+    const trackWidth = track.clientWidth;
+    ruler.font = `${LABEL_FONT_SIZE} ${getComputedStyle(track).fontFamily}`;
+
+    const label = ({ name }) =>
+      run.ineffective_faults.includes(name) ? `no effect: ${name}` : name;
+    const x = (time) => (trackWidth * Math.min(time, end)) / end;
+    const places = outline.faults.map((fault) => {
+      const from = start(run, fault);
+      const right = Math.max(x(from + (fault.length ?? Infinity)), x(from) + BAR_WIDTH_MIN);
+      return placeLabel(label(fault), x(from), right, trackWidth);
+    });
+    const rows = assignRows(places);
+    // Many labels would cover each other, so each is cut off at the end of its bar.
+    const isCrowded = rows.length > 2 * ROWS_MAX;
+
     const style = (from, until, row) => ({
       left: `${(100 * from) / end}%`,
       width: `${(100 * (Math.min(until, end) - from)) / end}%`,
@@ -86,16 +114,20 @@ isrlab.faultEditor = (() => {
     const bar = (fault, index) => {
       const { name, length } = fault;
       const from = start(run, fault);
-      const label = run.ineffective_faults.includes(name) ? `no effect: ${name}` : name;
+      const textIndent = `${isCrowded ? 0 : places[index].indent}px`;
       const timing = `starts at ${seconds(from)}${length ? `, lasts ${duration(length)}` : ""}`;
-      return button(label, `${name}: ${timing}. Drag it or its end, or select it to edit it`, {
-        class: rows.length > 2 * ROWS_MAX && "crowded",
-        style: style(from, from + (length ?? Infinity), rows[index]),
-        "aria-pressed": selected === index,
-        onClick: () => isDragging || handlers.select(selected === index ? null : index),
-        onPointerDown: (event) => drag(event, run, index, handlers),
-        onKeyDown: (event) => onKey(event, run, index, handlers),
-      });
+      return button(
+        label(fault),
+        `${name}: ${timing}. Drag it or its end, or select it to edit it`,
+        {
+          class: isCrowded && "crowded",
+          style: { ...style(from, from + (length ?? Infinity), rows[index]), textIndent },
+          "aria-pressed": selected === index,
+          onClick: () => isDragging || handlers.select(selected === index ? null : index),
+          onPointerDown: (event) => drag(event, run, index, handlers),
+          onKeyDown: (event) => onKey(event, run, index, handlers),
+        },
+      );
     };
     const repetition = (window) => h("span", { class: "repetition", style: style(...window, 0) });
     return [outline.faults.map(bar), run.fault_repetitions_ms.map(repetition)];

@@ -13,6 +13,10 @@
   const SIDE_BY_SIDE_BROKERS_MAX = 4;
   /** Times that differ by fewer milliseconds than this count as equal. */
   const EPSILON = 1e-6;
+  /** The cursor waits for the first effect of a new fault, if that comes within this time. */
+  const FIRST_EFFECT_WAIT = 1000;
+  /** The cursor stops this long after that effect, because an outage begins with the next write. */
+  const CONSEQUENCES_WAIT = 100;
 
   const $ = (id) => document.getElementById(id);
   const initial = $("start").dataset;
@@ -301,10 +305,7 @@
     buildStory();
     showFaults();
     if (isFirstRun) state.time = eventTimes().sort((a, b) => a - b)[0] ?? duration_ms / 4;
-    // Jump to the first effect of a new fault, if that comes within a second.
-    const start = state.newFaultTime;
-    if (start !== null)
-      state.time = eventTimes().find((at) => at >= start && at < start + 1000) ?? start;
+    if (state.newFaultTime !== null) moveBeyondFault(state.newFaultTime);
     state.newFaultTime = null;
     seek(Math.min(state.time, duration_ms));
     showCommand();
@@ -318,6 +319,15 @@
     showEvents();
     $("results").innerHTML = response.results;
     showSlider();
+  }
+
+  /** Chooses the step and the time that show the first effects of a fault. */
+  function moveBeyondFault(start) {
+    const effects = eventTimes().filter((at) => at >= start && at < start + FIRST_EFFECT_WAIT);
+    const first = effects.length > 0 ? Math.min(...effects) : start;
+    const stepIndex = story.findIndex(({ at, heading }) => heading && at === first);
+    if (stepIndex >= 0) showStoryStep(stepIndex);
+    state.time = first + CONSEQUENCES_WAIT;
   }
 
   function drawnPlaybacks() {
@@ -379,6 +389,8 @@
     );
     for (const side of ["left", "right"])
       $("track").style.setProperty(`--plot-${side}`, figures.percent(slider[side]));
+    // These margins decide which labels fit into their bars.
+    showFaultBars();
   }
 
   let areLargeFiguresVisible = false;
@@ -562,10 +574,14 @@
     },
   };
 
+  function showFaultBars() {
+    render("faults", faultEditor.bars(state.run, state.selectedFault, faultHandlers, $("faults")));
+  }
+
   function showFaults() {
     const { run, selectedFault } = state;
     const selected = run.outline.faults[selectedFault];
-    render("faults", faultEditor.bars(run, selectedFault, faultHandlers));
+    showFaultBars();
     $("fault").hidden = !selected;
     // Rendering would discard what the user is typing.
     if (selected && !document.activeElement.matches("#fault input"))

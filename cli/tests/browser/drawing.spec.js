@@ -284,7 +284,7 @@ test("a broker can be broken on a phone's first screen, and with keys", async ({
   await idle(page);
   await expect(target).toBeFocused();
   await page.getByLabel("Time in the run").press("ArrowRight");
-  await expect(page.locator("#now")).toHaveText("31.200 s");
+  await expect(page.locator("#now")).toHaveText("31.300 s");
   await expect(broker(page, 3).getByRole("img", { name: /^LEO [\d,]+, HW/ })).toHaveCount(3);
 });
 

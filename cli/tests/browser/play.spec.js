@@ -2,6 +2,7 @@
 
 import { expect } from "@playwright/test";
 import {
+  DESKTOP,
   SCENARIO,
   VIEWS,
   drag,
@@ -164,6 +165,7 @@ test("faults can be edited and shared", async ({ serverUrl, open }) => {
   const bars = page.locator("#faults > *");
   await breakBroker(page, 1, "Kill");
   await expectEvent(page, "Broker 1 is fenced");
+  await seek(page, 30);
   await button(page, "End now").click();
   await expect(page.getByRole("alert")).toContainText("First move the slider");
   await seek(page, 50);
@@ -189,6 +191,35 @@ test("faults can be edited and shared", async ({ serverUrl, open }) => {
   await expectEvent(await open(url), "55.000 s Broker 1 starts");
   const damaged = await open(url.slice(0, -20));
   await expect(damaged.getByRole("alert")).toContainText("This link is damaged");
+});
+
+test("a small laptop shows the effects of a new fault", async ({ serverUrl, open }) => {
+  const page = await open(serverUrl, { ...DESKTOP, viewport: { width: 1366, height: 768 } });
+  await breakBroker(page, 1, "Kill");
+  await expectEvent(page, "Broker 1 is fenced");
+  await expect(producers(page)).toContainText("Producers cannot write");
+  await expect(page.locator("#story-text")).toContainText("Broker 1 stops");
+  expect((await page.locator("#events").boundingBox()).height).toBeGreaterThan(350);
+});
+
+test("the label of a short fault stands beside its bar", async ({ serverUrl, open }) => {
+  const page = await open(serverUrl);
+  const fault = (name, at) =>
+    `[[fault]]\nname = '${name}'\nkind = 'pause'\nbroker = 1\nat = '${at}'\nfor = '1s'\n`;
+  const faults = fault("early", "10s") + fault("late", "118s");
+  await editScenario(page, { "[[topic]]": `${faults}[[topic]]` });
+  await expectEvent(page, "Broker 1 is paused");
+
+  const boxes = (name) =>
+    button(page, name).evaluate((bar) => {
+      const label = document.createRange();
+      label.selectNodeContents(bar);
+      return { bar: bar.getBoundingClientRect(), label: label.getBoundingClientRect() };
+    });
+  const early = await boxes("early");
+  expect(early.label.left).toBeGreaterThan(early.bar.right);
+  const late = await boxes("late");
+  expect(late.label.right).toBeLessThan(late.bar.left);
 });
 
 test("edits understand any TOML syntax and keep comments", async ({ serverUrl, open }) => {
