@@ -40,7 +40,7 @@ pub(crate) struct OutputOptions {
     /// Hide progress and print only problems
     #[arg(long, short)]
     pub quiet: bool,
-    /// Print the details too, such as further tables and the properties that were not tested
+    /// Print the details too, such as further tables, each guarantee by name, and the steps to a violation
     #[arg(long, short, conflicts_with = "quiet")]
     pub verbose: bool,
 }

@@ -171,6 +171,7 @@ impl RunOptions {
         }
 
         let mut document = build_document(&results, &figures, folder.as_ref());
+        document.notes = output::input_notes();
         if let Some(folder) = &mut folder {
             document.link_files(&folder.manifest.files);
             folder.write(REPORT_FILE, document.page().as_bytes())?;

@@ -60,8 +60,8 @@ fn fuzzer(args: &FuzzArgs) -> Result<Fuzzer, Error> {
 
     print_notes_for(&scenario, &[], &args.run.output);
     if let Some(fixed) = with_default_fixes(&scenario)? {
-        args.run.output.note(
-            "note: the search applies all our proposed fixes of Kafka's bugs, so that it tests your rule; --set fixed=none keeps the bugs",
+        args.run.output.input_note(
+            "the search applies all our proposed fixes of Kafka's bugs, so that it tests your rule; --set fixed=none keeps the bugs",
         );
         scenario = fixed;
     }

@@ -42,8 +42,8 @@ pub use isrlab_sim::summary::MetricValue;
 /// The checks of runs and models. `docs/reference/verdicts.md` explains their outcomes.
 pub mod check {
     pub use isrlab_runner::{
-        Check, CheckId, CheckKind, CheckTotal, ExitCode, Fact, InvariantFacts, Margin, Outcome,
-        Policy, Status, Violation,
+        Check, CheckId, CheckKind, CheckTotal, ExitCode, Fact, InvariantFacts, Margin, Measurement,
+        Outcome, Policy, Side, Status, Violation,
     };
 }
 

@@ -4,7 +4,10 @@
 //! This module escapes them in all that it prints.
 
 use std::io::{self, ErrorKind, Write};
+use std::sync::Mutex;
 
+use console::Style;
+use isrlab_reports::document::{Mark, Verdict};
 use isrlab_runner::{ExitCode, RunError};
 use isrlab_scenarios::printable;
 use serde_json::{Value, json};
@@ -82,9 +85,48 @@ impl Write for Stdout {
 /// Prints a result and returns `code`, or [`ExitCode::Inconclusive`] if printing fails.
 /// A reader that closed the pipe is not an error.
 pub(crate) fn result(text: &str, code: ExitCode) -> ExitCode {
-    match Stdout
+    print(&escape(text), code)
+}
+
+/// Prints a result like [`result`]. A terminal shows the marks of its checks and its `verdict` in colour.
+pub(crate) fn judged_result(text: &str, verdict: Option<&Verdict>, code: ExitCode) -> ExitCode {
+    let escaped = escape(text);
+    match verdict {
+        Some(verdict) if console::colors_enabled() => print(&coloured(&escaped, verdict), code),
+        _ => print(&escaped, code),
+    }
+}
+
+/// Colours each mark that starts a line, and the first word of the last paragraph if that is the `verdict`.
+fn coloured(text: &str, verdict: &Verdict) -> String {
+    let paint_start = |line: &str, start: &str, mark: Mark| {
+        let rest = line.strip_prefix(start)?;
+        let style = match mark {
+            Mark::Ok => Style::new().green(),
+            Mark::Failed => Style::new().red(),
+            _ => Style::new().yellow(),
+        };
+        Some(format!("{}{rest}", style.bold().apply_to(start)))
+    };
+
+    let marks = [Mark::Ok, Mark::Warning, Mark::Failed, Mark::Inconclusive];
+    let (body, last) = text.split_at(text.rfind("\n\n").map_or(0, |end| end + "\n\n".len()));
+    let lines = body.split_inclusive('\n').map(|line| {
+        let mut painted = marks
+            .iter()
+            .filter_map(|&mark| paint_start(line, mark.symbol(), mark));
+        painted.next().unwrap_or(line.to_owned())
+    });
+    let last = paint_start(last, verdict.word(), verdict.mark()).unwrap_or(last.to_owned());
+    lines.chain([last]).collect()
+}
+
+/// Writes text that is already escaped.
+fn print(text: &str, code: ExitCode) -> ExitCode {
+    let mut stdout = io::stdout();
+    match stdout
         .write_all(text.as_bytes())
-        .and_then(|()| Stdout.flush())
+        .and_then(|()| stdout.flush())
     {
         Err(error) if error.kind() != ErrorKind::BrokenPipe => {
             self::error(&format!("failed to print the result: {error}"));
@@ -102,6 +144,26 @@ pub(crate) fn error(message: &str) {
 /// Prints a line to standard error.
 pub(crate) fn note(message: &str) {
     let _ = writeln!(io::stderr(), "{}", escape(message));
+}
+
+/// The notes that [`input_note`] has printed, in order.
+static INPUT_NOTES: Mutex<Vec<String>> = Mutex::new(Vec::new());
+
+/// Prints a note on the input, such as an ignored setting, and keeps it for the report.
+pub(crate) fn input_note(text: &str) {
+    note(&format!("note: {text}"));
+    keep_input_note(text);
+}
+
+/// Keeps a note on the input for the report, without printing it.
+pub(crate) fn keep_input_note(text: &str) {
+    let mut notes = INPUT_NOTES.lock().expect("no thread has panicked");
+    notes.push(text.to_owned());
+}
+
+/// Returns the notes of [`input_note`] so far.
+pub(crate) fn input_notes() -> Vec<String> {
+    INPUT_NOTES.lock().expect("no thread has panicked").clone()
 }
 
 /// Prints one of isrlab's own workflow commands to standard error.

@@ -145,6 +145,7 @@ pub(crate) fn write_unfinished(path: &Path, evidence: &str) -> Result<(), RunErr
     write_junit(
         path,
         "unfinished",
+        "Incomplete.",
         &[CheckTotal::new(check, Strictness::Strict)],
     )
 }

@@ -1,7 +1,7 @@
 //! Reports the checks of a command: to the terminal, as JUnit XML and to GitHub.
 
 use isrlab_reports::ci::{annotations, write_junit};
-use isrlab_reports::document::Document;
+use isrlab_reports::document::{Document, Verdict};
 use isrlab_runner::folder::Folder;
 use isrlab_runner::{Check, CheckTotal, ExitCode, Fact, Outcome, Results, RunError, Strictness};
 use serde_json::{Value, json};
@@ -17,6 +17,12 @@ impl OutputOptions {
         }
     }
 
+    /// Keeps a note on the input for the report, and prints it except with `--quiet`.
+    pub(crate) fn input_note(&self, text: &str) {
+        self.note(&format!("note: {text}"));
+        output::keep_input_note(text);
+    }
+
     /// Calls [`report`](Self::report) for the `results` of runs. JSON output also gets the fields of `extra`.
     pub(crate) fn report_runs(
         &self,
@@ -26,9 +32,7 @@ impl OutputOptions {
         extra: Value,
     ) -> ExitCode {
         if self.quiet && self.format == Format::Text {
-            document
-                .sections
-                .retain(|section| ["findings", "checks"].contains(&section.id));
+            document.keep_only_problems();
         }
 
         if self.format == Format::Json {
@@ -49,15 +53,13 @@ impl OutputOptions {
 
     /// Prints `document`, and reports `checks` to CI. Returns their exit code, or a worse one if that fails.
     pub(crate) fn report(&self, mut document: Document, mut checks: Vec<CheckTotal>) -> ExitCode {
+        let verdict = document.verdict.as_ref().map(Verdict::to_string);
         if let Some(path) = &self.junit
-            && let Err(error) = write_junit(path, &document.name, &checks)
+            && let Err(error) =
+                write_junit(path, &document.name, &verdict.unwrap_or_default(), &checks)
         {
             checks.push(unwritten(&error));
-            document.verdict.mark = Outcome::of(&checks).into();
-            document
-                .verdict
-                .remarks
-                .push("The JUnit file could not be written.".to_owned());
+            document.add_problem("the JUnit file could not be written", Outcome::of(&checks));
         }
 
         let outcome = Outcome::of(&checks);
@@ -78,7 +80,7 @@ impl OutputOptions {
             }
         };
 
-        let printed = output::result(&text, code);
+        let printed = output::judged_result(&text, document.verdict.as_ref(), code);
         if std::env::var_os("GITHUB_ACTIONS").is_some_and(|value| value == "true") {
             annotations(&document.name, &checks)
                 .lines()

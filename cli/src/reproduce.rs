@@ -141,7 +141,7 @@ pub(crate) fn reproduce(args: &ReproduceArgs) -> Result<ExitCode, Error> {
     let (plan, build) = args.plan()?;
     let real_plan = real::Plan::new(&plan.scenario, &build.version)?;
     for note in &real_plan.notes {
-        args.output.note(&format!("note: {note}"));
+        args.output.input_note(note);
     }
 
     // The plan has one profile and varies no key, so this is its only cell.
@@ -201,6 +201,7 @@ pub(crate) fn reproduce(args: &ReproduceArgs) -> Result<ExitCode, Error> {
     // List the page before it is built, so that the document sees all files of the folder.
     folder.add(REPORT_FILE)?;
     let mut document = document::reproduction(&results, &reproduction, &figures, Some(&folder));
+    document.notes = output::input_notes();
     document.link_files(&folder.manifest.files);
     folder.write(REPORT_FILE, document.page().as_bytes())?;
     if results.is_complete() {

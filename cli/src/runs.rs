@@ -123,11 +123,7 @@ pub(crate) fn sweep(args: &SweepArgs) -> Result<ExitCode, Error> {
         identity,
         results,
         &details,
-        |results, figures, folder| {
-            let mut document = document::sweep(results, figures, folder);
-            document::add_events(&mut document, results, &failed_run);
-            document
-        },
+        |results, figures, folder| document::sweep(results, &failed_run, figures, folder),
     )
 }
 

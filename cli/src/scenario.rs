@@ -162,7 +162,7 @@ pub(crate) fn apply(
         .apply(scenario, default)
         .map_err(|error| args.name_option(error))?;
     for note in notes {
-        output::note(&format!("note: {note}"));
+        output::input_note(&note);
     }
     print_releases(&scenario, &args.profile);
     Ok(scenario)
@@ -189,8 +189,8 @@ pub(crate) fn print_releases(scenario: &Scenario, given: &[String]) {
 /// Prints the `profile` that a `name` selects, unless that is its own name.
 pub(crate) fn print_selected(name: &str, profile: &str) {
     if name != profile {
-        output::note(&format!(
-            "note: {name} selects the profile {profile}, which models the latest release that it covers"
+        output::input_note(&format!(
+            "{name} selects the profile {profile}, which models the latest release that it covers"
         ));
     }
 }
@@ -213,7 +213,7 @@ pub(crate) fn default_folder(scenario: &Scenario) -> PathBuf {
 /// Warns about values on the command line that have no effect, or a surprising one.
 pub(crate) fn print_notes(scenario: &Scenario, axes: &[Axis]) {
     for note in scenario.notes(axes) {
-        output::note(&format!("note: {note}"));
+        output::input_note(&note);
     }
 }
 

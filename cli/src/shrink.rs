@@ -83,8 +83,14 @@ pub(crate) fn shrink(args: &ShrinkArgs) -> Result<ExitCode, Error> {
         Some(_) => ExitCode::Held,
         None => ExitCode::Inconclusive,
     };
-    let document = document::shrink(&shrunk, &files, code);
-    Ok(output::result(&args.format.render(&document), code))
+    let mut document = document::shrink(&shrunk, &files, code);
+    document.notes = output::input_notes();
+    let text = args.format.render(&document);
+    Ok(output::judged_result(
+        &text,
+        document.verdict.as_ref(),
+        code,
+    ))
 }
 
 /// Returns the path of the shrunk scenario. Neither it nor its page may replace a file of the user.

@@ -2,8 +2,6 @@
 //!
 //! For example, `All is well. At 2 s, broker 1 stops. It stays down.` has two steps. The second has the time 2 s.
 
-use isrlab_reports::document::{Mark, Verdict};
-use isrlab_runner::Results;
 use isrlab_sim::engine::SimDuration;
 use serde::Serialize;
 
@@ -71,18 +69,6 @@ fn time_of(sentence: &str) -> Option<f64> {
     };
     let time: SimDuration = time.replace([' ', ','], "").parse().ok()?;
     Some(ms(time.as_nanos()))
-}
-
-/// Puts the violation of a saved counterexample into a verdict that shows no failure.
-pub(crate) fn add_model_violation(results: &Results, verdict: &mut Verdict) {
-    if let Some((profile, violation)) = results.model_violation()
-        && matches!(verdict.mark, Mark::Ok | Mark::Warning)
-    {
-        let headline = format!("Under {profile}, {violation}");
-        let previous = std::mem::replace(&mut verdict.headline, headline);
-        verdict.remarks.insert(0, previous + ".");
-        verdict.mark = Mark::Failed;
-    }
 }
 
 #[cfg(test)]

@@ -114,7 +114,7 @@ struct RunResponse {
     /// A step can also describe the events of this many milliseconds after its time.
     step_window_ms: f64,
     duration_ms: f64,
-    /// The verdict, as HTML.
+    /// The verdict and the checks, as HTML.
     verdict: String,
     /// The tables of results, as HTML.
     results: String,
@@ -279,12 +279,10 @@ fn run_scenario(
     let details = record(&plan, control)?;
     let results =
         Results::of::<Error>(&plan, details.runs.iter().map(|run| Ok(run.record.clone())))?;
-    let mut document = document::replay(&results, &details, &[], None);
-    // The scenario's summary may not describe the edited text.
-    document.verdict.remarks.clear();
-    about::add_model_violation(&results, &mut document.verdict);
-    let is_shown =
-        |section: &&Section| !["about", "metrics", "reproduce", "stories"].contains(&section.id);
+    let document = document::replay(&results, &details, &[], None);
+    let is_shown = |section: &&Section| {
+        !["question", "about", "metrics", "reproduce", "stories"].contains(&section.id)
+    };
     let sections = document.sections.iter().filter(is_shown);
 
     let first_run = &details.runs[0];
@@ -301,7 +299,7 @@ fn run_scenario(
         step_window_ms: ms(SENTENCE_WINDOW.as_nanos()),
         story: about::steps(plan.scenario.file().about()),
         duration_ms: ms(first_run.spec.duration.as_nanos()),
-        verdict: document.verdict.markup().into_string(),
+        verdict: document.verdict_markup().into_string(),
         results: sections.map(Section::html).collect(),
         playbacks: playbacks.collect(),
         figures: draw_figures(&results, &details, view),
@@ -520,8 +518,8 @@ mod tests {
             let text = request("edit")["text"].to_string();
             assert_eq!(text.contains("[[expect]]"), built_in.is_none(), "{text}");
             assert_eq!(text.contains("allow = "), built_in.is_some(), "{text}");
-            let results = request("run")["results"].to_string();
-            assert_eq!(results.contains("dropped expectations"), built_in.is_some());
+            let verdict = request("run")["verdict"].to_string();
+            assert_eq!(verdict.contains("and so drops"), built_in.is_some());
         }
     }
 

@@ -298,7 +298,7 @@
     showSetting();
     $("title").textContent = response.title;
     $("verdict").innerHTML = $("full-verdict").innerHTML = response.verdict;
-    $("verdict").title = $("verdict").querySelector(".headline span:last-child").textContent;
+    $("verdict").title = "Show all checks";
     $("time").max = duration_ms;
     render("difference", controls.differences(playbacks));
     render("broker", controls.brokers(playbacks[0].brokers, state.selectedBroker));

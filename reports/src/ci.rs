@@ -11,7 +11,7 @@ use isrlab_scenarios::printable::escape;
 use itertools::Itertools;
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
 
-use crate::explanation::paragraphs;
+use crate::explanation::advice;
 use crate::group::grouped;
 use crate::human::{counted, joined};
 use crate::wording::{clause, evidence};
@@ -20,16 +20,21 @@ use crate::wording::{clause, evidence};
 const SHOWN_MAX: usize = 10;
 
 /// Writes a JUnit report with a suite for each profile, and a test case for each check except harms and
-/// the counters of a search. It has no times or dates.
+/// the counters of a search. Each suite has the command's `verdict` as a property. The report has no times or dates.
 ///
 /// # Errors
 /// If the file cannot be written.
-pub fn write_junit(path: &Path, name: &str, checks: &[CheckTotal]) -> Result<(), RunError> {
+pub fn write_junit(
+    path: &Path,
+    name: &str,
+    verdict: &str,
+    checks: &[CheckTotal],
+) -> Result<(), RunError> {
     let mut report = Report::new(format!("isrlab {name}"));
 
     let checks = checks
         .iter()
-        .filter(|total| total.check.kind != CheckKind::Harm && !total.check.is(Fact::RunsCutShort))
+        .filter(|total| !total.check.kind.is_harm() && !total.check.is(Fact::RunsCutShort))
         .filter(|total| !total.check.is(Fact::RunsWithAllowedViolation));
     for (profile, checks) in grouped(checks.map(|total| (total.profile.as_str(), total))) {
         // A check about the whole command has no profile.
@@ -39,6 +44,7 @@ pub fn write_junit(path: &Path, name: &str, checks: &[CheckTotal]) -> Result<(),
             profile
         };
         let mut suite = TestSuite::new(profile);
+        suite.add_property(("verdict", verdict));
         suite.add_test_cases(
             checks
                 .iter()
@@ -80,7 +86,10 @@ fn message(total: &CheckTotal) -> String {
     if let Some(seed) = total.seed {
         message += &format!(" (seed {seed})");
     }
-    joined(&message, ". ", &paragraphs(&total.check).join(" "))
+    for (label, text) in advice(&total.check) {
+        message += &format!("; {} {text}", label.name());
+    }
+    message
 }
 
 /// Converts a check to a JUnit test case with the class name `class`.
@@ -97,11 +106,11 @@ fn test_case(class: &str, total: &CheckTotal) -> TestCase {
     status.set_message(message(total));
     if total.outcome.is_failure() {
         let mut description = evidence(&total.check);
-        for paragraph in paragraphs(&total.check) {
-            description += &format!("\n{paragraph}");
+        for (label, text) in advice(&total.check) {
+            description += &format!("\n{} {text}", label.name());
         }
         if !total.command.is_empty() {
-            description += &format!("\nrepeat it: {}", total.command);
+            description += &format!("\nrepeat: {}", total.command);
         }
         status.set_description(description);
     }

@@ -1,12 +1,13 @@
-//! Puts the result of an experiment into sentences: the changes with which a failed check holds.
+//! The labelled lines below a check, and those among them that give the result of an experiment.
 //!
-//! The sentences state facts, and give no advice on settings. For example:
+//! An experiment repeats a failed run with one change. For example:
 //!
 //! ```text
-//! With seed 1, it holds with broker.session.timeout.ms = 9 s (the default). You set 45 s in server.properties:1.
+//! try     broker.session.timeout.ms=9s (the default) instead of 45s (from server.properties:1): the check
+//!         held when seed 1 was repeated with that
 //! ```
 
-use isrlab_runner::{Change, Check, Explanation, Remedy, page_of};
+use isrlab_runner::{Change, Check, Explanation, Remedy, Status, page_of};
 use isrlab_scenarios::SettingValue;
 use isrlab_sim::event::Cause;
 use itertools::Itertools;
@@ -18,75 +19,94 @@ const NAMED_MAX: usize = 3;
 /// Kafka uses such a number of milliseconds for "no limit", so it is not shown as a duration.
 const DURATION_MS_MAX: u64 = i32::MAX as u64 - 1;
 
-/// Returns a paragraph for each change that helps, or one that says that none does. It is empty without an experiment.
-pub(crate) fn paragraphs(check: &Check) -> Vec<String> {
-    let Some(explanation) = &check.explanation else {
-        return Vec::new();
-    };
-
-    let mut paragraphs = Vec::new();
-    for helpful in &explanation.holds_with {
-        paragraphs.push(remedy(helpful));
-        paragraphs.extend(offer(helpful));
-    }
-    if paragraphs.is_empty() {
-        paragraphs.extend(without_remedy(explanation));
-    }
-    if explanation.has_left_out {
-        paragraphs.push(
-            "Some changes were not tried, because the repetitions reached their limit or were interrupted."
-                .to_owned(),
-        );
-    }
-    paragraphs
+/// The word in front of a line below a check. The lines have the order of these variants.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Label {
+    /// The statement of an invariant.
+    Says,
+    /// The measured value, or the place and time of a violation.
+    Got,
+    /// The runs that have a finding, or that left a check untested.
+    When,
+    /// The cause of a violation, or the reason why a check was not tested.
+    Why,
+    /// Another violation with the same cause.
+    Also,
+    /// A change that helps.
+    Try,
+    /// A change that did not help in every run, or that has a price.
+    Tried,
+    /// The command that shows the failure.
+    Repeat,
 }
 
-fn remedy(remedy: &Remedy) -> String {
-    let scope = match remedy.seeds[..] {
-        [seed] => format!("With seed {seed}, it"),
-        _ => "It".to_owned(),
+impl Label {
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Label::Says => "says",
+            Label::Got => "got",
+            Label::When => "when",
+            Label::Why => "why",
+            Label::Also => "also",
+            Label::Try => "try",
+            Label::Tried => "tried",
+            Label::Repeat => "repeat",
+        }
+    }
+}
+
+/// Returns the advice of a check, and a line for each change that helps or one that says that none does.
+pub(crate) fn advice(check: &Check) -> Vec<(Label, String)> {
+    let mut lines = Vec::new();
+    if !check.advice.is_empty() && check.status == Status::NotTested {
+        lines.push((Label::Try, check.advice.clone()));
+    }
+    let Some(explanation) = &check.explanation else {
+        return lines;
     };
-    let mut text = format!("{scope} holds {}", condition(&remedy.change));
+
+    lines.extend(explanation.holds_with.iter().map(remedy));
+    if explanation.holds_with.is_empty() {
+        lines.extend(without_remedy(explanation).map(|text| (Label::Tried, text)));
+    }
+    if explanation.has_left_out {
+        let text =
+            "not every change, because the repetitions reached their limit or were interrupted";
+        lines.push((Label::Tried, text.to_owned()));
+    }
+    lines
+}
+
+/// Describes a change, and the runs in which the check held with it.
+fn remedy(remedy: &Remedy) -> (Label, String) {
+    let mut text = describe(&remedy.change);
+    if let Some(duration_ns) = remedy.longer_duration_ns {
+        text += &format!(", with --duration {}s", duration_ns as f64 / 1e9);
+    }
+
+    text += &match remedy.seeds[..] {
+        [seed] => format!(": the check held when seed {seed} was repeated with that"),
+        _ => {
+            let seeds = listed(remedy.seeds.iter().sorted());
+            format!(": the check held when seeds {seeds} were repeated with that")
+        }
+    };
 
     if let Some(seed) = remedy.unconfirmed_by {
-        text += &format!(" That change does not help with seed {seed}.");
-    } else if remedy.seeds.len() > 1 {
-        let seeds = listed(remedy.seeds.iter().sorted());
-        text += &format!(" Seeds {seeds} were repeated.");
-    }
-    if let Some(duration) = longer_duration(remedy) {
-        text += &format!(" Only a longer run tests that ({duration}).");
+        text += &format!(", but not with seed {seed}");
     }
     if !remedy.breaks.is_empty() {
         let names = listed(remedy.breaks.iter().map(|name| format!("\"{name}\"")));
-        let verb = if remedy.breaks.len() == 1 {
-            "fails"
-        } else {
-            "fail"
-        };
-        text += &format!(" But with that change, {names} {verb}.");
+        text += &format!(", but the change breaks {names}");
     }
-    text
+
+    let is_advice = remedy.unconfirmed_by.is_none() && remedy.breaks.is_empty();
+    let label = if is_advice { Label::Try } else { Label::Tried };
+    (label, text)
 }
 
-/// Returns the options that apply a remedy, if it fixes bugs.
-fn offer(remedy: &Remedy) -> Option<String> {
-    let Change::Fixes { fixed, .. } = &remedy.change else {
-        return None;
-    };
-    let duration = longer_duration(remedy).unwrap_or_default();
-    let options = human::joined(&format!("--set fixed={fixed}"), " ", &duration);
-    Some(format!("To simulate that, add: {options}"))
-}
-
-/// Returns the option `--duration`, if the check was tested only in a longer run.
-fn longer_duration(remedy: &Remedy) -> Option<String> {
-    let seconds = remedy.longer_duration_ns? as f64 / 1e9;
-    Some(format!("--duration {seconds}s"))
-}
-
-/// Completes the sentence "It holds". For a setting, a second sentence says where the user set it.
-fn condition(change: &Change) -> String {
+/// Names a change. For a setting, it also says where each value comes from.
+fn describe(change: &Change) -> String {
     match change {
         Change::Setting {
             key,
@@ -94,48 +114,46 @@ fn condition(change: &Change) -> String {
             to,
             is_lowered,
         } => {
-            let earlier = match to {
-                Some(to) if *is_lowered => format!("with {key} = {}", to.text),
-                Some(to) => {
-                    let place = to.place.as_ref();
-                    let origin =
-                        place.map_or("the default".to_owned(), |place| format!("from {place}"));
-                    format!("with {key} = {} ({origin})", value(key, to))
-                }
-                None => format!("without your value of {key}"),
-            };
-            let place = from.place.as_deref().unwrap_or_default();
-            let preposition = if place.starts_with("--") {
-                "with"
-            } else {
-                "in"
-            };
-            format!(
-                "{earlier}. You set {} {preposition} {place}.",
-                value(key, from)
-            )
+            let yours = format!("{} ({})", value(key, from), origin(from));
+            match to {
+                Some(to) if *is_lowered => format!("{key}={} instead of {yours}", to.text),
+                Some(to) => format!(
+                    "{key}={} ({}) instead of {yours}",
+                    value(key, to),
+                    origin(to)
+                ),
+                None => format!("the default of {key} instead of {yours}"),
+            }
         }
-        Change::WithoutRule(name) => format!("without the rule {name}."),
-        Change::WithoutDefect(name) => format!("without the defect {name}."),
-        Change::Fixes { bugs, .. } => {
+        Change::WithoutRule(name) => format!("Kafka without the rule {name}"),
+        Change::WithoutDefect(name) => format!("Kafka without the defect {name}"),
+        Change::Fixes { bugs, fixed } => {
             let pages = bugs
                 .iter()
                 .map(|&bug| format!("{bug} ({})", page_of(Cause::Defect(bug))));
-            match bugs.len() {
-                1 => format!("with the fix of the Kafka bug {}.", listed(pages)),
-                _ => format!("with the fixes of the Kafka bugs {}.", listed(pages)),
-            }
+            let noun = if bugs.len() == 1 { "bug" } else { "bugs" };
+            format!(
+                "--set fixed={fixed}, which simulates Kafka without its {noun} {}",
+                listed(pages)
+            )
         }
     }
 }
 
-/// Shows milliseconds in seconds, without rounding them.
+fn origin(value: &SettingValue) -> String {
+    match &value.place {
+        Some(place) => format!("from {place}"),
+        None => "the default".to_owned(),
+    }
+}
+
+/// Writes a value as `--set` accepts it. Milliseconds become seconds, without rounding.
 fn value(key: &str, value: &SettingValue) -> String {
     let millis = value.text.parse::<u64>().ok();
     match millis.filter(|_| key.ends_with(".ms")) {
-        Some(millis @ ..1_000) => format!("{millis} ms"),
+        Some(millis @ ..1_000) => format!("{millis}ms"),
         Some(millis @ ..=DURATION_MS_MAX) => {
-            format!("{} s", human::trimmed(millis as f64 / 1e3, 3))
+            format!("{}s", human::trimmed(millis as f64 / 1e3, 3))
         }
         _ => value.text.clone(),
     }
@@ -156,7 +174,7 @@ fn without_remedy(explanation: &Explanation) -> Option<String> {
             Change::WithoutRule(name) => others.push(format!("removing the rule {name}")),
             Change::WithoutDefect(name) => others.push(format!("removing the defect {name}")),
             Change::Fixes { .. } => {
-                others.push("the fixes of bugs that may have occurred".to_owned())
+                others.push("fixing the bugs of Kafka that may have occurred".to_owned())
             }
         }
     }
@@ -174,10 +192,5 @@ fn without_remedy(explanation: &Explanation) -> Option<String> {
     };
     tried.extend(others);
 
-    let result = if explanation.has_left_out {
-        "No change has helped so far"
-    } else {
-        "No single change helps"
-    };
-    (!tried.is_empty()).then(|| format!("{result}. Tried: {}.", tried.join(", ")))
+    (!tried.is_empty()).then(|| format!("{}, but the check still failed", listed(&tried)))
 }

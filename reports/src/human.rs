@@ -55,6 +55,15 @@ pub fn duration(ms: f64) -> String {
     }
 }
 
+/// Formats a measured time like [`duration`], but seconds always have two decimals, so that values line up: `24.60 s`.
+pub(crate) fn measured(ms: f64) -> String {
+    if (SECOND_MS..10.0 * MINUTE_MS).contains(&ms.round()) {
+        format!("{:.2} s", ms / SECOND_MS)
+    } else {
+        duration(ms)
+    }
+}
+
 /// Formats a length of virtual time like [`duration`].
 pub(crate) fn length(time: SimDuration) -> String {
     duration(ms(time.as_nanos()))
@@ -72,7 +81,11 @@ pub(crate) fn moment(ms: f64) -> String {
 
 /// Formats a count or a mean of counts: `6`, `6.25`, `12,000`.
 pub fn count(value: impl AsPrimitive<f64>) -> String {
-    let mut text = trimmed(value.as_(), 2);
+    with_separators(trimmed(value.as_(), 2))
+}
+
+/// Puts commas between the thousands of a formatted number.
+pub(crate) fn with_separators(mut text: String) -> String {
     let first_digit = if text.starts_with('-') { 1 } else { 0 };
     let mut end = text.find('.').unwrap_or(text.len());
     while end > first_digit + 3 {

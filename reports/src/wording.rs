@@ -8,8 +8,11 @@ use isrlab_protocol::formula::{Formula, MirrorFormula};
 use isrlab_protocol::properties::Property;
 use isrlab_protocol::timestamp::{TimestampPolicy, TimestampType};
 use isrlab_runner::estimates::Interval;
-use isrlab_runner::{Check, CheckKind, Policy, Statistic, Status, Violation};
+use isrlab_runner::{Check, CheckKind, Measurement, Policy, Side, Statistic, Status, Violation};
+use isrlab_sim::engine::SimDuration;
 use isrlab_sim::summary::metric::{OverSeeds, Unit};
+
+use itertools::Itertools;
 
 use crate::human;
 
@@ -52,6 +55,104 @@ pub(crate) fn value(statistic: Statistic, value: f64) -> String {
         Some(Unit::Bytes) => human::bytes(value),
         Some(Unit::Count | Unit::PerSecond) => human::count(value),
         None => human::share(value),
+    }
+}
+
+/// Formats a value of a metric for a table or a sentence. Unlike on an axis, times all have the same precision.
+pub(crate) fn measured(statistic: Statistic, number: f64) -> String {
+    match statistic.metric().map(|metric| metric.unit) {
+        Some(Unit::Moment | Unit::Milliseconds) => human::measured(number),
+        _ => value(statistic, number),
+    }
+}
+
+/// Formats the value of an expectation in the unit of its limit, such as `10.05 s`.
+///
+/// It has more decimals if it would otherwise look like a limit or like 0.
+fn measured_value(measurement: &Measurement) -> String {
+    const DECIMALS_MAX: usize = 12;
+    let value = measurement.value;
+
+    let usual = match measurement.unit.as_str() {
+        _ if value == 0.0 => 0,
+        "" | "ns" => 0,
+        "us" | "ms" | "/s" if value.abs() >= 100.0 => 0,
+        _ => 2,
+    };
+    let is_distinct = |&decimals: &usize| {
+        let rounded: f64 = format!("{value:.decimals$}")
+            .parse()
+            .expect("it is a number");
+        let mut others = measurement.limits.iter().chain(&[0.0]);
+        others.all(|other| rounded.partial_cmp(other) == value.partial_cmp(other))
+    };
+    let decimals = (usual..DECIMALS_MAX).find(is_distinct);
+    let decimals = decimals.unwrap_or(DECIMALS_MAX);
+
+    let number = human::with_separators(format!("{value:.decimals$}"));
+    number + &unit_suffix(&measurement.unit)
+}
+
+/// Returns the text that follows a number, for the unit of a [`Measurement`].
+fn unit_suffix(unit: &str) -> String {
+    match unit {
+        "" | "/s" => unit.to_owned(),
+        "us" => " µs".to_owned(),
+        "m" => " min".to_owned(),
+        "d" => " days".to_owned(),
+        _ => format!(" {unit}"),
+    }
+}
+
+/// Says how many runs a [`Measurement`] stands for.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum Among {
+    OneRun,
+    /// It is the closest to a limit of the values of several runs.
+    SeveralRuns,
+}
+
+/// States the value of an expectation, as in `lag_messages_max = 40 (limit: 50)`.
+///
+/// If the expectation's `sentence` has the limit with its unit, the value is enough: `at most 10.05 s`.
+pub(crate) fn measurement(measurement: &Measurement, sentence: &str, among: Among) -> String {
+    let Measurement {
+        quantity,
+        value,
+        limits,
+        side,
+        ..
+    } = measurement;
+    let is_exact = *side == Side::Both && limits.len() == 1;
+    // The limit would only repeat the value of an equality that held, or a 0 that means "never".
+    let is_at_limit =
+        limits[..] == [*value] && (is_exact || (*side == Side::Upper && *value == 0.0));
+
+    let qualifier = match side {
+        _ if measurement.is_lower_bound => "at least ",
+        _ if among == Among::OneRun || is_at_limit => "",
+        Side::Upper if *value == 0.0 => "",
+        Side::Upper => "at most ",
+        Side::Lower => "at least ",
+        Side::Both => "closest to a limit at ",
+    };
+    let number = measured_value(measurement);
+
+    let unit = unit_suffix(&measurement.unit);
+    let with_unit = |limit: &f64| human::with_separators(limit.to_string()) + &unit;
+    let limit = limits.iter().map(with_unit).join(" to ");
+    let words = format!(" {} ", sentence.replace(", ", " ").replace([';', ':'], " "));
+    if !unit.is_empty() && words.contains(&format!(" {limit} ")) {
+        return format!("{qualifier}{number}");
+    }
+
+    let equals = if qualifier.is_empty() { "= " } else { "" };
+    let text = format!("{quantity} {equals}{qualifier}{number}");
+    match side {
+        _ if is_at_limit => text,
+        Side::Upper => format!("{text} (limit: {limit})"),
+        Side::Lower => format!("{text} (lower limit: {limit})"),
+        Side::Both => format!("{text} (expected: {limit})"),
     }
 }
 
@@ -146,25 +247,11 @@ pub(crate) fn clause(check: &Check) -> String {
     subject(check) + verb(check)
 }
 
-/// States the result like [`clause`], but also quotes the statement of a guarantee.
-pub(crate) fn explained_clause(check: &Check) -> String {
-    if check.kind == CheckKind::Guarantee && !check.sentence().is_empty() {
-        format!("the guarantee {}{}", stated(check), verb(check))
-    } else {
-        clause(check)
-    }
-}
-
-/// Returns the statement of a built-in property, and its name in brackets.
-pub(crate) fn stated(check: &Check) -> String {
-    format!("\"{}\" ({})", check.sentence(), check.name)
-}
-
 /// Returns the words that follow the [`subject`], with a leading space. Some kinds of checks need none.
 fn verb(check: &Check) -> &'static str {
     match (check.kind, check.status) {
-        (CheckKind::Start | CheckKind::Completion | CheckKind::Premise | CheckKind::Harm, _) => "",
-        (CheckKind::Settling, _) => "",
+        (CheckKind::Start | CheckKind::Completion | CheckKind::Premise, _) => "",
+        (CheckKind::Settling | CheckKind::Harm | CheckKind::UncoveredHarm, _) => "",
         (CheckKind::Fault, Status::Held) => " happened",
         (CheckKind::Fault, _) => " never happened",
         (CheckKind::Setting, Status::Allowed) => " is not used, which is allowed",
@@ -181,18 +268,6 @@ fn verb(check: &Check) -> &'static str {
     }
 }
 
-/// Returns [`Check::explanation`], and the page of the cause if that is a known bug.
-pub(crate) fn explanation_with_page(check: &Check) -> String {
-    match check.cause.filter(|cause| cause.is_known_bug()) {
-        Some(bug) => format!(
-            "{} See {}.",
-            check.explanation(),
-            isrlab_runner::page_of(bug)
-        ),
-        None => check.explanation(),
-    }
-}
-
 /// Returns the words before the time of a violation. Two properties are checked later than they fail.
 pub(crate) fn time_label(check: &Check) -> &'static str {
     if check.is(Property::LogsAgree) || check.is(Property::Recovers) {
@@ -202,52 +277,90 @@ pub(crate) fn time_label(check: &Check) -> &'static str {
     }
 }
 
-/// Returns the values or the reason behind a check.
+/// Returns the values or the reason behind a check, with all digits and with the cause, for files.
 /// An example is `3 records in orders-0, first at 20.000 s; cause: KAFKA-1211`.
 pub(crate) fn evidence(check: &Check) -> String {
-    let Some(Violation {
-        allowed_by,
-        at_ns,
-        partition,
-        partitions,
-        records,
-        invariant,
-        ..
-    }) = check.violation.as_deref()
-    else {
+    let Some(violation) = &check.violation else {
         return check.evidence.clone();
     };
 
-    let others = match partitions.saturating_sub(1) {
-        0 => String::new(),
-        others => format!(" and {}", human::counted(others, "other partition")),
-    };
-    let at = human::time(human::ms(*at_ns));
-    if let Some(invariant) = invariant {
-        let follower = invariant
-            .follower
-            .map_or(String::new(), |id| format!(" (follower {id})"));
-        return format!(
-            "in {partition}{follower}{others}, first at {at}: {}; {}",
-            invariant.event, invariant.state
-        );
+    let mut text = occurrence(check, violation, human::time);
+    if let Some(label) = check.cause_label() {
+        text += &format!("; cause: {label}");
+    }
+    if let Some(setting) = &violation.allowed_by {
+        text += &format!("; allowed by {setting}");
+    }
+    human::joined(&text, "; ", &check.evidence)
+}
+
+/// Like [`evidence`], for people: it has rounded times, and no cause.
+pub(crate) fn observed(check: &Check) -> String {
+    if let Some(value) = &check.measurement {
+        return measurement(value, &check.name, Among::OneRun);
     }
 
-    let records = if *records == 0 {
-        String::new()
-    } else {
-        human::counted(*records, "record") + " "
-    };
-    let cause = check
-        .cause_label()
-        .map_or(String::new(), |label| format!("; cause: {label}"));
-    let allowed = allowed_by
-        .as_ref()
-        .map_or(String::new(), |setting| format!("; allowed by {setting}"));
+    let place = check.violation.as_ref();
+    let place = place.map(|violation| occurrence(check, violation, human::measured));
+    // The label of the line says "got".
+    let evidence = check.evidence.replacen("got ", "", 1);
+    human::joined(
+        &place.unwrap_or_default(),
+        "; ",
+        &with_rounded_times(&evidence),
+    )
+}
 
-    let label = time_label(check);
-    let facts = format!("{records}in {partition}{others}, {label} {at}{cause}{allowed}");
-    human::joined(&facts, "; ", &check.evidence)
+/// Rounds each time in a text, such as `19.137510587 s`, to two decimals.
+/// A time keeps its digits if it would then look like 0, or like a limit in the text such as `8.7s`.
+fn with_rounded_times(text: &str) -> String {
+    let limits = text.split([' ', '(', ')', '<', '>', '=', ',']);
+    let limits = limits.filter_map(|word| word.parse::<SimDuration>().ok());
+    let limits_ms = limits
+        .map(|limit| human::ms(limit.as_nanos()))
+        .collect_vec();
+
+    let round = |number: &str, unit: &str| {
+        let unit_ms = match unit.trim_end_matches([',', ';', ')', '.']) {
+            "s" => 1e3,
+            "ms" => 1.0,
+            _ => return None,
+        };
+        let value: f64 = number.parse().ok().filter(|_| number.contains('.'))?;
+        let is_near = |other_ms: &f64| (value - other_ms / unit_ms).abs() < 0.01;
+        let looks_like_other = limits_ms.iter().chain(&[0.0]).any(is_near);
+        (!looks_like_other).then(|| format!("{value:.2}"))
+    };
+
+    let words = text.split(' ').chain([""]).tuple_windows();
+    words
+        .map(|(word, next)| round(word, next).unwrap_or_else(|| word.to_owned()))
+        .join(" ")
+}
+
+/// Says where and when a violation first occurred: `3 records in orders-0, first at 20.00 s`.
+fn occurrence(check: &Check, violation: &Violation, format_time: human::Format) -> String {
+    let mut text = String::new();
+    if violation.records > 0 {
+        text += &format!("{} in ", human::counted(violation.records, "record"));
+    }
+    text += &violation.partition;
+
+    let invariant = violation.invariant.as_ref();
+    if let Some(id) = invariant.and_then(|facts| facts.follower) {
+        text += &format!(" (follower {id})");
+    }
+    if violation.partitions > 1 {
+        let others = human::counted(violation.partitions - 1, "other partition");
+        text += &format!(" and {others}");
+    }
+
+    let at = format_time(human::ms(violation.at_ns));
+    text += &format!(", {} {at}", time_label(check));
+    if let Some(facts) = invariant {
+        text += &format!(": {}; {}", facts.event, facts.state);
+    }
+    text
 }
 
 /// Describes a topic's timestamp type and limits, such as `CreateTime with a limit of 10 s`.

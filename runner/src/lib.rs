@@ -28,14 +28,14 @@ pub use execution::{estimates, folder, layout};
 pub use exit::ExitCode;
 pub use search::{fuzz, shrink};
 pub use verdicts::check::{
-    Check, CheckKey, CheckTotal, FailedRun, InvariantFacts, Margin, Outcome, Policy, Status,
-    Strictness, Violation,
+    Check, CheckKey, CheckTotal, FailedRun, InvariantFacts, Margin, Measurement, Outcome, Policy,
+    Side, Status, Strictness, Violation,
 };
 pub use verdicts::check_id::{CheckId, CheckKind, Fact};
 pub use verdicts::explanation::{Change, Explanation, Remedy, page_of};
 pub use verdicts::finding::Finding;
 pub use verdicts::gate::Gate;
-pub use verdicts::headline::{HEADLINES, Harm, Headline};
+pub use verdicts::harm::{Harm, MAIN_METRICS, MainMetric, Warning};
 
 /// The version of isrlab, as manifests record it.
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");

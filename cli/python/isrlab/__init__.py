@@ -83,6 +83,8 @@ class Failure(Exception):
 class Result:
     """The result of a command. It prints like the command, and a notebook also shows its figures.
 
+    It is true if it `held`, so a test can `assert isrlab.replay("mine.toml", strict=True)`.
+
     Pass `out="FOLDER"` to keep its files. Otherwise they are deleted together with this object.
     If you have used `folder` or `figures`, they stay until Python exits.
     """
@@ -101,14 +103,17 @@ class Result:
         return self._folder
 
     @property
-    def verdict(self) -> str:
-        """The one-sentence summary of the result."""
+    def verdict(self) -> str | None:
+        """The last line of the command, which starts with `Passed`, `Failed` or `Incomplete`.
+
+        It is `None` for `logs`, which judges nothing.
+        """
         return self.data["verdict"]
 
     @property
-    def remarks(self) -> list[str]:
-        """The sentences below the verdict."""
-        return self.data["remarks"]
+    def summary(self) -> list[str]:
+        """The sentences that sum up the result of `check`, `logs` or `shrink`."""
+        return self.data["summary"]
 
     @property
     def findings(self) -> list[dict[str, str]]:
@@ -143,8 +148,12 @@ class Result:
         """The SVG files."""
         return sorted(self.folder.glob("*.svg"))
 
+    def __bool__(self) -> bool:
+        return self.held
+
     def __repr__(self) -> str:
-        return self.data["text"].rstrip()
+        notes = "".join(f"note: {note}\n" for note in self.data["notes"])
+        return notes + self.data["text"].rstrip()
 
     def _repr_html_(self) -> str:
         figures = "".join(file.read_text("utf-8") for file in sorted(self._folder.glob("*.svg")))

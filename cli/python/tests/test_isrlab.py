@@ -28,7 +28,7 @@ class Package(unittest.TestCase):
     def test_a_dictionary_is_a_scenario_and_tables_are_frames(self):
         result = isrlab.replay(CLUSTER, set={"broker.session.timeout.ms": "6s"})
         self.assertTrue(result.held)
-        self.assertIn("Records waited for up to", result.verdict)
+        self.assertRegex(result.verdict, "^Passed")
         changes = result.table("isr_changes")
         self.assertEqual(set(changes["change"]), {"shrink"})
         self.assertIn("<svg", result._repr_html_())
@@ -52,6 +52,17 @@ class Package(unittest.TestCase):
                 result = isrlab.replay("broker-killed", out=folder, verbose=bool(flags))
                 command = [isrlab._program(), "replay", "broker-killed", "--out", folder, *flags]
                 self.assertEqual(f"{result}\n", subprocess.check_output(command, encoding="utf-8"))
+
+    def test_a_result_is_true_only_if_it_held(self):
+        expect = [{"that": "brief", "holds": "unavailable_ms_max <= 7s"}]
+        failed = isrlab.replay({**CLUSTER, "expect": expect})
+        self.assertEqual((bool(failed), failed.verdict), (False, "Failed: 1 expectation."))
+        short = {"broker.session.timeout.ms": "3s"}
+        self.assertTrue(isrlab.replay({**CLUSTER, "expect": expect}, set=short))
+
+    def test_a_result_prints_the_notes_on_its_input(self):
+        result = isrlab.replay(CLUSTER, set={"broker.session.timeout.ms": "9s"}, duration="21s")
+        self.assertRegex(str(result), "^note: .* changes nothing")
 
     def test_a_notebook_shows_the_counterexample(self):
         result = isrlab.check("isr", rule=SLACK, property="stays-in-isr")
@@ -132,7 +143,7 @@ class Package(unittest.TestCase):
         result = isrlab.logs(
             Path(__file__).parents[3] / "reports/tests/logs/cases/time-slashes.log"
         )
-        self.assertIn("1 ISR removal and 1 ISR addition", result.verdict)
+        self.assertIn("1 ISR removal and 1 ISR addition", result.summary[0])
         self.assertEqual(set(result.table("isr_changes")["change"]), {"shrink", "expand"})
 
     def test_a_long_sweep_shows_a_bar_and_can_be_interrupted(self):

@@ -112,7 +112,7 @@ pub(crate) fn check(args: &CheckArgs) -> Result<ExitCode, RunError> {
     checks.extend(results.checks(request.strictness(), |trace| {
         counterexample_text(trace, Detail::Story)
     }));
-    let view = view(
+    let mut view = view(
         common,
         counterexample_command(args, &request.values, &results),
         fuzz_command(&request.values, &results),
@@ -128,40 +128,31 @@ pub(crate) fn check(args: &CheckArgs) -> Result<ExitCode, RunError> {
         checks.push(unwritten(error));
     }
     let folder_result = match folder {
-        Some(folder) => write_folder(folder, &results, Outcome::of(&checks), &view),
+        Some(folder) => write_folder(folder, &results, &checks, &view),
         None => Ok(None),
     };
     if let Err(error) = &folder_result {
         checks.push(unwritten(error));
     }
 
-    let mut document = document(&results, Outcome::of(&checks), &view);
+    let written_folder = common.out.as_ref().filter(|_| folder_result.is_ok());
+    let scenario = saved.ok().flatten().or(folder_result.ok().flatten());
+    view.play_command = scenario.as_deref().map(play_command);
+    view.offers_save = common.save.is_none() && shows_savable_counterexample(common, &results);
+
+    let mut document = document(&results, &checks, &view);
+    document.notes = output::input_notes();
+    document.report = written_folder.map(|folder| folder.join(REPORT_FILE));
     document.data["strict"] = json!(request.strict);
     document.data["unjudged"] = json!(results.unjudged());
-    let code = common.output.report(document, checks);
-
-    if let Some(folder) = &common.out
-        && folder_result.is_ok()
-    {
-        output::note(&format!("Wrote {}", folder.join(REPORT_FILE).display()));
-    }
-    if !common.output.quiet {
-        let saved_scenario = saved.ok().flatten();
-        let scenario_in_folder = folder_result.ok().flatten();
-        note_how_to_play(
-            common,
-            &results,
-            saved_scenario.or(scenario_in_folder).as_deref(),
-        );
-    }
-    Ok(code)
+    Ok(common.output.report(document, checks))
 }
 
 /// Writes the files of `--out`. Returns the path of the most important scenario among them.
 fn write_folder(
     mut folder: Folder,
     results: &Results,
-    outcome: Outcome,
+    checks: &[CheckTotal],
     view: &CheckView,
 ) -> Result<Option<PathBuf>, RunError> {
     folder.write("results.csv", &results_csv(results))?;
@@ -170,30 +161,22 @@ fn write_folder(
         folder.write(name, content)?;
     }
 
-    let page = page(document(results, outcome, view), &folder);
+    let mut document = document(results, checks, view);
+    document.notes = output::input_notes();
+    let page = page(document, &folder);
     folder.write(REPORT_FILE, page.as_bytes())?;
-    folder.finish(outcome.exit_code())?;
+    folder.finish(Outcome::of(checks).exit_code())?;
 
     let scenario = files.iter().find(|(name, _)| name.ends_with(".toml"));
     Ok(scenario.map(|(name, _)| folder.file(name)))
 }
 
-/// Prints the command that opens the `saved` scenario, or else how to save the counterexample that was shown.
-fn note_how_to_play(common: &Common, results: &Results, saved: Option<&Path>) {
+/// Whether `--property` shows a counterexample that `--save` could write.
+fn shows_savable_counterexample(common: &Common, results: &Results) -> bool {
     let can_save = |cell: &Cell| {
         cell.verdict == Verdict::Violated && matches!(results.scenario(cell), Ok(Some(_)))
     };
-    if let Some(file) = saved {
-        let command = play_command(file);
-        output::note(&format!("Watch a counterexample in the browser: {command}"));
-    } else if common.save.is_none()
-        && !common.search.properties.is_empty()
-        && results.selected_cells().next().is_some_and(can_save)
-    {
-        output::note(
-            "\nNext, to watch it in the browser, add --save run.toml, and then: isrlab play run.toml",
-        );
-    }
+    !common.search.properties.is_empty() && results.selected_cells().next().is_some_and(can_save)
 }
 
 /// Returns the command that shows the most important counterexample.
@@ -310,6 +293,7 @@ fn view(
         counterexamples,
         counterexample_command,
         fuzz_command,
+        ..CheckView::default()
     }
 }
 

@@ -233,7 +233,7 @@ test("the first screen has all parts, and none moves with the verdict", async ({
   await inject(link(page, "2 to 3"), "Slow down");
   await expect(link(page, "2 to 3")).toHaveText("slow");
   await idle(page);
-  await expect(page.locator("#verdict .verdict")).toHaveClass(/unsure/);
+  await expect(page.locator("#verdict .verdict")).toContainText("Passed, with 1 warning");
   expect(await boxes()).toEqual(before);
 
   // The slider lies over the chart's plot area.
@@ -436,7 +436,7 @@ test("a slow link delays the follower at either end", async ({ serverUrl, open }
   await editScenario(page, { "partitions = 3": "partitions = 1" });
   await idle(page);
   await inject(link(page, "1 to 2"), "Slow down");
-  await expect(page.locator("#verdict")).toContainText("waited");
+  await expect(page.locator("#verdict")).toContainText("had an outage");
 });
 
 test("the focus survives when brokers move or a fault is deleted", async ({ serverUrl, open }) => {

@@ -61,9 +61,10 @@ test("a replay is drawn in all views", { tag: "@smoke" }, async ({ report, open 
     const page = await open(url, view);
     await expectLayout(page, view);
     await expectCharts(page, 2);
-    await expect(page.locator(".headline").first()).toContainText(
-      /\(stays-in-isr\) is violated as expected/,
+    await expect(page.locator(".verdict.good .headline")).toHaveText(
+      "Passed: the scenario showed KAFKA-4485.",
     );
+    await expect(page.locator(".checks li").first()).toContainText("(stays-in-isr)");
   }
 });
 
@@ -81,12 +82,13 @@ for (const args of [
   });
 }
 
-test("the first figure fills the width, and half a window", async ({ report, open }) => {
-  const page = await open(report(["replay", "removed-replica-elected"]));
+test("the first figure fills the width of the first screen", async ({ report, open }) => {
+  const view = { ...DESKTOP, viewport: { width: 1280, height: 900 } };
+  const page = await open(report(["replay", "removed-replica-elected"]), view);
   const image = await page.locator("figure img").first().boundingBox();
   const heading = await page.locator("h1").boundingBox();
   expect(image.width).toBe(heading.width);
-  expect(image.height).toBeLessThan(520);
+  expect(image.y + image.height).toBeLessThan(view.viewport.height);
 });
 
 test("a figure shows the values under the pointer, and has a link", async ({ report, open }) => {
@@ -180,8 +182,8 @@ test("a hostile scenario is shown as text", async ({ report, open, complaints },
   const page = await open(report(["replay", `./${image}.toml`], [0]));
   await expectCharts(page, 1);
   await expect(page.locator("img:not(figure img)")).toHaveCount(0);
-  await expect(page.locator("h1")).toContainText("<img src=x");
-  await expect(page.locator(".subtitle").first()).toContainText("</script><img");
+  await expect(page.locator("h1")).toContainText("</script><img");
+  await expect(page.locator(".subtitle").first()).toContainText("<img src=x");
   expect(await page.evaluate(() => globalThis.broken)).toBeUndefined();
   expect(complaints).toEqual([]);
 

@@ -65,7 +65,7 @@ proptest! {
     fn all_outputs_show_the_same_numbers(scenario in scenarios()) {
         let lab = Lab::new();
         lab.write("s.toml", &scenario);
-        let text = unwrapped(&lab.run_line("isrlab replay s.toml --out o --junit junit.xml").out);
+        let text = unwrapped(&lab.run_line("isrlab replay s.toml --out o --junit junit.xml --verbose").out);
         let data = lab.run_line("isrlab replay s.toml --no-files --format json").json();
         let metric = |name: &str| data["cells"][0]["metrics"][name]["mean"].as_f64().unwrap();
         let outcomes = ["records_kept", "records_lost", "records_failed", "records_pending"];
@@ -86,12 +86,14 @@ proptest! {
         let playground: Value = serde_json::from_str(&isrlab_playground::respond(&request, 1, control)).unwrap();
         if metric("records_delayed") > 0.0 {
             prop_assert_eq!(max("o/incidents.csv", "produce_wait_max_ms"), wait);
-            let wait = human::duration(wait);
-            prop_assert!(text.contains(&unwrapped(&wait)) && lab.read("o/report.html").contains(&wait), "{wait} in {text}");
+            let wait = format!("{:.2} s", wait / 1e3);
+            prop_assert!(text.contains(&wait) && lab.read("o/report.html").contains(&wait), "{wait} in {text}");
         }
-        let wanted = format!("records were lost: {} of {}", human::count(lost), human::count(metric("records_acked")));
-        for output in [text, lab.read("o/report.html"), data["verdict"].to_string(), playground["verdict"].to_string()] {
-            prop_assert!(output.contains(&wanted) == (lost > 0.0), "{wanted:?} in {output:.3000}");
+        let share = format!("{} of {}", human::count(lost), human::count(metric("records_acked")));
+        let page = format!("{}{}", playground["verdict"], playground["results"]);
+        for output in [text, lab.read("o/report.html"), unwrapped(data["text"].as_str().unwrap()), page] {
+            prop_assert_eq!(output.contains("acknowledged records were lost"), lost > 0.0, "{:.3000}", output);
+            prop_assert!(lost == 0.0 || output.contains(&share), "{share:?} in {output:.3000}");
         }
         let violations = data["checks"].as_array().unwrap().iter().map(|total| &total["check"]);
         let records: Vec<f64> = violations.filter(|one| one["name"] == "committed-is-kept").filter_map(|one| one["violation"]["records"].as_f64()).collect();
@@ -121,9 +123,9 @@ proptest! {
 }
 
 #[test]
-fn the_mark_of_a_shrunk_failure_agrees_with_its_exit_code() {
+fn the_verdict_of_a_shrunk_failure_agrees_with_its_exit_code() {
     lab()
         .run_line("isrlab shrink never-writable.toml --set producer.app.rate=1/s")
         .code(0)
-        .out_has("\n! ");
+        .out_has("\nPassed: isrlab minimised the scenario, and kept its failure.");
 }

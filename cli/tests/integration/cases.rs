@@ -21,27 +21,23 @@ pub(crate) fn lab() -> Lab {
     Lab::with_files_of(FOLDER)
 }
 
-/// Runs a command, and asserts that its mark, its exit code and its JUnit file agree.
+/// Runs a command, and asserts that its verdict, its exit code and its JUnit file agree.
 #[track_caller]
 pub(crate) fn run_in(lab: &Lab, command: &str) -> Got {
     let got = lab.run_line(&format!("isrlab {command} --junit j.xml"));
     assert_ne!(got.code, 2, "{}", got.shown());
-    let mark = got
-        .out
-        .split("\n\n")
-        .filter_map(|paragraph| paragraph.chars().next())
-        .find(|first| "✓!✗?".contains(*first));
+    let word = got.verdict().split([',', ':', '.']).next().unwrap();
     let junit = lab.read("j.xml");
     let all = (
         got.code,
-        mark.unwrap(),
+        word,
         junit.contains("<failure"),
         junit.contains("<error"),
     );
     let agree = matches!(
         all,
-        (0, '✓' | '!', false, false) | (1, '✗', true, _) | (3 | 4, '?', false, true)
-    );
+        (0, "Passed", false, false) | (1, "Failed", true, _) | (3 | 4, "Incomplete", false, true)
+    ) && junit.contains(&format!("name=\"verdict\" value=\"{word}"));
     assert!(agree, "{all:?}\n{}", got.shown());
     Got {
         out: got.out.split_whitespace().collect::<Vec<_>>().join(" "),

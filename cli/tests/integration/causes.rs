@@ -36,16 +36,18 @@ fn explanations(results: &Value) -> Vec<&Value> {
 #[test]
 fn a_setting_is_named_with_its_place_in_each_format() {
     let lab = lab();
-    let sentences = "holds with broker.session.timeout.ms = 9 s (the default). \
-        You set 45 s in long-session.properties:1.";
+    let remedy = "broker.session.timeout.ms=9s (the default) \
+        instead of 45s (from long-session.properties:1)";
     let replay = "isrlab replay mine.toml --properties long-session.properties --strict";
 
     for seeds in [1, 3] {
         let line = format!("{replay} --seeds {seeds} --out o --force --junit j.xml");
-        let got = lab.run_line(&line).code(1).out_has(sentences);
-        assert!(unwrapped(&got.out).contains("he longest outage was in partition"));
+        lab.run_line(&line)
+            .code(1)
+            .out_has(&format!("try {remedy}"))
+            .out_has("Longest outage (writes waited above 1 s): orders-");
         for file in ["j.xml", "o/report.html"] {
-            assert!(lab.read(file).contains(sentences), "{file}");
+            assert!(lab.read(file).contains(remedy), "{file}");
         }
     }
 
@@ -71,14 +73,15 @@ fn a_setting_goes_back_to_its_earlier_layer_and_then_to_its_default() {
     let replay = "isrlab replay mine.toml --no-files";
     lab.run_line(&format!("{replay} --set min.insync.replicas=3"))
         .code(1)
-        .out_has("With seed 1, it holds with min.insync.replicas = 2 (from mine.toml:9). You set 3 with --set.")
+        .out_has("try min.insync.replicas=2 (from mine.toml:9) instead of 3 (from --set)")
+        .out_has("the check held when seed 1 was repeated")
         .out_lacks("the default");
 
     // Neither 40 s nor 45 s is short enough.
     let longer = "--properties long-session.properties --set broker.session.timeout.ms=40s";
     lab.run_line(&format!("{replay} {longer}"))
         .code(1)
-        .out_has("= 9 s (the default). You set 40 s with --set.");
+        .out_has("try broker.session.timeout.ms=9s (the default) instead of 40s (from --set)");
 
     edit(
         &lab,
@@ -87,7 +90,7 @@ fn a_setting_goes_back_to_its_earlier_layer_and_then_to_its_default() {
         "partitions = 3\nmin.insync.replicas = 3",
     );
     lab.run_line(replay).code(1).out_has(
-        "topic.orders.min.insync.replicas = 2 (from mine.toml:9). You set 3 in mine.toml:14.",
+        "try topic.orders.min.insync.replicas=2 (from mine.toml:9) instead of 3 (from mine.toml:14)",
     );
 }
 
@@ -108,7 +111,9 @@ fn a_setting_of_several_clients_is_changed_for_all() {
     );
     lab.run_line("isrlab replay mine.toml --no-files --properties client")
         .code(1)
-        .out_has("producer.delivery.timeout.ms = 120 s (the default). You set 2 s in client:2.");
+        .out_has(
+            "try producer.delivery.timeout.ms=120s (the default) instead of 2s (from client:2)",
+        );
 }
 
 #[test]
@@ -119,7 +124,8 @@ fn a_change_that_breaks_something_else_says_so() {
     lab.write("mine.toml", lab.read("mine.toml") + expectation);
     lab.run_line("isrlab replay mine.toml --no-files --properties long-session.properties")
         .code(1)
-        .out_has("But with that change, \"failover is slow\" fails.");
+        .out_has("tried broker.session.timeout.ms=9s")
+        .out_has("but the change breaks \"failover is slow\"");
 }
 
 #[test]
@@ -128,8 +134,11 @@ fn a_failure_that_no_single_change_removes_says_so() {
     let both = "--properties long-session.properties --set topic.orders.min.insync.replicas=3";
     lab.run_line(&format!("isrlab replay mine.toml --no-files {both}"))
         .code(1)
-        .out_has("No single change helps")
-        .out_lacks("holds with");
+        .out_has(
+            "tried resetting topic.orders.min.insync.replicas, resetting broker.session.timeout.ms",
+        )
+        .out_has("but the check still failed")
+        .out_lacks("the check held");
 }
 
 #[test]
@@ -158,15 +167,25 @@ fn a_large_sweep_says_that_it_left_repetitions_out_on_any_number_of_threads() {
         all[0]["holds_with"][0]["change"]["setting"]["from"]["place"],
         "--vary"
     );
-    assert_eq!(all[all.len() - 1]["has_left_out"], true);
+
+    // The worst cell is repeated first, because the report quotes it.
+    assert_eq!(all[all.len() - 1]["has_left_out"], false);
+    assert_eq!(all[all.len() - 2]["has_left_out"], true);
 }
 
 /// Returns the options that an output offers for simulating a fix.
 #[track_caller]
-fn offer(got: &Got) -> &str {
-    let offer = got.out.split_once("To simulate that, add: ");
+fn offer(got: &Got) -> String {
+    let text = unwrapped(&got.out);
+    let offer = text.split_once("try --set fixed=");
     let (_, rest) = offer.unwrap_or_else(|| panic!("no offer in\n{}", got.shown()));
-    rest.lines().next().unwrap()
+    let (change, _) = rest.split_once(": the check held").unwrap();
+    let (fixes, explanation) = change.split_once(", which simulates").unwrap();
+
+    match explanation.split_once(", with ") {
+        Some((_, duration)) => format!("--set fixed={fixes} {duration}"),
+        None => format!("--set fixed={fixes}"),
+    }
 }
 
 /// Asserts that a command fails, offers these options, and passes with them.
@@ -184,7 +203,7 @@ fn a_bug_that_fails_an_expectation_is_offered_as_a_fix_and_cannot_be_allowed() {
     // The bug strikes with seed 5, but not with seed 4.
     let sweep = "isrlab sweep zone.toml --seed 4 --seeds 2 --strict --no-files --allow KAFKA-14359";
     assert_offer_works(&lab, sweep, "--set fixed=KAFKA-14359").out_has(
-        "With seed 5, it holds with the fix of the Kafka bug KAFKA-14359 (docs/findings/kafka-14359.md).",
+        "its bug KAFKA-14359 (docs/findings/kafka-14359.md): the check held when seed 5 was",
     );
 }
 
@@ -203,7 +222,10 @@ fn a_bug_that_did_not_occur_is_neither_named_nor_allowed() {
     let lab = lab();
     let options = "--strict --no-files --allow unregistered-leader";
     let by_chance = format!("isrlab replay allow-by-chance.toml --seed 36 {options}");
-    lab.run_line(&by_chance).code(1).out_lacks("Kafka bug");
+    lab.run_line(&by_chance)
+        .code(1)
+        .out_lacks("without its bug")
+        .out_lacks("why unregistered-leader");
     lab.run_line(&format!("{by_chance} --set fixed=unregistered-leader"))
         .code(0);
 
@@ -212,15 +234,16 @@ fn a_bug_that_did_not_occur_is_neither_named_nor_allowed() {
         "isrlab replay roll-and-crash.toml {regression} {options}"
     ))
     .code(1)
-    .out_has("holds with broker.session.timeout.ms = 9 s")
-    .out_lacks("Kafka bug");
+    .out_has("try broker.session.timeout.ms=9s")
+    .out_lacks("without its bug")
+    .out_lacks("why unregistered-leader");
 }
 
 #[test]
 fn a_fix_includes_the_fixes_that_it_builds_on() {
     let replay = "isrlab replay allow-7395.toml --no-files";
     assert_offer_works(&lab(), replay, "--set fixed=KAFKA-7395")
-        .out_has("cause: KAFKA-7395")
+        .out_has("why KAFKA-7395.")
         .out_lacks("KAFKA-6361");
 }
 
@@ -235,7 +258,7 @@ fn kafka_4485_can_be_fixed_but_is_never_the_fault_of_a_rule() {
         let rule = format!("--rule strict.toml --profile {base}{own} --allow KAFKA-4485");
         lab.run_line(&format!("isrlab replay own-rule.toml {rule} {smaller}"))
             .code(1)
-            .out_lacks("cause: KAFKA-4485")
+            .out_lacks("why KAFKA-4485")
             .out_lacks("0.9.0");
     }
 }
@@ -245,14 +268,14 @@ fn a_repetition_that_is_too_short_is_lengthened() {
     lab()
         .run_line("isrlab replay short-repetition.toml --no-files")
         .code(1)
-        .out_has("found at 160.000 s; cause: stuck-reassignment");
+        .out_has("found at 160.00 s why stuck-reassignment.");
 }
 
 #[test]
 fn an_offer_that_needs_a_longer_run_has_its_duration() {
     let replay = "isrlab replay late-end.toml --duration 40s --strict --no-files";
     let options = "--set fixed=stuck-reassignment --duration 140s";
-    assert_offer_works(&lab(), replay, options).out_has("Only a longer run tests that");
+    assert_offer_works(&lab(), replay, options);
 }
 
 #[test]
@@ -266,7 +289,7 @@ fn a_setting_that_changes_the_named_one_is_tried() {
     );
     lab.run_line("isrlab replay keyless.toml --seed 3 --strict --no-files")
         .code(1)
-        .out_has("holds without your value of producer.app.client.version")
+        .out_has("try the default of producer.app.client.version")
         .out_lacks("batch.size");
 }
 
@@ -280,8 +303,9 @@ fn no_remedy_weakens_durability() {
     ] {
         lab.run_line(&format!("isrlab {command} --strict --no-files"))
             .code(1)
-            .out_lacks("holds with min.insync.replicas")
-            .out_lacks("holds with producer.app.acks");
+            .out_lacks("try min.insync.replicas=")
+            .out_lacks("tried min.insync.replicas=")
+            .out_lacks("producer.app.acks=");
     }
 }
 
@@ -291,7 +315,7 @@ fn a_high_minimum_falls_only_by_one() {
     edit(&lab, "mine.toml", "min.insync.replicas = 2", "");
     lab.run_line("isrlab replay mine.toml --no-files --set min.insync.replicas=3")
         .code(1)
-        .out_has("it holds with min.insync.replicas = 2. You set 3 with --set.");
+        .out_has("try min.insync.replicas=2 instead of 3 (from --set)");
 }
 
 /// With this seed, the default `batch.size` avoids the loss by chance.
@@ -302,7 +326,7 @@ fn only_the_setting_that_allows_a_loss_is_tried() {
     lab.write("keyless.toml", lab.read("keyless.toml") + no_loss);
     lab.run_line("isrlab replay keyless.toml --seed 3 --strict --no-files")
         .code(1)
-        .out_has("With seed 3, it holds with producer.app.acks = all")
+        .out_has("try producer.app.acks=all")
         .out_lacks("batch.size");
 }
 
@@ -319,7 +343,7 @@ fn a_search_of_kafka_without_the_elr_can_allow_kip_966_but_not_a_risky_setting()
         .out_has("had a violation that you allow, and so did not test your expectations");
     lab.run_line(&format!("{allowing} --set min.insync.replicas=1"))
         .code(1)
-        .out_has("\"no acknowledged record is lost\" fails");
+        .out_has("✗ no acknowledged record is lost");
 }
 
 #[test]
@@ -351,7 +375,7 @@ fn a_search_names_the_setting_and_offers_no_allowance_for_a_fault() {
     lab()
         .run_line(&format!("{search} --no-shrink"))
         .code(1)
-        .out_has("min.insync.replicas = 2 (from mine.toml:9). You set 1 in one-copy.properties:1.")
+        .out_has("try min.insync.replicas=2 (from mine.toml:9) instead of 1 (from one-copy.properties:1)")
         .out_lacks("--allow");
 }
 
@@ -361,14 +385,14 @@ fn ignored_sequence_errors_are_named_even_if_nothing_fails() {
     let replay = "isrlab replay zone-with-producer.toml --no-files --verbose";
     lab.run_line(replay)
         .code(0)
-        .out_has("(expired-first-attempt)");
+        .out_has("expired-first-attempt");
     for options in [
         "--set fixed=expired-first-attempt",
         "--set producer.client.version=3.5",
     ] {
         lab.run_line(&format!("{replay} {options}"))
-            .out_has("Records waited for up to 121")
-            .out_lacks("(expired-first-attempt)");
+            .out_has("121.50 s")
+            .out_lacks("expired-first-attempt");
     }
 }
 
@@ -382,7 +406,7 @@ fn only_clients_from_3_6_on_stay_blocked_after_an_expired_first_attempt() {
     let replay = "isrlab replay s.toml --no-files --profile kafka-4.4";
     lab.run_line(replay)
         .code(1)
-        .out_has("cause: expired-first-attempt")
+        .out_has("why expired-first-attempt.")
         .out_has("docs/findings/expired-first-attempt.md");
     for (options, code) in [
         ("--set producer.client.version=3.6", 1),
@@ -427,7 +451,7 @@ fn the_earlier_value_of_a_topic_can_have_another_name_in_the_brokers() {
     edit(&lab, "mine.toml", "records_lost", "records_failed");
     lab.run_line("isrlab replay mine.toml --no-files --set message.max.bytes=2000000")
         .code(1)
-        .out_has("topic.orders.max.message.bytes = 2000000 (from --set)");
+        .out_has("try topic.orders.max.message.bytes=2000000 (from --set)");
 }
 
 #[test]
@@ -442,7 +466,7 @@ fn the_version_of_a_client_is_a_setting() {
     edit(&lab, "mine.toml", "records_lost", "records_failed");
     lab.run_line("isrlab replay mine.toml --no-files --duration 120s")
         .code(1)
-        .out_has("holds without your value of producer.app.client.version. You set 2.0 in");
+        .out_has("try the default of producer.app.client.version instead of 2.0 (from");
 }
 
 #[test]
@@ -456,7 +480,7 @@ fn a_topic_gets_a_lower_minimum_although_the_brokers_have_its_value_too() {
     );
     lab.run_line("isrlab replay mine.toml --no-files --set min.insync.replicas=3")
         .code(1)
-        .out_has("holds with topic.orders.min.insync.replicas = 2. You set 3 in");
+        .out_has("try topic.orders.min.insync.replicas=2 instead of 3 (from mine.toml:14)");
 }
 
 #[test]
@@ -470,7 +494,7 @@ fn a_low_replication_factor_is_named() {
             &format!("factor = {factor}"),
         );
         lab.run_line("isrlab replay mine.toml --no-files").code(1).out_has(&format!(
-            "topic.orders.replication.factor = 3 (from Kafka's own topics). You set {factor} in mine.toml:14."
+            "try topic.orders.replication.factor=3 (from Kafka's own topics) instead of {factor} (from mine.toml:14)"
         ));
     }
 }
@@ -484,7 +508,7 @@ fn the_default_is_named_if_the_earlier_value_helps_only_one_seed() {
         "isrlab replay mine.toml --no-files --seeds 20 {longer}"
     ))
     .code(1)
-    .out_has("It holds with broker.session.timeout.ms = 9 s (the default).");
+    .out_has("try broker.session.timeout.ms=9s (the default)");
 }
 
 #[test]

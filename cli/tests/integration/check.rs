@@ -11,6 +11,12 @@ pub(crate) fn run(line: &str) -> (u8, String, String) {
     (got.code as u8, got.out, got.err)
 }
 
+/// Returns the arguments of the last `isrlab check` that an output suggests.
+fn last_command(out: &str) -> &str {
+    let (_, rest) = out.rsplit_once("isrlab check ").expect("a command");
+    rest.lines().next().unwrap()
+}
+
 const SMALL: &str = "replication --replicas 2 --log-size 2 --profile";
 const GENERATIONS: &str = "replication --replicas 2 --log-size 2 --profile truncate-to-hw --profile kip-101 --profile kip-279 \
                            --profile kip-320-first-try --profile kip-320";
@@ -28,7 +34,8 @@ fn a_violated_guarantee_fails_everywhere() {
     let line = "isrlab check replication --profile kip-101 --replicas 2 --log-size 2 --junit junit.xml --out out";
     lab.run_line(line)
         .code(1)
-        .out_has("✗ kip-101 violates weak-isr and strong-isr.");
+        .out_has("kip-101 violates weak-isr and strong-isr.")
+        .out_has("\n\nFailed: 2 properties. Report: out/report.html\n");
     assert!(
         lab.read("junit.xml").contains(r#"failures="2""#),
         "{}",
@@ -52,11 +59,11 @@ fn a_violated_guarantee_fails_everywhere() {
 }
 
 #[test]
-fn the_summary_ends_with_a_command_that_shows_the_counterexample() {
+fn the_summary_has_a_command_that_shows_the_counterexample() {
     let (code, out, _) = run(GENERATIONS);
     assert_eq!(code, ExitCode::Violated as u8, "{out}");
     assert_data_eq!(&out, file!["../golden/check-replication.txt"].raw());
-    let (_, command) = out.rsplit_once("isrlab check ").expect("a command");
+    let command = last_command(&out);
     assert!(
         run(command).1.contains("Counterexample to weak-isr"),
         "{command}"
@@ -122,7 +129,8 @@ fn a_limit_makes_it_inconclusive_with_the_count_reached() {
     let (code, out, _) = run(&format!("{SMALL} kip-320 --max-states 1000 --verbose"));
     assert_eq!(code, ExitCode::Inconclusive as u8);
     for part in [
-        "? Incomplete: a search was stopped (max-states)",
+        "A search was stopped (max-states)",
+        "\n\nIncomplete",
         "stopped early, after 2,000 states",
     ] {
         assert!(out.contains(part), "{part}\n{out}");
@@ -516,10 +524,10 @@ fn an_own_formula_must_keep_the_guarantees_of_the_recommended_one() {
 
         let (code, out, _) = run(&format!("{model} --rule {wrong}"));
         assert!(
-            code == 1 && out.contains("✗ custom violates reaches-zero"),
+            code == 1 && out.contains("custom violates reaches-zero"),
             "{out}"
         );
-        let (_, command) = out.rsplit_once("isrlab check ").expect("a command");
+        let command = last_command(&out);
         let (_, story, _) = run(command);
         assert!(story.contains("-lag custom, "), "{command}: {story}");
     }

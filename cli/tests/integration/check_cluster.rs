@@ -93,11 +93,12 @@ fn says(lab: &Lab, line: &str, code: i32, parts: &[&str]) {
 fn an_allowed_loss_is_reported_and_fails_only_with_strict() {
     let lab = Lab::new();
     let line = "check cluster --profile kafka-3.9 --shutdowns 1 --disk-losses 1";
-    let allowed = "! Violated, but allowed: nothing-is-lost";
+    let allowed = "Violated, but allowed: nothing-is-lost";
     for (options, code, part) in [
         ("1 --save run.toml", 0, allowed),
+        ("1", 0, "Passed, with 1 warning."),
         ("1 --show story", 0, "Record 1 was acknowledged, but"),
-        ("1 --strict", 1, "✗ kafka-3.9 violates nothing-is-lost"),
+        ("1 --strict", 1, "kafka-3.9 violates nothing-is-lost"),
         ("1 --strict --allow nothing-is-lost", 0, allowed),
         ("2 --property nothing-is-lost", 2, "no such property"),
     ] {
@@ -138,7 +139,10 @@ fn a_replay_names_the_violation_that_it_expects_at_one_moment() {
         &lab,
         "replay run.toml --no-files",
         0,
-        &["seed 1 ! ", "candidates-complete is violated as expected"],
+        &[
+            "! a broker that could be elected lacked committed records, as the scenario expects (candidates-complete)",
+            "Passed: the scenario showed removed-replica-elected",
+        ],
     );
     let json = lab
         .run_line("isrlab replay run.toml --no-files --format json")

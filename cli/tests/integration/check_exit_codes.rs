@@ -139,7 +139,7 @@ fn a_survey_expects_its_stored_violations_unless_they_are_named() {
     // A property that holds everywhere leaves the known violations of the others alone.
     check("--require unknown-until-known")
         .code(0)
-        .out_has("these violations are known");
+        .out_has("the violations in the table are known");
     check("--property never-negative").code(1);
     check("--require never-negative")
         .code(1)

@@ -109,7 +109,7 @@ fn an_untested_guarantee_is_not_green() {
                 "isr --profile post-4485 --followers 1 --lag 2 {options} {gate}"
             ));
             assert!(
-                code == expected && out.contains("? not tested") && !out.contains("\n\n✓"),
+                code == expected && out.contains("? not tested") && !out.contains("\n\nPassed."),
                 "{out}"
             );
         }
@@ -309,7 +309,7 @@ fn a_rule_runs_on_top_of_the_profile() {
         .code(1);
     lab.run_line("isrlab replay run.toml --no-files")
         .code(1)
-        .out_has("The property stays-in-isr is violated")
+        .out_has("✗ a leader removed followers that kept up (stays-in-isr)")
         .out_has("pre-4485+same");
 }
 

@@ -52,10 +52,26 @@ fn a_replay_is_a_junit_report_of_its_expectations() {
     );
     assert!(xml.contains("file=\"ci/wrong.toml\" line=\"16\""), "{xml}");
     assert!(
-        xml.contains("isrlab replay ci/wrong.toml --profile pre-4485 --seed 1"),
+        xml.contains("isrlab replay ci/wrong.toml --seed 1"),
         "{xml}"
     );
     assert!(xml.contains("name=\"something is appended\""), "{xml}");
+}
+
+#[test]
+fn each_suite_has_the_verdict_of_the_command() {
+    let lab = lab();
+    lab.run_line(
+        "isrlab replay ci/wrong.toml --profile pre-4485 --profile post-4485 --junit out.xml",
+    )
+    .code(1);
+    let xml = lab.read("out.xml");
+    let suites: Vec<_> = xml.split("<testsuite ").skip(1).collect();
+    assert!(suites.len() >= 2, "{xml}");
+    for suite in suites {
+        let verdict = r#"<property name="verdict" value="Failed: 1 expectation."/>"#;
+        assert!(suite.contains(verdict), "{suite}");
+    }
 }
 
 #[test]
@@ -141,10 +157,21 @@ fn the_action_runs_all_commands_and_writes_a_summary() {
         .unwrap();
     assert_eq!(output.status.code(), Some(1));
     assert!(String::from_utf8_lossy(&output.stderr).contains("::error file=bad.toml"));
-    assert_eq!(lab.read("summary.md").matches("```text").count(), 6);
+    let summary = lab.read("summary.md");
+    assert_eq!(summary.matches("```text").count(), 6);
+    assert_eq!(summary.matches("Counterexample to").count(), 1);
+    let headings = summary.lines().filter_map(|line| line.strip_prefix("### "));
     assert_eq!(
-        lab.read("summary.md").matches("Counterexample to").count(),
-        1
+        headings.collect::<Vec<_>>(),
+        [
+            "Failed: 1 expectation.",
+            "Passed.",
+            "No verdict: see the log",
+            "Passed.",
+            "Failed: 2 properties.",
+            "Failed: 2 findings."
+        ],
+        "{summary}"
     );
     assert!(!lab.path("injected").exists());
     assert_eq!(

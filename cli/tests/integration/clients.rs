@@ -35,7 +35,8 @@ fn the_late_copy_is_appended_without_idempotence() {
     lab.write("s.toml", case);
     lab.run_line("isrlab replay s.toml --no-files")
         .code(0)
-        .out_has("2 expectations and");
+        .out_has("records_failed = 1")
+        .out_has("records_appended = 13");
 }
 
 /// The leader is cut off, so many requests are on the way at the same time.
@@ -49,8 +50,9 @@ fn requests_without_responses_are_counted_and_told_apart() {
         "s.toml",
         format!("{cluster}\n[[producer]]\nname = 'p'\nacks = 0\narrivals = {{ rate = '10/s', first = '0s' }}\n{cut}"),
     );
-    lab.run_line("isrlab replay s.toml --no-files --profile kafka-3.9")
-        .out_has("no outcome at the end: 101 of 201");
+    lab.run_line("isrlab replay s.toml --out o --profile kafka-3.9")
+        .out_has("without outcome 101");
+    assert_eq!(lab.rows("o/summary.csv")[0]["records_offered"], "201");
     let trace = lab.run_line("isrlab trace s.toml --profile kafka-3.9 --from 15s --kind Produce");
     trace
         .out_has("first_record=150 ")

@@ -21,10 +21,10 @@ fn each_command_runs() {
         ("replay small.toml --no-files", "3 s of virtual time"),
         (
             "sweep small.toml --vary duration=1s,2s --no-files",
-            "Columns: duration",
+            "2 combinations",
         ),
         ("trace small.toml --to 100ms", "Fetch"),
-        ("fuzz small.toml --seeds 2 --no-files", "2 runs"),
+        ("fuzz small.toml --seeds 2 --no-files", "2 random runs"),
         ("shrink failing.toml", "records_appended"),
         (
             "check isr --followers 1 --lag 2 --start established --profile post-4485",

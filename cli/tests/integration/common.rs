@@ -157,6 +157,11 @@ impl Got {
         got
     }
 
+    /// Returns the last paragraph of the output.
+    pub(crate) fn verdict(&self) -> &str {
+        self.out.rsplit("\n\n").next().unwrap().trim_end()
+    }
+
     /// All of it, between fences.
     pub(crate) fn shown(&self) -> String {
         let Got {

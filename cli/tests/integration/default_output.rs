@@ -19,7 +19,7 @@ fn tables(got: &Got) -> usize {
 }
 
 #[test]
-fn a_failure_has_one_table_and_a_next_command_that_shows_more() {
+fn a_failure_has_one_table_and_a_command_that_shows_more() {
     let lab = lab_with(CRASH);
     for line in [
         "isrlab replay s.toml --no-files",
@@ -29,16 +29,19 @@ fn a_failure_has_one_table_and_a_next_command_that_shows_more() {
             .run_line(line)
             .code(1)
             .out_has("got leaderless_ms_max")
-            .out_has("left the ISR and were out at the end")
-            .out_has("guarantees were not tested");
+            .out_has("others were not tested");
         assert!(
             tables(&got) == 1 && !got.out.contains("recovers"),
             "{}",
             got.shown()
         );
-        let next = got.out.split_once("\nNext, ").unwrap().1;
-        let details = lab.run_line(next.split_once(':').unwrap().1).code(1);
-        assert!(tables(&details.out_has("Not tested: recovers")) > 1);
+        let (_, rest) = got.out.split_once("    repeat  ").unwrap();
+        let details = lab
+            .run_line(rest.lines().next().unwrap())
+            .code(1)
+            .out_has("1 partition not healthy at the end")
+            .out_has("Not tested: recovers");
+        assert!(tables(&details) > 1);
     }
 }
 
@@ -65,7 +68,8 @@ fn isr_shrinks_does_not_count_removals_by_the_controller() {
     let got = lab_with(CRASH).run_line("isrlab replay s.toml --verbose");
     let (table, zeros) = got.out.split_once("Always 0:").unwrap();
     assert!(
-        table.contains("removed") && unwrapped(zeros).contains("ISR shrinks by leaders"),
+        unwrapped(table).contains("ISR removals 1")
+            && unwrapped(zeros).contains("ISR shrinks by leaders"),
         "{}",
         got.shown()
     );
@@ -74,13 +78,14 @@ fn isr_shrinks_does_not_count_removals_by_the_controller() {
 #[test]
 fn the_shown_seed_is_furthest_beyond_the_limit() {
     let lab = lab_with(CRASH);
-    let got = lab.run_line("isrlab replay s.toml --seeds 8 --out o");
+    let got = lab.run_line("isrlab replay s.toml --seeds 8 --out o --verbose");
     let rows = lab.rows("o/summary.csv").into_iter();
     let longest = rows.max_by_key(|row| row["leaderless_ms_max"].parse::<f64>().unwrap() as u64);
     let seed = &longest.unwrap()["seed"];
     assert_ne!(seed, "1");
     got.out_has(&format!("show seed {seed},"))
-        .out_has(&format!("with seed {seed} got"));
+        .out_has(&format!("(limit: 1 s) with seed {seed};"))
+        .out_has(&format!("repeat isrlab replay s.toml --seed {seed} "));
 }
 
 #[test]
@@ -142,25 +147,25 @@ fn a_part_of_a_name_gets_suggestions() {
         .err_has("did you mean unavailable_ms_max");
 }
 
-/// Asserts that a check prints its question, a verdict of up to three lines and then a table, on one screen.
+/// Asserts that a check prints its question, a summary of up to three lines and then a table, on one screen.
 #[track_caller]
-pub(crate) fn assert_starts_with_verdict(output: &str) {
+pub(crate) fn assert_starts_with_summary(output: &str) {
     let paragraphs: Vec<&str> = output.split("\n\n").collect();
     assert!(paragraphs[1].lines().count() <= 3, "{output}");
     assert!(paragraphs[2].contains('─'), "{output}");
-    assert!(output.lines().count() <= 35, "{output}");
+    assert!(output.lines().count() <= 36, "{output}");
 }
 
 /// The tests of the findings run the other models without a selection.
 #[test]
 #[ignore = "slow: .ci/run"]
-fn the_default_check_of_a_cluster_passes_and_starts_with_its_verdict() {
+fn the_default_check_of_a_cluster_passes_and_starts_with_its_summary() {
     let got = Lab::new().run_line("isrlab check cluster --strict").code(0);
-    assert_starts_with_verdict(&got.out);
+    assert_starts_with_summary(&got.out);
 }
 
 #[test]
-fn a_selected_check_starts_with_a_short_verdict_and_its_table() {
+fn a_selected_check_starts_with_a_short_summary_and_its_table() {
     for arguments in [
         "replication --replicas 2 --log-size 2",
         "isr --rule hybrid --followers 1 --lag 2 --start established --timeout 1h",
@@ -170,7 +175,7 @@ fn a_selected_check_starts_with_a_short_verdict_and_its_table() {
         let got = Lab::new().run_line(&format!("isrlab check {arguments}"));
         assert_ne!(got.code, 2, "{}", got.shown());
         let output = got.out;
-        assert_starts_with_verdict(&output);
+        assert_starts_with_summary(&output);
 
         let names_ticket = output.contains("KAFKA-4485")
             || output.contains("KIP-1226")
@@ -180,12 +185,12 @@ fn a_selected_check_starts_with_a_short_verdict_and_its_table() {
 }
 
 #[test]
-fn the_verdict_of_a_failed_check_says_that_a_search_was_stopped() {
+fn the_summary_of_a_failed_check_says_that_a_search_was_stopped() {
     let got = Lab::new()
         .run_line("isrlab check isr --profile pre-4485 --followers 1 --all --max-states 300")
         .code(1);
-    let verdict = got.out.split("\n\n").nth(1).unwrap();
-    assert!(verdict.contains("a search was stopped"), "{}", got.shown());
+    let summary = got.out.split("\n\n").nth(1).unwrap();
+    assert!(summary.contains("A search was stopped"), "{}", got.shown());
 }
 
 #[test]
@@ -204,7 +209,7 @@ fn the_bounds_of_a_check_name_the_options_that_narrow_it() {
 }
 
 #[test]
-fn only_a_run_that_goes_as_its_scenario_expects_is_called_as_expected() {
+fn a_pass_warns_of_what_its_scenario_does_not_expect() {
     let lab = Lab::new();
     lab.run_line("isrlab init").code(0);
     let scenario = lab.read("mine.toml");
@@ -213,19 +218,23 @@ fn only_a_run_that_goes_as_its_scenario_expects_is_called_as_expected() {
     let no_loss = "[[expect]]\nthat = 'nothing is lost'\nholds = 'records_lost == 0'";
     lab.write("any-waits.toml", format!("{plain}{no_loss}"));
 
-    for (arguments, sentence) in [
-        ("mine.toml", "As expected."),
+    for (arguments, verdict) in [
+        ("mine.toml", "Passed."),
         (
             "kafka-4485 --set replica.lag.time.max.ms=2s --duration 7s --profile kafka-0.10.1 --allow KAFKA-4485",
-            "Passed with a warning",
+            "Passed, with 1 warning.",
         ),
-        ("acks-one-loses", "As expected."),
-        ("plain.toml", "Passed with a warning"),
-        ("any-waits.toml", "Passed with a warning"),
-        ("mine.toml --duration 5s", "Passed with a warning"),
+        (
+            "acks-one-loses",
+            "Passed, with 1 warning. The scenario showed the expected loss.",
+        ),
+        ("plain.toml", "Passed, with 1 warning."),
+        ("any-waits.toml", "Passed, with 1 warning."),
+        ("mine.toml --duration 5s", "Passed, with 2 warnings."),
     ] {
         let command = format!("isrlab replay {arguments} --no-files");
-        lab.run_line(&command).code(0).out_has(sentence);
+        let got = lab.run_line(&command).code(0);
+        assert_eq!(got.verdict(), verdict, "{}", got.shown());
     }
 }
 

@@ -6,8 +6,11 @@ use crate::common::*;
 fn a_library_scenario_holds_and_writes_its_folder() {
     let lab = Lab::new();
     let got = lab.run(&["replay", "kafka-4485-stall"]).code(0).err_is("");
-    let got = got.out_has("(stays-in-isr) is violated as expected under pre-4485");
-    got.out_has("Files in isrlab-out/kafka-4485-stall");
+    let got = got.out_has(
+        "! under pre-4485 and kafka-0.10.1, a leader removed followers that kept up, \
+         as the scenario expects (stays-in-isr)",
+    );
+    got.out_has("Report: isrlab-out/kafka-4485-stall/report.html");
     let wanted = [
         "checks.csv",
         "events.csv",
@@ -41,7 +44,7 @@ fn another_profile_skips_the_expectations_of_the_library() {
     lab.run(&args)
         .code(0)
         .err_is("")
-        .out_has("dropped expectations");
+        .out_has("drops its expectations");
 }
 
 #[test]
@@ -50,12 +53,12 @@ fn a_scenario_file_is_found_with_and_without_a_folder() {
     lab.write("small.toml", SMALL);
     lab.run(&["replay", "small.toml", "--no-files"])
         .code(0)
-        .out_has("small: 3 s of virtual time");
+        .out_has("small\npost-4485, 3 s of virtual time");
     lab.run(&["replay", "./small.toml", "--no-files"]).code(0);
     lab.write("plain", SMALL);
-    lab.run(&["replay", "plain", "--no-files"])
+    lab.run(&["replay", "plain"])
         .code(0)
-        .out_has("plain: 3 s");
+        .out_has("Report: isrlab-out/plain/report.html");
 }
 
 #[test]

@@ -25,14 +25,13 @@ fn an_expectation_that_fails_says_what_came_and_how_to_repeat_it() {
     let got = got
         .code(1)
         .err_is("")
-        .out_has("\"the follower is removed\" failed");
-    let got = got.out_has("got isr_shrinks = 0, expected isr_shrinks == 7");
-    let got = got.out_has("small.toml:15");
-    let command = "isrlab replay small.toml --profile post-4485 --set duration=3001ms --seed 5";
+        .out_has("✗ the follower is removed (small.toml:15)");
+    let got = got.out_has("got isr_shrinks = 0 (expected: 7)");
+    let command = "isrlab replay small.toml --set duration=3001ms --seed 5 --verbose";
     let got = got.out_has(&format!("{command}\n"));
     let again = lab.run_line(&format!("{command} --no-files")).code(1);
     assert!(
-        again.out.contains("got isr_shrinks = 0"),
+        unwrapped(&again.out).contains("got isr_shrinks = 0"),
         "{}\n{}",
         got.shown(),
         again.shown()
@@ -46,7 +45,7 @@ fn quiet_does_not_hide_what_is_wrong() {
     lab.run(&["replay", "small.toml", "--quiet", "--no-files"])
         .code(1)
         .err_is("")
-        .out_has("\"the follower is removed\" failed");
+        .out_has("✗ the follower is removed (small.toml:15)");
 }
 
 #[test]
@@ -76,13 +75,16 @@ fn a_violation_shows_its_time_its_cause_and_the_command_that_repeats_it() {
     let got = lab
         .run(&["replay", "kafka-13141.toml", "--seed", "3", "--no-files"])
         .code(1);
-    let evidence = "in orders-0, found at 4.211 s; cause: KAFKA-13141";
-    let got = got.out_has(evidence);
+    let evidence = "orders-0, found at 4.21 s";
+    let cause = "why KAFKA-13141.";
+    let got = got.out_has(evidence).out_has(cause);
     let line = "isrlab replay kafka-13141.toml --profile kafka-3.9-zk --seed 3";
-    got.out_has(line).out_has("no-divergence is violated");
+    got.out_has(line)
+        .out_has("✗ two replicas had different committed records (no-divergence)");
     lab.run_line(&format!("{line} --no-files"))
         .code(1)
-        .out_has(evidence);
+        .out_has(evidence)
+        .out_has(cause);
 }
 
 #[test]

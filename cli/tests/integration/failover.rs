@@ -31,7 +31,7 @@ fn later_events_do_not_change_the_verdict_on_a_loss() {
         lab.write("s.toml", format!("{LAST_REPLICA_LOSES_ITS_DISK}{more}"));
         lab.run_line("isrlab replay s.toml --no-files")
             .code(1)
-            .out_has("✗ The property committed-is-kept")
+            .out_has("✗ acknowledged records were lost (committed-is-kept)")
     };
     run("");
     run("[[fault]]\nname = \"late\"\nkind = \"reassignment\"\nreplicas = [1]\nat = \"90s\"\n");
@@ -68,7 +68,7 @@ fn copying_gigabytes_in_a_second_gets_a_warning() {
                     [[producer]]\nname = \"p\"\nrate = \"50/s\"\nrecord.bytes = 1000000\n\
                     [[fault]]\nname = \"f\"\nkind = \"disk-loss\"\nbroker = 3\nat = \"60s\"\nrestart.after = \"10s\"\n";
     lab.write("s.toml", scenario);
-    let warning = "Warning: a broker copied";
+    let warning = "A broker copied";
     lab.run_line("isrlab replay s.toml --no-files --set link.follower.latency=10us")
         .code(0)
         .out_has(warning);
@@ -103,7 +103,7 @@ fn a_run_that_ends_just_after_a_cut_follows_its_records() {
 #[test]
 fn a_zone_without_power_closes_no_connection() {
     let got = run("replay zone-power.toml").code(1);
-    got.out_has("waited for up to 30.")
+    got.out_has("longest wait 30.")
         .out_has("Not validated against real Kafka: power loss.");
 }
 
@@ -145,7 +145,7 @@ fn a_new_leader_inherits_a_stall_and_a_fault_on_its_new_link() {
         &lab,
         "sweep s.toml --no-files --seeds 1 --vary fault.slow.extra=100ms,8s --vary replica.lag.time.max.ms=10s,20s",
     )
-    .code(1).out_has("2 of 4 combinations pass");
+    .code(1).out_has("Failed: 2 of 4 combinations.");
 }
 
 #[test]
@@ -180,7 +180,7 @@ fn lag_and_membership_are_right_around_an_unclean_election() {
     assert_eq!(timeline[2 * 50]["lag_messages"], "150");
     lab.run_line("isrlab trace s.toml --kind Metadata").code(0);
     lab.run_line("isrlab sweep s.toml --no-files --vary unclean.leader.election.enable=true,false")
-        .out_has("pass with loss");
+        .out_has("! lost records");
 }
 
 #[test]
@@ -291,7 +291,7 @@ fn the_output_says_why_a_broker_gave_up() {
         .out_has("It could not register within initial.broker.registration.timeout.ms (");
     run("replay shutdown-timeout.toml")
         .code(0)
-        .out_has("Broker 3 gave up and exited at 310.000 s. No controller approved its shutdown");
+        .out_has("Broker 3 gave up and exited at 310.00 s. No controller approved its shutdown");
 }
 
 #[test]

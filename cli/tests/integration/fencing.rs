@@ -52,8 +52,8 @@ fn the_time_until_a_fencing_starts_again_with_a_new_controller() {
     // That is active at 7 s, so the limit ends after 7 s + 9 s + 1.125 s. The next heartbeat shows the violation.
     run("replay kafka-18138.toml --verbose")
         .code(0)
-        .out_has("first at 17.511 s")
-        .out_has("cause: KAFKA-18138");
+        .out_has("first at 17.51 s")
+        .out_has("why KAFKA-18138.");
 }
 
 #[test]

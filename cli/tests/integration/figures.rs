@@ -53,27 +53,28 @@ fn the_labels_tell_removed_replicas_from_isr_changes() {
     lab.run_line("isrlab replay kafka-4485 --profile pre-4485 --set replica.lag.time.max.ms=2s --duration 7s --out r")
         .code(0);
     let report = lab.read("r/report.html");
-    assert!(report.contains("replicas removed") && report.contains("ISR shrinks by leaders"));
+    assert!(report.contains("ISR removals") && report.contains("ISR shrinks by leaders"));
 }
 
 #[test]
 fn separate_periods_out_of_sync_are_counted() {
-    let scenario = "backup-every-minute.toml --no-files \
-                    --set topic.payments.partitions=12 --set producer.app.rate=1MB/s";
-    let got = run(&format!("replay {scenario}"))
-        .out_has("13.204 s")
-        .out_has("Periods with replicas out of sync: 3; the longest took ");
-    assert!(!got.out.contains("out of sync for"), "{}", got.shown());
+    let scenario =
+        "backup-every-minute.toml --set topic.payments.partitions=12 --set producer.app.rate=1MB/s";
+    // The time to resync would include the time between the periods.
+    run(&format!("replay {scenario} --no-files"))
+        .out_has("time with a reduced ISR 13.20 s")
+        .out_lacks("time to resync");
+    assert_eq!(metric(scenario, "out_of_sync_periods"), 3.0);
 
     // The periods are the 13.204 s with a reduced ISR.
-    let (_, rest) = got.out.split_once("the longest took ").unwrap();
-    let longest_s: f64 = rest.split(' ').next().unwrap().parse().unwrap();
+    let longest_s = metric(scenario, "out_of_sync_ms_max") / 1e3;
     assert!((13.204 / 3.0..13.204).contains(&longest_s), "{longest_s}");
 
     run(&format!(
-        "sweep {scenario} --vary replica.lag.time.max.ms=10s,30s --seeds 1 --duration 100s"
+        "sweep {scenario} --no-files --vary replica.lag.time.max.ms=10s,30s --seeds 1 --duration 100s"
     ))
-    .out_has("replicas removed (isr_shrinks)");
+    .out_has("removals")
+    .out_lacks("resync");
 }
 
 #[test]
@@ -89,8 +90,7 @@ fn a_request_that_no_controller_answers_is_no_refused_change() {
 
 #[test]
 fn a_throttled_move_names_the_lists_of_kafkas_tool() {
-    let got =
-        run("replay small-move.toml --verbose --no-files").out_has("were out of sync for 12.079 s");
+    let got = run("replay small-move.toml --verbose --no-files").out_has("time to resync 12.08 s");
 
     let mut options = String::new();
     for side in ["leader", "follower"] {
@@ -102,7 +102,7 @@ fn a_throttled_move_names_the_lists_of_kafkas_tool() {
     let listed = run(&format!(
         "replay small-move.toml --verbose --no-files{options}"
     ))
-    .out_has("were out of sync for 20.");
+    .out_has("time to resync 20.");
     assert!(!listed.out.contains("kafka-reassign-partitions"));
 }
 
@@ -116,7 +116,7 @@ fn batches_that_queue_name_the_far_follower() {
         "replay far-follower.toml --no-files --set producer.app.acks=1 --set link.far.latency=2s",
     );
     assert!(
-        got.out.contains("Records waited") && !got.out.contains(reason),
+        got.out.contains("had an outage") && !got.out.contains(reason),
         "{}",
         got.shown()
     );

@@ -129,7 +129,16 @@ fn the_report_of_a_wrong_formula_omits_the_cluster() {
     ]);
     let out = got.code(1).out_has("stays at 1").out;
     assert!(!out.contains("appended"), "{out}");
-    assert_eq!(out.matches("repeat it:").count(), 1, "{out}");
+
+    // One command repeats both violations.
+    let commands: Vec<_> = out
+        .lines()
+        .filter(|line| line.starts_with("    repeat "))
+        .collect();
+    assert!(
+        matches!(commands[..], [one, other] if one == other),
+        "{out}"
+    );
 }
 
 #[test]
@@ -359,7 +368,8 @@ fn a_share_formula_is_searched_with_three_records_under_deletion() {
     let sizes = "It has 2 records, but 3 records under deletion.";
     assert!(unwrapped(&out).contains(sizes), "{out}");
 
-    let (_, command) = out.rsplit_once("isrlab check ").expect("a command");
+    let (_, rest) = out.rsplit_once("isrlab check ").expect("a command");
+    let command = rest.lines().next().unwrap();
     lab.run_line(&format!("isrlab check {command}"))
         .code(1)
         .out_has("3 records, 1 log start move");

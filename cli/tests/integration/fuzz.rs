@@ -33,27 +33,28 @@ fn a_broken_rule_is_found_and_only_a_known_cause_is_suggested() {
     let got = lab
         .run_line(&format!("{search} --junit junit.xml"))
         .code(1)
-        .out_has("✗ high-watermark-within-isr")
-        .out_has("it holds without the defect no-high-watermark-check.")
-        .out_lacks("known bug");
+        .out_has("✗ an ISR member was below the high watermark (high-watermark-within-isr)")
+        .out_has("try Kafka without the defect no-high-watermark-check")
+        .out_lacks("bug of Kafka");
     assert!(lab.read("junit.xml").contains("<failure"));
-    let replay = got.out.lines().find(|line| line.contains("isrlab replay"));
+    let replay = got
+        .out
+        .lines()
+        .find_map(|line| line.strip_prefix("    repeat  "));
     lab.run_line(&format!("{} --no-files", replay.unwrap()))
         .code(1)
         .out_has("high-watermark-within-isr");
     assert!(!got.out.contains("--allow"), "{}", got.shown());
     let search = "isrlab fuzz --seed 24 --seeds 2 --set defects=KAFKA-13173 --no-shrink --out g";
-    let got = lab
-        .run_line(search)
+    let hint = "--allow KAFKA-13173";
+    lab.run_line(search)
         .code(1)
-        .out_has("1 finding in 2 runs. It is a known bug of Kafka.")
-        .out_has("Why it fails: When the sessions")
-        .out_has("--allow KAFKA-13173");
-    let hint = got.out.lines().find(|line| line.starts_with("    --allow"));
-    let hint = hint.unwrap_or_else(|| panic!("{}", got.shown()));
+        .out_has("Failed: 1 finding, which is a bug of Kafka")
+        .out_has("why KAFKA-13173. When the sessions")
+        .out_has(&format!("try {hint},"));
     lab.run_line(&format!("{search} {hint} --allow KAFKA-1211 --force"))
         .code(0)
-        .out_has("! No new failure in 2 runs")
+        .out_has("Passed, with 1 warning.")
         .out_has("Allowed, but never found: KAFKA-1211.");
 }
 
@@ -80,14 +81,16 @@ fn random_clusters_take_settings_and_give_the_same_bytes_on_any_threads() {
     }
 }
 
+/// KAFKA-1211 has two entries: the risk that fails the search must not hide the loss that the settings allow.
 #[test]
-fn each_cause_is_listed_and_counted_once() {
+fn the_effects_of_one_cause_share_an_entry() {
     let search = "isrlab fuzz --seeds 40 --profile kafka-0.10.1 --set fuzz.safe=false --no-files";
     let got = Lab::new()
         .run_line(search)
-        .out_has("5 findings in 40 runs; 2 of them fail the search. Only known bugs")
-        .out_has("It also violates read-consistent in 1 run (allowed by acks=0)");
-    assert_eq!(got.out.matches("Why it fails").count(), 5);
+        .out_has("Failed: 2 findings, which are bugs of Kafka")
+        .out_has("why acks=0 allows that (cause: KAFKA-1211)")
+        .out_has("also acknowledged records were lost, which acks=1 allows (committed-is-kept), in 1 run");
+    assert_eq!(got.out.matches("\n    why ").count(), 6);
 }
 
 #[test]
@@ -131,7 +134,7 @@ fn the_classic_faults_show_progress_and_stop_at_the_budget() {
     let got = command.args(search.split(' ')).output().unwrap();
     assert_eq!(got.status.code(), Some(3));
     assert!(String::from_utf8_lossy(&got.stderr).contains("0 of 7 runs with classic faults"));
-    assert!(String::from_utf8_lossy(&got.stdout).contains("The budget ended during"));
+    assert!(String::from_utf8_lossy(&got.stdout).contains("the budget ended during"));
 }
 
 #[test]
@@ -141,7 +144,7 @@ fn sound_clusters_pass() {
     let search = "isrlab fuzz c.toml --strict --no-files --seeds 2 --allow cleared-elr --allow stuck-reassignment";
     lab.run_line(search)
         .code(0)
-        .out_has("So \"no outage lasts longer than 15 s\" does not apply.");
+        .out_has("so \"no outage lasts longer than 15 s\" does not apply.");
 
     let recovery = "expect = [{ that = 'heals', holds = 'recovery_ms <= 1h' }]";
     let premise = "invariant = [{ name = 'i', premise = 'isr_size == 2', condition = 'hw >= 0' }]";
@@ -173,7 +176,7 @@ fn more_time_does_not_pass_a_cluster_that_never_catches_up() {
         "isrlab fuzz c.toml --strict --no-files --seeds 1 --allow all {load}"
     ))
     .code(3)
-    .out_has("No run tested recovery");
+    .out_has("? no run tested recovery");
 }
 
 #[test]
@@ -182,9 +185,9 @@ fn an_allowed_loss_fails_only_with_strict() {
     let search = "isrlab fuzz c.toml --seeds 2 --no-files --set producer.p.acks=1";
     lab.run_line(search)
         .code(0)
-        .out_has("! The settings allow a loss (cause: acks=1); otherwise no failure in 5 runs (2 with random faults")
-        .out_has("and 3 with classic ones)")
-        .out_has("! committed-is-kept")
+        .out_has("5 runs: 3 with classic faults, and 2 with random ones")
+        .out_has("! acknowledged records were lost, which the settings allow (committed-is-kept)")
+        .out_has("why acks=1 allows that.")
         .out_has("--strict fails");
     let json = lab.run_line(&format!("{search} --format json")).json();
     let finding = serde_json::json!({
@@ -193,11 +196,11 @@ fn an_allowed_loss_fails_only_with_strict() {
     assert_eq!(json["findings"][0], finding);
     lab.run_line(&format!("{search} --strict"))
         .code(1)
-        .out_has("it holds with producer.p.acks = all")
+        .out_has("try producer.p.acks=all")
         .out_lacks("--allow acks=1");
     lab.run_line(&format!("{search} --strict --allow acks=1"))
         .code(0)
-        .out_has("You allowed the findings marked !.");
+        .out_has("! acknowledged records were lost, which is allowed");
 }
 
 #[test]
@@ -211,7 +214,8 @@ fn a_failure_that_needs_the_full_load_is_found() {
         "isrlab fuzz c.toml --no-shrink --set producer.p.acks=1 --set producer.p.rate=100/s";
     lab.run_line(&format!("{search} --seeds 1 --out f"))
         .code(1)
-        .out_has("fails in 2 runs");
+        .out_has("✗ in sync")
+        .out_has("when in 2 runs");
     lab.run_line("isrlab replay f/expectation.found.toml --no-files")
         .code(1);
 }
@@ -227,18 +231,17 @@ fn a_failure_that_needs_the_full_load_and_a_fault_is_found() {
         "isrlab fuzz {cluster} --strict --no-files --seed 11 --seeds 1"
     ))
     .code(1)
-    .out_has("\"short waits\" fails");
+    .out_has("✗ short waits");
 }
 
 #[test]
 fn every_search_finds_the_loss_of_the_only_copy() {
     let lab = lab_with("");
-    let search =
-        "isrlab fuzz c.toml --profile kafka-4.1 --strict --no-files --seeds 1 --allow cleared-elr";
+    let search = "isrlab fuzz c.toml --profile kafka-4.1 --strict --no-files --seeds 1 --allow cleared-elr -v";
     for seed in [1, 5_001] {
         lab.run_line(&format!("{search} --seed {seed}"))
             .code(1)
-            .out_has("What allows it: min.insync.replicas=1.")
+            .out_has("why min.insync.replicas=1 allows that")
             .out_has("then destroy the leader's disk violates committed-is-kept");
     }
     lab.run_line(&format!("{search} --set min.insync.replicas=2"))
@@ -281,7 +284,7 @@ topic = [{ name = 'safe', replicas = [1, 2] }, { name = 'weak', replicas = [4, 2
 producer = [{ name = 'p', topic = 'safe', rate = '2/s' }, { name = 'q', topic = 'weak', rate = '2/s', acks = 1 }]
 invariant = [{ name = 'led', condition = 'has_leader' }]";
     lab.write("c.toml", text);
-    lab.run_line("isrlab fuzz c.toml --no-files --seeds 1")
+    lab.run_line("isrlab fuzz c.toml --no-files --seeds 1 -v")
         .out_has("pause the leader survived")
         .out_has("with a producer violates committed-is-kept")
         .out_has("lose a rack violates led");
@@ -291,7 +294,7 @@ invariant = [{ name = 'led', condition = 'has_leader' }]";
 #[test]
 fn classic_faults_find_the_only_copy_among_combined_nodes() {
     let lab = lab_with("");
-    let search = "isrlab fuzz c.toml --no-files --seeds 1 --strict --duration 60s --set controller.voters=[1,2,3]";
+    let search = "isrlab fuzz c.toml --no-files --seeds 1 --strict -v --duration 60s --set controller.voters=[1,2,3]";
     lab.run_line(search)
         .code(1)
         .out_has("then destroy the leader's disk violates committed-is-kept");
@@ -309,7 +312,7 @@ fn classic_faults_reach_a_single_replica_and_the_voters_of_a_rack() {
     let lab = Lab::new();
     let text = "title = 't'\nduration = '30s'\nbrokers = 2\nracks = ['a', 'b']\ncompare = 'kafka-4.4'
 topic = [{ name = 'safe', replicas = [1, 2] }]\nproducer = [{ name = 'p', topic = 'safe', rate = '2/s' }]\n";
-    let search = "isrlab fuzz c.toml --no-files --seeds 1 --strict";
+    let search = "isrlab fuzz c.toml --no-files --seeds 1 --strict -v";
     let weak = text
         .replace(
             "[1, 2] }",
@@ -336,7 +339,7 @@ topic = [{ name = 'safe', replicas = [1, 2] }]\nproducer = [{ name = 'p', topic 
 #[test]
 fn a_cluster_survives_only_what_was_tested() {
     let lab = Lab::new();
-    let search = "isrlab fuzz c.toml --no-files --seeds 1 --strict --allow all";
+    let search = "isrlab fuzz c.toml --no-files --seeds 1 --strict --allow all -v";
 
     // The faults move to a record of a load that ends early.
     let arrivals = "arrivals = { kind = 'constant', interval = '1s', first = '0s', until = '3s' }";
@@ -364,7 +367,7 @@ producer = [
   { name = 'fast', topic = 'x', partition = 1, rate = '2/s' },
 ]";
     lab.write("c.toml", text);
-    let search = "isrlab fuzz c.toml --no-files --seeds 1 --strict";
+    let search = "isrlab fuzz c.toml --no-files --seeds 1 --strict -v";
     lab.run_line(&format!(
         "{search} --set unclean.leader.election.enable=true"
     ))
@@ -385,7 +388,7 @@ expect = [{ that = 'short', holds = 'unavailable_ms_max <= 15s' }]";
     lab.write("c.toml", text);
     for seed in 1..5 {
         lab.run_line(&format!(
-            "isrlab fuzz c.toml --no-files --seeds 1 --seed {seed}"
+            "isrlab fuzz c.toml --no-files --seeds 1 --seed {seed} -v"
         ))
         .out_has("pause the leader violates");
     }
@@ -398,7 +401,7 @@ fn classic_faults_cause_an_unclean_election() {
     // The follower that is cut off can be the only voter.
     for options in ["", "--duration 70s --set controller.voters=[3]"] {
         lab.run_line(&format!(
-            "isrlab fuzz c.toml --no-files --seeds 1 --strict {options}"
+            "isrlab fuzz c.toml --no-files --seeds 1 --strict -v {options}"
         ))
         .code(1)
         .out_has("then kill the other replicas violates committed-is-kept");
@@ -459,7 +462,7 @@ fn a_heavy_load_is_named() {
 fn the_header_names_a_few_profiles() {
     lab_with("")
         .run_line("isrlab fuzz c.toml --seeds 1 --no-files --profile kafka-3.9 --profile kafka-4.4")
-        .out_has("runs under kafka-3.9 and kafka-4.4");
+        .out_has("kafka-3.9 and kafka-4.4, 16 runs");
 }
 
 #[test]
@@ -471,15 +474,17 @@ fn a_failed_expectation_is_a_finding_and_is_shrunk() {
     let got = lab
         .run_line(&format!("{search} --verbose"))
         .code(1)
-        .out_has("✗ The expectation \"the ISR never shrinks\" fails in ")
-        .out_has("isrlab replay f/expectation.found.toml");
+        .out_has("✗ the ISR never shrinks (c.toml:14)")
+        .out_has("repeat isrlab replay f/expectation.toml");
     assert!(!got.out.contains("--allow"), "{}", got.shown());
     assert_eq!(
         lab.read("f/expectation.toml").matches("[[fault]]").count(),
         1
     );
-    lab.run_line("isrlab replay f/expectation.toml --no-files")
-        .code(1);
+    for file in ["expectation.toml", "expectation.found.toml"] {
+        lab.run_line(&format!("isrlab replay f/{file} --no-files"))
+            .code(1);
+    }
     // The page tells the minimised example, not the one that was drawn.
     let page = lab.read("f/report.html");
     assert!(page.contains("href=\"expectation.toml\""));
@@ -514,7 +519,7 @@ fn a_run_with_two_findings_is_saved_once() {
     let mut files = lab.names("f");
     files.retain(|name| name.ends_with(".found.toml"));
     assert_eq!(files.len(), 1, "{files:?}");
-    let example = format!("Example: {}", files[0]);
+    let example = format!("isrlab replay f/{}", files[0]);
     assert_eq!(got.out.matches(&example).count(), 2, "{}", got.shown());
     // Each finding has its own steps.
     let page = lab.read("f/report.html");
@@ -529,7 +534,7 @@ fn a_search_without_records_gets_no_green_tick() {
     lab.write("c.toml", CLUSTER.split_once("[[producer]]").unwrap().0);
     lab.run_line("isrlab fuzz c.toml --seeds 2 --no-files")
         .code(3)
-        .out_has("? No record was acknowledged")
+        .out_has("? no record was acknowledged")
         .out_has("a [[producer]]");
 }
 

@@ -274,7 +274,7 @@ fn a_duration_is_suggested_only_if_a_longer_run_can_help() {
             "{}",
             got.shown()
         );
-        assert!(!got.out.contains("Use a longer"));
+        assert!(!got.out.contains("a longer"), "{}", got.shown());
     }
 
     let got = replay("broker-never-returns", &[], "").code(3);

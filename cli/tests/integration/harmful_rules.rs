@@ -43,15 +43,11 @@ fn assert_harms_replay(options: fn(&str) -> &'static str) {
         (
             "always-caught-up",
             "commits-resume",
-            "Records waited for up to 55 s",
+            "had an outage of 55.00 s",
         ),
-        ("at-hw", "commits-resume", "Records waited for up to 55 s"),
-        (
-            "progress",
-            "commits-resume",
-            "Records waited for up to 55 s",
-        ),
-        ("awaits-any-fetcher", "commits-resume", "Records waited"),
+        ("at-hw", "commits-resume", "had an outage of 55.00 s"),
+        ("progress", "commits-resume", "had an outage of 55.00 s"),
+        ("awaits-any-fetcher", "commits-resume", "had an outage"),
         (
             "joins-at-hw",
             "earlier-commits",
@@ -60,15 +56,15 @@ fn assert_harms_replay(options: fn(&str) -> &'static str) {
         (
             "degraded",
             "has-committed",
-            "high-watermark-within-isr is violated",
+            "✗ an ISR member was below the high watermark (high-watermark-within-isr)",
         ),
         ("exact-hw", "rejoins-isr", "rejoins-isr is violated"),
-        ("waits-for-near", "commits-resume", "Records waited"),
-        ("evicts-in-burst", "commits-resume", "Records waited"),
+        ("waits-for-near", "commits-resume", "had an outage"),
+        ("evicts-in-burst", "commits-resume", "had an outage"),
         (
             "fixed-15s",
             "has-committed",
-            "high-watermark-within-isr is violated",
+            "✗ an ISR member was below the high watermark (high-watermark-within-isr)",
         ),
     ] {
         let options = options(property);
@@ -87,7 +83,7 @@ fn assert_harms_replay(options: fn(&str) -> &'static str) {
         assert!(is_violated, "{rule}");
 
         lab.run_line("isrlab replay run.toml --no-files")
-            .out_has("the run repeats the model's")
+            .out_has("the run repeats a model's counterexample")
             .out_has(harm);
     }
 }
@@ -150,7 +146,8 @@ fn a_violation_in_a_larger_cluster_is_not_green() {
     let line = format!("{CHECK} --rule minority.toml {small}");
     lab.run_line(&line)
         .code(0)
-        .out_has("! Not confirmed: minority may violate has-committed")
+        .out_has("Not confirmed: minority may violate has-committed")
+        .out_has("Passed, with ")
         .out_has("? not confirmed")
         .out_has("3 followers (2 hidden)")
         .out_has("The other followers let the high watermark rise");
@@ -167,7 +164,7 @@ fn a_violation_in_a_larger_cluster_is_not_green() {
         lab.write("mine.toml", rule);
         lab.run_line(&format!("{CHECK} --rule mine.toml {small}"))
             .code(0)
-            .out_has("! Not confirmed: mine may violate");
+            .out_has("Not confirmed: mine may violate");
     }
 }
 
@@ -266,7 +263,8 @@ fn a_delay_that_needs_a_rate_of_appends_is_not_green() {
     let line = format!("{CHECK} --rule mine.toml {STOPS} --lag 2");
     lab.run_line(&line)
         .code(0)
-        .out_has("! Not confirmed: mine may violate commits-resume")
+        .out_has("Not confirmed: mine may violate commits-resume")
+        .out_has("Passed, with ")
         .out_has("a stalled producer stops appending")
         .out_has("? 20 s from 50 records/s")
         .out_lacks("--property commits-resume");
@@ -304,7 +302,7 @@ fn invariants_test_the_liveness_that_fuzzing_does_not_decide() {
         lab.run_line(&line).code(0);
         lab.run_line(&format!("{line} --rule {rule}.toml"))
             .code(1)
-            .out_has("The invariant live is violated");
+            .out_has("✗ the invariant live was violated");
     }
 }
 
@@ -339,7 +337,8 @@ fn a_harm_that_needs_a_second_epoch_is_a_stated_limit() {
 
     lab.run_line("isrlab replay view-deadline.run.toml --profile kafka-4.4 --rule view-deadline.toml --seeds 40 --no-files")
         .code(1)
-        .out_has("(stays-in-isr) is violated (cause: the rule view-deadline)");
+        .out_has("✗ a leader removed followers that kept up (stays-in-isr)")
+.out_has("The cause is the rule view-deadline.");
 }
 
 #[test]
@@ -367,7 +366,7 @@ fn a_recovered_follower_must_stay_too() {
         .code(1);
     lab.run_line("isrlab replay run.toml --no-files")
         .code(1)
-        .out_has("The property stays-in-isr is violated");
+        .out_has("✗ a leader removed followers that kept up (stays-in-isr)");
 }
 
 #[test]
@@ -609,6 +608,7 @@ fn a_story_agrees_with_the_rule_and_ends_with_the_violation() {
     let story = |options: &str| {
         let out = lab.run_line(&format!("{CHECK} {options}")).code(1).out;
         let (_, story) = out.split_once("Counterexample to").unwrap();
+        let (story, _) = story.rsplit_once("\n\nFailed").unwrap();
         story.split_whitespace().collect::<Vec<_>>().join(" ")
     };
 

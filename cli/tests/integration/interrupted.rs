@@ -238,11 +238,11 @@ fn a_run_in_which_nothing_happens_is_no_success() {
         "--no-files",
     ];
     let got = lab.run(&args).code(4).err_is("");
-    let got = got.out_has("Nothing ran");
+    let got = got.out_has("Incomplete: nothing ran.");
     assert!(!got.out.contains('✗'), "{}", got.shown());
     lab.run(&[&args[..], &["--quiet"]].concat())
         .code(4)
-        .out_has("Nothing ran");
+        .out_has("Incomplete: nothing ran.");
     lab.run(&[&args[..], &["--strict"]].concat()).code(4);
     assert_eq!(
         lab.run(&[&args[..], &["--format", "json"]].concat())

@@ -38,9 +38,9 @@ fn a_violation_shows_its_event_and_state_and_a_trace() {
     let got = lab
         .run_line("isrlab replay s.toml --out o --junit j.xml")
         .code(1)
-        .out_has("✗ The invariant full is violated")
-        .out_has("in a-0 (follower 3), first at 25.001 s")
-        .out_has("1 invariant and");
+        .out_has("✗ the invariant full was violated")
+        .out_has("got a-0 (follower 3), first at 25.00 s")
+        .out_has("✓ the invariant ordered held");
     assert!(
         lab.read("o/checks.csv")
             .contains("invariant,full,violated,failed,1,1,,,25001")
@@ -71,7 +71,7 @@ fn an_untested_invariant_fails_only_with_strict() {
             "premise = 'faults > 1'",
             "the situation that it describes never occurred",
         ),
-        ("within = '1m'", "was not tested"),
+        ("within = '1m'", "invariant i was not tested"),
     ] {
         let lab = lab_with(&[
             "[[invariant]]\nname = 'i'\ncondition = 'time < 44s'\n",
@@ -110,8 +110,9 @@ fn a_sweep_checks_invariants_in_each_cell() {
     let got = lab
         .run_line(sweep)
         .code(1)
-        .out_has("full is violated in 1 combination")
-        .out_has("1 of 2 combinations pass")
+        .out_has("✗ the invariant full was violated")
+        .out_has("[stall]; with fault.stall.for=20s")
+        .out_has("Failed: 1 of 2 combinations.")
         .out_has("follower 3");
     lab.run_line(trace_command(&got)).code(0);
 }
@@ -122,11 +123,11 @@ fn the_fuzzer_finds_and_shrinks_a_violation() {
     let search = "isrlab fuzz s.toml --seeds 6 --set fuzz.kinds=crash --set producer.p.acks=all";
     lab.run_line(&format!("{search} --out f"))
         .code(1)
-        .out_has("1 invariant and")
+        .out_has("✓ the invariant ordered held")
         .out_has("\"named\" does not apply");
     lab.run_line("isrlab replay f/full.toml --no-files")
         .code(1)
-        .out_has("full is violated");
+        .out_has("✗ the invariant full was violated");
     let allowed = format!("{search} --no-files --no-shrink --allow full");
     lab.run_line(&format!("{allowed} --strict")).code(0);
     lab.run_line(&format!("{allowed} --require named")).code(3);
@@ -148,7 +149,7 @@ fn shrinking_keeps_the_invariant_and_the_fault_that_it_names() {
     );
     lab.run_line("isrlab replay small.toml --no-files")
         .code(0)
-        .out_has("named is violated as expected");
+        .out_has("named was violated, as the scenario expects");
 }
 
 #[test]
@@ -157,8 +158,8 @@ fn a_rule_brings_its_invariants() {
     lab.write("r.toml", FULL);
     lab.run_line("isrlab replay s.toml --rule r.toml --no-files")
         .code(1)
-        .out_has("The invariant full is violated")
-        .out_has("kafka-4.4+r: in a-0");
+        .out_has("✗ the invariant full was violated under kafka-4.4+r")
+        .out_has("got a-0");
 }
 
 #[test]

@@ -24,7 +24,7 @@ fn a_stalled_or_slow_follower_does_not_pass_a_limit_on_the_outage() {
 #[test]
 fn a_removal_at_the_last_instant_is_no_staying_out() {
     assert_eq!(metric("replay flap.toml", "isr_stayed_out"), 0.0);
-    run("replay flap.toml").out_has("at the end of the run");
+    assert_eq!(metric("replay flap.toml", "isr_left_at_end"), 2.0);
 }
 
 #[test]
@@ -136,10 +136,10 @@ fn a_longer_request_timeout_lets_a_slow_fetch_finish() {
     let run = |timeout| run(&format!("replay fetch-times-out.toml --set {timeout}"));
     run("request.timeout.ms=39s")
         .code(0)
-        .out_has("1 expectation and");
+        .out_has("the new replica never joins: isr_expands = 0");
     run("request.timeout.ms=41s")
         .code(1)
-        .out_has("✗ The expectation");
+        .out_has("✗ each response needs 40 s");
 }
 
 #[test]
@@ -161,8 +161,12 @@ at = "5s"
         ("kind = 'crash'\nbroker = 3", true),
     ] {
         lab.write("s.toml", format!("{scenario}{fault}"));
-        let got = lab.run_line("isrlab replay s.toml --no-files").code(0);
-        let is_reported = unwrapped(&got.out).contains("left the ISR and were out at the end");
+        let got = lab
+            .run_line("isrlab replay s.toml --out o --verbose")
+            .code(0);
+        let stayed_out = &lab.rows("o/summary.csv")[0]["isr_stayed_out"];
+        assert_eq!(stayed_out != "0", stays_out);
+        let is_reported = unwrapped(&got.out).contains("not healthy at the end");
         assert_eq!(is_reported, stays_out, "{}", got.shown());
     }
 }

@@ -102,7 +102,8 @@ fn replay() {
         &[
             "version",
             "verdict",
-            "remarks",
+            "summary",
+            "notes",
             "text",
             "findings",
             "scenario",
@@ -117,6 +118,7 @@ fn replay() {
             "event_limit_reached_ns",
         ],
     );
+    assert_eq!(json["verdict"], "Passed.");
     assert_eq!(json["text"], lab.run(&["replay", "small.toml"]).out);
     let cell = &json["cells"][0];
     has_fields(

@@ -59,6 +59,7 @@ mod reasons;
 mod report;
 mod reproduce;
 mod require_and_allow;
+mod results;
 mod rules;
 mod same_bytes;
 mod scope;

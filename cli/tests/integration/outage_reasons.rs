@@ -12,7 +12,7 @@ fn replay(args: &str) -> String {
 /// Returns the sentences that follow the place of the longest outage, up to the first table.
 #[track_caller]
 fn reasons(out: &str) -> Vec<&str> {
-    let (_, rest) = out.split_once("longest outage was in").expect(out);
+    let (_, rest) = out.split_once("Longest outage (").expect(out);
     let (summary, _) = rest.split_once('─').expect(out);
     let mut sentences: Vec<_> = summary.split(". ").skip(1).collect();
     // The titles of the table follow the last full stop.

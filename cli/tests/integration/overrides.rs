@@ -120,7 +120,7 @@ fn seeds_give_statistics() {
         .run(&args)
         .code(0)
         .out_has("seeds 10 to 14")
-        .out_has("mean (95");
+        .out_has("metric min median max");
     let json = lab
         .run(&[&args[..], &["--format", "json"]].concat())
         .code(0)

@@ -81,7 +81,11 @@ fn a_file_with_prefixes_has_one_note_and_is_named() {
     );
     let got = lab
         .run_line("isrlab replay prod.toml --properties fast.properties --out r")
-        .out_has("prod.toml --properties fast.properties --verbose");
+        .code(0);
+    assert!(
+        lab.read("r/report.html")
+            .contains("prod.toml --properties fast.properties")
+    );
     assert_eq!(got.err.matches("note:").count(), 1, "{}", got.shown());
     assert!(lab.read("r/timeline.svg").contains("fast.properties"));
 }

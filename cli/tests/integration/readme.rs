@@ -7,7 +7,7 @@ use snapbox::{assert_data_eq, file};
 
 use crate::cases::run_in;
 use crate::common::{Lab, root, unwrapped};
-use crate::default_output::assert_starts_with_verdict;
+use crate::default_output::assert_starts_with_summary;
 use crate::links::pages;
 use crate::page::{Reader, parse_commands};
 
@@ -50,7 +50,7 @@ fn the_pages_on_the_four_models_work() {
     reader.follow("docs/guides/models.md");
 
     for model in ["isr", "mirror-lag", "share-lag", "timestamps"] {
-        assert_starts_with_verdict(&reader.outputs[&format!("isrlab check {model}")]);
+        assert_starts_with_summary(&reader.outputs[&format!("isrlab check {model}")]);
     }
 }
 
@@ -72,7 +72,7 @@ fn follow_findings_on_isr(reader: &mut Reader) {
         "isrlab check isr --profile equal-leo --property g2",
         &["Broker 2 does not fetch for 12.5 s"],
     );
-    assert_fits_screen(&reader.outputs["isrlab check isr"], 35);
+    assert_fits_screen(&reader.outputs["isrlab check isr"], 36);
     let xml = reader.lab.read("survey.xml");
     assert!(xml.contains("stays-in-isr is violated as expected") && !xml.contains("<failure"));
 }
@@ -106,7 +106,7 @@ fn follow_findings_on_timestamps(reader: &mut Reader) {
         "isrlab-out/kafka-3026/timestamps.svg",
         "docs/findings/timestamps.svg",
     );
-    assert_fits_screen(&reader.outputs["isrlab replay kafka-3026"], 30);
+    assert_fits_screen(&reader.outputs["isrlab replay kafka-3026"], 35);
 }
 
 #[test]
@@ -127,12 +127,12 @@ fn the_evidence_for_caught_up_join_holds() {
 
     let rule = "--rule caught-up-join --profile kafka-4.4 --profile kafka-4.4+caught-up-join";
     reader.assert_printed(
-        &format!("isrlab replay kafka-19996 {rule}"),
-        &["up to 152 s under kafka-4.4, 279.2 s under"],
+        &format!("isrlab replay kafka-19996 {rule} --verbose"),
+        &["150,001 152.02 s 7", "150,001 279.16 s 1"],
     );
     reader.assert_printed(
         "isrlab fuzz --rule caught-up-join --profile kafka-4.4 --seeds 32768 --strict --no-shrink",
-        &["1 finding", "recovers is violated in 1 run"],
+        &["Failed: 1 finding", "(recovers) when in 1 run"],
     );
 
     // The page shows the scenarios that ran on real brokers.
@@ -169,9 +169,7 @@ fn the_flapping_fails_unless_it_is_expected_or_allowed() {
     ] {
         let command =
             format!("replay {arguments} --profile {profile} --duration {duration} --no-files");
-        run_in(&lab, &command)
-            .code(code)
-            .out_has("cause: KAFKA-4485");
+        run_in(&lab, &command).code(code).out_has("why KAFKA-4485.");
     }
 }
 
@@ -190,7 +188,7 @@ fn a_changed_setting_gives_the_full_report() {
         ])
         .out;
     assert!(
-        output.contains("dropped expectations")
+        unwrapped(&output).contains("drops its expectations")
             && unwrapped(&output).contains("behind, and the leader last counted it as caught up")
             && !output.contains("two healthy followers"),
         "{output}"
@@ -212,7 +210,10 @@ fn the_tutorial_works() {
     reader.follow("docs/tutorial.md");
     reader.assert_printed(
         "isrlab replay kafka-4485 --rule slack.toml",
-        &["slack held 0 0 0"],
+        &[
+            "slack 0 0 0",
+            "! under pre-4485, a leader removed followers",
+        ],
     );
     reader.assert_drew(
         "rates/differences-under_replicated_ms.svg",

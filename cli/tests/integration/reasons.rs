@@ -88,8 +88,8 @@ fn a_custom_rule_is_the_cause_if_the_guarantee_holds_without_it() {
         .run_line("isrlab replay stalls.toml --rule calm.toml --out o")
         .code(1);
     let out = unwrapped(&got.out);
-    assert_has(&out, "(cause: the rule calm)");
-    assert_has(&out, "it holds without the rule calm.");
+    assert_has(&out, "why The cause is the rule calm.");
+    assert_has(&out, "try Kafka without the rule calm: the check held");
     assert_has(&out, "fetches all new records at least every 15");
     assert!(
         !out.contains("unknown") && !out.contains("new bug"),
@@ -176,6 +176,7 @@ fn a_rule_is_not_blamed_if_its_base_fails_too() {
                    --duration 25s --no-files";
     lab.run_line(command)
         .code(1)
-        .out_has("No single change helps. Tried: removing the rule eager")
-        .out_lacks("cause: the rule");
+        .out_has("tried removing the rule eager and")
+        .out_has("but the check still failed")
+        .out_lacks("The cause is the rule");
 }

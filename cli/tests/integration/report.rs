@@ -29,13 +29,13 @@ fn the_report_works_offline() {
 }
 
 #[test]
-fn violations_are_in_the_first_line() {
+fn a_violation_is_on_the_page_with_its_command() {
     let lab = Lab::new();
     lab.write("kafka-13141.toml", KAFKA_13141);
     lab.run(&["replay", "kafka-13141.toml", "--out", "out", "--quiet"])
         .code(1);
     let page = lab.read("out/report.html");
-    assert!(page.contains("The property no-divergence is violated"));
+    assert!(page.contains("verdict bad") && page.contains("(no-divergence)"));
     assert!(page.contains("isrlab replay kafka-13141.toml --profile kafka-3.9-zk --seed 1"));
 }
 
@@ -88,8 +88,8 @@ fn a_check_leaves_a_folder_and_its_report() {
         let mut args = vec!["check"];
         args.extend(check);
         args.extend(["--out", "out", "--force"]);
-        let got = lab.run(&args).code(code).err_has("report.html");
-        assert!(!got.out.is_empty(), "the answer is printed all the same");
+        let got = lab.run(&args).code(code);
+        assert!(got.verdict().ends_with("report.html"), "{}", got.shown());
         let manifest: serde_json::Value =
             serde_json::from_str(&lab.read("out/manifest.json")).unwrap();
         has_fields(
@@ -179,9 +179,7 @@ fn the_page_of_a_sweep_has_the_failure_and_its_command() {
         .max_by_key(|run| run["records_appended"].parse::<u64>().unwrap());
     let seed = &most.unwrap()["seed"];
     let command = |bytes| {
-        format!(
-            "isrlab replay small.toml --profile post-4485 --set producer.p.record.bytes={bytes} --seed {seed}"
-        )
+        format!("isrlab replay small.toml --set producer.p.record.bytes={bytes} --seed {seed}")
     };
     assert!(page.contains(&command(100)));
     assert!(lab.read("out/checks.csv").contains(&command(200)));
@@ -287,8 +285,8 @@ fn reports_name_the_real_cause() {
         ("3.9", "3s", "max.message.bytes = 10000", "arrivals = { rate = '0.1/s', first = '0s' }, records = 15, record.bytes = 1000, acks = 'all'", "", "batches exceeded max.message.bytes"),
         ("4.4", "3s", "", "rate = '1/s', record.bytes = '2MB', acks = 'all'", "", "3 RecordTooLargeException"),
         ("4.4", "3s", "", "rate = '1/s', acks = 'all'", "broker = [{ id = 2, clock.offset = '8d' }]", "8 days ahead on broker 2"),
-        ("4.4", "301s", "", "rate = '1/s', acks = 'all'", "expect = [{ that = 'kept', holds = 'timestamp_records_deleted_early == 0' }]", "1 expectation and"),
-        ("4.4", "8m", "", "rate = '2/s', timestamp.unit = 's', acks = 'all'", "partition.packets = 'held'\nconsumer = [{ name = 'c' }]\nfault = [{ name = 'f', kind = 'partition', from = 'c', at = '200s', for = '200s' }]", "Consumers skipped records: 400"),
+        ("4.4", "301s", "", "rate = '1/s', acks = 'all'", "expect = [{ that = 'kept', holds = 'timestamp_records_deleted_early == 0' }]", "✓ kept: timestamp_records_deleted_early = 0"),
+        ("4.4", "8m", "", "rate = '2/s', timestamp.unit = 's', acks = 'all'", "partition.packets = 'held'\nconsumer = [{ name = 'c' }]\nfault = [{ name = 'f', kind = 'partition', from = 'c', at = '200s', for = '200s' }]", "consumers skipped 400 records"),
         ("4.4", "70s", "", "rate = '1/s', acks = 'all'", "fault = [{ name = 'f', kind = 'shutdown', broker = 1, at = '1s' }, { name = 'g', kind = 'pause', broker = 1, at = '1.1s', for = '65s' }]", "controlled shutdown took more than a minute"),
         ("4.4", "50s", "", "rate = '500/s', acks = 1", "settings.leader.imbalance.check.interval.seconds = 20\nfault = [{ name = 'f', kind = 'crash', broker = 1, at = '1s', 'restart.after' = '12s' }]", "records lost in a handover"),
     ];

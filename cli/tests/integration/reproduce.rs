@@ -116,7 +116,7 @@ fn the_report_counts_the_runs_and_shows_only_observed_facts() {
     let text = unwrapped(&reproduction(&results, &real, &[], None).text());
     assert!(!text.contains("interrupted"), "{text}");
     for part in [
-        "harness failed",
+        "? the harness failed why 1 of 3 runs finished",
         "The controller resigned 3 times after an exception.",
         "A violation occurred in 1 of 3 runs; 1 had no verdict. The table shows run-2.",
         "There the cause is forgotten-proposal.",
@@ -126,9 +126,9 @@ fn the_report_counts_the_runs_and_shows_only_observed_facts() {
         assert!(text.contains(part) && !text.contains("unknown"), "{text}");
     }
 
-    let (before_rows, _) = text.split_once("first election, from").unwrap();
+    let (before_checks, _) = text.split_once('✓').unwrap();
     let late = "the controller was due back at 13.0 s, but was still down 7.3 s later";
-    assert!(before_rows.contains(late), "{text}");
+    assert!(before_checks.contains(late), "{text}");
 }
 
 #[test]

@@ -157,7 +157,7 @@ fn a_skipped_expectation_still_allows_its_violation() {
         "replay kafka-1211 --no-files --set replica.lag.time.max.ms=9s",
     )
     .code(0)
-    .out_has("committed-is-kept is violated as expected");
+    .out_has("as the scenario expects (committed-is-kept)");
 }
 
 #[test]

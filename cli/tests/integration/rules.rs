@@ -51,7 +51,7 @@ fn the_invariants_of_a_scenario_can_be_checked_elsewhere() {
     );
     lab.run_line("isrlab replay follower-pause --profile post-4485 --invariants s.toml --no-files")
         .code(1)
-        .out_has("The invariant full is violated");
+        .out_has("✗ the invariant full was violated");
     lab.run_line("isrlab check isr --followers 1 --lag 2 --invariants s.toml")
         .code(1)
         .out_has("can violate full");

@@ -26,8 +26,8 @@ fn one_thread_two_threads_and_once_more() {
     let one = run(&["--threads", "1", "--out", "one"]);
     let two = run(&["--threads", "2", "--out", "two"]);
     let many = run(&["--threads", "9999", "--out", "many"]);
-    assert_eq!(one.replace("in one", "in two"), two);
-    assert_eq!(one.replace("in one", "in many"), many);
+    assert_eq!(one.replace("Report: one", "Report: two"), two);
+    assert_eq!(one.replace("Report: one", "Report: many"), many);
     same(&lab, "one", "two");
     same(&lab, "one", "many");
     let again = run(&["--threads", "1", "--out", "one"]);

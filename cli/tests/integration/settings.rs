@@ -79,15 +79,18 @@ fn the_files_of_operators_are_read() {
 #[cfg(unix)]
 fn settings_can_come_from_a_pipe() {
     let lab = Lab::new();
-    let script = "echo min.insync.replicas=2 | \"$0\" replay healthy --duration 1s --no-files --properties /dev/stdin";
+    let script = "echo min.insync.replicas=2 | \"$0\" replay healthy --duration 1s --out r --properties /dev/stdin";
     let mut shell = std::process::Command::new("sh");
     shell
         .args(["-c", script, env!("CARGO_BIN_EXE_isrlab")])
         .current_dir(lab.path(""));
     Got::of(script.to_owned(), shell.output().unwrap())
         .code(0)
-        .out_has("--set properties.min.insync.replicas=2")
         .err_has("1 of 1 settings are used");
+    assert!(
+        lab.read("r/manifest.json")
+            .contains("--set properties.min.insync.replicas=2")
+    );
 }
 
 #[test]
@@ -471,7 +474,7 @@ fn fuzz_and_shrink_ignore_a_property_that_the_profile_lacks() {
 fn a_setting_takes_effect_or_is_named() {
     run("replay gate.toml --strict --properties min-isr-3.properties")
         .code(1)
-        .out_has("up to 33.5");
+        .out_has("got 33.5");
     run("replay broker-killed --profile kafka-3.9 --properties min-isr-3.properties")
         .out_has("33.5");
     let typo = "replay gate.toml --properties typo.properties";
@@ -500,7 +503,7 @@ fn a_setting_takes_effect_or_is_named() {
 }
 
 #[test]
-fn a_printed_command_has_the_exit_code_that_the_files_gave() {
+fn a_stored_command_has_the_exit_code_that_the_files_gave() {
     let lab = Lab::new();
     lab.write("t.toml", SCENARIO.replace("kafka-4.4", "kafka-3.9"));
 
@@ -519,14 +522,11 @@ fn a_printed_command_has_the_exit_code_that_the_files_gave() {
     ] {
         lab.write("file", format!("min.insync.replicas=2\n{more}"));
         let line = format!("isrlab {verb} t.toml --strict --properties file --force --out r");
-        let got = lab.run_line(&line).code(code);
-        let (_, next) = got.out.split_once("\nNext, ").unwrap();
+        lab.run_line(&line).code(code);
         let manifest: Value = serde_json::from_str(&lab.read("r/manifest.json")).unwrap();
-        let stored = manifest["command"].as_str().unwrap();
-        for command in [next.split_once(':').unwrap().1, stored] {
-            assert!(command.contains("--properties file"), "{command}");
-            lab.run_line(&format!("{command} --no-files")).code(code);
-        }
+        let command = manifest["command"].as_str().unwrap();
+        assert!(command.contains("--properties file"), "{command}");
+        lab.run_line(&format!("{command} --no-files")).code(code);
     }
 }
 

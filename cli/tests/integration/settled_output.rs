@@ -42,7 +42,7 @@ fn an_outage_without_an_end_is_marked() {
             &lab(),
             &format!("replay {CASE} --duration {duration} --no-files --verbose"),
         );
-        for text in ["from 30 s, not ended", "had not come to rest"] {
+        for text in ["from 30 s, not ended", "the run was cut short"] {
             assert_eq!(got.out.matches(text).count(), count, "{}", got.shown());
         }
     }
@@ -96,7 +96,7 @@ fn retention_deletes_records_while_a_run_settles() {
 }
 
 #[test]
-fn a_headline_names_no_harm_of_length_zero() {
+fn a_time_without_a_leader_is_shown_although_no_record_waits() {
     let lab = Lab::new();
     let text = include_str!("../../../scenarios/library/open-bugs/removed-replica-elected.toml");
     let (cluster, _) = text.split_once("[[expect]]").unwrap();
@@ -104,7 +104,10 @@ fn a_headline_names_no_harm_of_length_zero() {
         "s.toml",
         format!("fixed = ['removed-replica-elected']\n{cluster}"),
     );
-    run_in(&lab, "replay s.toml --no-files").out_has("no running leader for up to 15.");
+    run_in(&lab, "replay s.toml --no-files")
+        .out_has("lost a leader")
+        .out_has("kafka-4.4 0 15.")
+        .out_lacks("outage");
 }
 
 #[test]

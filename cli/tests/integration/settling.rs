@@ -3,7 +3,7 @@
 use crate::cases::{lab, metric, run, run_in};
 use crate::common::Lab;
 
-const CUT_SHORT: &str = "The run was cut short";
+const CUT_SHORT: &str = "the run was cut short";
 
 #[test]
 fn a_loss_that_shows_after_the_load_counts() {
@@ -149,7 +149,7 @@ fn a_limit_that_a_longer_run_breaks_does_not_pass() {
             "under_replicated_clock_ms was still rising",
             "90s",
         ),
-        ("pause-at-end", "the fault \"f\" ends at 65.000 s", "70s"),
+        ("pause-at-end", "the fault \"f\" ends at 65.00 s", "70s"),
         (
             "fenced-after-load",
             "brokers_fenced was still rising",
@@ -224,12 +224,12 @@ fn a_consumer_that_is_behind_when_the_load_ends_is_a_warning() {
     // The burst takes 29 s. In the first 3 s of those, no record is overdue.
     run_in(&lab, "replay s.toml --strict --no-files")
         .code(0)
-        .out_has("! A consumer was behind for 2")
-        .out_has("Passed with a warning");
-    run_in(&lab, "replay limit.toml --strict --no-files").out_has("As expected.");
+        .out_has("! a consumer was behind for 2")
+        .out_has("Passed, with 1 warning.");
+    run_in(&lab, "replay limit.toml --strict --no-files").out_has("Passed.");
     run_in(&lab, "replay s.toml --strict --no-files --duration 40s")
         .code(0)
-        .out_has("✓");
+        .out_has("Passed.");
 }
 
 #[test]
@@ -287,7 +287,9 @@ fn a_limit_does_not_hold_because_the_run_or_the_producer_gave_up() {
 fn a_cell_that_is_cut_short_does_not_pass() {
     run("sweep gate.toml --seeds 1 --vary duration=15s,120s")
         .code(0)
-        .out_has("1 of 2 combinations pass");
+        .out_has("! cut short 120 s")
+        .out_has("✓ passed")
+        .out_has("Passed, with 1 warning.");
 }
 
 #[test]

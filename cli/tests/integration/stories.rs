@@ -62,9 +62,10 @@ fn a_finding_of_fuzz_is_a_story() {
         let got = lab
             .run_line(&format!("{search} {options} --verbose"))
             .code(1);
-        let file = played(&got.out);
+        let (_, rest) = got.out.rsplit_once("repeat  isrlab replay ").unwrap();
+        let file = rest.split(' ').next().unwrap();
         assert_eq!(!file.ends_with(".found.toml"), is_shrunk, "{file}");
-        assert_is_story(&lab.read(file), "kafka-3.9+hybrid", "violated");
+        assert_is_story(&lab.read(file), "kafka-3.9+hybrid", "Failed");
         let page = lab.read(&format!("{}/report.html", &file[..1]));
         assert!(page.contains(&format!("isrlab play {}", &file[2..])));
     }
@@ -76,7 +77,7 @@ fn a_counterexample_of_the_isr_model_is_a_story() {
     let got = lab.run_line(
         "isrlab check isr --profile pre-4485 --followers 1 --property stays-in-isr --save run.toml",
     );
-    assert_eq!(played(&got.err), "run.toml");
+    assert_eq!(played(&got.out), "run.toml");
     assert_is_story(&lab.read("run.toml"), "pre-4485", "stays-in-isr");
 }
 
@@ -85,9 +86,9 @@ fn a_check_and_its_page_say_how_to_watch_a_counterexample() {
     let lab = Lab::new();
     let check = "isrlab check isr --profile pre-4485 --followers 1 --property stays-in-isr";
     lab.run_line(check)
-        .err_has("add --save run.toml, and then: isrlab play run.toml");
+        .out_has("add --save run.toml, and then: isrlab play run.toml");
     let got = lab.run_line(&format!("{check} --out c"));
-    let file = played(&got.err);
+    let file = played(&got.out);
     assert!(
         file.ends_with("stays-in-isr.toml") && lab.path(file).exists(),
         "{file}"

@@ -26,15 +26,17 @@ fn a_grid_over_a_rule_has_one_baseline_and_paired_differences() {
     let got = lab
         .run_line(&format!("{GRAY} {keys} --duration 60s --seeds 4 --out o"))
         .code(0)
-        .out_has("11 of 12 combinations pass, and 1 was cut short")
-        .out_has("48 runs (kafka-4.4 ignores rule.fast, so it runs once for all values)")
+        .out_has("! the run was cut short under kafka-4.4+isr-only")
+        .out_has("rule.fast=1s, fault.gc.for=1500ms and seed 2")
+        .out_has("12 combinations, 4 seeds each (kafka-4.4 ignores rule.fast, so it runs once for all values)")
         .out_has("profile rule.fast 1.5 s")
-        .out_has("kafka-4.4 any 6.0 ± 1.2 s, pass")
-        .out_has("307 ms (0 to 1,286 ms), cut")
-        .out_has("lower in 6, no clear difference in 3 of 9 combinations");
-    assert!(!got.out.contains("untested"), "{}", got.out);
+        .out_has("kafka-4.4 any ! 6.0 ± 1.2 s")
+        .out_has("1 s ! 307 ms (0 to 1,286 ms)")
+        .out_has("Clear differences from kafka-4.4, paired by seed: 6 of 9");
+    assert!(!got.out.contains('?'), "{}", got.out);
     assert_eq!(lab.rows("o/summary.csv").len(), 48);
-    assert!(lab.read("o/report.html").contains("no clear difference"));
+    let tally = "lower in 6, no clear difference in 3 of 9 combinations";
+    assert!(lab.read("o/report.html").contains(tally));
 }
 
 /// The keys of two rules stand before and after a key that affects all profiles.
@@ -116,13 +118,12 @@ fn a_heat_map_names_the_colour_of_failures() {
 }
 
 #[test]
-fn a_sweep_of_a_rule_draws_means_and_offers_a_run_with_the_rule() {
+fn a_sweep_of_a_rule_draws_means() {
     let lab = lab();
     lab.run_line(&format!(
         "{GRAY} --plot unavailable_ms_max --vary rule.fast=1s,2s --duration 25s --seeds 3 --out o"
     ))
-    .code(0)
-    .out_has("--profile kafka-4.4+isr-only");
+    .code(0);
     let svg = lab.read("o/differences-unavailable_ms_max.svg");
     assert!(svg.contains("mean of 3 seeds") && !svg.contains("maximum of"));
 }

@@ -37,8 +37,8 @@ fn without_plot_the_metrics_that_differ_are_shown() {
     let got = lab
         .run_line("isrlab sweep s.toml --vary link.producer.latency=1ms,5ms --no-files")
         .code(0);
-    let out = got.out_has("\n✓ ").out_has("produce_latency_p99_ms").out;
-    assert!(!out.contains("records_lost"), "{out}");
+    let out = got.out_has("\n✓ ").out_has("one-way latency p99").out;
+    assert!(!out.contains("lost"), "{out}");
 }
 
 #[test]
@@ -63,8 +63,9 @@ fn a_single_pause_is_not_called_flapping() {
     lab.write("s.toml", ONE_PAUSE);
     lab.run_line("isrlab sweep s.toml --seeds 1 --vary fault.gc.for=20s,25s --no-files")
         .code(0)
-        .out_has("left the ISR and came back")
-        .out_has("2 of 2 combinations pass");
+        .out_has("✓ the follower returns: isr_flaps at least 1")
+        .out_lacks("flapping")
+        .out_has("\n\nPassed");
 }
 
 const ONE_PAUSE: &str = r#"
@@ -94,7 +95,7 @@ fn one_key_gives_one_table_with_a_row_for_each_profile() {
     let got = lab.run_line(
         "isrlab sweep s.toml --profile kafka-2.4 --profile kafka-4.4 --vary duration=8s,20s --seeds 1 --verbose --no-files",
     );
-    let table = "(isr_shrinks): profile 8 s 20 s kafka-2.4 1 1 kafka-4.4 0 1";
+    let table = "(isr_shrinks): duration profile 8 s 20 s kafka-2.4 ✗ 1 ✗ 1 kafka-4.4 ! 0 ✗ 1";
     assert!(
         unwrapped(&got.out.replace('─', "")).contains(table),
         "{}",
@@ -107,29 +108,28 @@ fn the_longest_wait_of_a_sweep_is_a_maximum() {
     run("sweep zone-cut.toml --vary broker.session.timeout.ms=5s,5250ms --set producer.app.request.timeout.ms=5s --seeds 10 \
          --set fault.zone.for=20s --duration 45s")
         .code(1)
-        .out_has("longest wait, maximum of 10 seeds")
-        .out_has("15.105 s")
-        .out_has("✗ 2/10");
+        .out_has("Each value is the maximum of 10 seeds.")
+        .out_has("5.25 s 15.11 s ✗ 2 of 10 failed");
 }
 
 #[test]
-fn a_sweep_names_the_passing_cells_and_draws_the_metric_of_the_expectation() {
+fn a_sweep_marks_the_passing_cells_and_draws_the_metric_of_the_expectation() {
     let lab = lab();
     let keys =
         "--vary broker.session.timeout.ms=4s,6s --vary producer.app.request.timeout.ms=8s,30s";
     let smaller = "--set topic.orders.partitions=6 --set producer.app.rate=20/s \
                    --set fault.zone.for=20s --duration 45s";
-    let got = run_in(
+    run_in(
         &lab,
         &format!(
             "sweep zone-cut.toml {keys} {smaller} --set producer.app.acks=1 --seeds 2 --out o"
         ),
     )
     .code(1)
-    .out_has("2 of 4 combinations pass")
-    .out_has("Passes: broker.session.timeout.ms=4s, producer.app.request.timeout.ms=8s")
-    .out_has("Passes: broker.session.timeout.ms=6s, producer.app.request.timeout.ms=8s");
-    assert_eq!(got.out.matches("Passes: ").count(), 2);
+    .out_has("Failed: 2 of 4 combinations.")
+    .out_has("broker.session.timeout.ms 8 s 30 s")
+    .out_has("4 s ✓ 8.11 s ✗ 19.90 s")
+    .out_has("6 s ✓ 8.11 s ✗ 19.90 s");
     assert!(
         lab.read("o/heat-map-produce_wait_ms_max.svg")
             .contains("kafka-")

@@ -31,11 +31,12 @@ fn an_expectation_in_a_copy_applies_to_every_cell() {
     lab.write("az.toml", copy + mine);
     let sweep = "sweep az.toml --profile kafka-4.4 --vary broker.session.timeout.ms=6s,18s \
                  --set producer.app.rate=5/s --duration 100s";
-    let got = run_in(&lab, &format!("{sweep} --seeds 1 --no-files"))
+    run_in(&lab, &format!("{sweep} --seeds 1 --no-files"))
         .code(1)
-        .out_has("0 of 2 combinations pass")
-        .out_has("\"mine\" failed in 2 combinations");
-    assert!(!got.out.contains("Passes"), "{}", got.shown());
+        .out_has("Failed: 2 of 2 combinations.")
+        .out_has("✗ mine (az.toml:")
+        .out_has("failed in 2 combinations")
+        .out_lacks("passed");
 }
 
 #[test]
@@ -68,8 +69,10 @@ fn a_changed_built_in_scenario_says_that_it_dropped_its_expectations() {
         let command = format!("replay flapping-map {change} --no-files");
         run_in(&lab, &command)
             .code(0)
-            .out_has("! There was no loss and no outage")
-            .out_has("dropped expectations");
+            .out_has(
+                "Note: this command changes the built-in scenario, and so drops its expectations.",
+            )
+            .out_has("Passed.");
     }
     run_in(
         &lab,
@@ -92,22 +95,24 @@ fn an_untested_cell_is_not_called_a_pass() {
     let lab = expecting("records_lost == 0");
     lab.write("s.toml", lab.read("s.toml") + "under = 'post-4485'");
     let vary = "--no-files --seeds 1 --vary replica.lag.time.max.ms=7s,10s";
-    for scenario in ["follower-pause", "s.toml --profile kafka-4.4"] {
-        let got = run_in(&lab, &format!("sweep {scenario} {vary}"))
+    for (scenario, reason) in [
+        ("follower-pause", "drops its expectations"),
+        (
+            "s.toml --profile kafka-4.4",
+            "not tested why no run uses post-4485",
+        ),
+    ] {
+        run_in(&lab, &format!("sweep {scenario} {vary}"))
             .code(0)
-            .out_has("not tested");
-        assert!(
-            !got.out.contains("pass") && !got.out.contains("Passes"),
-            "{}",
-            got.shown()
-        );
+            .out_has(reason)
+            .out_lacks("pass");
     }
     run_in(
         &lab,
         &format!("sweep s.toml --profile kafka-4.4 --profile post-4485 {vary} --verbose"),
     )
-    .out_has("2 of 4 combinations pass")
-    .out_has("kafka-4.4 untested untested");
+    .out_has("No expectation applies to 2 combinations.")
+    .out_has("kafka-4.4 0 0 post-4485 ✓ 0 ✓ 0");
 }
 
 #[test]
@@ -145,13 +150,13 @@ fn a_pass_says_how_weak_it_is() {
                  --set producer.app.socket.connection.setup.timeout.max.ms=1s \
                  --vary producer.app.request.timeout.ms=2s";
     let longest = &json(&lab, sweep)["cells"][0]["metrics"]["produce_wait_ms_max"]["max"];
-    let longest = isrlab_reports::human::duration(longest.as_f64().unwrap());
+    let longest_s = longest.as_f64().unwrap() / 1e3;
     let got = run_in(&lab, &format!("{sweep},30s --no-files --verbose"))
         .code(1)
-        .out_has("0 of 10 seeds failed. The true failure rate may be up to 28 %")
-        .out_has("Which settings pass in 10 seeds")
-        .out_has(&format!("pass: {longest}"));
-    assert_eq!(got.out.matches("failure rate").count(), 1);
+        .out_has("If 10 seeds pass, up to 28 % of all seeds may still fail")
+        .out_has("Each value is the maximum of 10 seeds.")
+        .out_has(&format!("2 s {longest_s:.2} s"));
+    assert_eq!(got.out.matches("may still fail").count(), 1);
 }
 
 #[test]
@@ -160,7 +165,7 @@ fn a_sweep_without_expectations_does_not_explain_a_pass() {
     lab.write("s.toml", SMALL);
     run_in(&lab, "sweep s.toml --seeds 2 --no-files")
         .code(0)
-        .out_lacks("A pass means");
+        .out_lacks("A pass with");
 }
 
 #[test]
@@ -259,13 +264,13 @@ fn a_key_that_applies_to_no_topic_is_unused() {
         "--vary min.insync.replicas=2,3 --vary topic.t.min.insync.replicas=1,2",
         "--set min.insync.replicas=3 --set topic.t.min.insync.replicas=2",
     ] {
-        let got = run_in(
+        run_in(
             &lab,
             &format!("sweep cut.toml --strict --no-files --seeds 1 {options}"),
         )
         .code(3)
-        .out_has("min.insync.replicas is not used");
-        assert!(!got.out.contains("combinations pass"), "{}", got.shown());
+        .out_has("min.insync.replicas is not used")
+        .out_lacks("passed");
     }
 }
 
@@ -281,13 +286,16 @@ fn the_starter_passes_and_each_of_its_expectations_can_fail() {
             &format!("replay mine.toml --strict --no-files {options}"),
         )
     };
-    run("--seeds 20").code(0).out_has("2 expectations");
+    run("--seeds 20")
+        .code(0)
+        .out_has("✓ no outage lasts longer than 15 s")
+        .out_has("✓ no acknowledged record is lost");
     run("--set min.insync.replicas=3")
         .code(1)
-        .out_has("15 s\" failed");
+        .out_has("✗ no outage lasts longer than 15 s");
     run("--set topic.orders.replication.factor=1 --set min.insync.replicas=1 --set fault.crash.kind=disk-loss")
         .code(1)
-        .out_has("is lost\" failed");
+        .out_has("✗ no acknowledged record is lost");
 }
 
 #[test]

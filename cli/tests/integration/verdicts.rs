@@ -3,41 +3,46 @@
 use crate::cases::{case, lab, metric, run, run_in};
 use crate::common::{Lab, unwrapped};
 
+const LOSS_FAILS: &str = "✗ acknowledged records were lost (committed-is-kept)";
+
 /// File, exit code, and parts of the output.
 const CASES: [(&str, i32, &[&str]); 20] = [
     (
         "forgotten-proposal",
         1,
         &[
-            "✗ The property committed-is-kept",
-            "were lost: 76 of 301 (cause: forgotten-proposal)",
+            LOSS_FAILS,
+            "records lost 76 of 301",
+            "why forgotten-proposal.",
         ],
     ),
     (
         "removed-replica-is-elected",
         1,
         &[
-            "✗ The property committed-is-kept",
-            "were lost: 150 of 1,201 (cause: removed-replica-elected)",
+            LOSS_FAILS,
+            "records lost 150 of 1,201",
+            "why removed-replica-elected.",
         ],
     ),
     (
         "removed-replica-called-unclean",
         1,
         &[
-            "✗ The property committed-is-kept",
-            "were lost: 867 of 2,301 (cause: removed-replica-elected)",
+            LOSS_FAILS,
+            "records lost 867 of 2,301",
+            "why removed-replica-elected.",
         ],
     ),
-    ("false-divergence", 0, &["1 expectation and"]),
-    ("false-read-then-lost", 0, &["! Records waited"]),
+    ("false-divergence", 0, &["✓ no logs diverge"]),
+    ("false-read-then-lost", 0, &["! a partition had an outage"]),
     (
         "grey-green-tick",
         0,
         &[
-            "! Records waited for up to 111.2 s",
-            "t-0, t-3 1 111.2 s",
-            "kafka-3.7 111.2 s 121.1 s 104.2 s",
+            "! a partition had an outage of 121.07 s",
+            "t-0, t-3 1 111.18 s 121.07 s",
+            "longest outage 121.07 s p99 latency 104.22 s",
         ],
     ),
     (
@@ -45,48 +50,53 @@ const CASES: [(&str, i32, &[&str]); 20] = [
         1,
         &[
             "broker 3 halted at 43.148 s and stayed down (KAFKA-3410)",
-            "✗ The property recovers",
+            "✗ a partition did not recover after the last fault (recovers)",
         ],
     ),
     (
         "hidden-buffer-stall",
         0,
-        &["42.3–78.2 s t-1, t-4 2 30.033 s 35.868 s during"],
+        &["42.3–78.2 s t-1, t-4 2 30.03 s 35.87 s during"],
     ),
     (
         "kafka-19522",
         1,
         &[
-            "(fenced-not-in-isr) is violated under kafka-4.0 (cause: KAFKA-19522)",
-            "1 expectation and",
+            "✗ under kafka-4.0, a fenced broker was in the ISR (fenced-not-in-isr)",
+            "why KAFKA-19522.",
+            "✓ the run reaches its end",
         ],
     ),
     (
         "late-ack-not-counted",
         0,
-        &["were lost: 5 of 1,201 (cause: acks=1)"],
+        &["records lost 5 of 1,201", "why acks=1 allows that."],
     ),
     (
         "late-ack-then-election",
         0,
-        &["were lost: 555 of 1,201 (cause: unclean-election)"],
+        &["records lost 555 of 1,201", "(cause: unclean-election)"],
     ),
     (
         "leader-disk-hangs",
         0,
-        &["! Records waited for up to 25.404 s", "leader slow"],
+        &["longest outage 25.41 s", "25.40 s 25.41 s leader slow"],
     ),
-    ("loss-before-healing", 0, &["were lost: 89 of 101"]),
+    ("loss-before-healing", 0, &["records lost 89 of 101"]),
     (
         "loss-missing-in-table",
         0,
-        &["were lost: 250 of 1,201 (cause: acks=1)", "a-0 1 → 2 250 "],
+        &[
+            "records lost 250 of 1,201",
+            "why acks=1 allows that.",
+            "a-0 1 → 2 250 ",
+        ],
     ),
     (
         "lost-undercounted",
         0,
         &[
-            "were lost: 12,000 of 54,001",
+            "records lost 12,000 of 54,001",
             "t-0 1 → 2 6,000",
             "t-3 1 → 3 6,000",
         ],
@@ -94,24 +104,29 @@ const CASES: [(&str, i32, &[&str]); 20] = [
     (
         "replication-factor-raised",
         0,
-        &["✓ There was no loss and no outage", "1 expectation and"],
+        &["✓ it is never under-replicated", "Passed."],
     ),
     (
         "slow-disk-is-green",
         0,
-        &["! Records waited for up to 65.017 s"],
+        &["! a partition had an outage of 65.42 s", "a-0 1 65.02 s"],
     ),
-    ("two-outage-lengths", 0, &["55.073 s 55.611 s"]),
+    (
+        "two-outage-lengths",
+        0,
+        &["longest outage 55.07 s", "55.07 s 55.07 s no leader"],
+    ),
     (
         "unclean-leader-is-dead",
         0,
-        &["were lost: 550 of 1,201 (cause: unclean-election)"],
+        &["records lost 550 of 1,201", "(cause: unclean-election)"],
     ),
     (
         "wrong-cause",
         0,
         &[
-            "! Acknowledged records were lost: 2,228 of 5,419",
+            "! acknowledged records were lost",
+            "2,228 of 5,419",
             "cause: power-loss",
         ],
     ),
@@ -158,7 +173,7 @@ fn a_violation_must_be_expected_by_name_and_must_then_happen() {
     };
     run("violates = \"committed-is-kept\"", " --strict")
         .code(0)
-        .out_has("violated as expected");
+        .out_has("were lost, as the scenario expects (committed-is-kept)");
     run(
         "violates = \"committed-is-kept\"\ncause = \"removed-replica-elected\"",
         "",
@@ -248,7 +263,7 @@ fn more_seeds_do_not_hide_a_fault_that_never_happened() {
     assert!((1..8).contains(&missed));
     run("--seeds 8")
         .code(3)
-        .out_has(&format!("in {missed} of 8 runs"));
+        .out_has(&format!("in {missed} of 8 seeds"));
 }
 
 #[test]
@@ -265,7 +280,7 @@ fn a_strict_search_does_not_spare_weak_settings() {
             "fuzz no-expectation.toml --seeds 1 --no-shrink --strict --set min.insync.replicas={min_isr}"
         ))
         .code(1)
-        .out_has("then destroy the leader's disk violates committed-is-kept");
+        .out_has(LOSS_FAILS).out_has("when cut off the followers, then destroy the leader's disk");
     }
 }
 
@@ -279,13 +294,13 @@ fn a_fault_that_never_happens_is_no_pass() {
         run(&format!("{command} --strict"))
             .code(3)
             .out_has("never happened");
-        assert!(
-            !run(command)
-                .code(0)
-                .out_has("never happened")
-                .out
-                .contains('✓')
-        );
+        let got = run(command)
+            .code(0)
+            .out_has("never happened")
+            .out_has("Passed, with ");
+        // Only the guarantees have this mark.
+        assert_eq!(got.out.matches('✓').count(), 1, "{}", got.shown());
+        got.out_has("of Kafka held");
     }
 }
 
@@ -312,8 +327,8 @@ fn an_invariant_can_limit_an_outage() {
 fn a_risk_from_a_known_bug_is_a_warning_unless_it_is_required() {
     run("replay truncation-in-isr.toml --strict")
         .code(0)
-        .out_has("candidates-complete is violated by a known bug")
-        .out_has("cause: KAFKA-1211; broker 3 could be elected without the committed record 0");
+        .out_has("which is a known risk of that version (candidates-complete)")
+        .out_has("broker 3 could be elected without the committed record 0 why KAFKA-1211.");
 
     let required = "replay truncation-in-isr.toml --require candidates-complete";
     run(required).code(1);
@@ -341,7 +356,8 @@ fn a_risk_is_a_finding_of_a_search_unless_its_loss_is_allowed() {
 fn a_commit_by_a_fetch_for_a_later_epoch_has_a_cause() {
     let got = run("replay fetch-for-later-epoch.toml")
         .code(1)
-        .out_has("were lost: 1 of 62 (cause: KAFKA-7395)");
+        .out_has("records lost 1 of 62")
+        .out_has("why KAFKA-7395.");
 
     assert!(!got.out.contains("unknown"), "{}", got.out);
 }
@@ -391,9 +407,7 @@ fn an_expected_risk_does_not_excuse_the_loss() {
         ),
     );
 
-    run_in(&lab, "replay risk.toml")
-        .code(1)
-        .out_has("✗ The property committed-is-kept");
+    run_in(&lab, "replay risk.toml").code(1).out_has(LOSS_FAILS);
 }
 
 #[test]
@@ -413,7 +427,7 @@ fn a_search_tells_expectations_with_one_sentence_apart() {
             &format!("fuzz {name}.toml --seeds 1 --set fuzz.kinds=crash --strict --out {name}"),
         )
         .code(1)
-        .out_has(&format!("It is written at {name}.toml:12."));
+        .out_has(&format!("✗ orders are safe ({name}.toml:12)"));
         let shrunk = lab.read(&format!("{name}/expectation.toml"));
         assert!(shrunk.contains("unavailable_ms_max <= 2s") && !shrunk.contains("records_lost"));
     }

@@ -7,7 +7,7 @@
 use isrlab_checker::{PropertyKind, Report};
 use isrlab_models::check::{Cell as PropertyResult, Glossary, Results, Sentence};
 use isrlab_runner::folder::Folder;
-use isrlab_runner::{Outcome, VERSION};
+use isrlab_runner::{CheckTotal, Outcome, VERSION};
 use itertools::{Itertools, chain};
 use maud::{Render, html};
 use serde_json::json;
@@ -19,12 +19,12 @@ use super::property_table::{PropertyTable, mark};
 use super::text::{WIDTH, wrap, wrapped_lines};
 use super::{Block, Cell, Document, Item, Mark, Section, TableBuilder, Verdict, non_empty};
 use crate::group::grouped;
-use crate::human::{capitalized, count, counted, listed};
+use crate::human::{capitalized, count, counted, listed, plural};
 
 /// The maximum number of changed results that the terminal lists.
 const LIST_MAX: usize = 6;
-/// The most lines of the verdict in a terminal. Further sentences follow the table.
-const VERDICT_LINES_MAX: usize = 3;
+/// The most lines of the summary in a terminal. Further sentences follow the table.
+const SUMMARY_LINES_MAX: usize = 3;
 /// With more profiles, the terminal's table has a row for each result, and not for each property.
 const PROFILES_MAX: usize = 12;
 const NO_VIOLATION: &str = "no violation";
@@ -42,13 +42,18 @@ pub struct CheckView {
     pub counterexamples: Option<Detail>,
     /// The command that shows the most important counterexample.
     pub counterexample_command: Option<String>,
+    /// The command that opens a saved counterexample in the browser.
+    pub play_command: Option<String>,
+    /// Whether to say that `--save` writes the shown counterexample for the browser.
+    pub offers_save: bool,
     /// The command that fuzzes the user's ISR rules. Only a check that has passed suggests it.
     pub fuzz_command: Option<String>,
 }
 
-/// Builds the document of `isrlab check`. `outcome` is the worst outcome of [`Results::checks`].
-pub fn document(check: &Results, outcome: Outcome, view: &CheckView) -> Document {
-    let (verdict, later_lines) = verdict(check, outcome);
+/// Builds the document of `isrlab check`. `checks` include those of [`Results::checks`].
+pub fn document(check: &Results, checks: &[CheckTotal], view: &CheckView) -> Document {
+    let outcome = Outcome::of(checks);
+    let (summary, later_lines) = summary(check, outcome);
     let later_lines = later_lines.into_iter().map(Block::note);
     let fuzz_command = view.fuzz_command.as_ref().filter(|_| outcome.is_pass());
 
@@ -89,15 +94,16 @@ pub fn document(check: &Results, outcome: Outcome, view: &CheckView) -> Document
     Document {
         kind: "check",
         name: format!("check {}", check.check),
-        title: String::new(),
         scope: check.about.to_owned(),
-        verdict,
+        summary,
+        verdict: Some(verdict(check, checks)),
         sections: non_empty(sections),
         data,
+        ..Document::default()
     }
 }
 
-/// Suggests a counterexample unless one was requested, and then the search of `fuzz_command`.
+/// Suggests a counterexample unless one was requested, then the browser, and then the search of `fuzz_command`.
 fn next_steps(check: &Results, view: &CheckView, fuzz_command: Option<&String>) -> Vec<Block> {
     let shows_counterexample = !view.properties.is_empty()
         || view.counterexamples.is_some()
@@ -106,6 +112,15 @@ fn next_steps(check: &Results, view: &CheckView, fuzz_command: Option<&String>) 
     let mut steps = Vec::new();
     if !shows_counterexample && let Some(command) = &view.counterexample_command {
         steps.push(Block::next("see a counterexample", command));
+    }
+    if let Some(command) = &view.play_command {
+        steps.push(Block::next(
+            "watch a counterexample in the browser",
+            command,
+        ));
+    } else if view.offers_save {
+        let purpose = "to watch it in the browser, add --save run.toml, and then";
+        steps.push(Block::next(purpose, "isrlab play run.toml"));
     }
     if let Some(command) = fuzz_command {
         steps.push(Block::next(
@@ -185,14 +200,61 @@ fn shortened(mut lines: Vec<String>) -> Vec<String> {
     lines
 }
 
-/// Builds the verdict from the changed results, the check's own summary and the caveats.
-/// The first of these lines becomes the headline. Also returns those that do not fit above the table.
-fn verdict(check: &Results, outcome: Outcome) -> (Verdict, Vec<String>) {
+/// Returns the verdict. It counts the properties that failed, or else those with a warning.
+fn verdict(check: &Results, checks: &[CheckTotal]) -> Verdict {
+    let outcome = Outcome::of(checks);
+    let count = |is_wanted: fn(Outcome) -> bool| {
+        let wanted = checks.iter().filter(|total| is_wanted(total.outcome));
+        wanted.map(|total| &total.check.name).unique().count()
+    };
+
+    // Only a survey can pass with a guarantee's ✗.
+    let has_known_violations = check.matrix.iter().any(|result| {
+        let is_judged = check.judged.contains(&result.property);
+        is_judged && result.kind == PropertyKind::Guarantee && mark(check, result) == Mark::Failed
+    });
+    let mut verdict = Verdict::new(outcome, "");
+    if outcome.is_failure() {
+        verdict = Verdict::new(
+            outcome,
+            plural(count(Outcome::is_failure), "property", "properties"),
+        );
+    } else if outcome.is_pass() && check.survey && has_known_violations {
+        verdict.reason = "the violations in the table are known".to_owned();
+        verdict
+            .remarks
+            .push("With --profile, a guarantee's ✗ fails.".to_owned());
+    } else if outcome == Outcome::Incomplete && check.reached_limit().is_some() {
+        verdict.reason = "a search was stopped".to_owned();
+    } else {
+        verdict.warnings = count(|outcome| outcome == Outcome::Tolerated);
+    }
+
+    if outcome == Outcome::Skipped {
+        let undecided = count(|outcome| outcome == Outcome::Skipped);
+        let undecided = plural(undecided, "check is", "checks are");
+        verdict.warnings += 1;
+        verdict
+            .remarks
+            .push(format!("{undecided} undecided, which --strict rejects."));
+    }
+
+    let unjudged = check.unjudged().len();
+    if unjudged > 0 {
+        let others = plural(unjudged, "other guarantee was", "other guarantees were");
+        verdict.remarks.push(format!("{others} not judged."));
+    }
+    verdict
+}
+
+/// Returns the sentences above the table, and those that do not fit there.
+/// They are the changed results, the check's own summary and the caveats.
+fn summary(check: &Results, outcome: Outcome) -> (Vec<String>, Vec<String>) {
     let mut lines = changed_results(check);
     lines.extend(check.summary.iter().cloned());
 
-    // The headline of an incomplete check must say what is missing.
-    // Other checks keep their headline, but a stopped search must follow it, so that it stays above the table.
+    // The first sentence of an incomplete check must say what is missing.
+    // Other checks keep their first sentence, but a stopped search must follow it, so that it stays above the table.
     let position = if outcome == Outcome::Incomplete {
         0
     } else if check.reached_limit().is_some() {
@@ -202,27 +264,18 @@ fn verdict(check: &Results, outcome: Outcome) -> (Verdict, Vec<String>) {
     };
     lines.splice(position..position, caveats(check));
 
-    let headline = if lines.is_empty() {
-        "No guarantee had to hold.".to_owned()
-    } else {
-        lines.remove(0)
-    };
+    if lines.is_empty() {
+        lines.push("No guarantee had to hold.".to_owned());
+    }
 
-    // The mark and the indentation of a remark have the same width.
-    let height = |line: &String| wrap(line, 2, 2).lines().count();
-    let mut used = height(&headline);
+    let mut used = 0;
     let fitting = lines.iter().take_while(|line| {
-        used += height(line);
-        used <= VERDICT_LINES_MAX
+        used += wrap(line, 0, 0).lines().count();
+        used <= SUMMARY_LINES_MAX
     });
-    let later_lines = lines.split_off(fitting.count());
-
-    let verdict = Verdict {
-        mark: outcome.into(),
-        headline,
-        remarks: lines,
-    };
-    (verdict, later_lines)
+    let fitting = fitting.count().max(1);
+    let later_lines = lines.split_off(fitting);
+    (lines, later_lines)
 }
 
 /// Counts and lists the results that differ from `models/expected`.
@@ -232,6 +285,7 @@ fn changed_results(check: &Results) -> Vec<String> {
         .matrix
         .iter()
         .filter(|result| check.survey && result.comparison.is_changed())
+        .filter(|result| check.judged.contains(&result.property))
         .map(|result| {
             format!(
                 "{}, {}: {}",
@@ -256,10 +310,7 @@ fn caveats(check: &Results) -> Vec<String> {
     let mut sentences = Vec::new();
     let reached_limit = check.reached_limit();
     if let Some(reason) = &reached_limit {
-        sentences.push(format!(
-            "Incomplete: a search was stopped ({}).",
-            reason.name()
-        ));
+        sentences.push(format!("A search was stopped ({}).", reason.name()));
     }
 
     let requirements = check.untested_requirements();
@@ -318,7 +369,6 @@ fn glossary_block(glossary: &Glossary) -> Block {
 fn is_shown(sentence: &Sentence, check: &Results, view: &CheckView) -> bool {
     let name = &sentence.property;
     if !view.properties.is_empty() {
-        // The summary names the other properties that fail.
         return view.properties.contains(name) || check.gate.requires(name);
     }
 
@@ -434,7 +484,7 @@ fn worst_result(check: &Results, profile: &str) -> String {
     }
 }
 
-/// Says what was searched, and whether the check passed.
+/// Says what was searched.
 fn extent(check: &Results, outcome: Outcome) -> Vec<Block> {
     let states: u64 = check
         .reports
@@ -450,25 +500,10 @@ fn extent(check: &Results, outcome: Outcome) -> Vec<Block> {
         format!("The searches visited {states}.")
     };
 
-    // Only a survey can pass with a guarantee's ✗.
-    let has_known_violations = check.matrix.iter().any(|result| {
-        result.kind == PropertyKind::Guarantee && mark(check, result) == Mark::Failed
-    });
-    let tally = match Mark::from(outcome) {
-        Mark::Warning if has_known_violations => {
-            "Passed with a warning (!): these violations are known. With --profile, a guarantee's ✗ fails."
-        }
-        Mark::Warning => "Passed with a warning (!).",
-        Mark::Failed => "Failed.",
-        Mark::Inconclusive => "Incomplete.",
-        Mark::Ok | Mark::Unmarked => "Passed.",
-    };
-
     let bounds = check.searched.first().cloned().unwrap_or_default();
     vec![
         Block::brief(Block::note(bounds)),
         Block::verbose([Block::note(chain!(&check.searched, [&size]).join(" "))]),
-        Block::note(tally),
     ]
 }
 

@@ -4,13 +4,15 @@
 use base64::prelude::{BASE64_STANDARD, Engine};
 use isrlab_runner::VERSION;
 use isrlab_runner::folder::REPORT_FILE;
-use itertools::Itertools;
+use itertools::{Itertools, chain};
 use maud::{DOCTYPE, Markup, PreEscaped, Render, html};
 use sha2::{Digest, Sha256};
 
 use super::table::Column;
-use super::{Block, Cell, Document, Item, Mark, Section, Table, Verdict};
+use super::{Block, Cell, Document, Entry, Item, Mark, Section, Table, Verdict};
+use crate::explanation::Label;
 use crate::figure::{self, Figure};
+use crate::human::joined;
 
 /// The width in pixels of the drawing that a narrow screen gets.
 const PHONE_WIDTH: f64 = 370.0;
@@ -35,17 +37,25 @@ impl Document {
 
     /// Renders the document as a complete HTML page.
     pub fn page(&self) -> String {
-        let (introduction, sections): (Vec<_>, Vec<_>) = self
-            .sections
-            .iter()
-            .filter(|section| section.is_on_page())
-            .partition(|section| section.id == super::INTRODUCTION);
+        let sections = self.sections.iter().filter(|section| section.is_on_page());
+        let sections = sections.collect_vec();
 
         let main = html! {
-            h1 { (self.name) }
-            p.subtitle { @if !self.title.is_empty() { (self.title) " · " } (self.scope) }
-            @for section in &introduction { @for block in &section.blocks { (block) } }
-            (self.verdict.markup())
+            @if self.title.is_empty() {
+                h1 { (self.name) }
+                p.subtitle { (self.scope) }
+            } @else {
+                h1 { (self.title) }
+                p.subtitle { (self.name) " · " (self.scope) }
+            }
+            (self.verdict_markup())
+            @if let Some(figure) = &self.figure { (figure) }
+            @if !self.notes.is_empty() {
+                section #notes aria-labelledby="notes-heading" {
+                    h2 #notes-heading { "Notes on the input" }
+                    ul { @for note in &self.notes { li { (inline(note)) } } }
+                }
+            }
             @for section in &sections {
                 section id=(section.id) aria-labelledby={ (section.id) "-heading" } {
                     h2 id={ (section.id) "-heading" } { (section.title) }
@@ -78,14 +88,43 @@ impl Section {
     }
 }
 
-impl Verdict {
-    /// Renders the verdict as an HTML fragment.
-    pub fn markup(&self) -> Markup {
-        html! { div class={ "verdict " (self.mark.css_class()) } {
-            p.headline { (self.mark) " " span { (inline(&self.headline)) } }
-            @if !self.remarks.is_empty() {
-                ul { @for remark in &self.remarks { li { (inline(remark)) } } }
+impl Document {
+    /// Renders the verdict, the summary, the checks and the caveats as an HTML fragment.
+    /// As in the terminal, the failures are next to the verdict.
+    pub fn verdict_markup(&self) -> Markup {
+        let mark = self.verdict.as_ref().map_or(Mark::Unmarked, Verdict::mark);
+        let checks = self
+            .checks
+            .iter()
+            .sorted_by_key(|entry| (entry.mark == Mark::Ok, entry.mark == Mark::Warning));
+        let mut sentences = chain!(
+            self.verdict.as_ref().map(Verdict::to_string),
+            self.summary.clone()
+        );
+
+        html! { div class={ "verdict " (mark.css_class()) } {
+            p.headline { (inline(&sentences.next().unwrap_or_default())) }
+            div.checks role="region" aria-label="Checks" tabindex="0" {
+                @for sentence in sentences { p { (inline(&sentence)) } }
+                @if !self.checks.is_empty() { ul { @for entry in checks { (entry) } } }
+                @for caveat in &self.caveats { p.hint { (inline(caveat)) } }
             }
+        } }
+    }
+}
+
+impl Render for Entry {
+    fn render(&self) -> Markup {
+        html! { li {
+            (self.mark) " " (inline(&self.text))
+            @if !self.lines.is_empty() { dl { @for (label, text) in &self.lines {
+                dt { (label.name()) }
+                dd { @match (label, &self.command_on_page) {
+                    (Label::Repeat, Some(command)) => (command_line("From this folder:", command)),
+                    (Label::Repeat, None) => (command_line("", text)),
+                    _ => (inline(text)),
+                } }
+            } } }
         } }
     }
 }
@@ -284,12 +323,24 @@ impl Render for Item {
         html! { li {
             p.item { (self.mark) " " (inline(&self.text)) }
             @for detail in &self.details { p.detail { (inline(detail)) } }
-            @if let Some(command) = &self.command { (command_line("Repeat it:", command)) }
         } }
     }
 }
 
 impl Table {
+    /// Renders the row with the heading of the columns of numbers, if there is one.
+    fn numbers_heading_row(&self) -> Markup {
+        let names = self
+            .columns
+            .iter()
+            .filter(|column| !column.is_number)
+            .count();
+        html! { @if !self.numbers_heading.is_empty() { tr {
+            td colspan=(names) {}
+            th.spanning scope="colgroup" colspan=(self.columns.len() - names) { (self.numbers_heading) }
+        } } }
+    }
+
     /// Returns the CSS classes that choose the layout on a phone, where each row of a wide table becomes a card.
     fn css_class(&self) -> &'static str {
         if self.columns.len() <= PHONE_COLUMNS_MAX {
@@ -320,13 +371,14 @@ impl Render for Table {
         html! { div.scroll role="region" aria-label=(self.caption) tabindex="0" {
             table class=(self.css_class()) {
                 caption.visually-hidden { (self.caption) }
-                thead { tr { @for column in &self.columns {
+                thead { (self.numbers_heading_row()) tr { @for column in &self.columns {
                     @let tooltip = (!column.help.is_empty()).then(|| column.help.replace('`', ""));
                     th scope="col" class=[column.is_number.then_some("num")] title=[tooltip] { (column.title) }
                 } } }
                 tbody { @for row in 0..self.row_count() { tr { @for column in &self.columns {
                     @let cell = &column.cells[row];
-                    td class=[cell_class(column, cell)] data-head=(column.title) { (cell) }
+                    @let heading = if column.is_number { &*self.numbers_heading } else { "" };
+                    td class=[cell_class(column, cell)] data-head=(joined(heading, " ", &column.title)) { (cell) }
                 } } } }
             }
         } }
@@ -336,7 +388,7 @@ impl Render for Table {
 impl Render for Cell {
     fn render(&self) -> Markup {
         html! {
-            @if let Some(mark) = self.mark { (mark) }
+            @if let Some(mark) = self.mark { (mark) " " }
             (self.text)
             @if !self.subtext.is_empty() { small { (inline(&self.subtext)) } }
         }

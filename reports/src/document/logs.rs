@@ -17,7 +17,7 @@ use isrlab_logs::{
 use itertools::{Itertools, chain};
 use serde_json::{Value, json};
 
-use super::{Block, Cell, Document, Item, Mark, Section, TableBuilder, Verdict, non_empty};
+use super::{Block, Cell, Document, Item, Mark, Section, TableBuilder, non_empty};
 use crate::figure::observed;
 use crate::human::{count, counted, duration, listed, plural};
 
@@ -75,15 +75,11 @@ impl<'a> View<'a> {
         Document {
             kind: "logs",
             name: "logs".to_owned(),
-            title: String::new(),
             scope: self.scope(),
-            verdict: Verdict {
-                mark: Mark::Unmarked,
-                headline: self.headline(),
-                remarks: self.remarks(),
-            },
+            summary: chain!([self.headline()], self.remarks()).collect(),
             sections: self.sections(),
             data: self.json(),
+            ..Document::default()
         }
     }
 

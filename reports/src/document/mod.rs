@@ -1,7 +1,8 @@
 //! Turns the results of a command into a [`Document`], which renders as terminal text ([`Document::text`]), HTML
 //! ([`Document::page`]) or JSON ([`Document::json`]).
 //!
-//! A document has a [`Verdict`] and then [`Section`]s. A section is a list of *blocks*, such as paragraphs and tables.
+//! A document has a title, [`Section`]s, an entry for each check, and a [`Verdict`]. The terminal shows them in that
+//! order, but the page starts with the verdict and the checks. A section is a list of *blocks*, such as paragraphs and tables.
 //! A block can be limited to the terminal, to `--verbose`, or to the *page*, which is the HTML file.
 //!
 //! To add a section, write a function that returns its blocks and add it to the document's list of sections.
@@ -19,85 +20,50 @@ mod runs;
 mod shrink;
 mod table;
 mod text;
+mod verdict;
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use isrlab_runner::{Outcome, quoted};
 pub use logs::{logs, logs_files};
 use maud::{Markup, html};
-pub use runs::{add_events, replay, reproduction, search, sweep};
+pub use runs::{replay, reproduction, search, sweep};
 use serde_json::Value;
 pub use shrink::shrink;
 use table::{Cell, Table, TableBuilder};
+use verdict::Entry;
+pub use verdict::{Mark, Verdict};
 
 /// The results of one command, independent of the output format.
+#[derive(Default)]
 pub struct Document {
     /// The command: `replay`, `sweep`, `fuzz`, `shrink`, `check`, `logs` or `reproduce`.
     kind: &'static str,
-    /// The heading: the name of the scenario, or else the command.
+    /// The name of the scenario, or else the command.
     pub name: String,
     /// The scenario's title; may be empty.
     title: String,
-    /// The size of the input or the run, such as `120 s of virtual time, seed 1`.
+    /// What ran, such as `kafka-4.4, 120 s of virtual time, seed 1`.
     scope: String,
-    /// The answer, which comes before all sections.
-    pub verdict: Verdict,
+    /// The sentences that sum up the tables of `check`, `logs` and `shrink`. They precede the sections.
+    summary: Vec<String>,
+    /// The most telling figure. The page shows it below the checks.
+    figure: Option<Block>,
     /// The sections, in the order in which they are shown.
     pub sections: Vec<Section>,
+    /// The sentences that limit what a pass means.
+    caveats: Vec<String>,
+    /// The checks that held, and then the others.
+    checks: Vec<Entry>,
+    /// `None` for `logs`, which judges nothing.
+    pub verdict: Option<Verdict>,
+    /// The path of the page, if it was written.
+    pub report: Option<PathBuf>,
+    /// The notes on the input, such as an ignored setting. The terminal already has them on standard error.
+    pub notes: Vec<String>,
     /// The JSON output.
     pub data: Value,
 }
-
-/// The status symbol in front of a verdict, list item or table cell.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Mark {
-    /// `✓`: it passed.
-    Ok,
-    /// `!`: the cluster had a problem, but no check failed.
-    Warning,
-    /// `✗`: a check failed.
-    Failed,
-    /// `?`: something did not finish, or was not tested.
-    Inconclusive,
-    /// A fact that is not judged.
-    Unmarked,
-}
-
-impl Mark {
-    fn symbol(self) -> &'static str {
-        match self {
-            Mark::Ok => "✓",
-            Mark::Warning => "!",
-            Mark::Failed => "✗",
-            Mark::Inconclusive => "?",
-            Mark::Unmarked => "",
-        }
-    }
-}
-
-impl From<Outcome> for Mark {
-    fn from(outcome: Outcome) -> Self {
-        match outcome {
-            Outcome::NotApplicable | Outcome::Passed => Mark::Ok,
-            Outcome::Tolerated | Outcome::Skipped => Mark::Warning,
-            Outcome::Incomplete | Outcome::NothingRan => Mark::Inconclusive,
-            Outcome::Failed | Outcome::Bug => Mark::Failed,
-        }
-    }
-}
-
-/// The summary at the top of a document.
-pub struct Verdict {
-    /// The symbol in front of the headline.
-    pub mark: Mark,
-    /// The main result, as plain text.
-    pub headline: String,
-    /// Further sentences, shown below the headline.
-    pub remarks: Vec<String>,
-}
-
-/// The id of the section that defines the terms of the verdict, and so precedes it.
-const INTRODUCTION: &str = "question";
 
 /// A titled part of a document.
 pub struct Section {
@@ -309,8 +275,6 @@ struct Item {
     text: String,
     /// Further lines, which are shown below `text`.
     details: Vec<String>,
-    /// The command that reproduces the result in `text`.
-    command: Option<String>,
 }
 
 impl Item {
@@ -319,19 +283,38 @@ impl Item {
             mark,
             text,
             details,
-            command: None,
         }
     }
 }
 
 impl Document {
-    /// Returns `data`, with the headline and remarks of the verdict, and the terminal text.
+    /// Returns `data`, with the verdict, the summary, the notes and the terminal text.
     pub fn json(&self) -> Value {
         let mut data = self.data.clone();
-        data["verdict"] = self.verdict.headline.as_str().into();
-        data["remarks"] = self.verdict.remarks.clone().into();
+        data["verdict"] = self.verdict.as_ref().map(Verdict::to_string).into();
+        data["summary"] = self.summary.clone().into();
+        data["notes"] = self.notes.clone().into();
         data["text"] = self.text().into();
         data
+    }
+
+    /// Adds a problem that occurred after the document was built. `outcome` is the command's new outcome.
+    pub fn add_problem(&mut self, clause: &str, outcome: Outcome) {
+        self.checks.push(Entry::new(Mark::Inconclusive, clause));
+        if self
+            .verdict
+            .as_ref()
+            .is_some_and(|verdict| verdict.outcome != outcome)
+        {
+            self.verdict = Some(Verdict::new(outcome, ""));
+        }
+    }
+
+    /// Removes everything but the title, the checks that did not hold, and the verdict.
+    pub fn keep_only_problems(&mut self) {
+        self.sections.clear();
+        self.caveats.clear();
+        self.checks.retain(|entry| entry.mark != Mark::Ok);
     }
 }
 

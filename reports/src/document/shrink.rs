@@ -1,11 +1,11 @@
 //! The document of `isrlab shrink`, which minimises a failing scenario while it keeps the failure.
 
 use isrlab_runner::shrink::{Shrunk, Size};
-use isrlab_runner::{ExitCode, quoted};
-use itertools::Itertools;
+use isrlab_runner::{ExitCode, Outcome, quoted};
+use itertools::{Itertools, chain};
 use serde_json::json;
 
-use super::{Block, Document, Mark, Section, Verdict};
+use super::{Block, Document, Section, Verdict};
 use crate::human::{count, counted, duration};
 use crate::story::ShrunkFiles;
 
@@ -16,21 +16,19 @@ pub fn shrink(shrunk: &Shrunk, files: &ShrunkFiles, code: ExitCode) -> Document 
     Document {
         kind: "shrink",
         name: shrunk.scenario.name().to_owned(),
-        title: shrunk.scenario.title().to_owned(),
         scope: format!(
             "minimised under {} in {}",
             shrunk.profile.name(),
             counted(shrunk.runs, "run")
         ),
-        verdict: Verdict {
-            mark: if code == ExitCode::Held {
-                Mark::Warning
-            } else {
-                Mark::Inconclusive
-            },
-            headline: story.headline.clone(),
-            remarks: remarks(shrunk),
-        },
+        summary: chain!([format!("{}.", story.headline)], remarks(shrunk)).collect(),
+        verdict: Some(match code {
+            ExitCode::Held => Verdict::new(
+                Outcome::Passed,
+                "isrlab minimised the scenario, and kept its failure",
+            ),
+            _ => Verdict::new(Outcome::Incomplete, "the search was interrupted"),
+        }),
         sections: vec![
             Section::new(
                 "story",
@@ -54,6 +52,7 @@ pub fn shrink(shrunk: &Shrunk, files: &ShrunkFiles, code: ExitCode) -> Document 
             "files": [files.scenario.display().to_string(), files.page.display().to_string()],
             "exit_code": code as u8,
         }),
+        ..Document::default()
     }
 }
 

@@ -10,6 +10,8 @@ use crate::human;
 pub(crate) struct Table {
     /// The name that screen readers announce. It is not displayed.
     pub caption: String,
+    /// The heading above all columns of numbers, such as the key whose values they are; may be empty.
+    pub numbers_heading: String,
     /// The columns from left to right. All have the same number of cells.
     pub columns: Vec<Column>,
 }
@@ -32,7 +34,7 @@ pub(crate) struct Cell {
     pub subtext: String,
     /// The number that `text` shows, if any.
     pub value: Option<f64>,
-    /// A symbol in front of the text, shown only in HTML.
+    /// A symbol in front of the text.
     pub mark: Option<Mark>,
 }
 
@@ -52,6 +54,11 @@ impl Cell {
             value,
             ..value.map_or("–".into(), format).into()
         }
+    }
+
+    /// Returns the text, after the symbol of the mark.
+    pub(crate) fn marked_text(&self) -> String {
+        self.mark.unwrap_or(Mark::Unmarked).before(&self.text)
     }
 
     /// Shows a count with separators, such as `1,200`.
@@ -78,7 +85,7 @@ impl<R> TableBuilder<R> {
             rows: rows.into_iter().collect(),
             table: Table {
                 caption: caption.into(),
-                columns: Vec::new(),
+                ..Table::default()
             },
         }
     }

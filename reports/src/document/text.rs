@@ -9,7 +9,8 @@ use textwrap::core::display_width;
 use textwrap::{Options, WordSplitter};
 
 use super::table::Column;
-use super::{Block, Document, INTRODUCTION, Item, Mark, Section, Table};
+use super::{Block, Document, Entry, Item, Section, Table};
+use crate::explanation::Label;
 
 /// The maximum line width. Only commands, names and paths may exceed it.
 pub(super) const WIDTH: usize = 100;
@@ -21,6 +22,8 @@ const GAP: &str = "  ";
 const HEADER_LINES_MAX: usize = 2;
 /// A header may use about this width even above narrower cells, so that short words share a line.
 const HEADER_WIDTH_MIN: usize = 8;
+/// The column at which the text of a labelled line starts.
+const LINE_INDENT: usize = 12;
 /// The index of the header in [`WrappedColumn::rows`].
 const HEADER_ROW: usize = 0;
 
@@ -43,31 +46,59 @@ impl Document {
     }
 
     fn terminal_text(&self, verbosity: Verbosity) -> String {
-        let (introduction, others): (Vec<_>, Vec<_>) = self
-            .sections
-            .iter()
-            .partition(|section| section.id == INTRODUCTION);
+        let mut out = match self.title.as_str() {
+            "" => wrap(&format!("{}: {}", self.name, self.scope), 0, 2),
+            title => wrap(title, 0, 2) + &wrap(&self.scope, 0, 2),
+        };
 
-        let mut out = wrap(&format!("{}: {}", self.name, self.scope), 0, 2);
-        for section in introduction {
+        let paragraph = |lines: String| {
+            if lines.is_empty() {
+                lines
+            } else {
+                format!("\n{lines}")
+            }
+        };
+        let sentences = |all: &[String]| all.iter().map(|sentence| wrap(sentence, 0, 0)).join("");
+        out += &paragraph(sentences(&self.summary));
+        for section in &self.sections {
             out += &section_text(section, verbosity);
         }
+        out += &paragraph(sentences(&self.caveats));
+        out += &paragraph(self.checks.iter().map(entry_text).collect());
 
-        let verdict = &self.verdict;
-        out += "\n";
-        out += &wrap(&marked(verdict.mark, &verdict.headline), 0, 2);
-        out.extend(verdict.remarks.iter().map(|remark| wrap(remark, 2, 2)));
-
-        for section in others {
-            out += &section_text(section, verbosity);
+        if let Some(verdict) = &self.verdict {
+            let mut line = verdict.to_string();
+            if let Some(path) = &self.report {
+                // A path is never wrapped, and stays with its label.
+                let report = format!("Report: {}", path.display());
+                let fits = display_width(&line) + display_width(&report) < WIDTH;
+                line = wrap(&line, 0, 0).trim_end().to_owned();
+                line += &format!("{}{report}\n", if fits { ' ' } else { '\n' });
+            } else {
+                line = wrap(&line, 0, 0);
+            }
+            out += &paragraph(line);
         }
         out
     }
 }
 
-/// Puts the symbol of `mark`, if it has one, in front of `text`.
-fn marked(mark: Mark, text: &str) -> String {
-    format!("{} {text}", mark.symbol()).trim_start().to_owned()
+/// Renders a check and its labelled lines. A command is not wrapped, so that the reader can copy it.
+fn entry_text(entry: &Entry) -> String {
+    let mut out = wrap(&entry.mark.before(&entry.text), 0, 2);
+    for (label, text) in &entry.lines {
+        let indent = " ".repeat(LINE_INDENT);
+        let start = format!("    {:1$}", label.name(), LINE_INDENT - 4);
+        let options = Options::new(WIDTH)
+            .initial_indent(&start)
+            .subsequent_indent(&indent)
+            .break_words(false);
+        out += &match label {
+            Label::Repeat => format!("{start}{text}\n"),
+            _ => wrapped_lines(text, options).join("\n") + "\n",
+        };
+    }
+    out
 }
 
 /// Renders a section after an empty line. A section without visible blocks takes no space.
@@ -108,13 +139,9 @@ fn block_text(block: &Block, verbosity: Verbosity) -> String {
     }
 }
 
-/// Renders an entry of a list. The command is not wrapped, so that the reader can copy it.
 fn item_text(item: &Item) -> String {
-    let mut out = wrap(&marked(item.mark, &item.text), 2, 4);
+    let mut out = wrap(&item.mark.before(&item.text), 2, 4);
     out.extend(item.details.iter().map(|detail| wrap(detail, 6, 8)));
-    if let Some(command) = &item.command {
-        out += &format!("        repeat it: {command}\n");
-    }
     out
 }
 
@@ -149,7 +176,21 @@ fn table(table: &Table) -> String {
             _ => parts.push(vec![row_names, column]),
         }
     }
-    parts.iter().map(|part| side_by_side(part)).join("\n")
+    let texts = parts
+        .iter()
+        .map(|part| heading(&table.numbers_heading, part) + &side_by_side(part));
+    texts.collect_vec().join("\n")
+}
+
+/// Returns the line with a `title` above the first column of numbers; nothing if the title is empty.
+fn heading(title: &str, columns: &[&WrappedColumn]) -> String {
+    if title.is_empty() {
+        return String::new();
+    }
+    let names = columns.iter().take_while(|column| !column.is_number);
+    let indent: usize = names.map(|column| column.width + GAP.len()).sum();
+    let indent = indent.min(WIDTH.saturating_sub(display_width(title)));
+    wrap(title, indent, indent)
 }
 
 /// Returns whether the columns fit into [`WIDTH`], with two spaces between them.
@@ -181,7 +222,7 @@ impl WrappedColumn {
         let mut rows = column
             .cells
             .iter()
-            .map(|cell| lines(&cell.text))
+            .map(|cell| lines(&cell.marked_text()))
             .collect_vec();
 
         let header_width = (widest(&rows)..WIDTH)

@@ -10,7 +10,7 @@ mod region;
 use std::collections::BTreeMap;
 
 use isrlab_runner::estimates::Interval;
-use isrlab_runner::{CellResult, CheckId, HEADLINES, Results, Statistic};
+use isrlab_runner::{CellResult, CheckId, MAIN_METRICS, Results, Statistic};
 use isrlab_sim::summary::MetricId;
 use itertools::Itertools;
 pub(crate) use quantity::{LOG_SCALE, Quantity};
@@ -66,7 +66,7 @@ impl Estimate {
     /// Formats the estimate as `6.2 ± 1.2`, or as `0.4 (0 to 1.1)` if the interval is not symmetric.
     /// Without a value it returns a dash.
     pub(crate) fn text(self, metric: Statistic) -> String {
-        let format = |value| wording::value(metric, value);
+        let format = |value| wording::measured(metric, value);
         let Some(value) = self.value else {
             return "–".into();
         };
@@ -196,34 +196,37 @@ impl<'a> Grid<'a> {
         metrics
     }
 
-    /// Returns the metrics of [`HEADLINES`], without the harms that no cell has.
-    /// If the runs used a limited resource or were throttled, the time to recover comes first. But it would also
-    /// span the time between several periods out of sync, so the removals then take its place.
+    /// Returns the metrics of [`MAIN_METRICS`], without the harms that no cell has.
+    /// The [time to resync](Self::time_to_resync) comes first.
     fn serious_metrics(&self) -> Vec<Statistic> {
-        let cells = &self.results.cells;
-        let is_positive = |metric: MetricId| {
-            cells
-                .iter()
-                .any(|cell| cell.metric(metric).max() > Some(0.0))
-        };
-
-        let mut metrics = Vec::new();
-        if is_positive(MetricId::UtilisationPercentMax) || is_positive(MetricId::ThrottledMaxMs) {
-            let has_several_periods = cells
-                .iter()
-                .any(|cell| cell.metric(MetricId::OutOfSyncPeriods).max() > Some(1.0));
-            let first = if has_several_periods && is_positive(MetricId::IsrFlaps) {
-                MetricId::IsrShrinks
-            } else {
-                MetricId::RecoveryMs
-            };
-            metrics.push(Statistic::from(first));
-        }
-        let rows = HEADLINES
+        let rows = MAIN_METRICS
             .iter()
             .filter(|row| row.harm.is_none() || self.has_check(CheckId::Harm(row.metric)));
-        metrics.extend(rows.map(|row| Statistic::from(row.metric)));
-        metrics
+        let metrics = rows.map(|row| Statistic::from(row.metric));
+        self.time_to_resync().into_iter().chain(metrics).collect()
+    }
+
+    /// Returns the metric that says how long replicas had to copy, if a limited resource or a throttle slowed them.
+    ///
+    /// That time would also span the time between several periods out of sync, so the removals then take its place.
+    pub(crate) fn time_to_resync(&self) -> Option<Statistic> {
+        let exceeds = |metric: MetricId, limit: f64| {
+            let mut cells = self.results.cells.iter();
+            cells.any(|cell| cell.metric(metric).max() > Some(limit))
+        };
+        if !exceeds(MetricId::UtilisationPercentMax, 0.0) && !exceeds(MetricId::ThrottledMaxMs, 0.0)
+        {
+            return None;
+        }
+
+        let is_flapping =
+            exceeds(MetricId::OutOfSyncPeriods, 1.0) && exceeds(MetricId::IsrFlaps, 0.0);
+        let metric = if is_flapping {
+            MetricId::IsrShrinks
+        } else {
+            MetricId::RecoveryMs
+        };
+        Some(metric.into())
     }
 
     /// Whether any cell has a result for this check.

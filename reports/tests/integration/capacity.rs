@@ -57,11 +57,11 @@ fn metric(report: &Report, name: &str) -> Option<f64> {
 fn a_move_that_fills_a_card_names_it_and_the_other_topic() {
     let report = replay(&[]);
     let document = &report.document;
-    assert_eq!(document.verdict.mark, Mark::Warning);
+    assert_eq!(crate::lag::mark(document), Mark::Warning);
     let parts = [
-        "network of broker",
-        "was full for 2",
-        "out of sync for 2",
+        "network of broker 1 was full",
+        "network full 2",
+        "time to resync 2",
         "writes to live waited",
     ];
     assert_has(&document.verbose_text(), &parts);
@@ -166,8 +166,8 @@ fn only_machines_without_limits_get_a_warning() {
         assert!(metric(&report, "catch_up_bytes_max").unwrap() > 6e9);
         report.document.verbose_text()
     };
-    assert_has(&text(""), &["Warning:", "network.bandwidth"]);
-    assert!(!text("[machine]\nnetwork.bandwidth = '10Gbit/s'").contains("Warning:"));
+    assert_has(&text(""), &["have no limits here", "network.bandwidth"]);
+    assert!(!text("[machine]\nnetwork.bandwidth = '10Gbit/s'").contains("[machine]"));
 }
 
 #[test]
@@ -182,9 +182,9 @@ fn a_sweep_over_a_throttle_shows_recovery_against_latency() {
         &[
             "(recovery_ms",
             "Some runs have no value",
-            "(produce_wait_ms_max",
-            "behind",
-            "in 2 combinations",
+            "(unavailable_ms_max",
+            "(catch_up_bytes_last",
+            "1 MB/s ! 58.4 MB ! 37.6 MB 3 MB/s ! 0 B ! 0 B",
         ],
     );
     assert_has(&report.read("heat-map-recovery_ms.svg"), &["no value"]);
@@ -232,7 +232,7 @@ fn an_overload_is_named_with_both_rates() {
 }
 
 #[test]
-fn the_verdict_says_whether_a_backfill_caught_up() {
+fn the_result_says_whether_a_backfill_caught_up() {
     let text = |start: &str| {
         let consumer = format!(
             "consumer = [{{ name = 'c', start = '{start}', auto.offset.reset = 'earliest' }}]"
@@ -240,7 +240,7 @@ fn the_verdict_says_whether_a_backfill_caught_up() {
         replay_text(&small(&consumer)).document.verbose_text()
     };
     assert_has(&text("1s"), &["consumers caught up after 1"]);
-    assert_has(&text("25s"), &["consumer had not caught up at the end"]);
+    assert_has(&text("25s"), &["! a consumer was behind for"]);
 }
 
 #[test]
@@ -268,7 +268,7 @@ fn rare_samples_of_partitions_leave_the_utilisation_detailed() {
 }
 
 #[test]
-fn the_verdict_counts_skipped_partitions() {
+fn the_result_counts_skipped_partitions() {
     let scenario =
         small("fault = [{ name = 'f', kind = 'reassignment', at = '5s', remove = 1, add = 3 }]");
     let report = replay_text(&scenario.replace("[1, 2]", "[[1, 2], [1, 3], [2, 3]]"));

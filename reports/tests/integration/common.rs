@@ -205,7 +205,7 @@ fn run_by(plan: &Plan, run: &(dyn Fn(&Cell, u64, &mut dyn Observer) -> Run + Syn
         document: if is_replay {
             document::replay(&results, &details, &figures, None)
         } else {
-            document::sweep(&results, &figures, None)
+            document::sweep(&results, &Details::default(), &figures, None)
         },
         figures,
         results,

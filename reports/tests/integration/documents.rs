@@ -23,13 +23,13 @@ fn the_library_scenario_reads_as_recorded() {
 }
 
 #[test]
-fn the_page_explains_the_scenario_before_its_results() {
+fn the_page_explains_the_scenario_after_its_results() {
     let about = "about = 'The *old* rule is `pre-4485`.'";
     let text = about.to_owned() + &crate::common::DEMO.replace("30s", "1s");
     let plan = crate::common::plan_of(&text, "demo", &["pre-4485"], 1);
     let page = run(&plan).document.page();
-    let (top, _) = page.split_once("id=\"results\"").unwrap();
-    assert!(top.contains("The <em>old</em> rule is <code>pre-4485</code>."));
+    let (_, rest) = page.split_once("id=\"results\"").unwrap();
+    assert!(rest.contains("The <em>old</em> rule is <code>pre-4485</code>."));
 }
 
 #[test]
@@ -46,7 +46,9 @@ fn a_scenario_about_lags_begins_with_lags() {
     for (name, formula) in [("kafka-14112", "corrected-14112"), ("kip-1226", "kip-1226")] {
         let text = run(&library(name)).document.text();
         let answer = format!("recommended formula is {formula}");
-        assert_has(text.split("\n\n").nth(2).unwrap(), &[&answer]);
+        let paragraph = |index| text.split("\n\n").nth(index).unwrap();
+        assert_has(paragraph(2), &["reported lag", formula]);
+        assert_has(paragraph(3), &[&answer]);
         assert!(!text.contains("ISR") && !text.contains('%'), "{text}");
     }
 }
@@ -54,11 +56,9 @@ fn a_scenario_about_lags_begins_with_lags() {
 #[test]
 fn a_scenario_about_timestamps_begins_with_its_records() {
     let (text, units) = (text("kafka-3026"), text("timestamps-units"));
-    assert_has(
-        text.split("\n\n").nth(2).unwrap(),
-        &["CreateTime with no limit"],
-    );
-    assert_has(&text, &["create-time fast-2 30 s ahead 0 60 0"]);
+    let paragraph = |index| text.split("\n\n").nth(index).unwrap();
+    assert_has(paragraph(2), &["create-time fast-2 30 s ahead 0 60 0"]);
+    assert_has(paragraph(3), &["CreateTime with no limit"]);
     assert_has(&units, &["50.7 million years ahead", "(nanoseconds?)"]);
 }
 

@@ -28,10 +28,15 @@ fn replay(until: &str, readers: &str) -> Document {
     replay_under(&scenario(until, readers), &["kafka-4.4"], 1)
 }
 
+/// Returns the mark of the worst check.
+pub(crate) fn mark(document: &Document) -> Mark {
+    document.verdict.as_ref().unwrap().outcome.into()
+}
+
 #[track_caller]
 fn assert_reads(document: &Document, status: Mark, parts: &[&str]) {
     let text = document.verbose_text();
-    assert_eq!(document.verdict.mark, status, "{text}");
+    assert_eq!(mark(document), status, "{text}");
     assert!(
         text.lines()
             .all(|line| line.chars().count() <= 100 || line.starts_with("  isrlab ")),
@@ -70,10 +75,10 @@ fn a_healthy_mirror_is_green_and_its_lags_precede_the_results() {
 
 #[test]
 fn the_scenarios_of_the_tickets_pass_with_other_seeds() {
-    for (name, mark) in [("kafka-14112", Mark::Warning), ("kip-1226", Mark::Ok)] {
+    for name in ["kafka-14112", "kip-1226"] {
         let mut plan = library(name);
         plan.seeds.count = 3;
-        assert_reads(&run(&plan).document, mark, &["details show seed"]);
+        assert_reads(&run(&plan).document, Mark::Ok, &["details show seed"]);
     }
 }
 
@@ -144,7 +149,6 @@ fn a_slow_group_falls_behind() {
     assert_reads(&document, Mark::Warning, &parts);
     assert!(!document.verbose_text().contains("wrong"));
     assert_has(&document.verbose_text(), &["follows the formula kip-1226"]);
-    assert!(!document.verdict.headline.contains("peaked"));
 }
 
 #[test]
@@ -195,7 +199,7 @@ fn an_empty_backlog_is_a_warning_if_records_were_skipped() {
 #[test]
 fn a_lag_that_misses_a_failed_write_is_wrong() {
     let report = run(&library("share-lag-failed-writes"));
-    assert_reads(&report.document, Mark::Warning, &["reported lag was wrong"]);
+    assert_reads(&report.document, Mark::Ok, &["reported lag was wrong"]);
     assert_eq!(
         judged(&report.document, "kip-1226")[1],
         "rose, unlike the backlog"
@@ -214,27 +218,31 @@ fn a_failed_task_is_a_warning_that_names_the_error() {
 }
 
 #[test]
-fn duplicated_and_skipped_records_are_warnings() {
+fn duplicated_and_skipped_records_are_warnings_unless_expected() {
     for (text, part) in [
         (
             include_str!("../../../scenarios/tests/cases/lag/mirror-crash.toml"),
-            "! The mirror copied some records twice: 300",
+            "! mirroring copied 300 records twice",
         ),
         (
             include_str!("../../../scenarios/tests/cases/lag/delete-ignored-mirror.toml"),
-            "skipped records: 100",
+            "! mirroring skipped 100 records",
         ),
     ] {
+        // The expectations cover the harm.
+        assert_reads(&replay_under(text, &["kafka-4.4"], 1), Mark::Ok, &[]);
+
+        let (text, _) = text.split_once("[[expect]]").unwrap();
         let document = replay_under(text, &["kafka-4.4"], 1);
         assert_reads(&document, Mark::Warning, &[part]);
-        assert!(!document.verdict.headline.contains("written twice"));
+        assert!(!document.text().contains("producers wrote"));
     }
 }
 
 #[test]
-fn trouble_in_the_cluster_precedes_the_backlog() {
+fn trouble_in_the_cluster_is_a_warning_beside_the_backlog() {
     let fault = "[[fault]]\nname = 'gc'\nkind = 'pause'\nbroker = 1\nat = '5s'\nfor = '3s'";
-    let parts = ["! Records waited for up to", "share group crew"];
+    let parts = ["! a partition had an outage of 2.9", "share group crew"];
     assert_reads(
         &replay("1h", &format!("{GROUP}{fault}")),
         Mark::Warning,
@@ -268,7 +276,10 @@ fn partitions_with_records_and_without_a_reader_are_named() {
         "replicas = [1]\npartitions = 3",
         1,
     );
-    let parts = ["have no mirror", "omit 133 records in jobs-1, jobs-2"];
+    let parts = [
+        "! 133 records had no mirror",
+        "omit 133 records in jobs-1, jobs-2",
+    ];
     assert_reads(
         &replay_under(&text, &["kafka-4.4"], 1),
         Mark::Warning,
@@ -287,7 +298,7 @@ fn records_before_the_first_offset_of_a_new_group_are_not_a_warning() {
 #[test]
 fn a_group_that_had_a_large_backlog_has_caught_up() {
     let group = format!("{GROUP}start = '10s'\n'share.auto.offset.reset' = 'earliest'");
-    let parts = ["peaked at 100", "caught up at"];
+    let parts = ["peak group backlog 100", "caught up at"];
     assert_reads(&replay("1h", &group), Mark::Ok, &parts);
 }
 
@@ -307,15 +318,11 @@ fn with_clock(offset: &str) -> String {
 fn stored_timestamps_far_from_the_true_time_are_a_warning() {
     for (offset, status, part) in [
         ("1h", Mark::Ok, "1 h ahead"),
-        ("2h", Mark::Warning, "ahead by up to 2 h"),
+        ("2h", Mark::Warning, "ahead by 2 h"),
         ("-30000d", Mark::Warning, "years behind"),
     ] {
         let document = replay_under(&with_clock(offset), &["kafka-3.6"], 1);
         assert_reads(&document, status, &[part]);
-        assert!(
-            !document.verdict.headline.contains("out of order"),
-            "{offset}"
-        );
     }
 }
 
@@ -329,11 +336,12 @@ fn a_sweep_leads_with_backlog_and_throughput() {
         &scenario("1h", MIRROR),
         "mirror.copy.target.latency=10ms,100ms",
     );
-    let parts = ["(mirror_backlog_", "(mirror_throughput_per_s"];
+    let parts = ["peak mirror mirrored mirror.copy.target.latency backlog per s"];
     assert_reads(&document, Mark::Ok, &parts);
     let text = document.verbose_text();
+    let (table, _) = text.split_once("All checks").unwrap();
     assert!(
-        !text.contains("(isr_") && !text.contains("proposed-14112"),
+        !table.contains("ISR") && !text.contains("proposed-14112"),
         "{text}"
     );
 }
@@ -356,7 +364,7 @@ fn a_sweep_is_not_green_if_a_reader_or_a_timestamp_has_a_problem() {
         (
             scenario("1h", &format!("{MIRROR}source.partition = 0")),
             "topic.jobs.partitions=1,3",
-            "have no mirror",
+            "had no mirror",
         ),
         (
             scenario("1h", &format!("{GROUP}{SLOW}")),
@@ -371,12 +379,12 @@ fn a_sweep_is_not_green_if_a_reader_or_a_timestamp_has_a_problem() {
         (
             scenario("1h", ""),
             "producer.p.clock.offset=1s,2h",
-            "rejected",
+            "records failed",
         ),
         (
             with_clock("1s"),
             "producer.p.clock.offset=1s,-2h",
-            "timestamps were behind",
+            "timestamp was behind",
         ),
     ] {
         assert_reads(
@@ -464,7 +472,7 @@ fn a_crash_raises_the_lag_although_nothing_is_produced() {
     );
     let text = text + "[[fault]]\nname = 'kill'\nkind = 'mirror-crash'\nat = '12s'";
     let document = replay_under(&text, &["kafka-4.4"], 1);
-    assert_reads(&document, Mark::Warning, &["records twice: 20"]);
+    assert_reads(&document, Mark::Warning, &["copied 20 records twice"]);
     assert_eq!(
         judged(&document, "corrected-14112")[1],
         "rose, as did the backlog"
@@ -483,6 +491,6 @@ fn a_mirror_starts_at_the_end_only_from_kafka_3_7() {
     assert_reads(
         &replay_under(&text, &["kafka-3.7"], 1),
         Mark::Warning,
-        &["skipped records: 40"],
+        &["skipped 40 records"],
     );
 }

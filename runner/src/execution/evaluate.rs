@@ -5,17 +5,21 @@
 
 use isrlab_protocol::formula::LagInput;
 use isrlab_protocol::properties::Property;
-use isrlab_scenarios::ExpectationObserver;
+use isrlab_scenarios::{Expectation, ExpectationObserver};
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::event::{Cause, Evaluation};
 use isrlab_sim::history;
+use isrlab_sim::spec::invariant::Invariant;
+use isrlab_sim::summary::metric::OverSeeds;
 use isrlab_sim::summary::{
     FormulaViolation, InvariantResult, LimitKind, MetricId, ReadAt, RunSummary,
 };
 use itertools::Itertools;
 
+use crate::verdicts::harm::value;
 use crate::{
-    Cell, Check, CheckId, CheckKind, Fact, HEADLINES, InvariantFacts, Policy, Status, Violation,
+    Cell, Check, CheckId, CheckKind, Fact, InvariantFacts, MAIN_METRICS, MainMetric, Policy,
+    Status, Violation,
 };
 
 const SECOND_NS: u64 = 1_000_000_000;
@@ -45,6 +49,7 @@ pub(crate) fn checks(
         }
         checks.push(Check {
             margins: verdict.margins,
+            measurement: verdict.measurement.map(Box::new),
             ..Check::of_expectation(scenario, expectation, verdict.status, verdict.evidence)
         });
     }
@@ -72,7 +77,17 @@ pub(crate) fn checks(
         ));
     }
 
-    checks.extend(harms(cell, summary).map(|id| Check::new(id, Status::Allowed, "")));
+    for row in MAIN_METRICS {
+        if !row.is_harm_in(&cell.spec, summary) {
+            continue;
+        }
+        let mut check = Check::new(CheckId::Harm(row.metric), Status::Allowed, "");
+        if row.warning.is_some() && !is_covered(row, cell, summary, &checks) {
+            check.kind = CheckKind::UncoveredHarm;
+        }
+        checks.push(check);
+    }
+    checks.extend(other_harms(cell, summary).map(|fact| Check::new(fact, Status::Allowed, "")));
     checks
 }
 
@@ -288,16 +303,60 @@ fn invariant(cell: &Cell, summary: &RunSummary, result: &InvariantResult) -> Che
     }
 }
 
-/// Returns each harm of the run in [`HEADLINES`], and then those that no metric shows.
-fn harms(cell: &Cell, summary: &RunSummary) -> impl Iterator<Item = CheckId> {
-    let value = |id: MetricId| Some(id.metric().value(summary)?.as_f64());
-    let spec = &cell.spec;
+/// Whether one of the tested `checks` judges the harm of a row, so that it needs no warning.
+fn is_covered(row: &MainMetric, cell: &Cell, summary: &RunSummary, checks: &[Check]) -> bool {
+    let mut violations = summary.history.violations.iter();
+    if violations.any(|violation| row.is_violation_of(violation.property)) {
+        return true;
+    }
 
-    let by_metric = HEADLINES.iter().filter_map(move |headline| {
-        let harm = headline.harm.as_ref()?;
-        harm.is_in(spec, summary)
-            .then_some(CheckId::Harm(headline.metric))
-    });
+    let tested = checks
+        .iter()
+        .filter(|check| check.status != Status::NotTested);
+    let is_tested = |invariant: &&Invariant| {
+        let id = CheckId::Invariant(invariant.name.clone());
+        tested.clone().any(|check| check.id == id)
+    };
+    let mut invariants = cell.spec.invariants.iter().filter(is_tested);
+    if row.is_outage() && invariants.any(Invariant::reads_outages) {
+        return true;
+    }
+
+    let indexes = tested.filter_map(|check| check.id.expectation());
+    let expectations = indexes.map(|index| &cell.scenario.expectations()[index]);
+    let expectations = expectations.collect_vec();
+    row.measured_by()
+        .any(|metric| is_read_in_full(metric, &expectations, summary))
+}
+
+/// Whether a metric is above 0, and the `expectations` read all of its value.
+///
+/// An expectation with `of` reads only one producer or topic. Such parts must add up to the value of the cluster.
+fn is_read_in_full(metric: MetricId, expectations: &[&Expectation], summary: &RunSummary) -> bool {
+    let reads_metric = |expectation: &&&Expectation| {
+        let metrics = expectation.metrics();
+        metrics.iter().any(|read| read.id == metric)
+    };
+    let parts = expectations
+        .iter()
+        .filter(reads_metric)
+        .unique_by(|expectation| expectation.subject())
+        .map(|expectation| match expectation.subset() {
+            Some(subset) => value(metric, &summary.select(subset)),
+            None => value(metric, summary),
+        });
+
+    let read = match metric.metric().over_seeds {
+        OverSeeds::Max => parts.fold(0.0, f64::max),
+        OverSeeds::Mean => parts.sum(),
+    };
+    read > 0.0 && read >= value(metric, summary)
+}
+
+/// Returns the harms of the run that no metric shows.
+fn other_harms(cell: &Cell, summary: &RunSummary) -> impl Iterator<Item = Fact> {
+    let spec = &cell.spec;
+    let caught_up = MetricId::ConsumerCaughtUpMs.metric().value(summary);
 
     // A consumer backfills if it starts late, or if its topic starts with records.
     let has_backfill = spec.application_consumers().iter().any(|consumer| {
@@ -319,21 +378,16 @@ fn harms(cell: &Cell, summary: &RunSummary) -> impl Iterator<Item = CheckId> {
                 .iter()
                 .any(|operation| operation.finished.is_none()),
         ),
-        (
-            Fact::ConsumerBehind,
-            has_backfill && value(MetricId::ConsumerCaughtUpMs).is_none(),
-        ),
+        (Fact::ConsumerBehind, has_backfill && caught_up.is_none()),
         (
             Fact::WrongShareLag,
             matches!(exact, Some(Evaluation::NotPromised(_))),
         ),
     ];
 
-    by_metric.chain(
-        others
-            .into_iter()
-            .filter_map(|(fact, is_true)| is_true.then_some(fact.into())),
-    )
+    others
+        .into_iter()
+        .filter_map(|(fact, is_true)| is_true.then_some(fact))
 }
 
 /// Whether more than one second of the load is waiting at the end.

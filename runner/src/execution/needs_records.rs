@@ -11,13 +11,12 @@ use crate::{Cell, Check, CheckId, Status};
 pub(crate) fn skip_limits(cell: &Cell, summary: &RunSummary, checks: &mut [Check]) {
     for check in checks {
         if check.status == Status::Held && limits_untouched_waits(cell, summary, &check.id) {
-            check.status = Status::NotTested;
+            check.skip(
+                "no record met a fault: none was offered or waited in an affected partition while a fault was active",
+            );
             check.lacks_records = true;
-            check.margins.clear();
-            check.evidence = "no record met a fault: none was offered or waited in an affected \
-                partition while a fault was active. To meet one, let the load run during the fault, \
-                with partition = \"round-robin\" or a higher rate"
-                .into();
+            check.advice =
+                "a load that runs during the fault, with partition = \"round-robin\" or a higher rate".into();
             if let CheckId::Expectation(index) = check.id
                 && let Some(subject) = cell.scenario.expectations()[index].subject()
             {
@@ -70,6 +69,7 @@ pub(crate) fn unused_producers(cell: &Cell, summary: &RunSummary) -> Vec<Check> 
         };
         checks.push(Check {
             lacks_records: true,
+            advice: format!("--allow producer.{} to accept that", table.name),
             ..Check::not_tested(CheckId::Setting(format!("producer.{}", table.name)), reason)
         });
     }

@@ -158,12 +158,12 @@ impl RunRecord {
             if violates.as_ref().is_some_and(|name| name != "nothing") {
                 // An untested probe does not affect the outcome, even with `--strict`.
                 check.kind = CheckKind::Probe;
-                skip(check, "no build has to violate a property");
+                check.skip("no build has to violate a property");
             } else if is_unobserved {
-                skip(check, NOT_OBSERVED);
+                check.skip(NOT_OBSERVED);
             } else if ideal_fails_too && !record.breaks_limit(expectation) {
                 let reason = "it requires a problem or an exact count, which no build has to show";
-                skip(check, &format!("{reason}; {}", check.evidence));
+                check.skip(format!("{reason}; {}", check.evidence));
             }
         }
 
@@ -202,11 +202,6 @@ fn is_observed(metric: &Metric) -> bool {
     metric.on_real_brokers != OnRealBrokers::Unobserved
 }
 
-fn skip(check: &mut Check, reason: &str) {
-    check.status = Status::NotTested;
-    check.evidence = reason.to_owned();
-}
-
 /// Reduces a built-in check to the part that was observed. Returns whether any part remains.
 fn keep_observed(check: &mut Check) -> bool {
     // In a simulation, `unknown` rules out the known causes. Real brokers do not show most of those.
@@ -216,13 +211,13 @@ fn keep_observed(check: &mut Check) -> bool {
         CheckKind::Settling if check.status == Status::Held => return false,
         CheckKind::Settling => check.evidence.insert_str(0, "in the simulation, "),
         CheckKind::SelfCheck => return check.violation.is_some(),
-        CheckKind::Harm => {
+        CheckKind::Harm | CheckKind::UncoveredHarm => {
             return matches!(check.id, CheckId::Harm(id) if is_observed(id.metric()));
         }
         // This also fails a violation that the scenario expects.
         CheckKind::Guarantee if check.violation.is_some() => check.status = Status::Violated,
         CheckKind::Guarantee if !PROPERTIES.iter().any(|&property| check.is(property)) => {
-            skip(check, NOT_OBSERVED)
+            check.skip(NOT_OBSERVED)
         }
         _ => {}
     }

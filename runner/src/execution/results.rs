@@ -10,11 +10,11 @@ use isrlab_scenarios::{COUNTEREXAMPLE_MARK, Expectation};
 use serde::{Serialize, Serializer};
 use serde_json::json;
 
-use crate::execution::estimates::Moments;
+use crate::execution::estimates::{Moments, Quantiles};
 use crate::execution::fuzz_results::Search;
 use crate::execution::parts::Reader;
 use crate::{
-    Check, CheckId, CheckKind, CheckTotal, Comparison, Fact, HEADLINES, Outcome, Parts, Plan,
+    Check, CheckId, CheckKind, CheckTotal, Comparison, Fact, MAIN_METRICS, Outcome, Parts, Plan,
     RunError, RunRecord, Statistic, Status, Strictness,
 };
 
@@ -74,6 +74,9 @@ pub struct CellResult {
     /// Each metric that has a value in some run, and each share of runs. A search has none.
     #[serde(serialize_with = "serialize_metrics")]
     metrics: BTreeMap<Statistic, Moments>,
+    /// The values of each metric, for its median. Only a plan with one cell keeps them, because they take much memory.
+    #[serde(skip)]
+    quantiles: BTreeMap<Statistic, Quantiles>,
     /// The severity of the worst run. A search has none.
     #[serde(skip)]
     worst_severity: Option<Severity>,
@@ -85,17 +88,17 @@ struct Severity {
     /// The outcome of a failed or unfinished run, and otherwise `Passed`.
     outcome: Outcome,
     failed_checks: usize,
-    /// The value of each metric of [`HEADLINES`]; 0 for a harm that the run did not have.
-    headline_values: Vec<f64>,
+    /// The value of each metric of [`MAIN_METRICS`]; 0 for a harm that the run did not have.
+    main_values: Vec<f64>,
 }
 
 impl Severity {
     fn of(record: &RunRecord, outcome: Outcome, strictness: Strictness) -> Self {
         let checks = &record.checks;
-        let headline_values = HEADLINES.iter().map(|headline| {
-            let is_its_harm = |check: &Check| check.is(CheckId::Harm(headline.metric));
-            if headline.harm.is_none() || checks.iter().any(is_its_harm) {
-                record.value(headline.metric).unwrap_or(0.0)
+        let main_values = MAIN_METRICS.iter().map(|row| {
+            let is_its_harm = |check: &Check| check.is(CheckId::Harm(row.metric));
+            if row.harm.is_none() || checks.iter().any(is_its_harm) {
+                record.value(row.metric).unwrap_or(0.0)
             } else {
                 0.0
             }
@@ -120,7 +123,7 @@ impl Severity {
         Severity {
             outcome,
             failed_checks: failed.count(),
-            headline_values: headline_values.collect(),
+            main_values: main_values.collect(),
         }
     }
 }
@@ -156,8 +159,15 @@ impl CellResult {
             .unwrap_or_default()
     }
 
+    /// Returns the median of a metric; `None` if no run has a value, or if the plan has several cells.
+    pub fn median(&self, metric: Statistic) -> Option<f64> {
+        self.quantiles.get(&metric)?.at(0.5)
+    }
+
     /// Adds a run to the counts and the statistics, and stores its seed if it is the worst so far.
-    fn add(&mut self, record: &RunRecord, strictness: Strictness) {
+    fn add(&mut self, record: &RunRecord, plan: &Plan) {
+        let strictness = plan.strictness();
+        let keeps_quantiles = plan.cells() == 1;
         let outcome = record.outcome(strictness);
         self.cell = record.cell;
         self.runs += 1;
@@ -166,6 +176,9 @@ impl CellResult {
         }
         for (metric, value) in record.values() {
             self.metrics.entry(metric).or_default().add(value);
+            if keeps_quantiles {
+                self.quantiles.entry(metric).or_default().add(value);
+            }
         }
 
         let severity = Some(Severity::of(record, outcome, strictness));
@@ -182,7 +195,7 @@ impl Results {
     /// The simulator does not check most properties of the models. Instead, the scenario expects the model's states,
     /// and one expectation names the violation after [`COUNTEREXAMPLE_MARK`]. So the run shows the violation if all
     /// of them hold.
-    pub fn model_violation(&self) -> Option<(&str, &str)> {
+    fn model_violation(&self) -> Option<(&str, &str)> {
         self.cells.iter().find_map(|cell| {
             let mut checks = self
                 .of_kind(CheckKind::Expectation)
@@ -207,8 +220,18 @@ impl Results {
 
         results.use_seeds_of_failures();
 
-        let untested = results.untested(results.unchecked(), no_run_uses);
-        Ok(results.finish(Some(plan.runs()), untested))
+        let mut checks = results.untested(results.unchecked(), no_run_uses);
+        if let Some((profile, violation)) = results.model_violation() {
+            checks.push(Check {
+                name: format!(
+                    "the run repeats a model's counterexample under {profile}: {violation}"
+                ),
+                ..Check::new(Fact::RepeatsCounterexample, Status::Allowed, "")
+            });
+        }
+        Ok(results
+            .finish(Some(plan.runs()), checks)
+            .with_advice_to_resume())
     }
 
     /// Sets the worst seed of each failed cell to the seed that its most serious failure quotes.
@@ -240,7 +263,7 @@ impl Results {
             if record.cell != cell.cell {
                 results.add_cell(std::mem::take(&mut cell), std::mem::take(&mut totals));
             }
-            cell.add(&record, plan.strictness());
+            cell.add(&record, plan);
             let as_failed = record.as_failed();
             results.not_validated.extend(record.not_validated);
             results.not_simulated.extend(record.not_simulated);
@@ -351,11 +374,13 @@ impl Results {
             return checks;
         }
 
-        let evidence = format!(
-            "{} of {} not tested, because this command changes the scenario",
-            checks.len(),
-            self.plan.scenario.expectations().len()
-        );
+        let all = self.plan.scenario.expectations().len();
+        let dropped = match checks.len() {
+            number if number == all => "its expectations".to_owned(),
+            number => format!("{number} of its {all} expectations"),
+        };
+        let evidence =
+            format!("this command changes the built-in scenario, and so drops {dropped}");
         vec![Check::not_tested(Fact::DroppedExpectations, evidence)]
     }
 
@@ -382,6 +407,7 @@ impl Results {
             let mut check = Check {
                 name: unused.label(),
                 place: unused.place,
+                advice: format!("--allow {} to accept that", unused.name),
                 ..Check::not_tested(CheckId::Setting(unused.name.clone()), unused.reason)
             };
             gate.apply(&mut check);
@@ -440,6 +466,18 @@ impl Results {
     /// Whether every run of the plan has finished.
     pub fn is_complete(&self) -> bool {
         self.runs_finished == self.plan.runs() as u64
+    }
+
+    /// Adds the advice to repeat an interrupted command. Only simulated runs are saved for that.
+    pub(crate) fn with_advice_to_resume(mut self) -> Self {
+        for total in &mut self.checks {
+            if total.check.is(Fact::MissingRuns) && total.cell.is_none() {
+                total.check.advice =
+                    "the same command again. It continues with the missing runs, unless it has --no-files"
+                        .to_owned();
+            }
+        }
+        self
     }
 
     /// Returns the worst outcome of all checks, which decides the exit code.

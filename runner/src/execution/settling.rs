@@ -34,13 +34,17 @@ pub(crate) fn check(cell: &Cell, summary: &RunSummary, checks: &[Check]) -> Chec
         return Check::new(Fact::LongEnough, Status::Held, evidence);
     }
 
+    let mut advice = "open.ended = true in the scenario if it should end this way".to_owned();
     if rising.is_some() || can_longer_run_help(cell, summary) {
         let seconds = suggested_end(cell, summary).as_millis().div_ceil(1_000);
-        text += &format!("; try --duration {seconds}s");
+        advice = format!("--duration {seconds}s (or {advice})");
     } else if let Some(id) = missing_broker(reason, summary) {
         text += &format!("; broker {id} never returns");
     }
-    Check::not_tested(Fact::LongEnough, text)
+    Check {
+        advice,
+        ..Check::not_tested(Fact::LongEnough, text)
+    }
 }
 
 /// Returns the id of a broker that never returns, and that has a replica of the reason's partition.
@@ -177,7 +181,8 @@ fn describe(reason: &CutShort, cell: &Cell) -> String {
     let name = |partition: &PartitionIndex| &cell.layout.partitions[*partition];
     let late = |at: &SimTime| {
         let seconds = at.as_millis() as f64 / 1e3;
-        format!("at {seconds:.3} s, after the load had ended")
+        let end_s = cell.spec.duration.as_millis() as f64 / 1e3;
+        format!("at {seconds:.3} s, after the load had ended at {end_s} s")
     };
 
     match reason {

@@ -521,25 +521,29 @@ impl Results {
 
     fn explain_cells(&mut self, experimenter: &mut Experimenter<'_>) -> Result<(), RunError> {
         let plan = &self.plan;
-        let mut failed_by_cell: BTreeMap<usize, Vec<&mut CheckTotal>> = BTreeMap::new();
+        let failed = self.checks.iter().filter(|total| needs_explanation(total));
         let mut seen = Vec::new();
         let mut quoted_cells = Vec::new();
-        for total in &mut self.checks {
-            let Some(cell) = total.cell.filter(|_| needs_explanation(total)) else {
-                continue;
-            };
-            let finding = Finding::shown_by(&total.check);
-            if !seen.contains(&finding) {
-                seen.push(finding);
-                quoted_cells.push(cell);
+        for total in failed.clone() {
+            let key = total.check.key();
+            if !seen.contains(&key) {
+                seen.push(key);
+                let same = failed.clone().filter(|other| other.check.key() == key);
+                quoted_cells.extend(CheckTotal::quoted(same).and_then(|quoted| quoted.cell));
             }
-            failed_by_cell.entry(cell).or_default().push(total);
+        }
+
+        let mut failed_by_cell: BTreeMap<usize, Vec<&mut CheckTotal>> = BTreeMap::new();
+        for total in &mut self.checks {
+            if let Some(cell) = total.cell.filter(|_| needs_explanation(total)) {
+                failed_by_cell.entry(cell).or_default().push(total);
+            }
         }
 
         let quoted_first = failed_by_cell
             .into_iter()
             .sorted_by_key(|(cell, _)| !quoted_cells.contains(cell));
-        // A report quotes the first cell of each failure, so the limits must not go to other cells before those.
+        // A report quotes one cell of each failure, so the limits must not go to other cells before those.
         for (number, totals) in quoted_first {
             // Building the variants takes time too.
             let has_room = totals

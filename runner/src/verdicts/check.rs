@@ -8,23 +8,23 @@
 
 use isrlab_protocol::profile::Defect;
 use isrlab_scenarios::{Expectation, Scenario};
-pub use isrlab_scenarios::{Margin, Status};
+pub use isrlab_scenarios::{Margin, Measurement, Side, Status};
 use isrlab_sim::event::Cause;
 use serde::{Deserialize, Serialize};
 
 use crate::verdicts::explanation::{Change, Explanation};
-use crate::{CheckId, CheckKind, ExitCode};
+use crate::{CheckId, CheckKind, ExitCode, Fact};
 
 /// The effect of a check on a command. The greatest of all checks decides.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Outcome {
-    /// A built-in property had nothing to test, or a search has replaced the faults that the check is about.
+    /// A built-in property had nothing to test, or the check is about a scenario that the command has changed.
     NotApplicable,
-    /// The check held, or is a probe with an answer.
+    /// The check held, is a probe with an answer, or is a harm that needs no warning.
     #[default]
     Passed,
-    /// An expected or allowed violation, or harm to clients.
+    /// An expected or allowed violation, or harm to clients that no expectation covers.
     Tolerated,
     /// The check was not tested. With `--strict`, the outcome would be `Incomplete`.
     Skipped,
@@ -130,6 +130,12 @@ pub struct Check {
     /// For a tested expectation: the distances from its limits, the smallest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub margins: Vec<Margin>,
+    /// For a tested expectation with a single value: that value and its limit.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub measurement: Option<Box<Measurement>>,
+    /// What the user can change so that the check is tested, such as `--duration 100s`; may be empty.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub advice: String,
     /// Where the user wrote it, as `file:line`; may be empty.
     pub place: String,
     /// The details, if the history of a run violates a property or an invariant.
@@ -223,6 +229,8 @@ impl Check {
             cause: None,
             evidence: evidence.into(),
             margins: Vec::new(),
+            measurement: None,
+            advice: String::new(),
             place: String::new(),
             violation: None,
             explanation: None,
@@ -246,6 +254,14 @@ impl Check {
             place: scenario.location_of(expectation),
             ..Check::new(CheckId::Expectation(expectation.index()), status, evidence)
         }
+    }
+
+    /// Withdraws the result, so that the check is not tested for this `reason`.
+    pub(crate) fn skip(&mut self, reason: impl Into<String>) {
+        self.status = Status::NotTested;
+        self.evidence = reason.into();
+        self.margins.clear();
+        self.measurement = None;
     }
 
     /// Whether the check has this subject.
@@ -290,7 +306,7 @@ impl Check {
 
         // The first arm that matches decides: kinds with a fixed outcome, then violations, then untested checks.
         match (self.kind, self.status) {
-            (_, Held) | (Probe, Allowed | Violated) => Outcome::Passed,
+            (_, Held) | (Harm, _) | (Probe, Allowed | Violated) => Outcome::Passed,
             (SelfCheck, Allowed | Violated) => Outcome::Bug,
             (Start, _) => Outcome::NothingRan,
             (Completion, _) => Outcome::Incomplete,
@@ -301,21 +317,24 @@ impl Check {
             (SelfCheck | Guarantee | Probe, NotTested) => Outcome::NotApplicable,
             (_, NotTested) if self.policy == Some(Policy::Replaced) => Outcome::NotApplicable,
             (_, NotTested) if is_strict => Outcome::Incomplete,
+            // The user did not write these expectations, and has changed the scenario on purpose.
+            (_, NotTested) if self.is(Fact::DroppedExpectations) => Outcome::NotApplicable,
             (_, NotTested) => Outcome::Skipped,
         }
     }
 
+    /// Returns the setting that allows the violation, such as `acks=1`.
+    pub fn allowed_by(&self) -> Option<&str> {
+        self.violation.as_ref()?.allowed_by.as_deref()
+    }
+
     /// Identifies the same check in other runs.
     pub fn key(&self) -> CheckKey<'_> {
-        let allowed_by = self
-            .violation
-            .as_ref()
-            .and_then(|violation| violation.allowed_by.as_deref());
         CheckKey {
             id: &self.id,
             cause: self.cause,
             place: &self.place,
-            allowed_by,
+            allowed_by: self.allowed_by(),
         }
     }
 
@@ -374,18 +393,8 @@ impl Check {
         Some(rule.map_or(cause.name().to_owned(), |name| format!("the rule {name}")))
     }
 
-    /// Returns the explanation of the cause, or advice, in complete sentences; it may be empty.
+    /// Returns the explanation of the cause in complete sentences; it may be empty.
     pub fn explanation(&self) -> String {
-        if (self.kind, self.status) == (CheckKind::Settling, Status::NotTested) {
-            return "The cluster had not come to rest when the load ended, so the results may be incomplete. \
-                    If the scenario is meant to end this way, add open.ended = true."
-                .to_owned();
-        }
-
-        if let (CheckId::Setting(name), Status::NotTested) = (&self.id, self.status) {
-            return format!("To accept that, add --allow {name}.");
-        }
-
         // A guarantee must hold with any settings, so only a rule or a fix settles an unknown cause.
         let is_settled = self
             .confirmed_changes()
@@ -452,6 +461,10 @@ impl QuotedFailure {
     /// worst failure has the largest.
     fn prefers(self, new: &Check, old: &Check) -> bool {
         if new.status == Status::Held {
+            // Margins are relative to their limits, so they would favour the higher end of a range.
+            if let Some((new, old)) = new.measurement.as_ref().zip(old.measurement.as_ref()) {
+                return new.distance() < old.distance();
+            }
             return !new.margins.is_empty()
                 && (old.margins.is_empty() || new.margins < old.margins);
         }
@@ -479,6 +492,15 @@ impl CheckTotal {
             command: String::new(),
             failed_runs: Vec::new(),
         }
+    }
+
+    /// Returns the total that a report quotes for one check in several cells: the first of those that came closest to
+    /// a limit, or that exceeded it most. All `totals` must have the same status.
+    pub fn quoted<'a>(totals: impl IntoIterator<Item = &'a CheckTotal>) -> Option<&'a CheckTotal> {
+        totals.into_iter().reduce(|old, new| {
+            let is_better = QuotedFailure::FurthestBeyondLimit.prefers(&new.check, &old.check);
+            if is_better { new } else { old }
+        })
     }
 
     /// Creates the total of a single run.

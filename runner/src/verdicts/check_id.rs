@@ -34,7 +34,9 @@ pub enum CheckKind {
     Setting,
     /// Another condition without which a pass means less.
     Premise,
-    /// Harm to clients or to redundancy that violates no promise.
+    /// Harm to clients that no expectation covers.
+    UncoveredHarm,
+    /// Any other harm, such as lost redundancy.
     Harm,
     /// A question. No answer fails.
     Probe,
@@ -47,6 +49,11 @@ impl CheckKind {
             self,
             CheckKind::Guarantee | CheckKind::Invariant | CheckKind::AllowedLoss
         )
+    }
+
+    /// Whether such a check reports trouble that violates no promise.
+    pub fn is_harm(self) -> bool {
+        matches!(self, CheckKind::Harm | CheckKind::UncoveredHarm)
     }
 
     /// Whether the user writes checks of this kind in the scenario.
@@ -79,7 +86,7 @@ pub enum CheckId {
     Setting(String),
     /// A name of `--require` that no check has decided.
     Required(String),
-    /// The harm that a row of [`HEADLINES`](crate::HEADLINES) describes.
+    /// The harm that a row of [`MAIN_METRICS`](crate::MAIN_METRICS) describes.
     Harm(MetricId),
     /// A panic of isrlab, by its place in the source code.
     Panic(String),
@@ -174,7 +181,8 @@ facts! {
     CommandFinishes, Completion, "the command finishes";
     AllRunsFinished, Completion, "all runs finished";
     MissingRuns, Completion, "the runs were interrupted";
-    DroppedExpectations, Premise, "the built-in scenario dropped expectations";
+    DroppedExpectations, Premise, "some expectations were not tested";
+    RepeatsCounterexample, Premise, "the run repeats a model's counterexample";
     // `isrlab fuzz`.
     RunsCutShort, Premise, "runs that were cut short";
     RunsWithAllowedViolation, Premise, "runs with an allowed violation";

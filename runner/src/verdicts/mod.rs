@@ -5,4 +5,4 @@ pub(crate) mod check_id;
 pub(crate) mod explanation;
 pub(crate) mod finding;
 pub(crate) mod gate;
-pub(crate) mod headline;
+pub(crate) mod harm;

@@ -3,23 +3,19 @@
 //! For example, `recovery_ms <= 10s` with a value of 8 s has a *margin* of 20 % of its limit.
 //! A condition with `&&` or `||` has the margins of the comparisons that decide its result.
 
-use isrlab_protocol::expression::{Expression, Operator, Quantity, Unit};
+use isrlab_protocol::expression::{Expression, Operator, Quantity};
 use isrlab_sim::interval::{INFINITY, Interval};
 use serde::{Deserialize, Serialize};
 
 const PARTS_PER_BILLION: f64 = 1e9;
-const NANOS_PER_MILLI: f64 = 1e6;
-const MILLIS_PER_SECOND: f64 = 1e3;
-/// Expressions hold a rate in millionths of one per second.
-const RATE_SCALE: f64 = 1e6;
 
 /// The distance of a value from a limit that it kept or exceeded. A smaller margin is closer.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Margin {
     /// The distance in billionths of the limit, so that limits with different units can be compared.
     pub distance_ppb: u64,
-    /// The rounded value with its unit, such as `8.606 s`.
-    pub value: String,
+    /// The distance in the expression's smallest unit. It orders the margins of one limit exactly, even if that is 0.
+    pub distance: u64,
 }
 
 /// Returns the margins of the comparisons that decide a condition, the smallest first.
@@ -73,33 +69,20 @@ fn margin<Q: Quantity>(
     limit: &Expression<Q>,
     read: &impl Fn(Q) -> Interval,
 ) -> Option<Margin> {
-    let unit = measured.quantities().next()?.unit();
+    measured.quantities().next()?;
     let Interval(_, value) = Interval::of(measured, read);
     let Interval(_, limit) = Interval::of(limit, read);
     if value == INFINITY || (value == 0 && limit == 0) {
         return None;
     }
 
+    let distance = u64::try_from(value.abs_diff(limit)).unwrap_or(u64::MAX);
     let value = value as f64;
     let limit = limit as f64;
     // The divisor is at least 1, because the limit may be 0.
     let relative_distance = (value - limit).abs() / limit.abs().max(1.0);
     Some(Margin {
         distance_ppb: (relative_distance * PARTS_PER_BILLION) as u64,
-        value: with_unit::<Q>(value, unit),
+        distance,
     })
-}
-
-/// Formats the value of an expression with its unit, rounded to three decimal places.
-fn with_unit<Q: Quantity>(value: f64, unit: Unit) -> String {
-    let rounded = |number: f64| (number * 1e3).round() / 1e3;
-    let millis = value * Q::TICK_NS as f64 / NANOS_PER_MILLI;
-    match unit {
-        Unit::Time if millis.abs() >= MILLIS_PER_SECOND => {
-            format!("{} s", rounded(millis / MILLIS_PER_SECOND))
-        }
-        Unit::Time => format!("{} ms", rounded(millis)),
-        Unit::Rate => format!("{}/s", rounded(value / RATE_SCALE)),
-        _ => value.to_string(),
-    }
 }

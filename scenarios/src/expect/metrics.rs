@@ -21,6 +21,7 @@ use isrlab_sim::summary::metric::{self, Metric, MetricId, MetricValue, Reading};
 use itertools::Itertools;
 
 use super::margin::{Margin, margins};
+use super::measurement::{Measurement, measurement};
 use super::{Condition, Status, failure, never_happened};
 
 /// Expressions hold times and rates as whole millionths of their metric's unit, which is ms or 1/s.
@@ -36,6 +37,16 @@ pub(crate) enum RunQuantity {
     Metric(&'static Metric),
     /// Whether the fault with this index happened.
     Fault(usize),
+}
+
+impl PartialEq for RunQuantity {
+    fn eq(&self, other: &Self) -> bool {
+        match (self, other) {
+            (Self::Metric(one), Self::Metric(other)) => one.id == other.id,
+            (Self::Fault(one), Self::Fault(other)) => one == other,
+            _ => false,
+        }
+    }
 }
 
 impl Quantity for RunQuantity {
@@ -107,6 +118,29 @@ impl Condition<RunQuantity> {
         margins(&self.expression, &read)
     }
 
+    /// Returns the value that the condition limits. If the condition fails, that is the value of the operand that fails.
+    pub(super) fn measurement(&self, summary: &RunSummary) -> Option<Measurement> {
+        let read = |quantity| truth(&Expression::Quantity(quantity), summary, counted);
+        let fails = |part: &_| truth(part, summary, counted) == Interval::FALSE;
+        if !fails(&self.expression) {
+            return measurement(&self.text, &self.expression, &read);
+        }
+
+        // Such a value means little without the remark in the evidence, for example that a broker never returns.
+        let needs_remark = |metric: &Metric| {
+            matches!(
+                metric.reading(summary),
+                Some(Reading::Unfinished { .. } | Reading::Unacknowledged { .. })
+            )
+        };
+        let (text, clause) = self.first_failing_clause(fails);
+        let mut metrics = clause.quantities().filter_map(RunQuantity::metric);
+        if metrics.any(needs_remark) {
+            return None;
+        }
+        measurement(text, clause, &read)
+    }
+
     /// Whether the condition holds only as long as records that meet a fault do not raise its metrics.
     pub(super) fn needs_records_in_fault(&self, summary: &RunSummary) -> bool {
         let read = |metric: &Metric, summary: &_| {
@@ -171,7 +205,8 @@ impl Condition<RunQuantity> {
         let fails = |part: &_| truth(part, summary, counted) == Interval::FALSE;
 
         if fails(&self.expression) {
-            failure(&values, self.first_failing_clause(fails))
+            let (clause, _) = self.first_failing_clause(fails);
+            failure(&values, clause)
         } else if self.is_too_fine(summary) {
             (
                 Status::NotTested,

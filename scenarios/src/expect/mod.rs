@@ -21,6 +21,7 @@
 
 mod events;
 mod margin;
+mod measurement;
 mod metrics;
 mod observer;
 mod sample;
@@ -35,6 +36,7 @@ use isrlab_sim::history::Violation;
 use isrlab_sim::summary::metric::{Metric, MetricId, Premise};
 use isrlab_sim::summary::{ReadAt, RunSummary, Subset};
 pub use margin::Margin;
+pub use measurement::{Measurement, Side};
 pub(crate) use metrics::RunQuantity;
 pub use observer::ExpectationObserver;
 pub(crate) use sample::{SampleCheck, SampleQuantity, Subject};
@@ -101,8 +103,11 @@ pub(crate) struct Condition<Q> {
 }
 
 impl<Q> Condition<Q> {
-    /// Returns the text of the first operand of `&&` that fails. The whole condition must fail.
-    fn first_failing_clause(&self, fails: impl Fn(&Expression<Q>) -> bool) -> &str {
+    /// Returns the first operand of `&&` that fails, with its text. The whole condition must fail.
+    fn first_failing_clause(
+        &self,
+        fails: impl Fn(&Expression<Q>) -> bool,
+    ) -> (&str, &Expression<Q>) {
         let is_balanced = |text: &str| text.matches('(').count() == text.matches(')').count();
         let mut text = self.text.as_str();
         let mut expression = &self.expression;
@@ -122,7 +127,7 @@ impl<Q> Condition<Q> {
                 expression = right;
             }
         }
-        text.trim()
+        (text.trim(), expression)
     }
 }
 
@@ -151,6 +156,8 @@ pub struct Verdict {
     pub evidence: String,
     /// The distances from the expectation's limits, the smallest first; empty if it was not tested.
     pub margins: Vec<Margin>,
+    /// The value that was compared with a limit; `None` if it was not tested, or has no single value.
+    pub measurement: Option<Measurement>,
 }
 
 /// Separates the observed from the expected part in the evidence of a failure.
@@ -307,7 +314,7 @@ impl Expectation {
     }
 
     /// Returns the results in `of`; `None` for the whole cluster.
-    pub(crate) fn subset(&self) -> Option<&Subset> {
+    pub fn subset(&self) -> Option<&Subset> {
         match &self.check {
             Check::Metrics { subset, .. } => subset.as_ref(),
             _ => None,
@@ -346,6 +353,10 @@ impl Expectation {
             _ => (status, evidence),
         };
 
+        let (margins, measurement) = match status {
+            Status::Held | Status::Violated => self.values(summary, observer),
+            _ => (Vec::new(), None),
+        };
         Verdict {
             index: self.index,
             status,
@@ -353,10 +364,8 @@ impl Expectation {
                 Some(subject) => format!("{subject}: {evidence}"),
                 None => evidence,
             },
-            margins: match status {
-                Status::Held | Status::Violated => self.margins(summary, observer),
-                _ => Vec::new(),
-            },
+            margins,
+            measurement,
         }
     }
 
@@ -369,17 +378,21 @@ impl Expectation {
                 .is_some_and(|given| given.is_refuted(summary))
     }
 
-    /// Returns the distances from the limits in `holds`, the smallest first.
-    fn margins(&self, summary: &RunSummary, observer: &ExpectationObserver) -> Vec<Margin> {
-        match &self.check {
-            Check::Metrics { condition, subset } => {
-                let selected = subset.as_ref().map(|subset| summary.select(subset));
-                condition.margins(selected.as_ref().unwrap_or(summary))
-            }
-            _ => observer
-                .samples
-                .get(&self.index)
-                .map_or(Vec::new(), |sample| sample.margins.clone()),
+    /// Returns the distances from the limits in `holds`, the smallest first, and the value that it limits.
+    fn values(
+        &self,
+        summary: &RunSummary,
+        observer: &ExpectationObserver,
+    ) -> (Vec<Margin>, Option<Measurement>) {
+        if let Check::Metrics { condition, subset } = &self.check {
+            let selected = subset.as_ref().map(|subset| summary.select(subset));
+            let summary = selected.as_ref().unwrap_or(summary);
+            return (condition.margins(summary), condition.measurement(summary));
+        }
+
+        match observer.samples.get(&self.index) {
+            Some(sample) => (sample.margins.clone(), sample.measurement.clone()),
+            None => (Vec::new(), None),
         }
     }
 

@@ -15,6 +15,7 @@ use itertools::Itertools;
 
 use self::SampleQuantity::*;
 use super::margin::{Margin, margins};
+use super::measurement::{Measurement, measurement};
 use super::{Condition, Status, failure};
 
 isrlab_protocol::quantities! {
@@ -158,6 +159,7 @@ pub(super) struct SampleResult {
     pub status: Status,
     pub evidence: String,
     pub margins: Vec<Margin>,
+    pub measurement: Option<Measurement>,
 }
 
 impl SampleCheck {
@@ -187,13 +189,14 @@ impl SampleCheck {
 
         let range = |sampled| read(sampled).map_or(Interval::UNKNOWN, Interval::exactly);
         let fails = |part: &_| Interval::of(part, &range) != Interval::TRUE;
-        let (status, evidence) = if fails(expression) {
-            let wanted = format!(
-                "{} at {}",
-                self.condition.first_failing_clause(fails),
-                self.at
-            );
-            failure(&values, &wanted)
+        let has_failed = fails(expression);
+        let (text, clause) = if has_failed {
+            self.condition.first_failing_clause(fails)
+        } else {
+            (self.condition.text.as_str(), expression)
+        };
+        let (status, evidence) = if has_failed {
+            failure(&values, &format!("{text} at {}", self.at))
         } else {
             (Status::Held, values)
         };
@@ -201,6 +204,7 @@ impl SampleCheck {
             status,
             evidence,
             margins: margins(expression, &range),
+            measurement: measurement(text, clause, &range),
         })
     }
 }

@@ -12,13 +12,15 @@ use itertools::Itertools;
 
 use crate::document::{Block, Cell};
 use crate::group::grouped;
-use crate::human::{self, bytes, counted, duration, length, ms};
+use crate::human::{self, bytes, counted, measured, ms};
 use crate::run_log::{Details, RunDetails, oversized_topics};
 
 /// Faster replication gets a warning. This is the capacity of a 10 Gbit/s network card.
 const PLAUSIBLE_BYTES_PER_S: f64 = 1.25e9;
 /// A larger catch-up gets a warning too, because a real one would compete with the clients for seconds.
 const HARMLESS_BYTES: f64 = 1e9;
+/// A consumer that catches up sooner had next to nothing to read.
+const BACKFILL_MIN_MS: f64 = 1_000.0;
 const FOLLOWER_BUFFER: &str = "replica.socket.receive.buffer.bytes";
 
 /// Returns the table of bottlenecks, and the notes. Without `--verbose`, one sentence replaces the table.
@@ -53,7 +55,7 @@ fn bottleneck_rows(run: &RunDetails) -> Vec<[Cell; 4]> {
         };
         [
             Cell::from(&longest.name),
-            Cell::number(Some(ms(longest.time.as_nanos())), duration),
+            Cell::number(Some(ms(longest.time.as_nanos())), measured),
             more,
             Cell::from(longest.setting.clone().unwrap_or_default()),
         ]
@@ -68,7 +70,7 @@ fn main_bottleneck(run: &RunDetails) -> Option<String> {
     Some(format!(
         "the main bottleneck was {}{setting}, for {}",
         longest.name,
-        length(longest.time)
+        measured(ms(longest.time.as_nanos()))
     ))
 }
 
@@ -81,6 +83,7 @@ fn remarks(run: &RunDetails) -> Vec<String> {
     if has_limits {
         clauses.extend(overload(run));
         clauses.extend(catch_up(run));
+        clauses.extend(backfill(run));
         clauses.extend(bystanders(run));
     }
 
@@ -134,8 +137,8 @@ fn operation(operation: &OperationSummary) -> String {
     match operation.finished.zip(operation.duration()) {
         Some((at, took)) => format!(
             "\"{name}\" took {} for {steps} and finished at {}{skipped}",
-            length(took),
-            human::moment(ms(at.as_nanos()))
+            measured(ms(took.as_nanos())),
+            measured(ms(at.as_nanos()))
         ),
         None => format!(
             "\"{name}\" had completed {} of {steps} at the end{skipped}",
@@ -169,13 +172,21 @@ fn catch_up(run: &RunDetails) -> Option<String> {
     let catch_up = &run.end_of_load().catch_up;
     (catch_up.bytes > 0).then(|| {
         format!(
-            "when the load ended, {} still had {} to copy (the peak was {}). \
+            "when the load ended, {} still had {} to copy in total (the peak was {}). \
              A longer --duration shows how that ends",
             counted(catch_up.replicas, "replica"),
             bytes(catch_up.bytes as f64),
             bytes(catch_up.bytes_max as f64)
         )
     })
+}
+
+/// Says how long the consumers needed for the records that the topics had at the start.
+fn backfill(run: &RunDetails) -> Option<String> {
+    let time_ms = run.record.value(MetricId::ConsumerCaughtUpMs)?;
+    let has_stored = run.record.value(MetricId::RecordsStored) > Some(0.0);
+    (has_stored && time_ms >= BACKFILL_MIN_MS)
+        .then(|| format!("the consumers caught up after {}", measured(time_ms)))
 }
 
 /// Names the topics whose records were delayed while only replicas of other topics were out of sync.
@@ -208,7 +219,7 @@ fn bystanders(run: &RunDetails) -> Option<String> {
     let topics = human::listed(topics);
     Some(format!(
         "writes to {topics} waited for up to {}, although no replica there left an ISR or moved",
-        length(longest.wait_max)
+        measured(ms(longest.wait_max.as_nanos()))
     ))
 }
 
@@ -238,7 +249,7 @@ fn warning(run: &RunDetails) -> Option<String> {
         return None;
     };
     Some(format!(
-        "warning: {fact}. Disks and network cards have no limits here, so real replicas can take longer and \
+        "{fact}. Disks and network cards have no limits here, so real replicas can take longer and \
          slow down clients. Set `network.bandwidth` and `disk.throughput` under [machine]"
     ))
 }

@@ -3,25 +3,25 @@
 //! The first profile is the *baseline*. A *pair* is two runs with the same seed and settings: one under the baseline,
 //! and one under another profile. A difference is *clear* if its 95 % interval excludes 0.
 
-use isrlab_runner::{Comparison, HEADLINES, Results, Statistic};
+use isrlab_runner::estimates::Direction;
+use isrlab_runner::{Comparison, MAIN_METRICS, Results, Statistic};
 use itertools::Itertools;
 
-use super::ROWS_MAX;
 use crate::document::{Block, Cell, Section, TableBuilder};
 use crate::grid::Grid;
 use crate::group::grouped;
 use crate::human::{count, counted};
 use crate::wording;
 
-/// The maximum number of rows in a table with `--verbose`, and on the page.
-const VERBOSE_ROWS_MAX: usize = 200;
+/// The maximum number of rows in the table.
+const ROWS_MAX: usize = 200;
 
 /// Builds the section. It is empty with one profile.
 pub(super) fn section(grid: &Grid<'_>) -> Section {
     Section::new("differences", "Differences", blocks(grid)).without_title_in_text()
 }
 
-/// Returns a table of the differences if it fits, or a note that says why there are none.
+/// Returns the differences for `--verbose` and their number, or a note that says why there are none.
 fn blocks(grid: &Grid<'_>) -> Vec<Block> {
     let Results {
         plan, differences, ..
@@ -41,32 +41,34 @@ fn blocks(grid: &Grid<'_>) -> Vec<Block> {
         ))];
     }
 
-    let mut blocks = vec![Block::Note(format!(
+    let mut details = vec![Block::Note(format!(
         "Mean difference from the baseline {baseline}, paired by seed, with its 95 % interval:"
     ))];
     let rows = metrics.len() * differences.len();
     if grid.keys.is_empty() || rows <= ROWS_MAX {
-        blocks.push(table(grid, &metrics));
-    } else if rows <= VERBOSE_ROWS_MAX {
-        // The first metrics are those that the user asked for.
-        let fitting = &metrics[..ROWS_MAX / differences.len()];
-        if !fitting.is_empty() {
-            blocks.push(Block::brief(table(grid, fitting)));
-        }
-        blocks.push(Block::verbose([table(grid, &metrics)]));
+        details.push(table(grid, &metrics));
     }
-
     if !grid.keys.is_empty() {
-        blocks.extend(
+        details.extend(
             metrics
                 .iter()
                 .flat_map(|&metric| tallies(differences, metric)),
         );
     }
-    blocks.push(Block::note(
+    details.push(Block::note(
         "differences.csv has all metrics and combinations.",
     ));
-    blocks
+
+    let pairs = metrics.iter().cartesian_product(differences);
+    let directions = pairs.map(|(&metric, comparison)| comparison.metric(metric).direction());
+    let clear =
+        directions.filter(|direction| matches!(direction, Direction::Lower | Direction::Higher));
+    let brief = Block::Note(format!(
+        "Clear differences from {baseline}, paired by seed: {} of {}. --verbose lists them.",
+        count(clear.count()),
+        count(rows)
+    ));
+    vec![Block::brief(brief), Block::verbose(details)]
 }
 
 /// Returns the metrics of `--plot`, and then the main ones that differ in some pair.
@@ -83,7 +85,7 @@ fn metrics(grid: &Grid<'_>) -> Vec<Statistic> {
     let mut metrics = grid.metrics();
     metrics.retain(|metric| plan.plots.contains(metric) || differs(*metric));
     if plan.plots.is_empty() && (grid.keys.is_empty() || metrics.is_empty()) {
-        let main = HEADLINES.iter().map(|row| Statistic::from(row.metric));
+        let main = MAIN_METRICS.iter().map(|row| Statistic::from(row.metric));
         metrics.extend(main.filter(|&metric| differs(metric)));
     }
     metrics.into_iter().unique().collect()

@@ -1,170 +1,180 @@
-//! The grids of a sweep: which cells pass, and the metrics over the varied keys.
+//! The table of a sweep with varied keys.
 //!
 //! A *cell* is one profile with one value of each varied key, over all seeds. The output calls it a combination.
-//! A *grid* is a table with one text for each cell. The last key runs across, and the others run down:
+//! With one key and one profile, each cell is a row. Otherwise each metric has a *grid*, in which the last key runs
+//! across, and the profiles and the other keys run down:
 //!
 //! ```text
-//! acks    10 s  30 s
-//! 1     ✗ 4/10  pass
-//! all     pass  pass
+//!       broker.session.timeout.ms
+//! acks       6 s                 18 s
+//! 1     ✓ 6.62 s  ✗ 19.14 s, 4 failed
+//! all   ✓ 6.71 s  ✗ 19.20 s, 7 failed
 //! ```
-//!
-//! This file also words the sentences about the cells for the verdict.
 
 use isrlab_protocol::properties::Property;
-use isrlab_runner::estimates::wilson_interval;
-use isrlab_runner::{CellResult, CheckId, HEADLINES, Outcome, Results, Statistic, Status};
+use isrlab_runner::{CellResult, CheckId, CheckKind, MAIN_METRICS, Results, Statistic, Status};
 use isrlab_sim::summary::MetricId;
 use itertools::{Itertools, chain};
 
-use crate::document::{Block, Section, TableBuilder};
+use super::cells::{CellMarks, has_loss};
+use super::metrics::{cell_rows, subjects_note, value_cell};
+use crate::document::{Block, Cell, Section, TableBuilder};
 use crate::grid::{ByPoint, Estimate, Grid};
-use crate::human::{count, counted, listed, plural, share};
+use crate::human::{count, counted, listed};
 use crate::wording;
 
-/// The fewest seeds for an estimate of the failure rate. With fewer, Wilson's upper limit is below the exact one.
-const RATE_SEEDS_MIN: u64 = 5;
 /// The maximum number of rows for each group of profiles. The CSV files have the others.
 const ROWS_MAX: usize = 40;
 /// The maximum number of values of the last key that get a column.
 const COLUMNS_MAX: usize = 12;
 /// A grid with more columns has no room for intervals.
 const INTERVAL_COLUMNS_MAX: usize = 5;
-/// The maximum number of passing cells that a sentence names.
-const NAMED_MAX: usize = 4;
-/// The maximum number of values that a condition such as `KEY = 1, 4` lists.
-const CONDITION_VALUES_MAX: usize = 3;
 
-/// Builds the section. By default the terminal has only the main grids; `--verbose` and the page have all.
+/// Builds the section. By default the terminal has only the main metrics; `--verbose` and the page have more.
 pub(crate) fn section(grid: &Grid<'_>) -> Section {
-    let metrics = grid.metrics();
-    let all = metrics
-        .iter()
-        .map(|&metric| values(grid, metric, |_| String::new()));
-    let all = Block::verbose(spaced(chain!([outcomes(grid)], all)));
-    let main = spaced(main_grids(grid, &metrics))
-        .into_iter()
-        .map(Block::brief);
-    Section::new("grids", "Combinations", main.chain([all]))
-}
+    let plan = &grid.results.plan;
+    let marks = CellMarks::of(grid.results);
+    let is_list = grid.keys.len() == 1 && plan.profiles.len() == 1;
 
-/// Joins groups of blocks, with an empty line between them in the terminal.
-fn spaced(groups: impl IntoIterator<Item = Vec<Block>>) -> Vec<Block> {
-    let mut blocks = Vec::new();
-    for group in groups {
-        if !blocks.is_empty() {
-            blocks.push(Block::terminal_only("\n".into()));
-        }
-        blocks.extend(group);
+    let mut all = grid.metrics();
+    if all.is_empty() {
+        all.push(MetricId::IsrShrinks.into());
     }
-    blocks
-}
+    let mut main = main_metrics(grid, &all);
+    if !is_list && plan.plots.is_empty() {
+        main.truncate(1);
+    }
 
-/// Shows the metrics of `--plot`, or else one that varies and explains a violation.
-/// The cells also say whether they passed, unless all have the same harmless result.
-fn main_grids(grid: &Grid<'_>, metrics: &[Statistic]) -> Vec<Vec<Block>> {
-    let Results { plan, cells, .. } = grid.results;
-    let violated = violated_metrics(grid.results);
-    let candidates = if violated.is_empty() {
-        metrics
-    } else {
-        &violated
-    };
-    let varying = candidates.iter().find(|&&metric| grid.varies(metric));
-    let Some(first) = varying.or(candidates.first()) else {
-        return vec![outcomes(grid)];
-    };
-    let shown = match &plan.plots[..] {
-        [] => std::slice::from_ref(first),
-        plots => plots,
-    };
-
-    let has_problem = cells
-        .iter()
-        .any(|cell| cell.outcome.fails_command() || has_loss(cell));
-    let needs_results = has_problem || !cells.iter().map(result).all_equal();
-    let suffix = |cell: &CellResult| {
-        if needs_results {
-            format!(", {}", result(cell))
+    let layout = |metrics: &[Statistic]| {
+        if is_list {
+            list(grid, metrics)
         } else {
-            String::new()
+            grids(grid, metrics, &marks)
         }
     };
-    let mut grids = shown
-        .iter()
-        .map(|&metric| values(grid, metric, suffix))
-        .collect_vec();
-
-    if let Some(cell) = cells
-        .iter()
-        .find(|cell| cell.runs_failed > 0 && cell.runs > 1)
-    {
-        let CellResult {
-            runs_failed, runs, ..
-        } = cell;
-        grids[0].push(Block::Note(format!(
-            "{} means that {runs_failed} of {runs} seeds failed.",
-            result(cell)
-        )));
-    }
-    grids
+    let brief = layout(&main).into_iter().map(Block::brief);
+    let notes = remarks(grid, &marks).into_iter().map(Block::Note);
+    let blocks = chain!(brief, [Block::verbose(layout(&all))], notes);
+    Section::new("grids", "Combinations", blocks)
 }
 
-/// Returns the metrics of the failed expectations, and the removals if followers that kept up left the ISR.
-fn violated_metrics(results: &Results) -> Vec<Statistic> {
-    let is_violated = |id: CheckId| {
-        results
-            .about(id)
-            .any(|total| matches!(total.check.status, Status::Allowed | Status::Violated))
-    };
-    let failed = results
-        .plan
-        .scenario
-        .expectations()
-        .iter()
-        .filter(|expectation| is_violated(CheckId::Expectation(expectation.index())))
-        .flat_map(|expectation| expectation.metrics());
-    let removals = is_violated(Property::StaysInIsr.into()).then_some(MetricId::IsrShrinks);
-    failed
-        .map(|metric| metric.id)
-        .chain(removals)
-        .map(Statistic::from)
+/// Returns the metrics of `--plot`, or else those that the user's checks limit, or else `all`.
+/// Those that explain a violation come first, and then those that vary.
+fn main_metrics(grid: &Grid<'_>, all: &[Statistic]) -> Vec<Statistic> {
+    let results = grid.results;
+    if !results.plan.plots.is_empty() {
+        return results.plan.plots.clone();
+    }
+
+    let violated = limited_metrics(results, |status| status >= Status::Allowed);
+    let mut metrics = limited_metrics(results, |_| true);
+    if is_found(results, Property::StaysInIsr.into(), |status| {
+        status >= Status::Allowed
+    }) {
+        metrics.insert(0, MetricId::IsrShrinks.into());
+    }
+    if metrics.is_empty() {
+        metrics = all.to_vec();
+    }
+
+    let rank = |metric: &Statistic| (!violated.contains(metric), !grid.varies(*metric));
+    metrics.into_iter().unique().sorted_by_key(rank).collect()
+}
+
+/// Whether some cell has a check with a wanted status.
+fn is_found(results: &Results, id: CheckId, is_wanted: fn(Status) -> bool) -> bool {
+    let mut totals = results.about(id);
+    totals.any(|total| total.cell.is_some() && is_wanted(total.check.status))
+}
+
+/// Returns the metrics of the expectations that have a wanted status in some cell.
+fn limited_metrics(results: &Results, is_wanted: fn(Status) -> bool) -> Vec<Statistic> {
+    let expectations = results.plan.scenario.expectations().iter();
+    expectations
+        .filter(|expectation| {
+            is_found(
+                results,
+                CheckId::Expectation(expectation.index()),
+                is_wanted,
+            )
+        })
+        .flat_map(|expectation| expectation.metrics())
+        .map(|metric| metric.id.into())
         .collect()
 }
 
-/// Returns the outcome of a cell, such as `pass` or `✗ 4/10`.
-fn result(cell: &CellResult) -> String {
-    let loss = if has_loss(cell) { " with loss" } else { "" };
-    match cell.outcome {
-        Outcome::Failed | Outcome::Bug if cell.runs > 1 => {
-            format!("✗ {}/{}", cell.runs_failed, cell.runs)
+/// Returns a table with a row for each value of the only key.
+fn list(grid: &Grid<'_>, metrics: &[Statistic]) -> Vec<Block> {
+    let results = grid.results;
+    let key = &grid.keys[0];
+    // With one key and one profile, the number of a cell is the index of its value.
+    let cells = key
+        .ascending()
+        .into_iter()
+        .filter_map(|value| results.cell(value));
+    let cells = cells.collect_vec();
+
+    // Without these metrics, a row would not say why it has a warning.
+    let is_lost = cells.iter().copied().any(has_loss);
+    let lost = is_lost.then_some(MetricId::RecordsLost.into());
+    let uncovered = results.of_kind(CheckKind::UncoveredHarm);
+    let harms = uncovered.filter_map(|total| match total.check.id {
+        CheckId::Harm(metric) => Some(metric.into()),
+        _ => None,
+    });
+    let metrics = chain!(lost, metrics.iter().copied(), harms);
+    let metrics = metrics.unique().collect_vec();
+
+    let mut table = TableBuilder::new("Combinations", cells.iter().copied().take(ROWS_MAX));
+    table.text(&key.title, |cell| key.values[cell.cell].clone());
+    let mut blocks = cell_rows(grid, table, &metrics);
+    blocks.extend(omitted_note(cells.len().saturating_sub(ROWS_MAX)));
+    blocks.extend(subjects_note(&results.plan, &metrics));
+    blocks.extend(
+        metrics
+            .iter()
+            .filter_map(|&metric| missing_values_note(grid, metric)),
+    );
+    blocks
+}
+
+fn omitted_note(combinations: usize) -> Option<Block> {
+    let more = counted(combinations, "more combination");
+    (combinations > 0).then(|| Block::Note(format!("The CSV files have {more}.")))
+}
+
+/// Defines a metric if some runs have no value, so that the reader can see why.
+fn missing_values_note(grid: &Grid<'_>, metric: Statistic) -> Option<Block> {
+    let mut cells = grid.results.cells.iter();
+    let has_gap = cells.any(|cell| cell.metric(metric).count() < cell.runs);
+    has_gap.then(|| {
+        Block::Note(format!(
+            "Some runs have no value (–). {}",
+            wording::doc(metric)
+        ))
+    })
+}
+
+/// Returns a grid for each metric, and the legend of their marks.
+fn grids(grid: &Grid<'_>, metrics: &[Statistic], marks: &CellMarks) -> Vec<Block> {
+    let mut blocks = Vec::new();
+    for &metric in metrics {
+        if !blocks.is_empty() {
+            blocks.push(Block::terminal_only("\n".into()));
         }
-        Outcome::Failed | Outcome::Bug => "✗".to_owned(),
-        Outcome::Incomplete | Outcome::NothingRan => "?".to_owned(),
-        Outcome::Skipped if cell.is_cut_short => format!("cut short{loss}"),
-        Outcome::Skipped => format!("untested{loss}"),
-        Outcome::NotApplicable | Outcome::Passed | Outcome::Tolerated => format!("pass{loss}"),
+        blocks.extend(values(grid, metric, marks));
     }
+    blocks.push(Block::Note(marks.legend(grid.results.plan.seeds.count)));
+    blocks.retain(|block| !block.is_empty());
+    blocks
 }
 
-/// Whether any run of the cell lost acknowledged records.
-fn has_loss(cell: &CellResult) -> bool {
-    cell.metric(MetricId::RecordsLost).max() > Some(0.0)
-}
-
-/// Shows one metric in each cell, followed by `suffix`.
-fn values(
-    grid: &Grid<'_>,
-    metric: Statistic,
-    suffix: impl Fn(&CellResult) -> String,
-) -> Vec<Block> {
+/// Shows the mark and one metric of each cell.
+fn values(grid: &Grid<'_>, metric: Statistic, marks: &CellMarks) -> Vec<Block> {
     let across = grid.keys.last().expect("a key is varied");
-    let cells = &grid.results.cells;
-    let seeds = grid.results.plan.seeds.count;
     let is_wide = across.values.len() > INTERVAL_COLUMNS_MAX;
-    let intervals = cells
-        .iter()
-        .filter_map(|cell| Estimate::of(cell, metric).interval);
+    let cells = grid.results.cells.iter();
+    let intervals = cells.filter_map(|cell| Estimate::of(cell, metric).interval);
     let widest = intervals.max_by(|a, b| (a.high - a.low).total_cmp(&(b.high - b.low)));
 
     let mut title = grid.title(metric);
@@ -176,110 +186,32 @@ fn values(
     }
 
     let mut blocks = tables(grid, &title, |cell| {
-        let mut estimate = Estimate::of(cell, metric);
+        let mut value = value_cell(cell, metric);
         if is_wide {
-            estimate.interval = None;
+            value.text = Cell::number(value.value, |value| wording::measured(metric, value)).text;
         }
-        let runs = match cell.metric(metric).count() {
-            runs if runs == 0 || runs == seeds => String::new(),
-            runs => format!(" in {runs} of {seeds} runs"),
-        };
-        estimate.text(metric) + &runs + &suffix(cell)
+        if has_loss(cell) && metric != MetricId::RecordsLost.into() {
+            value.text += " with loss";
+        }
+        if cell.runs_failed > 0 && cell.runs > 1 {
+            value.text += &format!(", {} failed", count(cell.runs_failed));
+        }
+        value.mark = Some(marks.mark(cell));
+        value
     });
 
-    blocks.extend(super::subjects_note(&grid.results.plan, &[metric]));
+    blocks.extend(subjects_note(&grid.results.plan, &[metric]));
     if is_wide
         && let Some(widest) = widest
         && widest.low < widest.high
     {
-        let low = wording::value(metric, widest.low);
-        let high = wording::value(metric, widest.high);
+        let low = wording::measured(metric, widest.low);
+        let high = wording::measured(metric, widest.high);
         blocks.push(Block::Note(format!(
             "The widest 95 % interval is {low} to {high}. cells.csv has all of them."
         )));
     }
-    if cells
-        .iter()
-        .any(|cell| cell.metric(metric).count() < cell.runs)
-    {
-        blocks.push(Block::Note(format!(
-            "Some runs have no value (–). {}",
-            wording::doc(metric)
-        )));
-    }
-    blocks
-}
-
-/// Shows which cells pass, and how close they came to a limit. A large grid names only its closest cell.
-fn outcomes(grid: &Grid<'_>) -> Vec<Block> {
-    let Results {
-        plan,
-        cells,
-        checks,
-        ..
-    } = grid.results;
-    // The list of checks says why no cell was tested.
-    if cells.iter().all(|cell| cell.outcome == Outcome::Skipped) && !cells.iter().any(has_loss) {
-        return Vec::new();
-    }
-
-    // A margin is the distance of a value from the limit of an expectation. Find the smallest one in each cell.
-    // Each check lists its smallest margin first.
-    let margins = checks
-        .iter()
-        .filter_map(|total| Some((total.cell?, (total.check.margins.first()?, total))));
-    let closest = margins
-        .into_grouping_map()
-        .min_by_key(|_, (margin, _)| *margin);
-    let closest_in = |cell: &CellResult| {
-        if passes(cell) {
-            closest.get(&cell.cell)
-        } else {
-            None
-        }
-    };
-    let shown_value = |cell: &CellResult| match closest_in(cell) {
-        Some((margin, _)) if !grid.is_large() => Some(&margin.value),
-        _ => None,
-    };
-    let shows_seed = |cell: &CellResult| cell.outcome.is_failure() && plan.seeds.count > 1;
-
-    let mut legend = Vec::new();
-    if cells.iter().any(|cell| shown_value(cell).is_some()) {
-        legend.push("pass: the value closest to a limit");
-    }
-    if cells.iter().any(shows_seed) {
-        legend.push("✗ failed runs, # a seed that failed");
-    }
-    let mut title = format!(
-        "Which settings pass in {}",
-        counted(plan.seeds.count, "seed")
-    );
-    if !legend.is_empty() {
-        title += &format!(" ({})", legend.join("; "));
-    }
-
-    let mut blocks = tables(grid, &title, |cell| {
-        if shows_seed(cell) {
-            format!("{} #{}", result(cell), cell.worst_seed)
-        } else if let Some(value) = shown_value(cell) {
-            format!("{}: {value}", result(cell))
-        } else {
-            result(cell)
-        }
-    });
-
-    if grid.is_large()
-        && let Some((_, total)) = cells
-            .iter()
-            .filter_map(closest_in)
-            .min_by_key(|(margin, _)| *margin)
-    {
-        blocks.push(Block::Note(format!(
-            "Closest to a limit: {} under {} with {}. checks.csv has the other combinations.",
-            total.check.evidence, total.profile, total.settings
-        )));
-    }
+    blocks.extend(missing_values_note(grid, metric));
     blocks
 }
 
@@ -290,15 +222,19 @@ struct Row<'a> {
     /// For each key that runs down, the index of its value; `None` if the key does not affect these profiles.
     value_indexes: Vec<Option<usize>>,
     /// The texts of all cells of these profiles.
-    texts: &'a ByPoint<String>,
+    texts: &'a ByPoint<Cell>,
 }
 
 /// Lays out the `text` of each cell as one grid, with its heading and notes.
 ///
 /// Profiles with equal texts share their rows. A sentence replaces rows that have the same text everywhere.
-fn tables(grid: &Grid<'_>, title: &str, text: impl Fn(&CellResult) -> String) -> Vec<Block> {
+fn tables(grid: &Grid<'_>, title: &str, text: impl Fn(&CellResult) -> Cell) -> Vec<Block> {
     let (across, down) = grid.keys.split_last().expect("a key is varied");
-    let groups = grid.by_profile(text);
+    // Values that differ only in digits that are not shown count as equal.
+    let groups = grid.by_profile(|cell| Cell {
+        value: None,
+        ..text(cell)
+    });
     let mut sentences = Vec::new();
     let mut rows = Vec::new();
     let mut combinations = 0;
@@ -317,7 +253,8 @@ fn tables(grid: &Grid<'_>, title: &str, text: impl Fn(&CellResult) -> String) ->
         {
             let profiles = listed(judged.iter().flat_map(|(_, profiles)| profiles));
             sentences.push(Block::Text(format!(
-                "{profiles}: {text} in every combination"
+                "{profiles}: {} in every combination",
+                text.marked_text()
             )));
             continue;
         }
@@ -342,18 +279,15 @@ fn tables(grid: &Grid<'_>, title: &str, text: impl Fn(&CellResult) -> String) ->
     let omitted = combinations - rows.len() * across.values.len().min(COLUMNS_MAX);
     let mut blocks = vec![heading, table(grid, title, rows)];
     blocks.extend(sentences);
-    if omitted > 0 {
-        let more = counted(omitted, "more combination");
-        blocks.push(Block::Note(format!("The CSV files have {more}.")));
-    }
-    blocks.push(Block::Note(format!("Columns: {}.", across.title)));
+    blocks.extend(omitted_note(omitted));
     blocks
 }
 
-/// Builds the table of a grid. A cell without results shows `?`.
+/// Builds the table of a grid. A cell without results shows `? not run`.
 fn table(grid: &Grid<'_>, title: &str, rows: Vec<Row<'_>>) -> Block {
     let (across, down) = grid.keys.split_last().expect("a key is varied");
     let mut table = TableBuilder::new(title, rows);
+    table.table.numbers_heading.clone_from(&across.title);
 
     if down.is_empty() || grid.results.plan.profiles.len() > 1 {
         table.text("profile", |row| listed(row.profiles));
@@ -373,7 +307,10 @@ fn table(grid: &Grid<'_>, title: &str, rows: Vec<Row<'_>>) -> Block {
                 .map(|value| value.unwrap_or(0))
                 .chain([column])
                 .collect_vec();
-            row.texts.get(&point).map_or("?", String::as_str).into()
+            row.texts
+                .get(&point)
+                .cloned()
+                .unwrap_or_else(|| "? not run".into())
         });
     }
     table.build()
@@ -394,96 +331,22 @@ fn row_values(grid: &Grid<'_>, key: usize, names: &[&str]) -> Vec<Option<usize>>
     }
 }
 
-/// Counts the cells to which an expectation or an invariant applies.
-fn checked_cells(results: &Results) -> usize {
-    let own = results
-        .checks
-        .iter()
-        .filter(|total| total.check.kind.is_users() && total.runs > 0);
-    own.filter_map(|total| total.cell).dedup().count()
-}
-
-fn passes(cell: &CellResult) -> bool {
-    cell.outcome.is_pass()
-}
-
-/// Counts the cells that pass, for the headline. If none could pass, it counts those that fail.
-pub(crate) fn tally(results: &Results) -> Option<String> {
-    let all = results.plan.combinations();
-    let clause = |number: usize, verb| {
-        format!(
-            "{} of {} {verb}",
-            count(number),
-            counted(all, "combination")
-        )
-    };
-
-    let cells = || results.cells.iter();
-    let passing = cells().filter(|cell| passes(cell)).count();
-    if passing == 0 && cells().any(|cell| cell.outcome == Outcome::Skipped) {
-        let failing = cells().filter(|cell| cell.outcome.is_failure()).count();
-        return (failing > 0).then(|| clause(failing, "fail"));
-    }
-
-    let cut_short = cells()
-        .filter(|cell| cell.outcome == Outcome::Skipped && cell.is_cut_short)
-        .count();
-    if cut_short > 0 {
-        let others = plural(cut_short, "was cut short", "were cut short");
-        return Some(format!("{}, and {others}", clause(passing, "pass")));
-    }
-
-    // That all cells pass is worth saying only if the user's checks applied to each of them.
-    if passing >= all && checked_cells(results) != all {
-        return None;
-    }
-    let only = if (1..all).contains(&passing) {
-        "only "
-    } else {
-        ""
-    };
-    Some(format!("{only}{}", clause(passing, "pass")))
-}
-
-/// Says how often the runs of a passing cell can still fail; `None` unless a cell passes.
-pub(crate) fn failure_rate(results: &Results) -> Option<String> {
-    // Without expectations or invariants, a sweep measures, and the user has asked for no pass.
-    if checked_cells(results) == 0 {
-        return None;
-    }
-
-    let seeds = results.plan.seeds.count;
-    let highest = share(wilson_interval(0, seeds)?.high);
-    let rate = if seeds < RATE_SEEDS_MIN {
-        "That is too few to estimate the failure rate; raise --seeds.".to_owned()
-    } else {
-        format!("The true failure rate may be up to {highest} (95 % confidence).")
-    };
-    results.cells.iter().any(passes).then(|| {
-        format!(
-            "A pass means that 0 of {} failed. {rate}",
-            counted(seeds, "seed")
-        )
-    })
-}
-
-/// Names the passing cells if others fail, and the keys that made no difference.
-pub(crate) fn remarks(grid: &Grid<'_>) -> Vec<String> {
+/// Says which cells have no expectation, and which keys made no difference.
+fn remarks(grid: &Grid<'_>, marks: &CellMarks) -> Vec<String> {
     let results = grid.results;
+    let mut remarks = Vec::new();
     if !results.is_complete() {
-        return Vec::new();
+        return remarks;
     }
 
-    let mut remarks = passing_remarks(grid);
-    let checked = checked_cells(results);
-    if (1..results.cells.len()).contains(&checked) {
-        let others = counted(results.cells.len() - checked, "combination");
+    if (1..results.cells.len()).contains(&marks.judged.len()) {
+        let others = counted(results.cells.len() - marks.judged.len(), "combination");
         remarks.push(format!(
             "No expectation applies to {others}. Only Kafka's guarantees were checked there."
         ));
     }
 
-    let main_metrics: Vec<Statistic> = HEADLINES
+    let all_metrics: Vec<Statistic> = MAIN_METRICS
         .iter()
         .map(|row| row.metric.into())
         .chain(results.plan.asked_metrics())
@@ -491,39 +354,13 @@ pub(crate) fn remarks(grid: &Grid<'_>) -> Vec<String> {
     let shown = grid.metrics();
     for (position, key) in grid.keys.iter().enumerate() {
         if key.values.len() > 1 && makes_no_difference(grid, position, &shown) {
-            let scope = if makes_no_difference(grid, position, &main_metrics) {
+            let scope = if makes_no_difference(grid, position, &all_metrics) {
                 ""
             } else {
-                " to the results below"
+                " to these results"
             };
             remarks.push(format!("Changing {} made no difference{scope}.", key.title));
         }
-    }
-    remarks
-}
-
-/// Names the passing cells, or their common condition if they are many. Returns nothing if all cells pass.
-fn passing_remarks(grid: &Grid<'_>) -> Vec<String> {
-    let Results { plan, cells, .. } = grid.results;
-    let passing = cells.iter().filter(|cell| passes(cell)).collect_vec();
-    if passing.len() == cells.len() {
-        return Vec::new();
-    }
-    if passing.len() > NAMED_MAX {
-        let condition = only_with(grid, &passing);
-        return condition
-            .map(|condition| format!("Combinations pass {condition}."))
-            .into_iter()
-            .collect();
-    }
-
-    let mut remarks = Vec::new();
-    for cell in passing {
-        let mut remark = format!("Passes: {}", plan.settings(cell.cell).join(", "));
-        if plan.profiles.len() > 1 {
-            remark += &format!(" under {}", cell.profile);
-        }
-        remarks.push(remark);
     }
     remarks
 }
@@ -543,55 +380,4 @@ fn makes_no_difference(grid: &Grid<'_>, position: usize, metrics: &[Statistic]) 
     by_other_keys
         .values()
         .all(|cells| cells.iter().map(results).all_equal())
-}
-
-/// Describes the key values that all `cells` have in common: `only with KEY ≥ 5`.
-/// Returns `None` if no key has such a short condition, or if runs are missing.
-pub(crate) fn only_with(grid: &Grid<'_>, cells: &[&CellResult]) -> Option<String> {
-    let conditions = (0..grid.keys.len())
-        .filter_map(|position| key_condition(grid, position, cells))
-        .join(" and ");
-    if conditions.is_empty() || !grid.results.is_complete() {
-        return None;
-    }
-    Some(format!("only with {conditions}"))
-}
-
-/// Describes the values that the key at `position` has in `cells`, such as `KEY from 2 to 5`.
-/// Returns `None` if the cells have all values, or too many that form no range.
-fn key_condition(grid: &Grid<'_>, position: usize, cells: &[&CellResult]) -> Option<String> {
-    let key = &grid.keys[position];
-
-    // The rank of a value is its place in ascending order.
-    let mut ranks = Vec::new();
-    let mut values = Vec::new();
-    for (rank, value) in key.ascending().into_iter().enumerate() {
-        if cells.iter().any(|cell| grid.covers(cell, position, value)) {
-            ranks.push(rank);
-            values.push(&key.values[value]);
-        }
-    }
-    if ranks.len() == key.values.len() {
-        return None;
-    }
-
-    let first_rank = *ranks.first()?;
-    let last_rank = *ranks.last()?;
-    let has_no_gap = last_rank - first_rank + 1 == ranks.len();
-    let is_range = key.numbers.is_some() && ranks.len() > 1 && has_no_gap;
-
-    let lowest = values.first()?;
-    let highest = values.last()?;
-    let condition = if is_range && first_rank == 0 {
-        format!("≤ {highest}")
-    } else if is_range && last_rank + 1 == key.values.len() {
-        format!("≥ {lowest}")
-    } else if is_range {
-        format!("from {lowest} to {highest}")
-    } else if values.len() <= CONDITION_VALUES_MAX {
-        format!("= {}", values.iter().join(", "))
-    } else {
-        return None;
-    };
-    Some(format!("{} {condition}", key.title))
 }

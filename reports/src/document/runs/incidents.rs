@@ -29,8 +29,8 @@ struct Outage<'a> {
 
 /// Says where and why the longest outage of all runs happened, without the final full stop.
 ///
-/// `which_run` begins that sentence, such as `with seed 7, `. It may be empty.
-pub(crate) fn answer(details: &Details, which_run: &str) -> Option<String> {
+/// `which_run` names the run, such as ` with seed 7`. It may be empty.
+pub(crate) fn longest_outage(details: &Details, which_run: &str) -> Option<String> {
     let mut outages = Vec::new();
     for run in &details.runs {
         for incident in &run.incidents {
@@ -53,10 +53,9 @@ pub(crate) fn answer(details: &Details, which_run: &str) -> Option<String> {
         .into_iter()
         .max_by_key(|outage| outage.episode.impact.unavailable_ns)?;
 
+    let threshold = human::length(run.spec.outage_threshold);
     let mut text = format!(
-        "a partition has an outage while its writes wait for more than {}. {} {}",
-        human::length(run.spec.outage_threshold),
-        human::capitalized(&format!("{which_run}the longest outage was in partition")),
+        "longest outage (writes waited above {threshold}): {}{which_run}",
         episode.partition
     );
     if details.runs.len() > 1 {
@@ -91,7 +90,7 @@ pub(crate) fn broker_timeout(details: &Details) -> Option<String> {
             .broker_events()
             .into_iter()
             .find_map(|event| Some((event, explain_timeout(event.kind, &run.spec)?)))?;
-        let at = human::moment(ms(event.at_ns));
+        let at = human::measured(ms(event.at_ns));
         let mut text = format!("broker {} gave up and exited at {at}", event.broker);
         if details.runs.len() > 1 {
             text += &format!(" under {}", run.spec.profile.name());
@@ -305,8 +304,8 @@ fn row(episodes: &[&Episode]) -> [Cell; 8] {
         leaders(episodes).into(),
         number(impact.lost.values().sum::<u64>() as f64, human::count),
         number(impact.duplicated as f64, human::count),
-        number(ms(impact.wait_ns), human::duration),
-        number(ms(impact.unavailable_ns), human::duration),
+        number(ms(impact.wait_ns), human::measured),
+        number(ms(impact.unavailable_ns), human::measured),
         if impact.reasons.is_empty() {
             let resent = (impact.duplicated > 0).then_some(&"records sent again");
             impact.errors.keys().chain(resent).join(", ").into()

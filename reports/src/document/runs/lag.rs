@@ -321,7 +321,7 @@ fn formulas(run: &RunDetails, kind: ReaderKind) -> Vec<(&Formula, LagCounts)> {
         .collect()
 }
 
-/// Returns the clauses for the verdict that judge the formulas of each kind of reader.
+/// Returns the clauses that judge the formulas of each kind of reader.
 pub(crate) fn answer(details: &Details) -> Vec<String> {
     details.clauses(|run| {
         let kinds = ReaderKind::ALL.into_iter();
@@ -499,10 +499,11 @@ pub(crate) fn comparison(results: &Results, details: &Details) -> Vec<Block> {
     if !blocks.is_empty() {
         blocks.extend([
             definition(results, BACKLOG),
-            Block::Note(format!(
-                "{ERROR} Even a correct formula has some error, \
-                 because the backlog changes between two reports."
-            )),
+            Block::note(ERROR),
+            definition(
+                results,
+                "Even a correct formula has some error, because the backlog changes between two reports.",
+            ),
             Block::verbose([Block::note(MONOTONE)]),
         ]);
     }

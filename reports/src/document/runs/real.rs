@@ -4,12 +4,11 @@
 //! simulations. Each [`Row`] of that comparison has one real value, and the range of the simulated ones.
 
 use isrlab_runner::folder::{Folder, RUN_PREFIX};
-use isrlab_runner::{CheckTotal, HEADLINES, Outcome, Reproduction, Results, Row, Statistic};
+use isrlab_runner::{CheckTotal, MAIN_METRICS, Outcome, Reproduction, Results, Row, Statistic};
 use isrlab_sim::history::Violation;
 use itertools::{Itertools, chain};
 
-use super::checks::{self, Quotation};
-use super::headline;
+use super::{checks, metrics, problems};
 use crate::document::{Block, Document, Section, TableBuilder};
 use crate::figure::Figure;
 use crate::grid::Grid;
@@ -18,10 +17,10 @@ use crate::{human, wording};
 const REPEATABILITY: &str =
     "The scenario's text describes the simulation. Real runs differ from it, and from each other.";
 
-/// The rows that fit on a screen below the checks.
+/// The rows that fit on a screen with the checks.
 const ROWS_MAX: usize = 12;
 
-/// Labels by row name, for the rows that are no metric of [`HEADLINES`] and whose name is not plain English.
+/// Labels by row name, for the rows that are no metric of [`MAIN_METRICS`] and whose name is not plain English.
 const LABELS: &[(&str, &str)] = &[
     ("ack_gap_ms_worst", "longest ack gap"),
     ("ack_gap_ms_best", "ack gap, best partition"),
@@ -50,19 +49,6 @@ pub fn reproduction(
 ) -> Document {
     let grid = Grid::new(results);
     let problems = checks::problems(results);
-    let list = checks::list(results, &problems, quote);
-    let tally = checks::tally(results, None, quote);
-
-    let mut sections = vec![checks::section(chain!([list], tally))];
-    if !real.comparison.is_empty() {
-        sections.push(comparison(&real.comparison));
-    }
-    sections.extend([
-        Section::new("figures", "Figures", figures.iter().map(Block::from)),
-        Section::new("metrics", "All metrics", super::all_metrics(&grid)),
-        super::background(results),
-        super::reproduce(results, REPEATABILITY),
-    ]);
 
     let mut remarks = Vec::new();
     if real.outcomes.len() > 1 {
@@ -82,9 +68,23 @@ pub fn reproduction(
         real.simulated
             .map(|violation| simulated(results, real, violation)),
     );
-    let verdict = headline::from_clauses(results.outcome(), &clauses(&grid), remarks);
 
-    super::document(results, scope(results, real), verdict, sections, folder)
+    let remarks = remarks.into_iter().map(Block::Note);
+    let sections = vec![
+        comparison(&real.comparison),
+        Section::new("events", "What happened", remarks).without_title_in_text(),
+        super::further_figures(figures),
+        checks::section(results, &problems),
+        Section::new("metrics", "All metrics", metrics::all_metrics(&grid)),
+        super::background(results),
+        super::reproduce(results, REPEATABILITY),
+    ];
+
+    let mut document = super::document(results, &problems, scope(results, real), sections, folder);
+    document.figure = figures.first().map(Block::from);
+    let entries = problems::entries(results, &problems, real_runs);
+    document.checks.extend(entries);
+    document
 }
 
 /// Describes the runs: their length, the build of Kafka and the seed.
@@ -102,36 +102,12 @@ fn scope(results: &Results, real: &Reproduction) -> String {
     format!("{length} on real Kafka {build}, seed {seed}")
 }
 
-/// Returns the clauses of the headline. A pass claims only the facts that real runs observe.
-fn clauses(grid: &Grid<'_>) -> Vec<String> {
-    let results = grid.results;
-    if results.outcome().fails_command() {
-        return headline::clauses(grid, headline::worst_check(results));
-    }
-
-    let first = if results
-        .checks
-        .iter()
-        .any(|total| total.check.violation.is_some())
-    {
-        "the settings allow each violation"
-    } else {
-        "no tested guarantee is violated"
-    };
-    let last = (!headline::has_harm(results)).then(|| "no replica fell out of an ISR".to_owned());
-    chain!([first.to_owned()], headline::clauses(grid, None), last).collect()
-}
-
-/// Words the evidence of a check. All real runs have the same seed and profile, so it names neither.
-fn quote(results: &Results, total: &CheckTotal) -> Quotation {
-    let mut text = wording::evidence(&total.check);
+/// The [`WhichRuns`](problems::WhichRuns) of real runs. They all have the same seed and profile, so it names neither.
+fn real_runs(results: &Results, total: &CheckTotal) -> String {
     if total.seed.is_some() && results.plan.seeds.count > 1 {
-        let share = format!("in {} of {} runs", total.runs, results.runs_finished);
-        text = human::joined(&share, "; ", &text);
-    }
-    Quotation {
-        evidence: text,
-        cell_name: String::new(),
+        format!("; in {} of {} runs", total.runs, results.runs_finished)
+    } else {
+        String::new()
     }
 }
 
@@ -185,9 +161,9 @@ fn simulated(results: &Results, real: &Reproduction, violation: Violation) -> St
 /// Builds the section "Real and simulated". The rows that differ come first, and then the most serious ones.
 fn comparison(rows: &[Row]) -> Section {
     let rank = |row: &Row| {
-        HEADLINES
+        MAIN_METRICS
             .iter()
-            .position(|headline| headline.metric.metric().name == row.name)
+            .position(|main| main.metric.metric().name == row.name)
     };
     let mut rows = rows.iter().filter(|row| !row.is_trivial).collect_vec();
     rows.sort_by_key(|row| (row.agrees, rank(row).unwrap_or(usize::MAX)));
@@ -203,7 +179,8 @@ fn comparison(rows: &[Row]) -> Section {
     }
 
     let more = Block::collapsed("More rows", [table(more)]);
-    let blocks = [table(first), more, Block::Note(tally)];
+    let tally = (!rows.is_empty()).then_some(Block::Note(tally));
+    let blocks = chain!([table(first), more], tally);
     Section::new("results", "Real and simulated", blocks)
 }
 

@@ -1,212 +1,185 @@
 //! The document of `isrlab fuzz`: its findings and its coverage.
 //!
 //! A *finding* is one way to fail: a violated property with its cause. An *example* is a scenario that shows a finding.
-//! The findings with the same known cause share one [`Entry`] of the list, and count as one for the reader.
+//! The findings with the same known cause share one entry, and count as one for the reader.
 //! Besides random faults, a search tries the *classics*, which are fixed sequences of faults such as "kill the leader".
 
-use std::cmp::Reverse;
+use std::path::Path;
 
-use isrlab_protocol::profile::{Defect, Fix};
+use isrlab_protocol::profile::Fix;
 use isrlab_protocol::properties::Property;
 use isrlab_runner::folder::Folder;
 use isrlab_runner::fuzz::{ClassicResult, Example};
 use isrlab_runner::{
-    Check, CheckId, CheckKind, CheckTotal, Fact, Finding, Outcome, Policy, Results, Status, quoted,
+    CheckId, CheckKind, CheckTotal, Fact, Finding, Outcome, Policy, Results, Status, quoted,
 };
 use isrlab_scenarios::ALLOW_ALL;
-use isrlab_sim::event::Cause;
-use itertools::{Itertools, chain};
+use itertools::Itertools;
 use maud::html;
 
-use super::checks::{self, Found, Quotation, findings};
-use super::{NAMED_MAX, headline};
-use crate::document::{Block, Document, Item, Section, TableBuilder, play_command};
-use crate::explanation::paragraphs;
-use crate::group::{grouped, grouped_by};
-use crate::human::{self, count, counted};
-use crate::wording::{evidence, explanation_with_page};
+use super::checks::{self, Group, Problem};
+use super::problems;
+use crate::document::{Block, Document, Entry, Mark, Section, TableBuilder, Verdict, play_command};
+use crate::explanation::{Label, advice};
+use crate::group::grouped;
+use crate::human::{self, count, counted, listed, plural};
 
 const CLASSICS: &str = "Classic fault sequences";
-const LOSS_NOTE: &str = "A finding marked ! does not fail the search: you allowed it, or the settings allow that loss. \
-    --strict fails on such a loss, unless you --allow it.";
-
-/// The findings with one cause. An unknown cause can hide several bugs, so each such finding has its own entry.
-struct Entry<'a> {
-    /// The most serious finding, which gives the entry its mark.
-    main: Found<'a>,
-    others: Vec<Found<'a>>,
-}
-
-impl Entry<'_> {
-    fn is_failure(&self) -> bool {
-        self.main.worst().outcome.is_failure()
-    }
-
-    fn is_known_bug(&self) -> bool {
-        let is_released = |cause: Cause| cause.defect().is_none_or(Defect::is_released);
-        let cause = self.main.finding.cause;
-        cause.is_some_and(|cause| cause.is_known_bug() && is_released(cause))
-    }
-}
-
-/// Groups the findings by their cause, the most serious first.
-fn entries(results: &Results) -> Vec<Entry<'_>> {
-    let mut findings = findings(results);
-    // A loss says more than the risk of one.
-    findings.sort_by_key(|found| (Reverse(found.worst().outcome), found.finding.is_risk()));
-
-    let with_causes = findings.into_iter().map(|found| {
-        let known_cause = found.finding.cause.filter(|&cause| cause != Cause::Unknown);
-        (known_cause, found)
-    });
-    let by_cause = grouped_by(with_causes, |one, other| one.is_some() && one == other);
-    let entries = by_cause.into_iter().map(|(_, mut others)| Entry {
-        main: others.remove(0),
-        others,
-    });
-    entries.collect()
-}
 
 /// Builds the document of `isrlab fuzz`.
 pub fn search(results: &Results, folder: Option<&Folder>) -> Document {
-    let mut problems = checks::problems(results);
-    // Findings have their own section. Only a bug of isrlab is listed in both.
-    problems.retain(|group| {
-        let is_finding = Finding::shown_by(group.check()).is_some();
-        !is_finding || group.representative().outcome == Outcome::Bug
+    let mut all = checks::problems(results);
+    // The sort is stable, so the most serious findings stay first within each class.
+    all.sort_by_key(|problem| {
+        let is_finding = finding_of(&problem.main).is_some();
+        let is_bug_of_isrlab = problem.main.outcome() == Outcome::Bug;
+        let is_about_user = is_about_user(results, problem);
+        (
+            !is_bug_of_isrlab,
+            !is_finding,
+            !is_about_user,
+            !problem.main.is_loss(),
+        )
     });
-    let list = checks::list(results, &problems, quote);
-    // Without a finished run there is nothing to resume, because unfinished classic sequences start again.
-    let advice = (results.runs_finished > 0).then_some(checks::HOW_TO_RESUME);
-    let tally = checks::tally(results, advice, quote);
+    let finding_count = all.partition_point(|problem| finding_of(&problem.main).is_some());
+    let (findings, gaps) = all.split_at(finding_count);
 
-    let entries = entries(results);
-    let items = Block::items(entries.iter().map(|entry| describe(results, entry)));
-    let notes = notes(results, &entries).into_iter().map(Block::Note);
     let steps = saved_examples(results).flat_map(steps);
     let sections = vec![
-        Section::new("findings", "Findings", chain!([items], notes)),
-        Section::new("classics", CLASSICS, [classics(results)]),
+        Section::new("classics", CLASSICS, [classics(results)])
+            .without_title_in_text()
+            .verbose(),
         Section::new("examples", "What happened", [Block::on_page(steps)]),
-        Section::new("coverage", "Coverage", coverage(results)),
-        checks::section(chain!([list], tally)),
-        Section::new("", "Next", commands(results, &entries, folder)),
+        Section::new("coverage", "Coverage", coverage(results)).verbose(),
+        checks::section(results, &all),
         super::background(results),
         super::reproduce(results, &super::same_bytes()),
     ];
 
-    let outcome = results.outcome();
-    let mut remarks = Vec::new();
-    // If nothing failed but something was not tested, the worst check says what is missing.
-    let has_gap = !outcome.is_pass() && !outcome.is_failure();
-    if has_gap && let Some(gap) = headline::worst_check(results) {
-        remarks.push(human::capitalized(&gap) + ".");
-    }
-    let mut clauses = vec![summary(results, &entries)];
-    clauses.extend(known_bugs(&entries).map(str::to_owned));
-    let verdict = headline::from_clauses(outcome, &clauses, remarks);
+    let mut document = super::document(results, &all, scope(results), sections, folder);
+    document.caveats.extend(caveats(results, findings));
+    let position = document.checks.len().saturating_sub(1);
+    document
+        .checks
+        .splice(position..position, passed_runs(results));
 
-    super::document(results, scope(results), verdict, sections, folder)
+    // Each seed has another scenario, so the share of runs that left a check untested says nothing.
+    document
+        .checks
+        .extend(problems::entries(results, gaps, no_runs));
+    let entries = findings
+        .iter()
+        .map(|problem| entry(results, problem, folder));
+    document.checks.extend(entries);
+    if results.outcome().is_failure() {
+        document.verdict = Some(Verdict::new(results.outcome(), failures(findings)));
+    }
+    document
 }
 
-/// Describes the size of the search: its runs, profiles and seeds.
+fn no_runs(_: &Results, _: &CheckTotal) -> String {
+    String::new()
+}
+
+fn finding_of(group: &Group<'_>) -> Option<Finding> {
+    Finding::shown_by(group.check())
+}
+
+fn classic_results(results: &Results) -> impl Iterator<Item = &ClassicResult> {
+    results.search.iter().flat_map(|search| &search.classics)
+}
+
+/// Returns the names of the classic sequences that have the finding of a group.
+fn classics_with<'a>(results: &'a Results, group: &Group<'_>) -> Vec<&'a String> {
+    let finding = finding_of(group);
+    let has_finding = |classic: &&ClassicResult| {
+        let mut findings = classic.findings.iter();
+        findings.any(|other| Some(other) == finding.as_ref())
+    };
+    let classics = classic_results(results).filter(has_finding);
+    classics.map(|classic| &classic.name).unique().collect()
+}
+
+/// Whether a problem is about the user's checks or settings, or needs only a classic fault. A rare bug is none of these.
+fn is_about_user(results: &Results, problem: &Problem<'_>) -> bool {
+    problem.groups().any(|group| {
+        let kind = group.check().kind;
+        kind.is_users()
+            || kind == CheckKind::AllowedLoss
+            || !classics_with(results, group).is_empty()
+    })
+}
+
+/// Says what ran: the profiles, the runs and the seeds.
 fn scope(results: &Results) -> String {
     let plan = &results.plan;
-    let mut profiles = match plan.profiles.len() {
-        ..=NAMED_MAX => human::listed(plan.profiles.iter().map(|profile| profile.name())),
-        many => counted(many, "profile"),
+    // No table of a search names the profiles.
+    let mut text = if plan.profiles.len() <= super::NAMED_MAX {
+        listed(plan.profiles.iter().map(|profile| profile.name()))
+    } else {
+        super::profiles(plan)
     };
     if plan.scenario.file().fixed.contains(&Fix::All) {
-        profiles += " with all proposed fixes";
+        text += " with all proposed fixes";
     }
 
-    let runs = counted(results.runs_finished, "run");
-    if results
-        .search
-        .as_ref()
-        .is_some_and(|search| search.has_budget_left)
-    {
-        return format!("{runs} under {profiles}");
-    }
-    let seeds = human::seeds(plan.seeds.first, plan.seeds.count);
-    format!("{runs} under {profiles}, {seeds}")
-}
-
-/// Words the evidence of a check.
-/// Each seed has another scenario, so the share of runs that left a check untested says nothing, and is omitted.
-fn quote(results: &Results, total: &CheckTotal) -> Quotation {
-    match total.check.status {
-        Status::NotTested => Quotation {
-            evidence: evidence(&total.check),
-            cell_name: total.profile.clone(),
-        },
-        _ => checks::quote(results, total),
-    }
-}
-
-/// Returns the clause of the headline, such as `2 findings in 400 runs`.
-fn summary(results: &Results, entries: &[Entry<'_>]) -> String {
-    let classics = results.search.iter().flat_map(|search| &search.classics);
-    let classic_runs: u64 = classics.map(|classic| classic.runs).sum();
-    let mut runs = counted(results.runs_finished + classic_runs, "run");
-    if classic_runs > 0 {
-        runs += &format!(
-            " ({} with random faults and {} with classic ones)",
-            count(results.runs_finished),
-            count(classic_runs)
+    let random = results.runs_finished;
+    let classic: u64 = classic_results(results).map(|classic| classic.runs).sum();
+    text += &format!(", {}", counted(random + classic, "run"));
+    if classic == 0 {
+        text += " with random faults";
+    } else {
+        text += &format!(
+            ": {} with classic faults, and {} with random ones",
+            count(classic),
+            count(random)
         );
     }
 
-    let failures = entries.iter().filter(|entry| entry.is_failure()).count();
-    if failures > 0 {
-        let mut text = format!("{} in {runs}", counted(entries.len(), "finding"));
-        if failures < entries.len() {
-            let verb = if failures == 1 { "fails" } else { "fail" };
-            text += &format!("; {failures} of them {verb} the search");
-        }
-        return text;
-    }
-
-    let findings = findings(results);
-    let has_allowed = findings
-        .iter()
-        .any(|found| found.worst().check.status == Status::Allowed);
-    let new = if has_allowed { "new " } else { "" };
-    let totals = findings.iter().flat_map(|found| &found.totals);
-    let losses = totals.filter(|total| total.check.kind == CheckKind::AllowedLoss);
-    let causes = losses
-        .filter_map(|total| total.check.cause)
-        .map(Cause::name)
-        .unique()
-        .join(", ");
-    let mut text = format!("no {new}failure in {runs}");
-    if !causes.is_empty() {
-        text = format!("the settings allow a loss (cause: {causes}); otherwise {text}");
-    }
-    if !results.outcome().is_pass() {
-        text += ", but not everything was tested";
+    let has_budget_left = results.search.iter().any(|search| search.has_budget_left);
+    if !has_budget_left {
+        text += &format!(" ({})", human::seeds(plan.seeds.first, plan.seeds.count));
     }
     text
 }
 
-/// Returns a clause for the headline if the search failed, but only because of known bugs.
-fn known_bugs(entries: &[Entry<'_>]) -> Option<&'static str> {
-    let failures = entries.iter().filter(|entry| entry.is_failure());
-    let failures = failures.collect_vec();
-    if failures.is_empty() || !failures.iter().all(|entry| entry.is_known_bug()) {
-        return None;
-    }
+/// Counts the random runs that did not fail, and the classic sequences without a finding.
+fn passed_runs(results: &Results) -> Option<Entry> {
+    let survived = classic_results(results)
+        .filter(|classic| classic.runs > 0 && classic.findings.is_empty() && classic.gap.is_none());
+    let failed: u64 = results.cells.iter().map(|cell| cell.runs_failed).sum();
+    let counts = checks::list_counts([
+        (survived.count(), "classic fault sequence"),
+        ((results.runs_finished - failed) as usize, "random run"),
+    ]);
+    (!counts.is_empty()).then(|| Entry::new(Mark::Ok, format!("{counts} passed")))
+}
 
-    Some(match entries {
-        [_] => "it is a known bug of Kafka",
-        _ if entries.iter().all(Entry::is_known_bug) => "all findings are known bugs of Kafka",
-        _ => "only known bugs of Kafka fail it",
-    })
+/// Counts the findings that fail the search, and those among them that are listed bugs.
+fn failures(findings: &[Problem<'_>]) -> String {
+    let failed = findings.iter().map(|problem| &problem.main);
+    let failed = failed.filter(|group| group.outcome().is_failure());
+    let failed = failed.collect_vec();
+    let is_listed_bug = |group: &&&Group<'_>| {
+        let cause = group.check().cause.filter(|cause| cause.is_known_bug());
+        cause.is_some_and(|bug| bug.defect().is_none_or(|defect| defect.is_released()))
+    };
+
+    let text = counted(failed.len(), "finding");
+    match failed.iter().filter(is_listed_bug).count() {
+        0 => text,
+        1 if failed.len() == 1 => format!("{text}, which is a bug of Kafka that isrlab lists"),
+        all if all == failed.len() => format!("{text}, which are bugs of Kafka that isrlab lists"),
+        some => {
+            let bugs = plural(some, "is a bug", "are bugs");
+            format!("{text}, of which {bugs} of Kafka that isrlab lists")
+        }
+    }
 }
 
 /// Says which classic fault sequences the cluster survives. Profiles with the same result share a row.
 fn classics(results: &Results) -> Block {
-    let all = results.search.iter().flat_map(|search| &search.classics);
+    let all = classic_results(results);
     let mut rows = Vec::new();
     for (name, classics) in grouped(all.map(|classic| (&classic.name, classic))) {
         let by_verdict = grouped(
@@ -269,110 +242,112 @@ fn saved_examples(results: &Results) -> impl Iterator<Item = SavedExample<'_>> {
     all.filter_map(SavedExample::of)
 }
 
-/// Says what a cause violates, how often and why.
-fn describe(results: &Results, entry: &Entry<'_>) -> Item {
-    let found = &entry.main;
-    let finding = &found.finding;
-    let check = explained_check(found);
-    let runs = counted_runs(found);
-    let name = &check.name;
+/// Builds the entry of a finding: its effects, its cause, the runs that have it, and the command that repeats one.
+fn entry(results: &Results, problem: &Problem<'_>, folder: Option<&Folder>) -> Entry {
+    let group = &problem.main;
+    let check = group.check();
+    let mut entry = problems::explained(results, problem);
+    // The partition and the time of a violated guarantee mean nothing without its random cluster.
+    if !matches!(check.id, CheckId::Property(_)) || check.kind == CheckKind::SelfCheck {
+        problems::add_evidence(&mut entry, results, group, no_runs);
+    }
 
-    // Only built-in properties and invariants state what should hold. A panic, for example, has only evidence.
-    let has_statement = !check.sentence().is_empty();
-    let sentence = if finding.kind == CheckKind::Expectation {
-        format!("The expectation \"{name}\" fails in {runs}.")
-    } else if has_statement {
-        let cause = human::in_brackets("cause: ", check.cause_label().into_iter());
-        format!("{name} is violated in {runs}{cause}.")
-    } else {
-        format!("{name} in {runs}: {}", evidence(check))
+    let example = example_of(results, group);
+    entry.add(Label::When, when(results, group, example));
+    for other in &problem.others {
+        let text = problems::also(results, problem, other);
+        entry.add(
+            Label::Also,
+            format!("{text}, in {}", counted(runs(other), "run")),
+        );
+    }
+
+    let totals = problem.groups().flat_map(|group| &group.totals);
+    for (label, text) in totals.flat_map(|total| advice(&total.check)) {
+        entry.add(label, text);
+    }
+    // To allow any other cause would hide what the search is for.
+    if let Some(bug) = check.cause.filter(|cause| cause.is_known_bug())
+        && group.outcome() == Outcome::Failed
+        && !check.is_required()
+    {
+        let option = format!("--allow {}", quoted(bug.name()));
+        entry.add(
+            Label::Try,
+            format!("{option}, to fail only on other findings"),
+        );
+    }
+
+    if let Some(saved) = example.and_then(SavedExample::of)
+        && let Some(folder) = folder
+    {
+        let command = |file: &Path| replay_command(results, saved.example, file);
+        entry.add(Label::Repeat, command(&folder.file(saved.file)));
+        entry.command_on_page = Some(command(saved.file.as_ref()));
+    }
+    entry
+}
+
+fn runs(group: &Group<'_>) -> u64 {
+    group.totals.iter().map(|total| total.runs).sum()
+}
+
+/// Returns the first example of a group's finding.
+fn example_of<'a>(results: &'a Results, group: &Group<'_>) -> Option<&'a Example> {
+    let finding = finding_of(group)?;
+    let mut examples = results.search.iter().flat_map(|search| &search.examples);
+    examples.find(|example| example.finding == finding)
+}
+
+/// Says which runs have a finding, and how easily its example fails.
+fn when(results: &Results, group: &Group<'_>, example: Option<&Example>) -> String {
+    let classics = classics_with(results, group);
+    let runs = runs(group);
+    let mut text = match (&classics[..], example) {
+        ([only], _) if runs == 1 => only.to_string(),
+        ([], None) => format!("in {}", counted(runs, "run")),
+        ([], Some(example)) => format!(
+            "in {}, first with {}",
+            counted(runs, "run"),
+            example.origin()
+        ),
+        _ => {
+            let names = listed(classics.iter().map(|name| format!("\"{name}\"")));
+            format!("in {}, among them {names}", counted(runs, "run"))
+        }
     };
 
-    let mut details = Vec::new();
-    if finding.kind == CheckKind::Expectation {
-        if !check.place.is_empty() {
-            details.push(format!("It is written at {}.", check.place));
-        }
-        details.push(format!("In the first of them: {}", evidence(check)));
-    } else if has_statement {
-        details.push(format!("What should hold: {}.", check.sentence()));
+    if example.is_some_and(|example| example.fails_without_faults) {
+        text += "; the example also fails without faults";
+    } else if let Some(seeds) = example.and_then(|example| example.other_seeds)
+        && seeds.needs_luck()
+    {
+        text += &format!(
+            "; the example needs lucky timing, and fails with {} of {} other seeds",
+            seeds.failed, seeds.tried
+        );
     }
-    if !check.explanation().is_empty() {
-        details.push(format!("Why it fails: {}", explanation_with_page(check)));
-    }
-
-    let settings = allowing_settings(found);
-    if !settings.is_empty() {
-        details.push(format!("What allows it: {settings}."));
-    }
-    details.extend(example_line(results, finding));
-    details.extend(experiment_line(found));
-
-    for other in &entry.others {
-        details.push(describe_other(results, entry, other));
-        details.extend(experiment_line(other).filter(|line| !details.contains(line)));
-    }
-    Item::new(found.worst().outcome.into(), sentence, details)
+    text
 }
 
-/// Describes one of the [`Entry::others`] in a line.
-fn describe_other(results: &Results, entry: &Entry<'_>, other: &Found<'_>) -> String {
-    let worst = other.worst();
-    let name = &worst.check.name;
-    let mut line = format!("It also violates {name} in {}", counted_runs(other));
+/// Returns the command that replays an example from the file at `path`.
+fn replay_command(results: &Results, example: &Example, path: &Path) -> String {
+    // Some findings fail a replay only with an option.
+    let plan = &results.plan;
+    let gate = plan.gate.with_scenario(&plan.scenario);
+    let Finding { kind, property, .. } = &example.finding;
+    let option = if gate.requires(property) || example.finding.is_risk() {
+        format!(" --require {}", quoted(property))
+    } else if *kind == CheckKind::AllowedLoss && plan.strict {
+        " --strict".to_owned()
+    } else {
+        String::new()
+    };
 
-    let settings = allowing_settings(other);
-    if !settings.is_empty() {
-        line += &format!(" (allowed by {settings})");
-    } else if entry.is_failure() && !worst.outcome.is_failure() {
-        line += " (no failure)";
-    }
-    let example = example_line(results, &other.finding).unwrap_or_default();
-    human::joined(&(line + "."), " ", &example)
-}
-
-/// Returns the check that has the experiment, which belongs to the profile of the example; or else the worst one.
-fn explained_check<'a>(found: &Found<'a>) -> &'a Check {
-    let explained = found
-        .totals
-        .iter()
-        .copied()
-        .find(|total| total.check.explanation.is_some());
-    &explained.unwrap_or(found.worst()).check
-}
-
-fn counted_runs(found: &Found<'_>) -> String {
-    let runs: u64 = found.totals.iter().map(|total| total.runs).sum();
-    counted(runs, "run")
-}
-
-/// Lists the settings that allow a loss; empty if none does.
-fn allowing_settings(found: &Found<'_>) -> String {
-    let violations = found
-        .totals
-        .iter()
-        .filter_map(|total| total.check.violation.as_ref());
-    let settings = violations.filter_map(|violation| violation.allowed_by.as_deref());
-    human::listed(settings.unique())
-}
-
-/// Names the file and the seed of a finding's first example.
-fn example_line(results: &Results, finding: &Finding) -> Option<String> {
-    let example = results
-        .search
-        .iter()
-        .flat_map(|search| &search.examples)
-        .find(|example| example.finding == *finding)?;
-    Some(match SavedExample::of(example) {
-        Some(SavedExample { file, .. }) => format!("Example: {file}, from {}", example.origin()),
-        None => format!("First found with {}.", example.origin()),
-    })
-}
-
-/// Says with which changes the example holds; `None` if it was not repeated.
-fn experiment_line(found: &Found<'_>) -> Option<String> {
-    let experiment = paragraphs(explained_check(found)).join(" ");
-    (!experiment.is_empty()).then(|| format!("That run was repeated with changes. {experiment}"))
+    format!(
+        "isrlab replay {}{option} --verbose",
+        quoted(&path.to_string_lossy())
+    )
 }
 
 /// Tells one example step by step. The page must not depend on the name of its folder.
@@ -400,51 +375,78 @@ fn steps(saved: SavedExample<'_>) -> [Block; 2] {
     ]
 }
 
-/// Returns the remarks below the list of findings.
-fn notes(results: &Results, entries: &[Entry<'_>]) -> Vec<String> {
-    let mut notes = Vec::new();
-    let tolerated = entries
-        .iter()
-        .map(|entry| entry.main.worst())
-        .filter(|total| !total.outcome.is_failure())
+/// Says what the search did not try or judge, and how to read its counts.
+fn caveats(results: &Results, findings: &[Problem<'_>]) -> Vec<String> {
+    let mut sentences = Vec::new();
+    let skipped = classic_results(results).filter(|classic| classic.runs == 0);
+    let skipped = skipped.filter_map(|classic| Some((classic.gap.as_ref()?, &classic.name)));
+    let mut untried = grouped(skipped.unique())
+        .into_iter()
+        .map(|(gap, names)| {
+            let names = listed(names.iter().map(|name| format!("\"{name}\"")));
+            format!("{names} ({gap})")
+        })
         .collect_vec();
-    // A finding that the user allowed has the status `Allowed`. So `Violated` means that the settings allow it.
-    if tolerated
-        .iter()
-        .any(|total| total.check.status == Status::Violated)
-    {
-        notes.push(LOSS_NOTE.to_owned());
-    } else if !tolerated.is_empty() {
-        notes.push("You allowed the findings marked !.".to_owned());
+    if is_safe(results) {
+        untried.push(
+            "unsafe faults, such as unclean elections (--set fuzz.safe=false tries them)"
+                .to_owned(),
+        );
+    }
+    if !untried.is_empty() {
+        sentences.push(format!("Not tried: {}.", untried.join("; ")));
     }
 
-    // Several findings can share one file.
-    for SavedExample { example, file, .. } in saved_examples(results).unique_by(|saved| saved.file)
-    {
-        if example.fails_without_faults {
-            notes.push(format!("{file} also fails without faults."));
-        } else if let Some(seeds) = example.other_seeds.filter(|seeds| seeds.needs_luck()) {
-            notes.push(format!(
-                "{file} needs lucky timing: it fails with {} of {} other seeds.",
-                seeds.failed, seeds.tried
-            ));
-        }
+    let totals = results.checks.iter();
+    let replaced = totals.filter(|total| total.check.policy == Some(Policy::Replaced));
+    let replaced = replaced.map(|total| format!("\"{}\"", total.check.name));
+    let replaced = replaced.unique().collect_vec();
+    if !results.plan.scenario.file().faults.is_empty() {
+        let start = "The search uses its own faults instead of the scenario's";
+        sentences.push(match replaced.len() {
+            0 => format!("{start}."),
+            1 => format!("{start}, so {} does not apply.", replaced[0]),
+            _ => format!("{start}, so {} do not apply.", listed(replaced)),
+        });
     }
 
-    let unused = unused_allowances(results, &findings(results));
+    let excused = results.about(Fact::RunsWithAllowedViolation);
+    let excused_runs: u64 = excused.map(|total| total.runs).sum();
+    if excused_runs > 0 {
+        sentences.push(format!(
+            "{} had a violation that you allow, and so did not test your expectations.",
+            counted(excused_runs, "run")
+        ));
+    }
+
+    let unused = unused_allowances(results, findings);
     if !unused.is_empty() {
-        notes.push(format!("Allowed, but never found: {unused}."));
+        sentences.push(format!("Allowed, but never found: {unused}."));
     }
-    notes
+    if findings.iter().any(|problem| runs(&problem.main) > 1) {
+        sentences.push(
+            "Later runs continue earlier ones, so a count of runs does not say how likely a finding is."
+                .to_owned(),
+        );
+    }
+    sentences
+}
+
+/// Whether the search leaves out the faults that Kafka does not promise to survive.
+fn is_safe(results: &Results) -> bool {
+    let limits = results.plan.scenario.file().fuzz.as_ref();
+    limits.and_then(|limits| limits.safe).unwrap_or(true)
 }
 
 /// Lists the names that the user allowed, but that match no finding and no check of a setting.
-fn unused_allowances(results: &Results, findings: &[Found<'_>]) -> String {
+fn unused_allowances(results: &Results, problems: &[Problem<'_>]) -> String {
     let is_setting = |name: &str| {
         let id = CheckId::Setting(name.to_owned());
         results.about(id).next().is_some()
     };
-    let is_found = |name: &str| findings.iter().any(|found| found.finding.is_named(name));
+    let groups = problems.iter().flat_map(Problem::groups);
+    let findings = groups.filter_map(finding_of).collect_vec();
+    let is_found = |name: &str| findings.iter().any(|finding| finding.is_named(name));
 
     let gate = results.plan.gate.with_scenario(&results.plan.scenario);
     gate.allow
@@ -454,89 +456,25 @@ fn unused_allowances(results: &Results, findings: &[Found<'_>]) -> String {
         .join(", ")
 }
 
-/// Returns the commands to run next.
-fn commands(results: &Results, entries: &[Entry<'_>], folder: Option<&Folder>) -> Vec<Block> {
-    let findings = entries
-        .iter()
-        .flat_map(|entry| chain!([&entry.main], &entry.others));
-
-    let mut commands = Vec::new();
-    let first_example = findings.clone().find_map(|found| {
-        saved_examples(results).find(|saved| saved.example.finding == found.finding)
-    });
-    if let Some(saved) = first_example
-        && let Some(folder) = folder
-    {
-        commands.extend(example_commands(results, &saved, folder));
+/// Says how much the search has tested, and how it limits the faults that destroy records.
+fn coverage(results: &Results) -> Vec<Block> {
+    let mut blocks = vec![coverage_counts(results)];
+    if is_safe(results) {
+        let limits = results.plan.scenario.file().fuzz.as_ref();
+        let is_random = limits.is_some_and(|limits| limits.random_cluster == Some(true));
+        let floor = if results.plan.strict && !is_random {
+            " (at least 2)"
+        } else {
+            ""
+        };
+        blocks.push(Block::Text(format!(
+            "The search lets a broker lose its disk or power only in runs in which fewer than \
+             min.insync.replicas{floor} brokers stop uncleanly, and no reassignment is cancelled."
+        )));
     }
     if results.is_complete() {
-        let repeat = Block::command("Repeat this search:", &results.command);
-        commands.push(Block::verbose([repeat]));
-    }
-
-    let failures = findings.filter(|found| {
-        found.worst().outcome == Outcome::Failed && !found.worst().check.is_required()
-    });
-    // To allow any other cause would hide what the search is for.
-    let options = failures
-        .filter_map(|found| found.finding.cause.filter(|cause| cause.is_known_bug()))
-        .map(|bug| format!("--allow {}", quoted(bug.name())))
-        .unique()
-        .join(" ");
-    if !options.is_empty() {
-        let label = "To fail only on new findings, as in CI, add:";
-        commands.push(Block::command(label, &options));
-    }
-    commands
-}
-
-/// Returns the commands that replay a saved example, and that open it in the playground.
-fn example_commands(results: &Results, saved: &SavedExample<'_>, folder: &Folder) -> [Block; 2] {
-    // Some findings fail a replay only with an option.
-    let plan = &results.plan;
-    let gate = plan.gate.with_scenario(&plan.scenario);
-    let Finding { kind, property, .. } = &saved.example.finding;
-    let option = if gate.requires(property) || saved.example.finding.is_risk() {
-        format!(" --require {}", quoted(property))
-    } else if *kind == CheckKind::AllowedLoss && plan.strict {
-        " --strict".to_owned()
-    } else {
-        String::new()
-    };
-    let replay = |file: &String| {
-        format!(
-            "isrlab replay {}{option}",
-            quoted(&folder.file(file).to_string_lossy())
-        )
-    };
-
-    let main = Block::command(
-        "report.html tells each finding step by step. Replay the first:",
-        &replay(saved.file),
-    );
-    let original = saved.original_file.map(|file| {
-        Block::command(
-            "Replay it as it was before it was minimised:",
-            &replay(file),
-        )
-    });
-    let play = play_command(&folder.file(saved.file));
-    let play = Block::command("Watch it in the browser:", &play);
-    [main, Block::verbose(chain!(original, [play]))]
-}
-
-/// Says how much the search has tested, and which faults it left out.
-fn coverage(results: &Results) -> Vec<Block> {
-    let mut blocks = vec![Block::verbose([coverage_counts(results)])];
-    blocks.extend(omitted_faults(results));
-
-    let excused = results.about(Fact::RunsWithAllowedViolation);
-    let excused_runs: u64 = excused.map(|total| total.runs).sum();
-    if excused_runs > 0 {
-        blocks.push(Block::Text(format!(
-            "{} had a violation that you allow, and so did not test your expectations.",
-            counted(excused_runs, "run")
-        )));
+        let repeat = format!("  Repeat this search:\n    {}\n", results.command);
+        blocks.push(Block::terminal_only(repeat));
     }
     blocks
 }
@@ -577,10 +515,8 @@ fn coverage_counts(results: &Results) -> Block {
     ];
 
     let recovers = CheckId::Property(Property::Recovers);
-    if findings(results)
-        .iter()
-        .all(|found| found.finding.id != recovers)
-    {
+    let mut totals = results.about(recovers.clone());
+    if totals.all(|total| total.check.violation.is_none()) {
         pairs.push((
             "runs that tested recovery",
             count(runs_that_tested(recovers)),
@@ -591,43 +527,4 @@ fn coverage_counts(results: &Results) -> Block {
         pairs.push(("runs that were cut short", count(cut_short)));
     }
     Block::definitions(pairs)
-}
-
-/// Describes the faults that the search did not use: unsafe ones, and the scenario's own.
-fn omitted_faults(results: &Results) -> Vec<Block> {
-    let file = results.plan.scenario.file();
-    let mut blocks = Vec::new();
-
-    let limits = file.fuzz.clone().unwrap_or_default();
-    let is_safe = limits.safe.unwrap_or(true);
-    if is_safe {
-        let is_random = limits.random_cluster == Some(true);
-        let floor = if results.plan.strict && !is_random {
-            " (at least 2)"
-        } else {
-            ""
-        };
-        blocks.push(Block::text(
-            "The search skipped faults that Kafka does not promise to survive, such as the forced \
-             (unclean) election of a replica that is behind. --set fuzz.safe=false includes them.",
-        ));
-        blocks.push(Block::verbose([Block::Text(format!(
-            "It lets a broker lose its disk or power only in runs in which fewer than \
-             min.insync.replicas{floor} brokers stop uncleanly, and no reassignment is cancelled."
-        ))]));
-    }
-
-    if !file.faults.is_empty() {
-        let faults = counted(file.faults.len(), "fault");
-        blocks.push(Block::Text(format!(
-            "Random faults replaced the scenario's {faults}."
-        )));
-    }
-    let replaced = results
-        .checks
-        .iter()
-        .filter(|total| total.check.policy == Some(Policy::Replaced));
-    let names = replaced.map(|total| &total.check.name).unique();
-    blocks.extend(names.map(|name| Block::Text(format!("So \"{name}\" does not apply."))));
-    blocks
 }

@@ -31,12 +31,7 @@ const UNITS: [(&str, f64); 3] = [
 const MATCHING_RATIOS: Range<f64> = 0.5..2.0;
 
 /// Returns a clause for each policy, which says what it did to the records of its topics.
-pub(crate) fn answer(details: &Details) -> Vec<String> {
-    details.clauses(describe_policies)
-}
-
-/// Returns the clauses of [`answer`] for one run. Topics with the same policy share a clause.
-fn describe_policies(run: &RunDetails) -> Vec<String> {
+pub(crate) fn describe_policies(run: &RunDetails) -> Vec<String> {
     let topics = run.spec.topics.iter().zip(&run.summary.topic_timestamps);
     let topics = topics
         .filter(|(_, stats)| has_records(stats))
@@ -123,10 +118,6 @@ pub(crate) fn blocks(results: &Results, details: &Details) -> Vec<Block> {
         )]));
     }
 
-    // With several seeds the verdict has no `answer`, so the policies follow the table.
-    if results.plan.seeds.count > 1 {
-        blocks.extend(details.notes(describe_policies));
-    }
     blocks.extend(details.notes(describe_batches));
     blocks.extend(details.notes(describe_clocks));
     blocks.extend(details.notes(describe_retention));

@@ -4,7 +4,6 @@
 //! |----------------------------------|--------------------------------------------------------------|
 //! | [`Plan::command`]                | repeats the plan, with options that the caller adds          |
 //! | [`Plan::replay_command`]         | repeats all runs of a replay                                 |
-//! | [`Plan::short_replay_command`]   | does the same, without the options that the scenario implies |
 //! | [`Plan::repeat_command`]         | replays one run                                              |
 //! | [`Plan::set_violation_commands`] | shows one violation in one run                               |
 //!
@@ -73,7 +72,14 @@ impl Plan {
 
     /// Returns `isrlab VERB` with the options that select one run.
     fn prefix_of_run(&self, verb: &str, cell: usize, seed: u64, files: &[String]) -> String {
-        let profiles = std::slice::from_ref(self.profile(cell));
+        let profile = self.profile(cell);
+        let is_implied = self.scenario.rules().is_empty()
+            && matches!(self.scenario.profiles(), [only] if only.name() == profile.name());
+        let profiles = if is_implied {
+            &[]
+        } else {
+            std::slice::from_ref(profile)
+        };
         self.prefix(verb, profiles, Some(cell), files) + &options("--seed", [seed])
     }
 
@@ -85,26 +91,6 @@ impl Plan {
             options("--seeds", (count > 1).then_some(count)),
             self.gate_options(),
         ])
-    }
-
-    /// Like [`replay_command`](Self::replay_command), without the profiles and the seed if the scenario names them.
-    pub fn short_replay_command(&self) -> String {
-        let Seeds { first, count } = self.seeds;
-        let compared = self
-            .scenario
-            .file()
-            .compare
-            .iter()
-            .map(|name| name.0.as_str());
-        let is_default = self.scenario.rules().is_empty()
-            && compared.eq(self.profiles.iter().map(Profile::name));
-        let profiles = if is_default { &[][..] } else { &self.profiles };
-
-        self.prefix("replay", profiles, None, self.needed_files(None))
-            + &options("--seed", (first != self.scenario.seed()).then_some(first))
-            + &options("--seeds", (count > 1).then_some(count))
-            + &self.gate_options()
-            + self.strict_option()
     }
 
     /// Returns a command line with the scenario, its profiles and overrides, the command's `own` [`options`],

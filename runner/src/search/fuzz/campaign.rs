@@ -706,10 +706,8 @@ fn skip_expectations_after_allowed_violation(checks: &mut Vec<Check>) {
     }
 
     for check in checks.iter_mut().filter(|check| is_expectation(check)) {
-        check.status = Status::NotTested;
+        check.skip("the run has a violation that you allow");
         check.policy = None;
-        check.margins.clear();
-        check.evidence = "the run has a violation that you allow".to_owned();
     }
     checks.push(Check::new(Fact::RunsWithAllowedViolation, Status::Held, ""));
 }
@@ -719,7 +717,7 @@ fn skip_expectations_after_allowed_violation(checks: &mut Vec<Check>) {
 /// Random faults do harm, and some have no effect. So harms are dropped, and faults count only by their kind.
 fn for_search(check: Check, plan: &Plan, drawn: &Cell) -> Option<Check> {
     match &check.id {
-        _ if matches!(check.kind, CheckKind::Harm | CheckKind::Start) => None,
+        _ if check.kind.is_harm() || check.kind == CheckKind::Start => None,
         // Such runs are only counted, because `recovers` judges them.
         CheckId::Fact(Fact::LongEnough) => (check.status != Status::Held)
             .then(|| Check::new(Fact::RunsCutShort, Status::Held, check.evidence)),

@@ -330,7 +330,12 @@ impl Fuzzer {
 
         let untested = untested_expectations(&results);
         let planned_runs = self.budget.is_none().then(|| plan.runs());
-        Ok(results.finish(planned_runs, untested))
+        let results = results.finish(planned_runs, untested);
+        // Without a finished run there is nothing to resume, because unfinished classic sequences start again.
+        if results.runs_finished == 0 {
+            return Ok(results);
+        }
+        Ok(results.with_advice_to_resume())
     }
 }
 

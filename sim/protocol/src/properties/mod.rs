@@ -69,11 +69,14 @@ macro_rules! properties {
     ($($kind:ident $variant:ident {
         name: $name:literal,
         sentence: $sentence:literal,
+        violation: $violation:literal,
         premise: $premise:literal,
         concerns_records: $concerns_records:literal,
         applies: $applies:expr,
     })*) => {
         /// A guarantee of Kafka, or a self-check of isrlab. A model that checks the same uses the same name.
+        ///
+        /// The guarantees about records come first, and a loss is the first of them. Reports keep this order.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
         pub enum Property {
             $(#[doc = $sentence] #[serde(rename = $name)] $variant,)*
@@ -91,6 +94,11 @@ macro_rules! properties {
             /// Returns the statement, in lower case and without a full stop.
             pub const fn sentence(self) -> &'static str {
                 match self { $(Property::$variant => $sentence,)* }
+            }
+
+            /// Returns what a violation means, as a clause in the past tense.
+            pub const fn violation(self) -> &'static str {
+                match self { $(Property::$variant => $violation,)* }
             }
 
             /// Returns the condition under which it is tested, as a clause that can follow "if".
@@ -123,6 +131,7 @@ properties! {
     Guarantee AcknowledgedIsKept {
         name: "committed-is-kept",
         sentence: "no acknowledged record is lost",
+        violation: "acknowledged records were lost",
         premise: "a record is acknowledged",
         concerns_records: true,
         applies: |_| true,
@@ -130,6 +139,7 @@ properties! {
     Guarantee ReadIsKept {
         name: "read-consistent",
         sentence: "no record that a consumer has read is lost",
+        violation: "records that a consumer had read were lost",
         premise: "a record is read",
         concerns_records: true,
         applies: |_| true,
@@ -137,6 +147,7 @@ properties! {
     Guarantee NoDuplicates {
         name: "no-duplicates",
         sentence: "no record of an idempotent producer is in a log twice",
+        violation: "records of an idempotent producer were written twice",
         premise: "an idempotent producer writes",
         concerns_records: true,
         applies: |_| true,
@@ -144,6 +155,7 @@ properties! {
     Guarantee NoReordering {
         name: "no-reordering",
         sentence: "the records of an idempotent producer are appended in order",
+        violation: "records of an idempotent producer were appended out of order",
         premise: "an idempotent producer writes",
         concerns_records: true,
         applies: |_| true,
@@ -151,6 +163,7 @@ properties! {
     Guarantee LogsAgree {
         name: "no-divergence",
         sentence: "two replicas have the same records below the high watermarks of both",
+        violation: "two replicas had different committed records",
         premise: "two replicas have committed records",
         concerns_records: true,
         applies: |_| true,
@@ -158,6 +171,7 @@ properties! {
     Guarantee Recovers {
         name: "recovers",
         sentence: "after the last fault, every partition commits records, with a full ISR and no open reassignment",
+        violation: "a partition did not recover after the last fault",
         premise: "a fault has ended",
         concerns_records: true,
         applies: |_| true,
@@ -165,6 +179,7 @@ properties! {
     Guarantee NoControllerFault {
         name: "no-controller-fault",
         sentence: "the controller handles each event without a fault",
+        violation: "the controller failed to handle an event",
         premise: "the controller tries to change a partition",
         concerns_records: true,
         applies: |subject| !subject.has_zookeeper,
@@ -172,6 +187,7 @@ properties! {
     Guarantee CandidatesComplete {
         name: "candidates-complete",
         sentence: "each serving broker in the ISR or the ELR has every committed record",
+        violation: "a broker that could be elected lacked committed records",
         premise: "a record with acks=all is committed",
         concerns_records: true,
         applies: |_| true,
@@ -179,6 +195,7 @@ properties! {
     Guarantee HighWatermarkMonotonic {
         name: "high-watermark-holds",
         sentence: "the high watermark never falls under one leader",
+        violation: "the high watermark fell under one leader",
         premise: "a leader has committed a record",
         concerns_records: true,
         applies: |_| true,
@@ -186,6 +203,7 @@ properties! {
     Guarantee HighWatermarkWithinIsr {
         name: "high-watermark-within-isr",
         sentence: "the high watermark does not pass an ISR member, and no replica joins below it, as far as the leader knows",
+        violation: "an ISR member was below the high watermark",
         premise: "the high watermark rises, or a replica joins the ISR",
         concerns_records: true,
         applies: |_| true,
@@ -193,6 +211,7 @@ properties! {
     Guarantee HighWatermarkAdvances {
         name: "high-watermark-advances",
         sentence: "the high watermark waits only for ISR members, proposed members and recently caught-up followers",
+        violation: "the high watermark stayed lower than it had to",
         premise: "a leader with enough members appends or is elected, or a follower advances",
         concerns_records: true,
         // A custom rule decides which followers the high watermark waits for.
@@ -201,6 +220,7 @@ properties! {
     Guarantee TruncationKeepsPrefix {
         name: "truncation-keeps-prefix",
         sentence: "a follower that truncates keeps the records that it shares with its leader",
+        violation: "a follower truncated records that it shared with its leader",
         premise: "a follower truncates its log",
         concerns_records: true,
         // Before KIP-320 a follower can fall back to its own high watermark.
@@ -209,6 +229,7 @@ properties! {
     Guarantee CurrentPartitionEpoch {
         name: "current-partition-epoch",
         sentence: "the controller accepts an ISR change only at its current partition epoch",
+        violation: "the controller accepted an ISR change at another partition epoch",
         premise: "a leader changes its ISR",
         concerns_records: false,
         applies: |_| true,
@@ -216,6 +237,7 @@ properties! {
     Guarantee LogEndMonotonic {
         name: "log-end-holds",
         sentence: "the log end offset never falls under one leader",
+        violation: "the log end offset fell under one leader",
         premise: "a leader has a record",
         concerns_records: true,
         applies: |_| true,
@@ -223,6 +245,7 @@ properties! {
     Guarantee AcknowledgedIsCommitted {
         name: "acked-by-isr",
         sentence: "a record with acks=all is acknowledged only after it is committed",
+        violation: "a record with acks=all was acknowledged before it was committed",
         premise: "a record is acknowledged with acks=all",
         concerns_records: true,
         applies: |_| true,
@@ -230,6 +253,7 @@ properties! {
     Guarantee AppendNeedsMinIsr {
         name: "append-needs-min-isr",
         sentence: "a leader appends nothing with acks=all while its ISR is below min.insync.replicas, as far as it knows",
+        violation: "a leader appended records with acks=all below min.insync.replicas",
         premise: "a leader appends with acks=all",
         concerns_records: true,
         applies: |_| true,
@@ -237,6 +261,7 @@ properties! {
     Guarantee RetentionKeepsUncommitted {
         name: "retention-keeps-uncommitted",
         sentence: "retention never moves a leader's log start offset past its high watermark",
+        violation: "retention deleted records above the high watermark",
         premise: "retention deletes records of a leader",
         concerns_records: true,
         applies: |subject| subject.has_retention && subject.retention_keeps_uncommitted,
@@ -244,6 +269,7 @@ properties! {
     Guarantee RetentionKeepsRecent {
         name: "retention-keeps-recent",
         sentence: "retention by time deletes no record that is younger than retention.ms",
+        violation: "retention deleted records that were younger than retention.ms",
         premise: "retention deletes a record that retention.bytes would keep",
         concerns_records: true,
         applies: |subject| subject.has_retention,
@@ -251,6 +277,7 @@ properties! {
     Guarantee FollowsLogStart {
         name: "follows-log-start",
         sentence: "a follower moves its log start offset up to its leader's, or to its own high watermark if that is lower",
+        violation: "a follower did not follow its leader's log start offset",
         premise: "a follower fetches from a leader that has deleted records",
         concerns_records: true,
         applies: |subject| subject.sends_log_start && (subject.has_retention || subject.has_delete_records),
@@ -258,6 +285,7 @@ properties! {
     Guarantee IsrContainsLeader {
         name: "isr-contains-leader",
         sentence: "the ISR contains the leader",
+        violation: "the leader was not in the ISR",
         premise: "the partition has a leader",
         concerns_records: false,
         applies: |_| true,
@@ -265,6 +293,7 @@ properties! {
     Guarantee IsrWithinReplicas {
         name: "isr-within-replicas",
         sentence: "only replicas of the partition join its ISR",
+        violation: "a broker without a replica joined the ISR",
         premise: "a leader or the controller sets the ISR",
         concerns_records: false,
         applies: |_| true,
@@ -272,6 +301,7 @@ properties! {
     Guarantee OneLeaderPerEpoch {
         name: "one-leader-per-epoch",
         sentence: "only one broker leads a partition in each leader epoch",
+        violation: "two brokers led a partition in the same leader epoch",
         premise: "a broker begins a leader epoch",
         concerns_records: false,
         applies: |_| true,
@@ -279,6 +309,7 @@ properties! {
     Guarantee FencedNotInIsr {
         name: "fenced-not-in-isr",
         sentence: "no fenced broker is in the ISR, unless it is the last member",
+        violation: "a fenced broker was in the ISR",
         premise: "the controller changes a partition",
         concerns_records: false,
         applies: |subject| !subject.has_zookeeper,
@@ -286,6 +317,7 @@ properties! {
     Guarantee IsrAndElrDisjoint {
         name: "isr-and-elr-apart",
         sentence: "no broker is both in the ISR and among the eligible leader replicas",
+        violation: "a broker was both in the ISR and among the eligible leader replicas",
         premise: "a partition has eligible leader replicas",
         concerns_records: false,
         applies: |subject| subject.has_elr,
@@ -293,6 +325,7 @@ properties! {
     Guarantee StaysInIsr {
         name: "stays-in-isr",
         sentence: "a leader never removes a follower that keeps up, except just after an election",
+        violation: "a leader removed followers that kept up",
         premise: "the leader looks for slow followers while one keeps up",
         concerns_records: false,
         // Before KIP-16 a burst of records removes a follower on purpose.
@@ -301,6 +334,7 @@ properties! {
     Guarantee NewLeaderKeepsIsr {
         name: "new-leader-keeps-isr",
         sentence: "a new leader keeps a follower that was in the ISR at the election and keeps up",
+        violation: "a new leader removed followers that kept up",
         premise: "the leader looks for slow followers while a member has kept up since the election",
         concerns_records: false,
         applies: |subject| subject.new_leader_trusts_isr,
@@ -308,6 +342,7 @@ properties! {
     Guarantee G1 {
         name: "g1",
         sentence: "each ISR member had all committed records at some time in the last replica.lag.time.max.ms",
+        violation: "an ISR member lacked committed records for longer than replica.lag.time.max.ms",
         premise: "a follower is in the ISR, and a record is committed",
         concerns_records: true,
         applies: |_| true,
@@ -315,6 +350,7 @@ properties! {
     Guarantee LeavesInTime {
         name: "leaves-in-time",
         sentence: "when the leader looks for slow followers, it removes each that has lacked a record for longer than replica.lag.time.max.ms",
+        violation: "a leader kept a follower that lagged for longer than replica.lag.time.max.ms",
         premise: "an ISR member lacks a record for longer than replica.lag.time.max.ms",
         concerns_records: false,
         // Other rules, and KIP-501, keep such a follower on purpose.
@@ -323,6 +359,7 @@ properties! {
     Guarantee FencedInTime {
         name: "fenced-in-time",
         sentence: "a silent broker is fenced, or loses its ZooKeeper session, within its session timeout and one check period",
+        violation: "a silent broker kept its session for too long",
         premise: "a broker sends no heartbeat for its session timeout, and is then fenced or overdue",
         concerns_records: false,
         applies: |_| true,
@@ -330,6 +367,7 @@ properties! {
     Guarantee IsrNotThrottled {
         name: "isr-not-throttled",
         sentence: "a leader never throttles a follower that it knows to be in the ISR",
+        violation: "a leader throttled an ISR member",
         premise: "an ISR member fetches records of a throttled replica while the leader's quota is exceeded",
         concerns_records: false,
         applies: |subject| subject.has_leader_throttle,
@@ -337,6 +375,7 @@ properties! {
     Guarantee ReassignedInSync {
         name: "reassigned-in-sync",
         sentence: "a reassignment completes only with its added replicas in the ISR",
+        violation: "a reassignment completed before its added replicas were in the ISR",
         premise: "a reassignment adds a replica and completes",
         concerns_records: false,
         applies: |subject| subject.has_reassignment,
@@ -344,6 +383,7 @@ properties! {
     Guarantee ReassignedToTarget {
         name: "reassigned-to-target",
         sentence: "a reassignment ends with its latest target, and a cancellation restores the original replicas",
+        violation: "a reassignment ended with the wrong replicas",
         premise: "a reassignment completes or is cancelled",
         concerns_records: false,
         applies: |subject| subject.has_reassignment,
@@ -351,6 +391,7 @@ properties! {
     Guarantee ControllerActs {
         name: "controller-acts",
         sentence: "the controller elects a leader, completes a reassignment and allows a shutdown as soon as it may",
+        violation: "the controller missed an election, the end of a reassignment or a shutdown",
         premise: "a partition needs a leader and has a candidate, a reassignment can complete, or a broker may stop",
         concerns_records: false,
         applies: |subject| !subject.has_zookeeper,
@@ -358,6 +399,7 @@ properties! {
     Guarantee RetryIsRecognised {
         name: "retry-is-recognised",
         sentence: "a leader recognises a retry of one of the last five batches of an idempotent producer",
+        violation: "a leader did not recognise a retried batch",
         premise: "a leader gets a batch that it already has",
         concerns_records: true,
         applies: |subject| subject.keeps_five_batches,
@@ -367,6 +409,7 @@ properties! {
     Guarantee LagNeverUnderstated {
         name: "never-understated",
         sentence: "when it is computed, the lag (0 if negative) is at least the backlog, apart from records that have just arrived",
+        violation: "the reported lag was too low",
         premise: "a lag is reported",
         concerns_records: false,
         applies: |subject| subject.has_mirror || subject.has_share_group,
@@ -374,6 +417,7 @@ properties! {
     Guarantee LagNeverOverstated {
         name: "never-overstated",
         sentence: "a mirror's lag is at most the backlog when its inputs were read",
+        violation: "the reported lag was too high",
         premise: "a lag is reported",
         concerns_records: false,
         applies: |subject| subject.has_mirror,
@@ -381,6 +425,7 @@ properties! {
     Guarantee LagNeverNegative {
         name: "never-negative",
         sentence: "the lag is at least 0",
+        violation: "the reported lag was negative",
         premise: "a lag is reported",
         concerns_records: false,
         applies: |subject| subject.has_mirror || subject.has_share_group,
@@ -388,6 +433,7 @@ properties! {
     Guarantee LagMonotone {
         name: "monotone",
         sentence: "the lag rises by no more than the new records",
+        violation: "the reported lag rose by more than the new records",
         premise: "there is an earlier lag to compare with",
         concerns_records: false,
         applies: |subject| subject.has_mirror || subject.has_share_group,
@@ -395,6 +441,7 @@ properties! {
     Guarantee LagRiseIsReal {
         name: "rise-is-real",
         sentence: "the lag rises by more than the new records only if the backlog does",
+        violation: "the reported lag rose by more than the new records, but the backlog did not",
         premise: "there is an earlier lag to compare with",
         concerns_records: false,
         applies: |subject| subject.has_mirror || subject.has_share_group,
@@ -402,6 +449,7 @@ properties! {
     Guarantee LagReachesZero {
         name: "reaches-zero",
         sentence: "the lag becomes 0 when the backlog is gone",
+        violation: "the reported lag did not become 0 when the backlog was gone",
         premise: "the backlog is gone",
         concerns_records: false,
         applies: |subject| subject.has_mirror || subject.has_share_group,
@@ -409,6 +457,7 @@ properties! {
     Guarantee CommitsAcknowledged {
         name: "commits-acknowledged",
         sentence: "a mirror saves an offset only after the target has acknowledged all records up to it",
+        violation: "a mirror saved an offset before the target had acknowledged its records",
         premise: "a task has an offset to commit",
         concerns_records: true,
         applies: |subject| subject.has_mirror,
@@ -416,6 +465,7 @@ properties! {
     Guarantee LagExact {
         name: "exact",
         sentence: "with no write in flight, a share group's new lag equals its backlog",
+        violation: "a share group's reported lag differed from its backlog",
         premise: "a lag is reported with no write in flight",
         concerns_records: false,
         applies: |subject| subject.has_share_group,
@@ -423,6 +473,7 @@ properties! {
     Guarantee StartOffsetNeverBack {
         name: "start-offset-never-back",
         sentence: "only an offset reset lowers the start offset of a share group's leader",
+        violation: "the start offset of a share group fell without a reset",
         premise: "the start offset moves",
         concerns_records: false,
         applies: |subject| subject.has_share_group,
@@ -430,6 +481,7 @@ properties! {
     Guarantee NoRecordSkipped {
         name: "no-record-lost",
         sentence: "the leader of a share group skips no unfinished record",
+        violation: "a share group skipped unfinished records",
         premise: "a record is in flight",
         concerns_records: true,
         applies: |subject| subject.has_share_group,
@@ -437,6 +489,7 @@ properties! {
     Guarantee AcquiredUntilExpiry {
         name: "acquired-until-expiry",
         sentence: "every acquired record of a share group has a running lock",
+        violation: "an acquired record of a share group had no running lock",
         premise: "a record is acquired",
         concerns_records: true,
         applies: |subject| subject.has_share_group,
@@ -444,6 +497,7 @@ properties! {
     Guarantee WithinDeliveryLimit {
         name: "within-delivery-limit",
         sentence: "no record of a share group is delivered more often than the limit, apart from forgotten deliveries",
+        violation: "a record of a share group was delivered more often than the limit",
         premise: "a record is delivered",
         concerns_records: true,
         applies: |subject| subject.has_share_group,
@@ -451,6 +505,7 @@ properties! {
     Guarantee SkipsDeleted {
         name: "skips-deleted",
         sentence: "the leader of a share group never waits for a record that it knows is deleted",
+        violation: "a share group waited for deleted records",
         premise: "records were deleted",
         concerns_records: true,
         applies: |subject| subject.has_share_group,
@@ -460,6 +515,7 @@ properties! {
     Guarantee CreateTimeWithinLimits {
         name: "create-time-within-limits",
         sentence: "a stored CreateTime was within the limits, or the record has none (from 0.11 on)",
+        violation: "a CreateTime outside the limits was stored",
         premise: "a CreateTime is stored",
         concerns_records: true,
         applies: |subject| subject.has_timestamps,
@@ -467,6 +523,7 @@ properties! {
     Guarantee ValidIsAccepted {
         name: "valid-is-accepted",
         sentence: "a batch with valid timestamps is never rejected for them",
+        violation: "a batch with valid timestamps was rejected",
         premise: "a batch has only valid timestamps",
         concerns_records: true,
         applies: |subject| subject.has_timestamps,
@@ -474,6 +531,7 @@ properties! {
     Guarantee RejectedLeavesLog {
         name: "rejected-leaves-log",
         sentence: "a rejected batch leaves the log as it was",
+        violation: "a rejected batch changed the log",
         premise: "a batch is rejected for its timestamps",
         concerns_records: true,
         applies: |subject| subject.has_timestamps,
@@ -481,6 +539,7 @@ properties! {
     Guarantee WholeBatch {
         name: "whole-batch-or-nothing",
         sentence: "a batch is stored whole and in order, or not at all",
+        violation: "a batch was stored in part or out of order",
         premise: "a batch's timestamps are accepted",
         concerns_records: true,
         applies: |subject| subject.has_timestamps,
@@ -488,6 +547,7 @@ properties! {
     Guarantee RecordTime {
         name: "record-time",
         sentence: "a record has its producer's CreateTime, or its leader's LogAppendTime",
+        violation: "a record was stored with the wrong timestamp",
         premise: "a batch's timestamps are accepted",
         concerns_records: true,
         applies: |subject| subject.has_timestamps,
@@ -495,6 +555,7 @@ properties! {
     Guarantee BatchTime {
         name: "batch-time",
         sentence: "a batch has its largest time (proposed-3026's CreateTime wrapper: −1)",
+        violation: "a batch was stored with the wrong timestamp",
         premise: "a batch's timestamps are accepted",
         concerns_records: true,
         applies: |subject| subject.has_timestamps,
@@ -502,6 +563,7 @@ properties! {
     Guarantee LogAppendTimeMonotonic {
         name: "log-append-time-holds",
         sentence: "LogAppendTime never falls under one leader",
+        violation: "LogAppendTime fell under one leader",
         premise: "one leader stores two LogAppendTimes",
         concerns_records: true,
         applies: |subject| subject.has_timestamps,
@@ -510,6 +572,7 @@ properties! {
     SelfCheck TimeMonotonic {
         name: "time-moves-forward",
         sentence: "events happen in the order of their times",
+        violation: "isrlab handled events out of order",
         premise: "an event happens",
         concerns_records: true,
         applies: |_| true,
@@ -517,6 +580,7 @@ properties! {
     SelfCheck HistoryIsConsistent {
         name: "history-adds-up",
         sentence: "every record has exactly one outcome, and the final logs match the events",
+        violation: "isrlab's counts of records do not add up",
         premise: "the run ends",
         concerns_records: true,
         applies: |_| true,

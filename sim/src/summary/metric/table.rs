@@ -6,7 +6,7 @@
 //! | --- | --- | --- |
 //! | `id` | `IsrShrinks` | the variant of [`MetricId`] |
 //! | `name` | `"isr_shrinks"` | the name in scenarios and in `summary.csv` |
-//! | `label` | `Some("replicas removed")` | the name in reports |
+//! | `label` | `Some("ISR removals")` | the name in reports |
 //! | `unit` | `Count` | the [`Unit`] |
 //! | `over_seeds` | `Mean` | how the values of several seeds are combined |
 //! | `read_at` | `EndOfLoad` | whether it is read when the load stops, or after the run has settled |
@@ -54,7 +54,7 @@ macro_rules! metrics {
 // id, name, label, unit, over_seeds, read_at, needs, on_real_brokers, premise, read, doc
 metrics! {
     // ISR changes
-    IsrShrinks, "isr_shrinks", Some("replicas removed"), Count, Mean, EndOfLoad, Controller, Harm, ISR_CHECKED,
+    IsrShrinks, "isr_shrinks", Some("ISR removals"), Count, Mean, EndOfLoad, Controller, Harm, ISR_CHECKED,
         |run| count(run.isr_shrinks),
         "Replicas removed from an ISR, by leaders or by the controller.";
     IsrShrinksByLeader, "isr_shrinks_by_leader", Some("ISR shrinks by leaders"), Count, Mean, EndOfLoad, Controller, Unobserved, ISR_CHECKED,
@@ -329,7 +329,7 @@ metrics! {
         "Batches with an earlier LogAppendTime than the batch before, with an election between the two.";
 
     // Catching up, and saturated resources
-    CatchUpBytesLast, "catch_up_bytes_last", Some("behind at the end"), Bytes, Mean, EndOfLoad, Brokers, Unobserved, HAD_RECORDS,
+    CatchUpBytesLast, "catch_up_bytes_last", Some("left to copy, sum of all replicas"), Bytes, Mean, EndOfLoad, Brokers, Unobserved, HAD_RECORDS,
         |run| count(run.catch_up.bytes),
         "Backlog at the end: the bytes that replicas of running brokers outside their ISRs still had to copy.";
     CatchUpBytesMax, "catch_up_bytes_max", None, Bytes, Max, EndOfLoad, Brokers, Unobserved, HAD_RECORDS,

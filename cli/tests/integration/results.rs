@@ -1,0 +1,321 @@
+//! The form of a result: what ran, one table, the checks, and the verdict.
+//!
+//! `cli/tests/results` has the inputs and the stored outputs. `SNAPSHOTS=overwrite` updates the outputs.
+
+use snapbox::{Data, assert_data_eq};
+
+use crate::cases::run_in;
+use crate::common::{Got, Lab, root};
+
+const FOLDER: &str = "cli/tests/results";
+
+/// Runs each command with its exit code, and compares the outputs with the file `name`.
+#[track_caller]
+fn assert_stored(name: &str, commands: &[(&str, i32)]) {
+    let lab = Lab::with_files_of(FOLDER);
+    let outputs = commands.iter().map(|&(arguments, code)| {
+        let line = format!("isrlab {arguments}");
+        format!("$ {line}\n{}", lab.run_line(&line).code(code).out)
+    });
+    let outputs: Vec<_> = outputs.collect();
+    let stored = Data::read_from(&root().join(FOLDER).join(name), None);
+    assert_data_eq!(outputs.join("\n"), stored.raw());
+}
+
+#[test]
+fn replays_have_the_stored_form() {
+    assert_stored(
+        "replay.txt",
+        &[
+            ("replay mine.toml --seeds 3 --strict", 0),
+            (
+                "replay mine.toml --set broker.session.timeout.ms=18s --seeds 3 --no-files",
+                1,
+            ),
+            ("replay mine.toml --duration 12s --strict --no-files", 3),
+            ("replay mine.toml --duration 12s --no-files", 0),
+            ("replay behind-sum.toml --duration 50s --no-files", 0),
+            ("replay removed-replica-elected --no-files", 0),
+        ],
+    );
+}
+
+#[test]
+fn sweeps_have_the_stored_form() {
+    let sweep = "sweep mine.toml --set producer.app.rate=5/s --no-files";
+    let timeouts = "--vary broker.session.timeout.ms=6s,16s,30s";
+    assert_stored(
+        "sweep.txt",
+        &[
+            (&format!("{sweep} {timeouts} --seeds 5"), 1),
+            (
+                &format!("{sweep} {timeouts} --vary min.insync.replicas=1,2 --seeds 2"),
+                1,
+            ),
+            (
+                &format!("{sweep} --profile kafka-4.3 --profile kafka-4.4 --seeds 2"),
+                0,
+            ),
+            // Without expectations, no combination is said to pass.
+            (
+                "sweep behind-sum.toml --duration 3s --vary producer.app.rate=1/s,2/s --no-files",
+                0,
+            ),
+        ],
+    );
+}
+
+#[test]
+fn searches_have_the_stored_form() {
+    assert_stored(
+        "search.txt",
+        &[
+            (
+                "fuzz mine.toml --set min.insync.replicas=1 --strict --seeds 2 --no-shrink",
+                1,
+            ),
+            (
+                "check mirror-lag --profile proposed-14112 --condition no-fault --property monotone",
+                0,
+            ),
+        ],
+    );
+}
+
+/// Replays the crash of `mine.toml` with other expectations, and with `options`.
+fn replay_with(conditions: &[&str], options: &str) -> Got {
+    let lab = Lab::with_files_of(FOLDER);
+    let text = lab.read("mine.toml");
+    let (cluster, _) = text.split_once("expect = ").unwrap();
+    let tables = conditions
+        .iter()
+        .map(|keys| format!("[[expect]]\nthat = 'fine'\n{keys}\n"));
+    lab.write("s.toml", cluster.to_owned() + &tables.collect::<String>());
+    run_in(&lab, &format!("replay s.toml --no-files {options}"))
+}
+
+/// The longest outage is 8.698380357 s, and three replicas leave an ISR and return.
+#[test]
+fn an_expectation_shows_its_value_in_the_unit_of_its_limit() {
+    for (holds, line) in [
+        (
+            "unavailable_ms_max <= 9000ms",
+            "✓ fine: unavailable_ms_max = 8,698 ms (limit: 9,000 ms)",
+        ),
+        (
+            "1m >= unavailable_ms_max",
+            "✓ fine: unavailable_ms_max = 0.14 min (limit: 1 min)",
+        ),
+        (
+            "(isr_shrinks - isr_expands == 0)",
+            "✓ fine: isr_shrinks - isr_expands = 0 ✓",
+        ),
+        (
+            "isr_shrinks <= 50 && isr_shrinks <= 5",
+            "✓ fine: isr_shrinks = 3 (limit: 5)",
+        ),
+        // These have no single value.
+        ("isr_shrinks >= 1 && records_lost == 0", "✓ fine ✓"),
+        ("isr_shrinks == isr_expands", "✓ fine ✓"),
+        // A value never looks like a limit that it misses.
+        (
+            "unavailable_ms_max >= 8.7s",
+            "got unavailable_ms_max = 8.698 s (lower limit: 8.7 s)",
+        ),
+        (
+            "unavailable_ms_max >= 8.7s || isr_shrinks == 0",
+            "got unavailable_ms_max = 8.698380357 s",
+        ),
+        (
+            "isr_shrinks >= 1 && isr_expands == 0",
+            "got isr_expands = 3 (expected: 0)",
+        ),
+    ] {
+        replay_with(&[&format!("holds = '{holds}'")], "").out_has(line);
+    }
+}
+
+#[test]
+fn the_value_of_several_seeds_is_the_closest_to_the_limit() {
+    let lab = Lab::with_files_of(FOLDER);
+    lab.run_line("isrlab replay mine.toml --seeds 3 --out o")
+        .code(0);
+    let outages_s = lab.rows("o/summary.csv").into_iter();
+    let outages_s = outages_s.map(|run| run["unavailable_ms_max"].parse::<f64>().unwrap() / 1e3);
+    let mut outages_s: Vec<_> = outages_s.collect();
+    outages_s.sort_by(f64::total_cmp);
+    let [min, median, max]: [f64; 3] = outages_s.try_into().unwrap();
+
+    let conditions = [
+        "holds = 'unavailable_ms_max <= 60s'",
+        "holds = 'unavailable_ms_max > 0s'",
+        "holds = 'unavailable_ms_max >= 1s && unavailable_ms_max <= 60s'",
+    ];
+    replay_with(&conditions, "--seeds 3")
+        .out_has(&format!(
+            "longest outage {min:.2} s {median:.2} s {max:.2} s"
+        ))
+        .out_has(&format!("at most {max:.2} s (limit: 60 s)"))
+        .out_has(&format!("at least {min:.2} s (lower limit: 0 s)"))
+        .out_has(&format!(
+            "closest to a limit at {min:.2} s (expected: 1 s to 60 s)"
+        ));
+}
+
+#[test]
+fn trouble_of_clients_is_a_warning_unless_a_tested_expectation_covers_it() {
+    let failing = "--set producer.request.timeout.ms=1s --set producer.delivery.timeout.ms=2s";
+    let [outage, failed] = [
+        "! a partition had an outage",
+        "records failed. To fail on that",
+    ];
+    for (keys, options, warnings) in [
+        ("holds = 'records_lost == 0'", "", &[outage][..]),
+        ("holds = 'produce_latency_max_ms <= 15s'", "", &[]),
+        ("holds = 'produce_latency_p50_ms <= 1s'", "", &[outage]),
+        (
+            "holds = 'unavailable_ms_max <= 15s'\nof = 'producer app'",
+            "",
+            &[],
+        ),
+        (
+            "holds = 'unavailable_ms_max <= 15s'\ngiven = 'isr_shrinks > 50'",
+            "",
+            &[outage],
+        ),
+        ("holds = 'unavailable_ms_max <= 15s'", failing, &[failed]),
+        ("holds = 'records_failed <= 999'", failing, &[outage]),
+    ] {
+        let got = replay_with(&[keys], options).code(0);
+        for warning in [outage, failed] {
+            let is_expected = warnings.contains(&warning);
+            assert_eq!(
+                got.out.contains(warning),
+                is_expected,
+                "{keys}\n{}",
+                got.shown()
+            );
+        }
+        // The crash shrinks every ISR, which alone is no warning.
+        assert_eq!(
+            got.out.ends_with("Passed."),
+            warnings.is_empty(),
+            "{}",
+            got.shown()
+        );
+    }
+}
+
+#[test]
+fn an_expectation_about_one_producer_does_not_cover_the_outage_of_another() {
+    let lab = Lab::new();
+    lab.write(
+        "s.toml",
+        "title = 't'\nduration = '20s'\nbrokers = 1\ntopic = [{ name = 't', replicas = [1] }]
+         producer = [{ name = 'near', rate = '5/s' }, { name = 'far', rate = '5/s' }]
+         fault = [{ name = 'cut', kind = 'partition', from = ['far'], at = '2s', for = '3s' }]
+         expect = [{ that = 'near is fine', of = 'producer near', holds = 'unavailable_ms_max <= 1s' }]",
+    );
+    run_in(&lab, "replay s.toml --no-files")
+        .code(0)
+        .out_has("! a partition had an outage");
+}
+
+#[test]
+fn dropped_expectations_get_only_a_note_unless_the_command_is_strict() {
+    let lab = Lab::new();
+    let replay = "replay kafka-4485 --profile post-4485 --duration 1s --no-files";
+    let got = run_in(&lab, replay)
+        .code(0)
+        .out_has("Note: this command changes the built-in");
+    assert!(got.out.ends_with("Passed."), "{}", got.shown());
+    run_in(&lab, &format!("{replay} --strict")).code(3);
+}
+
+#[test]
+fn the_report_and_json_have_the_verdict_the_notes_and_all_digits() {
+    let lab = Lab::with_files_of(FOLDER);
+    let options = "--set broker.session.timeout.ms=18s --set min.insync.replicas=2 --seed 2";
+    let got = lab.run_line(&format!(
+        "isrlab replay mine.toml {options} --out o --format json"
+    ));
+    let json = got.code(1).json();
+    let page = lab.read("o/report.html");
+
+    assert_eq!(json["verdict"], "Failed: 1 expectation.");
+    assert!(
+        page.contains(r#"<div class="verdict bad"><p class="headline">Failed: 1 expectation."#)
+    );
+    let note = json["notes"][0].as_str().unwrap();
+    assert!(
+        note.contains("changes nothing") && page.contains(note),
+        "{note}"
+    );
+
+    let check = &crate::common::total(&json, "no outage lasts longer than 15 s")["check"];
+    assert_eq!(check["measurement"]["value"], 19.137510587);
+    assert!(lab.read("o/checks.csv").contains("19.137510587 s"));
+}
+
+#[test]
+fn a_terminal_shows_the_verdict_in_colour() {
+    let lab = Lab::with_files_of(FOLDER);
+    for (option, painted) in [
+        ("--seed=1", "\x1b[32m\x1b[1mPassed"),
+        (
+            "--set=broker.session.timeout.ms=18s",
+            "\x1b[31m\x1b[1mFailed",
+        ),
+        ("--duration=12s", "\x1b[33m\x1b[1mIncomplete"),
+    ] {
+        let mut command = lab.command(&["replay", "mine.toml", "--strict", "--no-files", option]);
+        let output = command.env("CLICOLOR_FORCE", "1").output().unwrap();
+        let got = Got::of(option.to_owned(), output);
+        assert!(got.verdict().starts_with(painted), "{}", got.shown());
+    }
+}
+
+#[test]
+fn the_report_of_a_search_does_not_depend_on_its_folder() {
+    let lab = Lab::with_files_of(FOLDER);
+    let search = "isrlab fuzz mine.toml --set min.insync.replicas=1 --strict --seeds 1 --no-shrink";
+    lab.run_line(&format!("{search} --out elsewhere"))
+        .out_has("isrlab replay elsewhere/");
+    let page = lab.read("elsewhere/report.html");
+    assert!(page.contains("isrlab replay disk-loss.found.toml") && !page.contains("elsewhere"));
+}
+
+/// The loss is rare, and several other bugs are found first.
+#[test]
+#[ignore = "1,280 random runs: .ci/full searches"]
+fn a_search_lists_its_only_loss_first() {
+    let search =
+        "isrlab fuzz --profile kafka-4.4 --seed 77000001 --seeds 1280 --no-shrink --no-files";
+    let got = Lab::new().run_line(search).code(1);
+    let first = got.out.lines().find(|line| line.starts_with('✗'));
+    assert_eq!(
+        first,
+        Some("✗ acknowledged records were lost (committed-is-kept)")
+    );
+    got.out_has("Later runs continue earlier ones")
+        .out_has("which are bugs of Kafka that isrlab lists");
+}
+
+#[test]
+#[ignore = "500 random runs: .ci/full searches"]
+fn a_search_lists_the_users_checks_before_the_bugs_of_kafka() {
+    let lab = Lab::with_files_of(FOLDER);
+    let without_premise = lab
+        .read("mine.toml")
+        .replace("given = 'fault(\"crash\")',", "");
+    lab.write("mine.toml", without_premise);
+    let got = lab
+        .run_line("isrlab fuzz mine.toml --seeds 500 --no-shrink --no-files")
+        .code(1);
+    let first = got.out.lines().find(|line| line.starts_with('✗'));
+    assert_eq!(
+        first,
+        Some("✗ no outage lasts longer than 15 s (mine.toml:8)")
+    );
+    got.out_has("of Kafka that isrlab lists");
+}

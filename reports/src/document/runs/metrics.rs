@@ -1,0 +1,316 @@
+//! The table of results of a plan without varied keys, and the page's table of all metrics.
+//!
+//! With one profile, each metric is a row. With several, each profile is a row.
+
+use isrlab_runner::{CellResult, CheckId, Fact, MAIN_METRICS, Plan, Results, Statistic};
+use isrlab_sim::summary::{METRICS, MetricId};
+use itertools::{Itertools, chain};
+
+use super::cells::CellMarks;
+use crate::document::{Block, Cell, Section, TableBuilder};
+use crate::grid::{Estimate, Grid};
+use crate::group::grouped;
+use crate::human::{self, count, listed};
+use crate::wording;
+
+/// These metrics fill the table in this order, unless they are 0.
+const FILLERS: [MetricId; 8] = [
+    MetricId::MirrorBacklogMax,
+    MetricId::ShareBacklogMax,
+    MetricId::IsrShrinks,
+    MetricId::UnderReplicatedClockMs,
+    MetricId::IsrExpands,
+    MetricId::IsrShrinkFirstMs,
+    MetricId::ProduceLatencyP99Ms,
+    MetricId::RecordsAppended,
+];
+/// Only `--verbose` adds these, because they are close to the longest outage and to the removals.
+const DETAILS: [MetricId; 3] = [
+    MetricId::LeaderlessMsMax,
+    MetricId::ProduceWaitMsMax,
+    MetricId::IsrShrinksByLeader,
+];
+/// The [`FILLERS`] are added until the table has this many metrics. `--verbose` has all of them.
+const FILLED_COUNT: usize = 5;
+/// The removals and the joins show these harms, so they need no row of their own.
+const ISR_HARMS: [MetricId; 3] = [
+    MetricId::IsrFlaps,
+    MetricId::IsrStayedOut,
+    MetricId::IsrLeftAtEnd,
+];
+/// A replay tabulates the metrics without a label only if there are at most this many. More would swamp the table.
+pub(super) const UNLABELLED_MAX: usize = 2;
+
+/// Builds the section of results: the metrics that the user asked for, each harm, and then some [`FILLERS`].
+pub(super) fn section(grid: &Grid<'_>, unlabelled_max: usize) -> Section {
+    let results = grid.results;
+    let extremes = |metric: Statistic| {
+        let values = results.cells.iter().map(move |cell| cell.metric(metric));
+        values.flat_map(|values| chain!(values.min(), values.max()))
+    };
+    let is_zero = |metric: &Statistic| extremes(*metric).all(|value| value == 0.0);
+
+    let mut required = asked_metrics(results, unlabelled_max);
+    required.extend(harms(results));
+    required.extend(grid.time_to_resync());
+    let fillers = chain!(FILLERS, DETAILS).map(Statistic::from);
+
+    let measured = chain!(required.iter().copied(), fillers)
+        .unique()
+        .filter(|&metric| extremes(metric).next().is_some());
+    let (all, zeros): (Vec<_>, Vec<_>) =
+        measured.partition(|metric| required.contains(metric) || !is_zero(metric));
+    let (mut main, others): (Vec<_>, Vec<_>) =
+        all.iter().partition(|metric| required.contains(metric));
+    let room = FILLED_COUNT.saturating_sub(main.len());
+    let is_filler = |metric: &Statistic| FILLERS.map(Statistic::from).contains(metric);
+    main.extend(others.into_iter().filter(is_filler).take(room));
+
+    // Without a network between producers and brokers there is no latency to measure.
+    let zeros = zeros
+        .into_iter()
+        .filter(|&metric| metric != MetricId::ProduceLatencyP99Ms.into());
+    let zeros = zeros.filter(|metric| !is_about_missing_part(results, *metric));
+    let zeros = zeros.map(wording::label).join(", ");
+    let note = (!zeros.is_empty()).then(|| Block::Note(format!("Always 0: {zeros}.")));
+
+    let blocks = chain!(
+        table(grid, &main).into_iter().map(Block::brief),
+        [Block::verbose(chain!(table(grid, &all), note))]
+    );
+    Section::new("results", "Results", blocks)
+}
+
+/// Whether a metric is about mirrors or share groups, and the scenario has none.
+fn is_about_missing_part(results: &Results, metric: Statistic) -> bool {
+    let file = results.plan.scenario.file();
+    (metric == MetricId::MirrorBacklogMax.into() && file.mirrors.is_empty())
+        || (metric == MetricId::ShareBacklogMax.into() && file.share_groups.is_empty())
+}
+
+/// Returns the metrics that matter even if they are 0: those of `--plot` and of the expectations, and with faults the
+/// lost records.
+fn asked_metrics(results: &Results, unlabelled_max: usize) -> Vec<Statistic> {
+    let plan = &results.plan;
+    let has_label = |statistic: &Statistic| {
+        let metric = statistic.metric();
+        metric.is_some_and(|metric| metric.label.is_some())
+    };
+    let all = plan.asked_metrics().into_iter().unique();
+    let (mut asked, unlabelled): (Vec<_>, Vec<_>) = all.partition(has_label);
+
+    if unlabelled.len() <= unlabelled_max {
+        asked.extend(unlabelled);
+    }
+    // A model can start with committed records. No metric counts their loss, so a 0 would mislead.
+    let is_from_model = results.about(Fact::RepeatsCounterexample).next().is_some();
+    if !plan.scenario.file().faults.is_empty() && !is_from_model {
+        asked.push(MetricId::RecordsLost.into());
+    }
+    asked
+}
+
+/// Returns the metric of each harm that some run has.
+fn harms(results: &Results) -> impl Iterator<Item = Statistic> {
+    let metrics = MAIN_METRICS.iter().map(|row| row.metric);
+    let harms = metrics.filter(|&metric| results.about(CheckId::Harm(metric)).next().is_some());
+    let shown = harms.flat_map(|metric| {
+        if ISR_HARMS.contains(&metric) {
+            vec![MetricId::IsrShrinks, MetricId::IsrExpands]
+        } else {
+            vec![metric]
+        }
+    });
+    shown.map(Statistic::from)
+}
+
+/// Tabulates `metrics`, the most serious first, in the layout that suits the numbers of profiles and seeds.
+fn table(grid: &Grid<'_>, metrics: &[Statistic]) -> Vec<Block> {
+    let Results { plan, cells, .. } = grid.results;
+    let rank = |metric: &Statistic| {
+        let position = MAIN_METRICS
+            .iter()
+            .position(|row| *metric == row.metric.into());
+        position.unwrap_or(MAIN_METRICS.len())
+    };
+    let metrics = metrics.iter().copied().sorted_by_key(rank).collect_vec();
+    if metrics.is_empty() {
+        return Vec::new();
+    }
+
+    let mut blocks = match &cells[..] {
+        [cell] if plan.cells() == 1 => vec![metric_rows(cell, &metrics)],
+        _ => {
+            let mut table = TableBuilder::new("Results", cells.iter().collect_vec());
+            table.text("profile", |cell| cell.profile.clone());
+            cell_rows(grid, table, &metrics)
+        }
+    };
+    blocks.extend(subjects_note(plan, &metrics));
+    blocks
+}
+
+/// Returns a table with a row for each metric of the only cell.
+fn metric_rows(cell: &CellResult, metrics: &[Statistic]) -> Block {
+    let mut table = TableBuilder::new("Results", metrics.iter().copied());
+    table.text("metric", |&metric| {
+        let runs = cell.metric(metric).count();
+        let mut label = wording::label(metric).to_owned();
+        if runs < cell.runs {
+            label += &format!(" (in {runs} of {} runs)", cell.runs);
+        }
+        label
+    });
+
+    if cell.runs == 1 {
+        table.number("value", |&metric| value_cell(cell, metric));
+        return table.build();
+    }
+
+    // A share of runs has one value for all seeds.
+    let statistic = |metric: Statistic, value: Option<f64>| {
+        let share = cell.metric(metric).mean().filter(|_| metric.is_share());
+        Cell::number(share.or(value), |value| wording::measured(metric, value))
+    };
+    table
+        .number("min", |&metric| {
+            statistic(metric, cell.metric(metric).min())
+        })
+        .number("median", |&metric| statistic(metric, cell.median(metric)))
+        .number("max", |&metric| {
+            statistic(metric, cell.metric(metric).max())
+        })
+        .build()
+}
+
+/// Completes a table that has a row for each cell, with a column for each metric and one for the result.
+pub(super) fn cell_rows(
+    grid: &Grid<'_>,
+    mut table: TableBuilder<&CellResult>,
+    metrics: &[Statistic],
+) -> Vec<Block> {
+    let results = grid.results;
+    for &metric in metrics {
+        table
+            .number(wording::label(metric), |cell| value_cell(cell, metric))
+            .help(&wording::doc(metric));
+    }
+
+    // The entries of the checks name the profiles of a single seed.
+    let marks = CellMarks::of(results);
+    let seeds = results.plan.seeds.count;
+    if marks.has_any() && (seeds > 1 || !grid.keys.is_empty()) {
+        let title = if seeds > 1 { "seeds" } else { "result" };
+        table.text(title, |cell| marks.result(cell));
+    }
+    chain!([table.build()], statistics_note(seeds, metrics)).collect()
+}
+
+/// Says how the values of several seeds were combined.
+fn statistics_note(seeds: u64, metrics: &[Statistic]) -> Option<Block> {
+    let all = metrics.iter().copied();
+    let (maxima, means): (Vec<_>, Vec<_>) = all.partition(|&metric| wording::is_maximum(metric));
+    let mean = format!("the mean of {} seeds, with its 95 % interval", count(seeds));
+    let text = match (&maxima[..], &means[..]) {
+        _ if seeds == 1 => return None,
+        ([], []) => return None,
+        (_, []) => format!("Each value is the maximum of {} seeds.", count(seeds)),
+        ([], _) => format!("Each value is {mean}."),
+        _ => {
+            let labels = maxima.into_iter().map(wording::label);
+            let labels = listed(labels.map(|label| format!("\"{label}\"")));
+            format!("Each value is {mean}, but the maximum for {labels}.")
+        }
+    };
+    Some(Block::Note(text))
+}
+
+/// Shows a metric over the runs of a cell. The lost records of one run read `3 of 1,200`.
+pub(super) fn value_cell(cell: &CellResult, metric: Statistic) -> Cell {
+    let estimate = Estimate::of(cell, metric);
+    let mut text = estimate.text(metric);
+
+    let runs = cell.metric(metric).count();
+    if (1..cell.runs).contains(&runs) {
+        text += &format!(" in {runs} of {} runs", cell.runs);
+    }
+    if metric == MetricId::RecordsLost.into()
+        && cell.runs == 1
+        && estimate.value > Some(0.0)
+        && let Some(acknowledged) = cell.metric(MetricId::RecordsAcked).max()
+        // A topic can also lose the records that it had at the start.
+        && estimate.value <= Some(acknowledged)
+    {
+        text += &format!(" of {}", count(acknowledged));
+    }
+
+    Cell {
+        value: estimate.value,
+        ..text.into()
+    }
+}
+
+/// Warns that a table of `metrics` covers all producers, if an expectation limits one of the metrics only for a part.
+/// The expectation's key `of` names that part.
+pub(super) fn subjects_note(plan: &Plan, metrics: &[Statistic]) -> Option<Block> {
+    let mut limits = Vec::new();
+    for expectation in plan.scenario.expectations() {
+        let Some(subject) = expectation.subject() else {
+            continue;
+        };
+        for limited in expectation.metrics() {
+            let metric = Statistic::from(limited.id);
+            if metrics.contains(&metric) {
+                limits.push((metric, subject));
+            }
+        }
+    }
+
+    let sentences = grouped(limits.into_iter().unique())
+        .into_iter()
+        .map(|(metric, subjects)| {
+            format!(
+                "A limit on \"{}\" applies only to {}.",
+                wording::label(metric),
+                human::listed(subjects)
+            )
+        })
+        .join(" ");
+
+    (!sentences.is_empty()).then(|| Block::Note(format!(
+        "These values are of all producers. {sentences} producers.csv has the values of each producer."
+    )))
+}
+
+/// Tabulates every metric that is not 0, unless keys are varied.
+pub(super) fn all_metrics(grid: &Grid<'_>) -> Option<Block> {
+    if !grid.keys.is_empty() {
+        return None;
+    }
+
+    let cells = &grid.results.cells;
+    let is_set = |cell: &CellResult, metric| {
+        Estimate::of(cell, metric)
+            .value
+            .is_some_and(|value| value != 0.0)
+    };
+    let metrics = METRICS
+        .iter()
+        .map(|metric| Statistic::from(metric.id))
+        .filter(|&metric| cells.iter().any(|cell| is_set(cell, metric)));
+
+    let mut table = TableBuilder::new("All metrics", metrics);
+    table.text("metric", |&metric| Cell {
+        subtext: format!("{}: {}", metric.name(), wording::doc(metric)),
+        ..grid.title(metric).into()
+    });
+    for cell in cells {
+        table.number(&cell.profile, |&metric| {
+            Estimate::of(cell, metric).text(metric).into()
+        });
+    }
+    Some(Block::collapsed(
+        "Every metric that is not 0",
+        [table.build()],
+    ))
+}

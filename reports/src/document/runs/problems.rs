@@ -1,0 +1,339 @@
+//! Words the entry of a check that did not pass: what happened, and the labelled lines below that.
+
+use isrlab_runner::{
+    Check, CheckId, CheckKind, CheckTotal, MAIN_METRICS, Outcome, Policy, Results, Status,
+};
+use isrlab_sim::event::Cause;
+use isrlab_sim::summary::MetricId;
+use isrlab_sim::summary::metric::Unit;
+use itertools::Itertools;
+
+use super::NAMED_MAX;
+use super::checks::{Group, Problem, held_so_far};
+use crate::document::{Entry, Mark};
+use crate::explanation::{Label, advice};
+use crate::group::grouped;
+use crate::human::{self, count, counted, joined, listed};
+use crate::wording;
+
+/// The maximum number of different results that are quoted for one check.
+const QUOTED_MAX: usize = 4;
+
+/// A function that says to which runs the evidence of a total belongs, as in ` with seed 2; 3 of 3 seeds failed`.
+/// Simulations, searches and real runs each have their own.
+pub(super) type WhichRuns = fn(&Results, &CheckTotal) -> String;
+
+/// Returns the entries of `problems`. The warnings come first, so that the failures are next to the verdict.
+pub(super) fn entries(results: &Results, problems: &[Problem<'_>], runs: WhichRuns) -> Vec<Entry> {
+    let mut entries = problems
+        .iter()
+        .map(|problem| entry(results, problem, runs))
+        .collect_vec();
+
+    let is_cut_short = |problem: &Problem<'_>| problem.main.check().kind == CheckKind::Settling;
+    if let Some(index) = problems.iter().position(is_cut_short) {
+        for line in held_so_far(results, problems) {
+            entries[index].add(Label::Got, line);
+        }
+    }
+
+    entries.sort_by_key(|entry| entry.mark != Mark::Warning);
+    entries
+}
+
+/// Builds the entry of a problem in a replay, a sweep or a real run.
+fn entry(results: &Results, problem: &Problem<'_>, runs: WhichRuns) -> Entry {
+    let group = &problem.main;
+    let mut entry = explained(results, problem);
+    add_evidence(&mut entry, results, group, runs);
+
+    // A line that is not true of each quoted cell names its profiles.
+    let totals = quoted(results, group);
+    let all = totals.iter().flat_map(|total| {
+        let lines = advice(&total.check).into_iter();
+        lines.map(|line| (line, &total.profile))
+    });
+    for ((label, text), profiles) in grouped(all) {
+        if profiles.len() == totals.len() {
+            entry.add(label, text);
+        } else {
+            entry.add(label, format!("under {}, {text}", listed(profiles)));
+        }
+    }
+
+    for other in &problem.others {
+        let since = other.check().violation.as_ref().map(|violation| {
+            let at = human::measured(human::ms(violation.at_ns));
+            format!(", {} {at}", wording::time_label(other.check()))
+        });
+        let text = also(results, problem, other) + &since.unwrap_or_default();
+        entry.add(Label::Also, text);
+    }
+
+    let total = group.quoted();
+    if total.outcome.is_failure() {
+        // An invariant has a trace as its command, which needs no option to show the details.
+        let needs_option = total.command.starts_with("isrlab replay ");
+        let option = if needs_option { " --verbose" } else { "" };
+        entry.add(Label::Repeat, format!("{}{option}", total.command));
+    }
+    entry
+}
+
+/// Starts the entry of a problem with its most serious effect, and with the explanation of its cause.
+pub(super) fn explained(results: &Results, problem: &Problem<'_>) -> Entry {
+    let group = &problem.main;
+    let total = group.quoted();
+    let text = describe(results, group, &which_cells(results, group), excuse(total));
+    let mut entry = Entry::new(total.outcome.into(), text);
+
+    // An experiment can name a rule as the cause. Not every total has one.
+    let mut checks = group.totals.iter().map(|total| &total.check);
+    let repeated = checks.find(|check| check.explanation.is_some());
+    let check = repeated.unwrap_or(&total.check);
+    if check.kind == CheckKind::Invariant {
+        entry.add(Label::Says, check.sentence());
+    }
+    if check.kind != CheckKind::SelfCheck {
+        entry.add(Label::Why, why(check));
+    }
+    entry
+}
+
+/// Describes one of [`Problem::others`]. It has its cells and its excuse only if they differ from the main effect's.
+pub(super) fn also(results: &Results, problem: &Problem<'_>, other: &Group<'_>) -> String {
+    let mut cells = which_cells(results, other);
+    if cells == which_cells(results, &problem.main) {
+        cells.clear();
+    } else if cells.is_empty() {
+        cells += " under every profile";
+    }
+
+    let own = detailed_excuse(other.quoted());
+    let is_same = own == detailed_excuse(problem.main.quoted());
+    describe(results, other, &cells, if is_same { "" } else { &own })
+}
+
+/// Like [`excuse`], but names the setting that allows the violation. A line `also` has no `why` of its own.
+fn detailed_excuse(total: &CheckTotal) -> String {
+    match total.check.allowed_by() {
+        Some(setting) if total.outcome == Outcome::Tolerated => format!(", which {setting} allows"),
+        _ => excuse(total).to_owned(),
+    }
+}
+
+/// Says why a violation does not fail the command; empty if it does, or if the check is no violation.
+fn excuse(total: &CheckTotal) -> &'static str {
+    let check = &total.check;
+    match (check.status, check.policy) {
+        _ if total.outcome != Outcome::Tolerated => "",
+        (_, Some(Policy::Allowed)) => ", which is allowed",
+        (_, Some(Policy::KnownRisk)) => ", which is a known risk of that version",
+        (Status::Violated, _) => ", which the settings allow",
+        _ if check.kind.is_property() => ", as the scenario expects",
+        _ => "",
+    }
+}
+
+/// States the result of a group in one clause, and ends with the name or the place of its check.
+/// `cells` comes from [`which_cells`].
+fn describe(results: &Results, group: &Group<'_>, cells: &str, excuse: &str) -> String {
+    let check = group.check();
+    let name = &check.name;
+    let place = human::in_brackets("", [&check.place].into_iter());
+
+    match (&check.id, check.kind, check.status) {
+        (CheckId::Harm(metric), ..) => warning(results, group, *metric, cells),
+        (CheckId::Property(property), _, Status::Allowed | Status::Violated) => {
+            let clause = joined(cells.trim_start(), ", ", property.violation());
+            format!("{clause}{excuse} ({name})")
+        }
+        (_, CheckKind::Expectation, Status::Violated) if cells.is_empty() => {
+            format!("{name}{place}")
+        }
+        (_, CheckKind::Expectation, Status::Violated) => format!("{name}{place}: failed{cells}"),
+        (_, CheckKind::Expectation, Status::Allowed) => {
+            format!("{name}{place}: failed{cells}{excuse}")
+        }
+        (_, CheckKind::Expectation, _) => format!("{name}{place}: not tested{cells}"),
+        (_, CheckKind::Invariant, Status::Allowed | Status::Violated) => {
+            format!("the invariant {name} was violated{cells}{excuse}{place}")
+        }
+        (_, CheckKind::Settling, _) => {
+            format!("the run was cut short{cells}, so the results show only a part of it")
+        }
+        _ => format!("{}{cells}{place}", wording::clause(check)),
+    }
+}
+
+/// Returns a suffix such as ` under kafka-4.1` or ` in 3 combinations`. It is empty if the group has every profile.
+pub(super) fn which_cells(results: &Results, group: &Group<'_>) -> String {
+    let plan = &results.plan;
+    if group.totals.iter().any(|total| total.cell.is_none()) {
+        return String::new();
+    }
+
+    let profiles = group.totals.iter().map(|total| &total.profile);
+    let profiles = profiles.unique().collect_vec();
+    let under = match profiles.len() {
+        all if all == plan.profiles.len() => String::new(),
+        ..=NAMED_MAX => format!(" under {}", listed(profiles)),
+        many => format!(" under {} and {} more", profiles[0], many - 1),
+    };
+
+    // The line `got` names a single combination.
+    let has_evidence = !group.check().kind.is_harm();
+    if plan.axes.is_empty() || (group.totals.len() == 1 && has_evidence) {
+        return under;
+    }
+    format!(" in {}{under}", counted(group.totals.len(), "combination"))
+}
+
+/// Describes a harm to clients with its highest value, and says how to fail on it.
+fn warning(results: &Results, group: &Group<'_>, metric: MetricId, cells: &str) -> String {
+    let row = MAIN_METRICS.iter().find(|row| row.metric == metric);
+    let (harm, warning) = row
+        .and_then(|row| row.harm.zip(row.warning))
+        .expect("only a harm with a warning can be uncovered");
+
+    let harmed = group
+        .totals
+        .iter()
+        .filter_map(|total| results.cell(total.cell?));
+    let harmed = harmed.collect_vec();
+    let values = harmed.iter().filter_map(|cell| cell.metric(metric).max());
+    let highest = values.fold(0.0, f64::max);
+    let is_count = metric.metric().unit == Unit::Count;
+
+    let is_one_run = matches!(harmed[..], [cell] if cell.runs == 1);
+    let mut value = if is_count {
+        counted(highest, "record")
+    } else {
+        wording::measured(metric.into(), highest)
+    };
+    if !is_one_run && highest != 1.0 {
+        value.insert_str(0, "up to ");
+    } else if is_one_run
+        && metric == MetricId::RecordsFailed
+        && let Some(offered) = harmed[0].metric(MetricId::RecordsOffered).max()
+    {
+        value = format!("{} of {}", count(highest), counted(offered, "record"));
+    }
+
+    let trigger = harm.trigger.metric().name;
+    let advice = if is_count {
+        format!("expect {trigger} == 0")
+    } else {
+        format!("expect a limit on {trigger}")
+    };
+    let clause = warning.clause.replace("{}", &value);
+    format!("{clause}{cells}. To fail on that, {advice}.")
+}
+
+/// Explains the cause of a violation; empty without one.
+fn why(check: &Check) -> String {
+    let Some((cause, label)) = check.cause.zip(check.cause_label()) else {
+        return String::new();
+    };
+
+    let mut text = match check.allowed_by() {
+        Some(setting) if setting == label => format!("{setting} allows that."),
+        Some(setting) => format!("{setting} allows that (cause: {label})."),
+        // The explanation of an unknown cause says that it is unknown, unless an experiment has named a rule.
+        None if cause == Cause::Unknown && label == cause.name() => String::new(),
+        None if cause == Cause::Unknown => format!("The cause is {label}."),
+        None => format!("{label}."),
+    };
+    text = joined(&text, " ", &check.explanation());
+    if cause.is_known_bug() {
+        text += &format!(" See {}.", isrlab_runner::page_of(cause));
+    }
+    if check.kind == CheckKind::AllowedLoss && check.status == Status::Violated {
+        text += " --strict fails on such a loss.";
+    }
+    text
+}
+
+/// Returns the totals of a group whose results are shown. The table shows the other cells of a sweep.
+fn quoted<'a>(results: &Results, group: &Group<'a>) -> Vec<&'a CheckTotal> {
+    if let Some(&whole_command) = group.totals.iter().find(|total| total.cell.is_none()) {
+        vec![whole_command]
+    } else if results.plan.axes.is_empty() {
+        group.totals.clone()
+    } else {
+        vec![group.quoted()]
+    }
+}
+
+/// Adds what a violation measured, or why a check was not tested. Profiles with the same evidence share a line.
+pub(super) fn add_evidence(
+    entry: &mut Entry,
+    results: &Results,
+    group: &Group<'_>,
+    runs: WhichRuns,
+) {
+    let label = match group.check().status {
+        _ if group.check().kind.is_harm() => return,
+        // Without a reason, the line only names the runs.
+        Status::NotTested if wording::observed(group.check()).is_empty() => Label::When,
+        Status::NotTested => Label::Why,
+        _ => Label::Got,
+    };
+
+    let lines = quoted(results, group).into_iter().map(|total| {
+        // After a sentence, "with seed 2" would read as a part of it.
+        let which = runs(results, total);
+        let needs_break = total.check.measurement.is_none() && which.starts_with(' ');
+        let separator = if needs_break { ";" } else { "" };
+        let line = wording::observed(&total.check) + separator + &which;
+        let line = line.trim_start_matches([' ', ';']).to_owned();
+        (line, &total.profile)
+    });
+    let by_line = grouped(lines);
+
+    for (line, profiles) in by_line.iter().take(QUOTED_MAX) {
+        if by_line.len() == 1 || line.is_empty() {
+            entry.add(label, line);
+        } else {
+            entry.add(label, format!("{}: {line}", listed(profiles)));
+        }
+    }
+    if by_line.len() > QUOTED_MAX {
+        let more = count(by_line.len() - QUOTED_MAX);
+        entry.add(label, format!("checks.csv has {more} more"));
+    }
+}
+
+/// The [`WhichRuns`] of a replay or a sweep: the combination, the seed, and the number of seeds with that result.
+pub(super) fn simulated_runs(results: &Results, total: &CheckTotal) -> String {
+    let plan = &results.plan;
+    let seeds = plan.seeds.count;
+    let is_failure = total.outcome.is_failure();
+    // If no seed tested a check, the reason is not about one of them.
+    let is_about_seed =
+        seeds > 1 && (total.check.status != Status::NotTested || total.runs < seeds);
+
+    let mut names = Vec::new();
+    if !total.settings.is_empty() {
+        if plan.profiles.len() > 1 {
+            names.push(total.profile.clone());
+        }
+        names.push(total.settings.clone());
+    }
+    let seed = total.seed.filter(|_| is_about_seed);
+    names.extend(seed.map(|seed| format!("seed {seed}")));
+
+    let mut text = String::new();
+    if !names.is_empty() {
+        text += &format!(" with {}", listed(names));
+    }
+    if seed.is_some() {
+        let share = format!("{} of {} seeds", count(total.runs), count(seeds));
+        text += &if is_failure {
+            format!("; {share} failed")
+        } else {
+            format!("; in {share}")
+        };
+    }
+    text
+}
