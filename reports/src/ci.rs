@@ -19,8 +19,8 @@ use crate::wording::{clause, evidence};
 /// GitHub shows no more than ten errors of a step.
 const SHOWN_MAX: usize = 10;
 
-/// Writes a JUnit report with a suite for each profile, and a test case for each check except harms and
-/// the counters of a search. Each suite has the command's `verdict` as a property. The report has no times or dates.
+/// Writes a JUnit report with a suite for each profile, and a test case for each check except harms without a
+/// warning and the counters of a search. Each suite has the command's `verdict` as a property. The report has no times or dates.
 ///
 /// # Errors
 /// If the file cannot be written.
@@ -34,7 +34,7 @@ pub fn write_junit(
 
     let checks = checks
         .iter()
-        .filter(|total| !total.check.kind.is_harm() && !total.check.is(Fact::RunsCutShort))
+        .filter(|total| total.check.kind != CheckKind::Harm && !total.check.is(Fact::RunsCutShort))
         .filter(|total| !total.check.is(Fact::RunsWithAllowedViolation));
     for (profile, checks) in grouped(checks.map(|total| (total.profile.as_str(), total))) {
         // A check about the whole command has no profile.

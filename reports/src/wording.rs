@@ -68,7 +68,7 @@ pub(crate) fn measured(statistic: Statistic, number: f64) -> String {
 
 /// Formats the value of an expectation in the unit of its limit, such as `10.05 s`.
 ///
-/// It has more decimals if it would otherwise look like a limit or like 0.
+/// It has at least the decimals of its limits, and more if it would otherwise look like a limit or like 0.
 fn measured_value(measurement: &Measurement) -> String {
     const DECIMALS_MAX: usize = 12;
     let value = measurement.value;
@@ -79,6 +79,10 @@ fn measured_value(measurement: &Measurement) -> String {
         "us" | "ms" | "/s" if value.abs() >= 100.0 => 0,
         _ => 2,
     };
+    let decimals_of = |limit: &f64| limit.to_string().split('.').nth(1).map_or(0, str::len);
+    let of_limits = measurement.limits.iter().map(decimals_of);
+    let fewest = of_limits.filter(|_| value != 0.0).fold(usual, usize::max);
+
     let is_distinct = |&decimals: &usize| {
         let rounded: f64 = format!("{value:.decimals$}")
             .parse()
@@ -86,7 +90,7 @@ fn measured_value(measurement: &Measurement) -> String {
         let mut others = measurement.limits.iter().chain(&[0.0]);
         others.all(|other| rounded.partial_cmp(other) == value.partial_cmp(other))
     };
-    let decimals = (usual..DECIMALS_MAX).find(is_distinct);
+    let decimals = (fewest..DECIMALS_MAX).find(is_distinct);
     let decimals = decimals.unwrap_or(DECIMALS_MAX);
 
     let number = human::with_separators(format!("{value:.decimals$}"));
@@ -235,6 +239,9 @@ fn subject(check: &Check) -> String {
         CheckKind::SelfCheck => format!("the self-check {name}"),
         CheckKind::Fault => format!("the fault \"{name}\""),
         CheckKind::Setting => format!("the setting {name}"),
+        CheckKind::UncoveredHarm => {
+            format!("clients had trouble, and no expectation covers {name}")
+        }
         _ => name.clone(),
     }
 }

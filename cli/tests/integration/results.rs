@@ -117,6 +117,10 @@ fn an_expectation_shows_its_value_in_the_unit_of_its_limit() {
         // These have no single value.
         ("isr_shrinks >= 1 && records_lost == 0", "✓ fine ✓"),
         ("isr_shrinks == isr_expands", "✓ fine ✓"),
+        (
+            "unavailable_ms_max <= 8.691s",
+            "got unavailable_ms_max = 8.698 s (limit: 8.691 s)",
+        ),
         // A value never looks like a limit that it misses.
         (
             "unavailable_ms_max >= 8.7s",
@@ -160,6 +164,41 @@ fn the_value_of_several_seeds_is_the_closest_to_the_limit() {
         .out_has(&format!(
             "closest to a limit at {min:.2} s (expected: 1 s to 60 s)"
         ));
+}
+
+/// Seed 2 has the longest outage, but only seed 3 fails.
+#[test]
+fn the_outage_of_a_failed_seed_is_not_called_the_longest() {
+    replay_with(&["holds = 'unavailable_ms_max >= 8.5s'"], "--seeds 3")
+        .out_has("Outage with seed 3 (writes waited above 1 s): 8.26 s in")
+        .out_lacks("Longest outage");
+}
+
+#[test]
+fn a_search_quotes_the_run_that_is_furthest_beyond_a_limit() {
+    let value = |limit: &str, code| {
+        let lab = Lab::with_files_of(FOLDER);
+        let text = lab.read("mine.toml").replace("<= 15s", limit);
+        lab.write("s.toml", text.replace(r#"given = 'fault("crash")',"#, ""));
+        let search = "isrlab fuzz s.toml --seeds 1 --no-shrink --no-files --format json";
+        let json = lab.run_line(search).code(code).json();
+        let total = crate::common::total(&json, "no outage lasts longer than 15 s");
+        total["check"]["measurement"]["value"].as_f64().unwrap()
+    };
+    assert_eq!(value("<= 1s", 1), value("<= 1000s", 0));
+}
+
+#[test]
+fn junit_has_each_warning_of_the_verdict() {
+    let lab = Lab::with_files_of(FOLDER);
+    let text = lab.read("mine.toml");
+    lab.write("s.toml", text.split_once("expect = ").unwrap().0);
+    lab.run_line("isrlab replay s.toml --no-files --junit j.xml")
+        .out_has("Passed, with 1 warning.");
+    assert!(
+        lab.read("j.xml")
+            .contains("no expectation covers unavailable_ms_max")
+    );
 }
 
 #[test]

@@ -447,35 +447,21 @@ pub struct CheckTotal {
     pub failed_runs: Vec<FailedRun>,
 }
 
-/// The run that a total quotes if several runs fail with the same rank.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum QuotedFailure {
-    First,
-    FurthestBeyondLimit,
-}
-
-impl QuotedFailure {
-    /// Whether to quote the `new` run in place of the `old` one, which has the same rank.
-    ///
-    /// A margin is the distance from a limit, on either side. So the worst pass has the smallest margins, and the
-    /// worst failure has the largest.
-    fn prefers(self, new: &Check, old: &Check) -> bool {
-        if new.status == Status::Held {
-            // Margins are relative to their limits, so they would favour the higher end of a range.
-            if let Some((new, old)) = new.measurement.as_ref().zip(old.measurement.as_ref()) {
-                return new.distance() < old.distance();
-            }
-            return !new.margins.is_empty()
-                && (old.margins.is_empty() || new.margins < old.margins);
-        }
-        match self {
-            QuotedFailure::First => false,
-            // An infinite value has no margin, and is the furthest of all.
-            QuotedFailure::FurthestBeyondLimit => {
-                !old.margins.is_empty() && (new.margins.is_empty() || new.margins > old.margins)
-            }
-        }
+/// Whether a total quotes the `new` run in place of the `old` one, which has the same rank.
+///
+/// A margin is the distance from a limit, on either side. So the worst pass has the smallest margins, and the
+/// worst failure has the largest.
+fn is_worse(new: &Check, old: &Check) -> bool {
+    if new.status != Status::Held {
+        // An infinite value has no margin, and is the furthest of all.
+        return !old.margins.is_empty() && (new.margins.is_empty() || new.margins > old.margins);
     }
+
+    // Margins are relative to their limits, so they would favour the higher end of a range.
+    if let Some((new, old)) = new.measurement.as_ref().zip(old.measurement.as_ref()) {
+        return new.distance() < old.distance();
+    }
+    !new.margins.is_empty() && (old.margins.is_empty() || new.margins < old.margins)
 }
 
 impl CheckTotal {
@@ -498,8 +484,11 @@ impl CheckTotal {
     /// a limit, or that exceeded it most. All `totals` must have the same status.
     pub fn quoted<'a>(totals: impl IntoIterator<Item = &'a CheckTotal>) -> Option<&'a CheckTotal> {
         totals.into_iter().reduce(|old, new| {
-            let is_better = QuotedFailure::FurthestBeyondLimit.prefers(&new.check, &old.check);
-            if is_better { new } else { old }
+            if is_worse(&new.check, &old.check) {
+                new
+            } else {
+                old
+            }
         })
     }
 
@@ -514,7 +503,7 @@ impl CheckTotal {
 
     /// Adds later runs of a search to the totals of their cell. One random run that tests a check is enough.
     pub(crate) fn add_to(self, totals: &mut Vec<CheckTotal>) {
-        self.add_ranked(totals, |total| total.check.rank(), QuotedFailure::First);
+        self.add_ranked(totals, |total| total.check.rank());
     }
 
     /// Adds a later seed to the totals of its cell. The worst outcome counts, among the seeds with records.
@@ -523,16 +512,11 @@ impl CheckTotal {
             let has_records = !total.check.lacks_records;
             (has_records, total.outcome, total.check.rank())
         };
-        self.add_ranked(totals, rank, QuotedFailure::FurthestBeyondLimit);
+        self.add_ranked(totals, rank);
     }
 
     /// Merges this total into that of the same check. A higher rank replaces a lower one, and equal ranks add up.
-    fn add_ranked<R: Ord>(
-        self,
-        totals: &mut Vec<CheckTotal>,
-        rank: fn(&CheckTotal) -> R,
-        quoted: QuotedFailure,
-    ) {
+    fn add_ranked<R: Ord>(self, totals: &mut Vec<CheckTotal>, rank: fn(&CheckTotal) -> R) {
         let same_check = totals
             .iter_mut()
             .find(|total| total.check.key() == self.check.key());
@@ -541,7 +525,7 @@ impl CheckTotal {
             Some(total) if rank(total) == rank(&self) => {
                 total.runs += self.runs;
 
-                if quoted.prefers(&self.check, &total.check) {
+                if is_worse(&self.check, &total.check) {
                     total.check = self.check;
                     total.seed = self.seed;
                     total.failed_runs.truncate(1);

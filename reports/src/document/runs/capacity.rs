@@ -24,7 +24,9 @@ const BACKFILL_MIN_MS: f64 = 1_000.0;
 const FOLLOWER_BUFFER: &str = "replica.socket.receive.buffer.bytes";
 
 /// Returns the table of bottlenecks, and the notes. Without `--verbose`, one sentence replaces the table.
-pub(crate) fn blocks(details: &Details) -> Vec<Block> {
+///
+/// `which_run` names the run, such as ` with seed 7`. It may be empty.
+pub(crate) fn blocks(details: &Details, which_run: &str) -> Vec<Block> {
     let titles = ["bottleneck", "was the limit for", "more like it", "setting"];
     let table = details.table(titles, bottleneck_rows);
     let main = details.notes(|run| main_bottleneck(run).into_iter().collect::<Vec<_>>());
@@ -32,6 +34,13 @@ pub(crate) fn blocks(details: &Details) -> Vec<Block> {
     let mut blocks = vec![Block::verbose(table)];
     blocks.extend(main.into_iter().map(Block::brief));
     blocks.extend(details.notes(remarks));
+
+    // The page and `--verbose` name the seed above all details.
+    let has_notes = blocks.len() > 1;
+    if has_notes && !which_run.is_empty() {
+        let heading = Block::Note(format!("In the run{which_run}:"));
+        blocks.insert(1, Block::brief(heading));
+    }
     blocks
 }
 

@@ -5,6 +5,7 @@
 use std::cmp::Reverse;
 
 use isrlab_sim::event::BrokerChangeKind;
+use isrlab_sim::summary::MetricId;
 use itertools::Itertools;
 
 use crate::document::{Block, Cell};
@@ -12,6 +13,7 @@ use crate::group::grouped;
 use crate::human::{self, ms};
 use crate::narrator::explain_timeout;
 use crate::run_log::{Details, Episode, Impact, Incident, Reason, RunDetails};
+use crate::wording;
 
 /// The maximum number of partitions that a row names.
 const NAMES_MAX: usize = 2;
@@ -27,10 +29,15 @@ struct Outage<'a> {
     episode: &'a Episode,
 }
 
-/// Says where and why the longest outage of all runs happened, without the final full stop.
+/// Says where and why the longest outage in `details` happened, without the final full stop.
 ///
 /// `which_run` names the run, such as ` with seed 7`. It may be empty.
-pub(crate) fn longest_outage(details: &Details, which_run: &str) -> Option<String> {
+/// `longest_ms` is the longest outage of all runs. Another seed can have it, if this one was chosen for a failure.
+pub(crate) fn longest_outage(
+    details: &Details,
+    which_run: &str,
+    longest_ms: f64,
+) -> Option<String> {
     let mut outages = Vec::new();
     for run in &details.runs {
         for incident in &run.incidents {
@@ -54,10 +61,19 @@ pub(crate) fn longest_outage(details: &Details, which_run: &str) -> Option<Strin
         .max_by_key(|outage| outage.episode.impact.unavailable_ns)?;
 
     let threshold = human::length(run.spec.outage_threshold);
-    let mut text = format!(
-        "longest outage (writes waited above {threshold}): {}{which_run}",
-        episode.partition
-    );
+    let definition = format!("(writes waited above {threshold})");
+    let partition = &episode.partition;
+    let outages_ms = details
+        .runs
+        .iter()
+        .filter_map(|run| run.record.value(MetricId::UnavailableMsMax));
+    let shown_ms = outages_ms.fold(0.0, f64::max);
+    let mut text = if shown_ms < longest_ms {
+        let length = wording::measured(MetricId::UnavailableMsMax.into(), shown_ms);
+        format!("outage{which_run} {definition}: {length} in {partition}")
+    } else {
+        format!("longest outage {definition}: {partition}{which_run}")
+    };
     if details.runs.len() > 1 {
         text += &format!(" under {}", run.spec.profile.name());
     }

@@ -75,7 +75,7 @@ pub fn replay(
         Section::new(
             "bottlenecks",
             "Capacity and maintenance",
-            capacity::blocks(details),
+            capacity::blocks(details, &which_run(results, details)),
         )
         .without_title_in_text(),
         Section::new("incidents", "Incidents", incidents::blocks(details)).without_title_in_text(),
@@ -220,7 +220,16 @@ fn events(results: &Results, details: &Details) -> Section {
         fact.clone() + &problems::which_cells(results, &checks::Group { totals })
     });
 
-    let clauses = chain!(incidents::longest_outage(details, &run), of_run, facts);
+    let outages = results
+        .cells
+        .iter()
+        .map(|cell| cell.metric(MetricId::UnavailableMsMax));
+    let longest_ms = outages
+        .filter_map(|outage| outage.max())
+        .fold(0.0, f64::max);
+    let outage = incidents::longest_outage(details, &run, longest_ms);
+
+    let clauses = chain!(outage, of_run, facts);
     Section::new("events", "What happened", clauses.map(sentence)).without_title_in_text()
 }
 

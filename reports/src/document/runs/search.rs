@@ -61,7 +61,7 @@ pub fn search(results: &Results, folder: Option<&Folder>) -> Document {
     let position = document.checks.len().saturating_sub(1);
     document
         .checks
-        .splice(position..position, passed_runs(results));
+        .splice(position..position, passed_runs(results, findings));
 
     // Each seed has another scenario, so the share of runs that left a check untested says nothing.
     document
@@ -143,10 +143,19 @@ fn scope(results: &Results) -> String {
     text
 }
 
-/// Counts the random runs that did not fail, and the classic sequences without a finding.
-fn passed_runs(results: &Results) -> Option<Entry> {
-    let survived = classic_results(results)
-        .filter(|classic| classic.runs > 0 && classic.findings.is_empty() && classic.gap.is_none());
+/// Counts the classic sequences and the random runs that did not fail.
+fn passed_runs(results: &Results, findings: &[Problem<'_>]) -> Option<Entry> {
+    let groups = findings.iter().flat_map(Problem::groups);
+    let failures = groups.filter(|group| group.outcome().is_failure());
+    let failures = failures.filter_map(finding_of).collect_vec();
+    let survived = classic_results(results).filter(|classic| {
+        let has_failed = classic
+            .findings
+            .iter()
+            .any(|finding| failures.contains(finding));
+        classic.runs > 0 && classic.gap.is_none() && !has_failed
+    });
+
     let failed: u64 = results.cells.iter().map(|cell| cell.runs_failed).sum();
     let counts = checks::list_counts([
         (survived.count(), "classic fault sequence"),
