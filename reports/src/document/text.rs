@@ -160,8 +160,12 @@ fn table(table: &Table) -> String {
 
     // Find the highest limit on a column's width with which the table fits. Only the widest columns are then wrapped.
     let unwrapped = layout(WIDTH);
+    let widths = |width_max: usize| {
+        let columns = unwrapped.iter().zip(&table.columns);
+        columns.map(move |(wrapped, column)| wrapped.width.min(width_max.max(longest_word(column))))
+    };
     let width_max = (WRAPPED_WIDTH_MIN..=WIDTH)
-        .rfind(|&width_max| fits(unwrapped.iter().map(|column| column.width.min(width_max))))
+        .rfind(|&width_max| fits(widths(width_max)))
         .unwrap_or(WRAPPED_WIDTH_MIN);
     let columns = layout(width_max);
 
@@ -199,6 +203,16 @@ fn fits(column_widths: impl Iterator<Item = usize>) -> bool {
     column_widths.map(|width| width + GAP.len()).sum::<usize>() <= WIDTH + GAP.len()
 }
 
+/// Returns the width below which a column would split a name, such as that of a profile. Longer words are split.
+fn longest_word(column: &Column) -> usize {
+    const NAME_WIDTH_MAX: usize = 40;
+    let words = column.cells.iter().flat_map(|cell| cell.text.split(' '));
+    let widths = words
+        .map(display_width)
+        .filter(|&width| width <= NAME_WIDTH_MAX);
+    widths.max().unwrap_or(0)
+}
+
 /// A column whose texts are broken into lines.
 struct WrappedColumn {
     /// The lines of the header, of the rule below it, and of each cell.
@@ -210,6 +224,7 @@ struct WrappedColumn {
 
 impl WrappedColumn {
     fn new(column: &Column, width_max: usize) -> Self {
+        let width_max = width_max.max(longest_word(column));
         let lines = |text: &str| wrapped_lines(text, Options::new(width_max));
         let widest = |rows: &[Vec<String>]| {
             rows.iter()
@@ -351,6 +366,17 @@ mod tests {
         let wanted = "                Under\ncriterion  Replicated\n─────────  ──────────\npre-4485            6\n\
                       é                  12\n";
         assert_eq!(table(&builder.table), wanted);
+    }
+
+    #[test]
+    fn a_name_is_never_split() {
+        let name = "kafka-4.4+kafka-19996-fix";
+        let mut builder = TableBuilder::new("", [()]);
+        builder.text("profile", |_| name);
+        for index in 0..7 {
+            builder.number(&format!("n{index}"), |_| Cell::count(1_000_000));
+        }
+        assert!(table(&builder.table).contains(name));
     }
 
     #[test]
