@@ -4,15 +4,16 @@
 //!
 //! ```text
 //! try     broker.session.timeout.ms=9s (the default) instead of 45s (from server.properties:1): the check
-//!         held when seed 1 was repeated with that
+//!         held in all 6 seeds that were repeated with that
 //! ```
 
-use isrlab_runner::{Change, Check, Explanation, Remedy, Status, page_of};
-use isrlab_scenarios::SettingValue;
+use isrlab_runner::{Change, Check, Explanation, Remedy, SeedSample, Status, page_of};
+use isrlab_scenarios::{SettingValue, Untried};
 use isrlab_sim::event::Cause;
 use itertools::Itertools;
 
-use crate::human::{self, counted, listed};
+use crate::human::{self, count, counted, listed};
+use crate::wording;
 
 /// More settings than this are counted, not named.
 const NAMED_MAX: usize = 3;
@@ -36,6 +37,8 @@ pub(crate) enum Label {
     Try,
     /// A change that did not help in every run, or that has a price.
     Tried,
+    /// A setting that no experiment has changed.
+    Untried,
     /// The command that shows the failure.
     Repeat,
 }
@@ -50,6 +53,7 @@ impl Label {
             Label::Also => "also",
             Label::Try => "try",
             Label::Tried => "tried",
+            Label::Untried => "untried",
             Label::Repeat => "repeat",
         }
     }
@@ -66,15 +70,60 @@ pub(crate) fn advice(check: &Check) -> Vec<(Label, String)> {
     };
 
     lines.extend(explanation.holds_with.iter().map(remedy));
-    if explanation.holds_with.is_empty() {
-        lines.extend(without_remedy(explanation).map(|text| (Label::Tried, text)));
+    if explanation.advice().next().is_some() {
+        return lines;
     }
-    if explanation.has_left_out {
-        let text =
-            "not every change, because the repetitions reached their limit or were interrupted";
+
+    lines.extend(
+        explanation
+            .sample
+            .iter()
+            .map(|sample| (Label::When, failure_rate(sample))),
+    );
+    lines.extend(without_remedy(explanation).map(|text| (Label::Tried, text)));
+    if explanation.needs_more_failures {
+        let text = "other seeds, but too few failed to tell whether a setting is the cause";
         lines.push((Label::Tried, text.to_owned()));
     }
+    lines.extend(untried(&explanation.untried).map(|text| (Label::Untried, text)));
+    if explanation.has_left_out {
+        let text = "the remaining repetitions, because of their limit or an interrupt; so the runs were too few to tell";
+        lines.push((Label::Untried, text.to_owned()));
+    }
     lines
+}
+
+/// Says how many seeds fail, and how the values are spread.
+fn failure_rate(sample: &SeedSample) -> String {
+    let seeds = human::seeds(sample.first_seed, sample.runs);
+    let share = format!(
+        "{} of {} seeds",
+        count(sample.runs_failed),
+        count(sample.runs)
+    );
+    let Some(spread) = &sample.spread else {
+        return format!("in {share} ({seeds})");
+    };
+
+    let median = wording::measured_value(&spread.median);
+    let worst = wording::measured_value(&spread.worst);
+    let bound = if spread.worst.is_lower_bound {
+        "at least "
+    } else {
+        ""
+    };
+    format!("in {share} ({seeds}: median {bound}{median}, worst {bound}{worst})")
+}
+
+/// Lists the settings that were not tried, with one text for each reason.
+fn untried(settings: &[Untried]) -> impl Iterator<Item = String> {
+    let by_reason = settings.iter().map(|setting| match setting {
+        Untried::Unsafe(key) => ("that could lose, refuse, skip or reorder records", key),
+        Untried::Kept(key) => ("a repetition keeps the duration and the version", key),
+        Untried::Needed(key) => ("the scenario is invalid then", key),
+    });
+    let by_reason = crate::group::grouped(by_reason).into_iter();
+    by_reason.map(|(reason, keys)| format!("resetting {}, because {reason}", listed(keys)))
 }
 
 /// Describes a change, and the runs in which the check held with it.
@@ -86,10 +135,14 @@ fn remedy(remedy: &Remedy) -> (Label, String) {
 
     text += &match remedy.seeds[..] {
         [seed] => format!(": the check held when seed {seed} was repeated with that"),
-        _ => {
+        [_, _] => {
             let seeds = listed(remedy.seeds.iter().sorted());
             format!(": the check held when seeds {seeds} were repeated with that")
         }
+        ref all => format!(
+            ": the check held in all {} seeds that were repeated with that",
+            all.len()
+        ),
     };
 
     if let Some(seed) = remedy.unconfirmed_by {
@@ -100,8 +153,11 @@ fn remedy(remedy: &Remedy) -> (Label, String) {
         text += &format!(", but the change breaks {names}");
     }
 
-    let is_advice = remedy.unconfirmed_by.is_none() && remedy.breaks.is_empty();
-    let label = if is_advice { Label::Try } else { Label::Tried };
+    let label = if remedy.is_advice() {
+        Label::Try
+    } else {
+        Label::Tried
+    };
     (label, text)
 }
 
@@ -124,6 +180,9 @@ fn describe(change: &Change) -> String {
                 ),
                 None => format!("the default of {key} instead of {yours}"),
             }
+        }
+        Change::WithoutOverride { key, from } => {
+            format!("leaving out {key}={} ({})", from.text, origin(from))
         }
         Change::WithoutRule(name) => format!("Kafka without the rule {name}"),
         Change::WithoutDefect(name) => format!("Kafka without the defect {name}"),
@@ -169,8 +228,8 @@ fn without_remedy(explanation: &Explanation) -> Option<String> {
                 key,
                 is_lowered: true,
                 ..
-            } => others.push(format!("lowering {key} by one")),
-            Change::Setting { key, .. } => keys.push(key),
+            } => others.push(format!("lowering {key}")),
+            Change::Setting { key, .. } | Change::WithoutOverride { key, .. } => keys.push(key),
             Change::WithoutRule(name) => others.push(format!("removing the rule {name}")),
             Change::WithoutDefect(name) => others.push(format!("removing the defect {name}")),
             Change::Fixes { .. } => {
@@ -190,7 +249,12 @@ fn without_remedy(explanation: &Explanation) -> Option<String> {
             counted(keys.len(), "setting")
         )]
     };
-    tried.extend(others);
+    tried.extend(others.into_iter().dedup());
 
-    (!tried.is_empty()).then(|| format!("{}, but the check still failed", listed(&tried)))
+    (!tried.is_empty()).then(|| {
+        format!(
+            "{}, but the check did not hold in every repetition",
+            listed(&tried)
+        )
+    })
 }

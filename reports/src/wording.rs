@@ -69,7 +69,7 @@ pub(crate) fn measured(statistic: Statistic, number: f64) -> String {
 /// Formats the value of an expectation in the unit of its limit, such as `10.05 s`.
 ///
 /// It has at least the decimals of its limits, and more if it would otherwise look like a limit or like 0.
-fn measured_value(measurement: &Measurement) -> String {
+pub(crate) fn measured_value(measurement: &Measurement) -> String {
     const DECIMALS_MAX: usize = 12;
     let value = measurement.value;
 

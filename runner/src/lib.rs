@@ -28,11 +28,11 @@ pub use execution::{estimates, folder, layout};
 pub use exit::ExitCode;
 pub use search::{fuzz, shrink};
 pub use verdicts::check::{
-    Check, CheckKey, CheckTotal, FailedRun, InvariantFacts, Margin, Measurement, Outcome, Policy,
+    Check, CheckKey, CheckTotal, InvariantFacts, Margin, Measurement, Outcome, Policy, RunDigest,
     Side, Status, Strictness, Violation,
 };
 pub use verdicts::check_id::{CheckId, CheckKind, Fact};
-pub use verdicts::explanation::{Change, Explanation, Remedy, page_of};
+pub use verdicts::explanation::{Change, Explanation, Remedy, SeedSample, Spread, page_of};
 pub use verdicts::finding::Finding;
 pub use verdicts::gate::Gate;
 pub use verdicts::harm::{Harm, MAIN_METRICS, MainMetric, Warning};

@@ -3,12 +3,10 @@
 //! For example, a file has `broker.session.timeout.ms = 18000`, and `--set` makes that 45 s. This setting has two
 //! *reversals*: to the file's 18 s, and to Kafka's default of 9 s.
 //!
-//! A reader takes the result of an experiment as advice. So no reversal weakens durability.
+//! No reversal weakens a [`Safeguard`].
 //!
-//! A *setting* is a key that Kafka has too. Any other key of a broker, topic or client counts only if an override
+//! A *setting* is a key that Kafka has too. Any other key, such as the latency of a link, counts only if an override
 //! has changed it, because it has no default in Kafka.
-
-use std::iter::zip;
 
 use isrlab_protocol::Profile;
 use isrlab_sim::spec::ClusterSpec;
@@ -20,13 +18,11 @@ use crate::diagnostic::LoadError;
 use crate::file::{Mirror, ScenarioFile, Settings, property_value};
 use crate::kafka;
 use crate::layer::{LayerKind, TableKey};
+use crate::safeguard::{SAFE_MIN_ISR, Safeguard};
 use crate::scenario::Scenario;
 
 const SETTINGS: &str = "settings";
 const MIN_ISR: &str = "min.insync.replicas";
-
-/// With a lower `min.insync.replicas`, one lost disk can destroy acknowledged records.
-const SAFE_MIN_ISR: u32 = 2;
 
 /// The default of `offsets.topic.replication.factor`.
 const INTERNAL_REPLICATION_FACTOR: u32 = 3;
@@ -61,10 +57,104 @@ pub struct Reversal {
     pub from: SettingValue,
     /// The value in `scenario`; `None` if the key is absent there, and its default is not a single known value.
     pub to: Option<SettingValue>,
-    /// Whether `to` is just one less than the user's value, and neither an earlier value nor a default.
-    pub is_lowered: bool,
+    /// Where the value in `scenario` comes from.
+    pub kind: ReversalKind,
     /// The changed scenario.
     pub scenario: Scenario,
+}
+
+/// The ways to undo a value of the user.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ReversalKind {
+    /// The setting has the value of an earlier layer, or its default.
+    Earlier,
+    /// The setting has a lower value, which the user has never written.
+    Lowered,
+    /// An override of a key that is no setting, such as `link.producer.latency`, is gone.
+    Removed,
+}
+
+/// A setting of the user that has no reversal, by its [`key`](Reversal::key).
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Untried {
+    /// Its earlier values would weaken a [`Safeguard`].
+    Unsafe(String),
+    /// The scenario is invalid without this override.
+    Needed(String),
+    /// It sets the duration, or the bugs of Kafka. A repetition keeps the first, and the second have their own experiment.
+    Kept(String),
+}
+
+/// Collects the reversals of one setting.
+struct Reversals<'a> {
+    profile: &'a Profile,
+    key: String,
+    from: SettingValue,
+    /// The user's cluster, and then that of each reversal.
+    clusters: Vec<ClusterSpec>,
+    found: Vec<Reversal>,
+    untried: Option<Untried>,
+}
+
+impl<'a> Reversals<'a> {
+    fn new(own: &Scenario, profile: &'a Profile, key: String, from: SettingValue) -> Self {
+        Reversals {
+            profile,
+            key,
+            from,
+            clusters: own.cluster_spec(profile).into_iter().collect(),
+            found: Vec::new(),
+            untried: None,
+        }
+    }
+
+    /// Adds a scenario if its cluster is valid, new and safe. `to` returns the value that the setting has there.
+    fn add(
+        &mut self,
+        scenario: &Scenario,
+        to: impl FnOnce(&ClusterSpec) -> Option<SettingValue>,
+        kind: ReversalKind,
+    ) {
+        let (Some(own), Ok(cluster)) = (self.clusters.first(), scenario.cluster_spec(self.profile))
+        else {
+            return;
+        };
+        if self.clusters.contains(&cluster) {
+            return;
+        }
+        if cluster.duration != own.duration || cluster.profile.defects != own.profile.defects {
+            self.untried = Some(Untried::Kept(self.key.clone()));
+            return;
+        }
+        if !Safeguard::all_kept(own, &cluster) {
+            self.untried = Some(Untried::Unsafe(self.key.clone()));
+            return;
+        }
+
+        self.found.push(Reversal {
+            key: self.key.clone(),
+            from: self.from.clone(),
+            to: to(&cluster),
+            kind,
+            scenario: scenario.clone(),
+        });
+        self.clusters.push(cluster);
+    }
+
+    /// Notes that the scenario is invalid without the setting.
+    fn mark_as_needed(&mut self) {
+        self.untried
+            .get_or_insert(Untried::Needed(self.key.clone()));
+    }
+
+    /// Returns the reversals, or else the reason why there is none.
+    fn finish(self) -> Vec<Result<Reversal, Untried>> {
+        match self.untried {
+            Some(untried) if self.found.is_empty() => vec![Err(untried)],
+            _ => self.found.into_iter().map(Ok).collect(),
+        }
+    }
 }
 
 /// A key that a scenario sets.
@@ -91,11 +181,17 @@ impl Scenario {
     /// Returns the reversals of all settings that the user changed, those of the latest layers first.
     ///
     /// The reversals of one setting are consecutive, and end with its default. They omit a value that is invalid with
-    /// the other settings, that weakens durability, or that does not change the cluster under `profile`. The values in
-    /// the file of a built-in scenario are not the user's. Each step of the iterator loads the scenario again.
-    pub fn reversals<'a>(&'a self, profile: &'a Profile) -> impl Iterator<Item = Reversal> + 'a {
+    /// the other settings, that weakens a [`Safeguard`], or that does not change the cluster under `profile`. A setting
+    /// that is left without any is [`Untried`], unless it changes nothing. The values in the file of a built-in
+    /// scenario are not the user's. Each step of the iterator loads the scenario again.
+    pub fn reversals<'a>(
+        &'a self,
+        profile: &'a Profile,
+    ) -> impl Iterator<Item = Result<Reversal, Untried>> + 'a {
+        let entries = self.users_entries();
+        let layers_with_entries = entries.iter().map(|entry| entry.layer).collect_vec();
         let mut groups: Vec<Vec<Entry>> = Vec::new();
-        for entry in self.users_entries() {
+        for entry in entries {
             match groups
                 .iter_mut()
                 .find(|group| group[0].belongs_with(&entry))
@@ -106,13 +202,47 @@ impl Scenario {
         }
 
         groups.sort_by_key(|group| std::cmp::Reverse(self.layers()[group[0].layer].kind));
-        groups
+        let of_settings = groups
             .into_iter()
-            .flat_map(move |group| self.reversals_of(group, profile))
+            .flat_map(move |group| self.reversals_of(group, profile));
+
+        let layers = self.layers().iter().enumerate();
+        let others = layers.filter(move |(index, layer)| {
+            layer.kind.is_set_or_vary() && !layers_with_entries.contains(index)
+        });
+        let others = others.map(|(index, _)| index);
+        let of_others = others.flat_map(move |index| self.reversal_of_override(index, profile));
+        of_others.chain(of_settings)
+    }
+
+    /// Removes the override at this `index` of the layers.
+    fn reversal_of_override(
+        &self,
+        index: usize,
+        profile: &Profile,
+    ) -> Vec<Result<Reversal, Untried>> {
+        let mut layers = self.layers().to_vec();
+        let removed = layers.remove(index);
+        let (key, value) = removed.text().split_once('=').expect("it is an override");
+        let from = SettingValue {
+            text: value.to_owned(),
+            place: Some(removed.origin().to_owned()),
+        };
+
+        let mut reversals = Reversals::new(self, profile, key.to_owned(), from);
+        match self.with_other_layers(layers) {
+            Ok(scenario) => reversals.add(&scenario, |_| None, ReversalKind::Removed),
+            Err(_) => reversals.mark_as_needed(),
+        }
+        reversals.finish()
     }
 
     /// Removes the values of one setting, layer by layer.
-    fn reversals_of(&self, mut entries: Vec<Entry>, profile: &Profile) -> Vec<Reversal> {
+    fn reversals_of(
+        &self,
+        mut entries: Vec<Entry>,
+        profile: &Profile,
+    ) -> Vec<Result<Reversal, Untried>> {
         let paths: Vec<_> = entries.iter().map(|entry| entry.path.clone()).collect();
         let places = entries
             .iter()
@@ -121,32 +251,27 @@ impl Scenario {
             text: entries[0].value.text.clone(),
             place: Some(places.unique().join(", ")),
         };
-        let mut reversals = Vec::new();
-        let mut clusters: Vec<_> = self.cluster_spec(profile).into_iter().collect();
-
-        let mut add = |scenario: &Scenario, known: Option<SettingValue>, is_lowered: bool| {
-            if let Ok(cluster) = scenario.cluster_spec(profile)
-                && !clusters.contains(&cluster)
-                && clusters
-                    .first()
-                    .is_some_and(|own| keeps_durability(own, &cluster))
-            {
-                reversals.push(Reversal {
-                    key: display_key(&paths),
-                    from: from.clone(),
-                    to: known.or_else(|| scenario.common_value(&paths, &cluster)),
-                    is_lowered,
-                    scenario: scenario.clone(),
-                });
-                clusters.push(cluster);
-            }
-        };
+        let minimum = from
+            .text
+            .parse::<u32>()
+            .ok()
+            .filter(|_| paths[0].key == MIN_ISR);
+        let mut reversals = Reversals::new(self, profile, display_key(&paths), from);
 
         let mut current = self.clone();
-        while !entries.is_empty()
-            && let Ok(earlier) = current.without(&entries)
-        {
-            add(&earlier, None, false);
+        while !entries.is_empty() {
+            let Ok(earlier) = current.without(&entries) else {
+                // Each file has keys that it needs, such as the replicas of a topic.
+                if current.layers()[entries[0].layer].kind.is_override() {
+                    reversals.mark_as_needed();
+                }
+                break;
+            };
+            reversals.add(
+                &earlier,
+                |cluster| earlier.common_value(&paths, cluster),
+                ReversalKind::Earlier,
+            );
             entries = earlier.users_entries();
             entries.retain(|entry| paths.contains(&entry.path));
             current = earlier;
@@ -161,23 +286,25 @@ impl Scenario {
             if !current.cluster_spec(profile).is_ok_and(has_default)
                 && let Ok(scenario) = current.with_value(&paths, &default.text)
             {
-                add(&scenario, Some(default), false);
+                reversals.add(&scenario, |_| Some(default), ReversalKind::Earlier);
             }
         }
 
-        // The default of 1 is never tried, but a high minimum may fall by one.
-        if paths[0].key == MIN_ISR
-            && let Ok(minimum) = from.text.parse::<u32>()
-            && minimum > SAFE_MIN_ISR
-            && let Ok(scenario) = self.with_value(&paths, &(minimum - 1).to_string())
-        {
+        // The default of 1 is never tried, but a high minimum may fall.
+        let brokers = self
+            .cluster_spec(profile)
+            .map_or(0, |cluster| cluster.brokers.len());
+        let highest = minimum.unwrap_or(0).min(brokers as u32 + 1);
+        for lower in (SAFE_MIN_ISR..highest).rev() {
             let lowered = SettingValue {
-                text: (minimum - 1).to_string(),
+                text: lower.to_string(),
                 place: None,
             };
-            add(&scenario, Some(lowered), true);
+            if let Ok(scenario) = self.with_value(&paths, &lowered.text) {
+                reversals.add(&scenario, |_| Some(lowered), ReversalKind::Lowered);
+            }
         }
-        reversals
+        reversals.finish()
     }
 
     /// Loads the scenario with one value for all these keys.
@@ -343,45 +470,23 @@ impl Scenario {
             }
         }
 
+        // The search draws its own faults and duration. It keeps the other keys, such as those of links.
+        if let (Value::Table(own), Value::Table(before), Value::Table(after)) =
+            (&mut own, &before, &after)
+        {
+            let keys = before.keys().chain(after.keys());
+            for key in keys.filter(|key| !SECTIONS.contains(&key.as_str())) {
+                if own.get(key) == before.get(key) {
+                    own.remove(key);
+                    own.extend(after.get(key).map(|value| (key.clone(), value.clone())));
+                }
+            }
+        }
+
         let file = ScenarioFile::from_value(own)
             .ok_or_else(|| LoadError::in_file(self.name(), "lacks a required key", None))?;
         self.with_file(file)
     }
-}
-
-/// Whether the `changed` cluster protects acknowledged records as well as the user's `own`.
-///
-/// It compares the values that take effect, because one setting can change the default of another.
-fn keeps_durability(own: &ClusterSpec, changed: &ClusterSpec) -> bool {
-    let keeps_minimum = |old: u32, new: u32| new >= old || (new + 1 == old && new >= SAFE_MIN_ISR);
-
-    // The brokers' values also count alone, because the fuzzer can add topics.
-    let keeps_brokers = keeps_minimum(
-        own.replication.min_insync_replicas,
-        changed.replication.min_insync_replicas,
-    ) && (own.replication.unclean_leader_election
-        || !changed.replication.unclean_leader_election)
-        && (changed.profile.has_elr() || !own.profile.has_elr());
-
-    let keeps_partitions = zip(&own.topics, &changed.topics)
-        .flat_map(|(old, new)| zip(&old.partitions, &new.partitions))
-        .all(|(old, new)| {
-            let was_unclean = old.allows_unclean_election(&own.replication);
-            let is_unclean = new.allows_unclean_election(&changed.replication);
-            new.replicas.len() >= old.replicas.len()
-                && keeps_minimum(
-                    old.min_isr(&own.replication),
-                    new.min_isr(&changed.replication),
-                )
-                && (was_unclean || !is_unclean)
-        });
-
-    let keeps_producers = zip(&own.producers, &changed.producers).all(|(old, new)| {
-        new.settings.acks >= old.settings.acks
-            && (new.settings.enable_idempotence || !old.settings.enable_idempotence)
-    });
-
-    keeps_brokers && keeps_partitions && keeps_producers
 }
 
 /// Returns the tables of a section with their names or ids. `[settings]` has an empty name.

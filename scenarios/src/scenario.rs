@@ -413,6 +413,7 @@ impl Scenario {
             && self.sample_every() == other.sample_every()
             && self.profiles() == other.profiles()
             && file.allow == other_file.allow
+            && file.open_ended.unwrap_or_default() == other_file.open_ended.unwrap_or_default()
             && file.fuzz == other_file.fuzz
             && (!is_random || has_same_drawable_values)
             && (!has_rule || file.fixed.is_empty() == other_file.fixed.is_empty())

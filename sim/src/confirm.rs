@@ -3,7 +3,7 @@
 //! A *suspect* is a bug that has occurred in the run. That can be a coincidence, and a new bug would then pass as a
 //! known one. So a suspect is named only if the failed check holds with its fix.
 //!
-//! [`duration_that_helps`] and [`needed_fixes`] are the rules. [`confirm_causes`] applies them to each violation of a
+//! [`retest_and_lengthen`] and [`needed_fixes`] are the rules. [`confirm_causes`] applies them to each violation of a
 //! guarantee, because `--allow` needs its cause. The runner applies them to other failed checks, and to settings.
 
 use std::collections::BTreeMap;
@@ -17,35 +17,36 @@ use isrlab_protocol::properties::Property;
 /// The result of a failed check in a repetition of its run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Retest {
-    /// The check was tested, and held.
+    /// The check held. For the cause of a violation, a fix may also have prevented the premise of any guarantee but
+    /// `recovers`.
     Held,
     /// The check was not tested, and a longer run may test it.
     TooShort,
-    /// The check failed again, or the repetition cannot test it.
+    /// The check was not tested, and a longer run would not test it either.
+    Untested,
+    /// The check failed again, or the repetition could not be simulated.
     Failed,
 }
 
-/// Returns the length of the load with which a change removes a failure; `None` if the change does not help.
+/// Returns the result of a failed check after a change, and the length of the load that gave that result.
 ///
 /// `duration` and `quiet_time` are those of the failed run. `repeat` runs the changed cluster with a load of the given
 /// length. A repetition that is too short is lengthened once.
 ///
 /// # Errors
 /// The first error of `repeat`.
-pub fn duration_that_helps<E>(
+pub fn retest_and_lengthen<E>(
     duration: SimDuration,
     quiet_time: SimDuration,
     mut repeat: impl FnMut(SimDuration) -> Result<Retest, E>,
-) -> Result<Option<SimDuration>, E> {
-    let longer = duration * 2 + quiet_time;
-    for duration in [duration, longer] {
-        match repeat(duration)? {
-            Retest::Held => return Ok(Some(duration)),
-            Retest::Failed => break,
-            Retest::TooShort => {}
+) -> Result<(Retest, SimDuration), E> {
+    match repeat(duration)? {
+        Retest::TooShort => {
+            let longer = duration * 2 + quiet_time;
+            Ok((repeat(longer)?, longer))
         }
+        retest => Ok((retest, duration)),
     }
-    Ok(None)
 }
 
 /// Returns the `suspects` whose fixes are needed to remove a failure; none if it stays with all of them.
@@ -161,15 +162,17 @@ impl<E, F: FnMut(&Profile, SimDuration) -> Result<Option<Findings>, E>> Repetiti
         Ok(results.as_ref())
     }
 
-    /// Tests the property of a `violation` again under the profile `fixed`. `suspects` are those of the first run.
+    /// Tests the property of a `violation` again under the profile `fixed`.
     ///
-    /// Another bug can violate it once the first is gone. That is then fixed too, because it could mask a new bug.
+    /// A bug that is none of the `suspects` can violate it once those are gone. That bug is then fixed too, because it
+    /// could mask a new one, and is added to `further`.
     fn retest(
         &mut self,
         violation: &Violation,
         suspects: &[Defect],
         fixed: &Profile,
         duration: SimDuration,
+        further: &mut Vec<Defect>,
     ) -> Result<Retest, E> {
         let Some(results) = self.run(fixed, duration)? else {
             return Ok(Retest::Failed);
@@ -195,7 +198,12 @@ impl<E, F: FnMut(&Profile, SimDuration) -> Result<Option<Findings>, E>> Repetiti
             violation.property == Property::Recovers && !results.has_judged(violation.partition);
         if !new_bugs.is_empty() {
             let fixed = fixed.with_defects(&[], &new_bugs);
-            self.retest(violation, suspects, &fixed, duration)
+            for bug in new_bugs {
+                if !further.contains(&bug) {
+                    further.push(bug);
+                }
+            }
+            self.retest(violation, suspects, &fixed, duration, further)
         } else if is_too_short {
             Ok(Retest::TooShort)
         } else {
@@ -203,12 +211,57 @@ impl<E, F: FnMut(&Profile, SimDuration) -> Result<Option<Findings>, E>> Repetiti
         }
     }
 
+    /// Fixes `bugs`, which are among the `suspects` of a violation. Returns `None` if that does not remove it, and
+    /// otherwise the further bugs that had to be fixed.
+    fn try_fixes(
+        &mut self,
+        violation: &Violation,
+        suspects: &[Defect],
+        bugs: &[Defect],
+    ) -> Result<Option<Vec<Defect>>, E> {
+        let original = self.original;
+        let fixed = original.profile.with_defects(&[], bugs);
+        let mut further = Vec::new();
+        let (retest, _) =
+            retest_and_lengthen(original.duration, original.quiet_time, |duration| {
+                self.retest(violation, suspects, &fixed, duration, &mut further)
+            })?;
+        Ok((retest == Retest::Held).then_some(further))
+    }
+
+    /// Returns the bugs without whose fixes a violation among the `first` results stays; none if no fix removes it.
+    fn needed_bugs(
+        &mut self,
+        violation: &Violation,
+        suspects: &[Defect],
+        first: &Results,
+    ) -> Result<Vec<Defect>, E> {
+        let Some(mut further) = self.try_fixes(violation, suspects, suspects)? else {
+            return Ok(Vec::new());
+        };
+
+        // A further bug can be the real cause, if it has occurred in the first run too. That is certain if its fix
+        // changes nothing otherwise.
+        further.retain(|&bug| {
+            let mut violations = first.violations.iter();
+            !bug.fix_has_side_effects() || violations.any(|other| other.cause == Cause::Defect(bug))
+        });
+        let candidates = [suspects, &further].concat();
+        let mut needed = needed_fixes(&candidates, |bugs| {
+            Ok(self.try_fixes(violation, &candidates, bugs)?.is_some())
+        })?;
+
+        // If a suspect is needed too, the further bugs may have struck only because it was gone.
+        if needed.iter().any(|bug| suspects.contains(bug)) {
+            needed.retain(|bug| suspects.contains(bug));
+        }
+        Ok(needed)
+    }
+
     /// Returns the causes of one violation among the `first` results. Only a stall can have several.
     fn causes(&mut self, violation: &Violation, first: &Results) -> Result<Vec<Cause>, E> {
         let Original {
-            profile,
-            duration,
-            quiet_time,
+            profile, duration, ..
         } = self.original;
 
         // KAFKA-4485 is the ISR rule itself, so the events prove it, unless the user has changed that rule.
@@ -222,11 +275,7 @@ impl<E, F: FnMut(&Profile, SimDuration) -> Result<Option<Findings>, E>> Repetiti
         if suspects.is_empty() {
             return Ok(vec![Cause::Unknown]);
         }
-        let needed = needed_fixes(&suspects, |bugs| {
-            let fixed = profile.with_defects(&[], bugs);
-            let retest = |duration| self.retest(violation, &suspects, &fixed, duration);
-            Ok(duration_that_helps(duration, quiet_time, retest)?.is_some())
-        })?;
+        let needed = self.needed_bugs(violation, &suspects, first)?;
         if !needed.is_empty() {
             return Ok(needed.into_iter().map(Cause::Defect).collect());
         }
@@ -507,6 +556,15 @@ mod tests {
         let unknown = &[(Unknown, 0, 1)];
         check(named, &[&[(SECOND, 0, 1)], &[]], named);
         check(named, &[&[(SECOND, 0, 1)], unknown], unknown);
+    }
+
+    /// The repetitions have the fixes of the first bug, of both, and of the second.
+    #[test]
+    fn a_second_defect_is_the_cause_if_its_fix_is_enough() {
+        let first = &[(FIRST, 0, 1)];
+        let second = &[(Cause::Defect(Defect::ClearedElr), 0, 1)];
+        check(first, &[second, &[], first], first);
+        check(first, &[second, &[], &[]], second);
     }
 
     #[test]

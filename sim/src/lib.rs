@@ -48,7 +48,7 @@ mod timestamps;
 mod view;
 mod world;
 
-pub use confirm::{Retest, duration_that_helps, needed_fixes};
+pub use confirm::{Retest, needed_fixes, retest_and_lengthen};
 pub use simulation::{SelfCheckFailure, Simulation};
 pub use world::{Overload, RunEnd, RunOptions, WORK_PER_CHECK};
 

@@ -56,7 +56,7 @@ fn a_setting_is_named_with_its_place_in_each_format() {
         .json();
     let remedies = &total(&results, OUTAGE)["check"]["explanation"]["holds_with"];
     assert_eq!(remedies.as_array().unwrap().len(), 1);
-    assert_eq!(remedies[0]["seeds"].as_array().unwrap().len(), 2);
+    assert_eq!(remedies[0]["seeds"].as_array().unwrap().len(), 6);
     assert_eq!(
         remedies[0]["change"]["setting"],
         json!({
@@ -74,7 +74,7 @@ fn a_setting_goes_back_to_its_earlier_layer_and_then_to_its_default() {
     lab.run_line(&format!("{replay} --set min.insync.replicas=3"))
         .code(1)
         .out_has("try min.insync.replicas=2 (from mine.toml:9) instead of 3 (from --set)")
-        .out_has("the check held when seed 1 was repeated")
+        .out_has("the check held in all 6 seeds that were repeated")
         .out_lacks("the default");
 
     // Neither 40 s nor 45 s is short enough.
@@ -137,7 +137,7 @@ fn a_failure_that_no_single_change_removes_says_so() {
         .out_has(
             "tried resetting topic.orders.min.insync.replicas, resetting broker.session.timeout.ms",
         )
-        .out_has("but the check still failed")
+        .out_has("but the check did not hold in every repetition")
         .out_lacks("the check held");
 }
 

@@ -1,5 +1,6 @@
 //! Tests of the `isrlab` command.
 
+mod advice;
 mod agreement;
 mod all_cases;
 mod cases;

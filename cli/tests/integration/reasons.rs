@@ -177,6 +177,6 @@ fn a_rule_is_not_blamed_if_its_base_fails_too() {
     lab.run_line(command)
         .code(1)
         .out_has("tried removing the rule eager and")
-        .out_has("but the check still failed")
+        .out_has("but the check did not hold in every repetition")
         .out_lacks("The cause is the rule");
 }

@@ -157,6 +157,7 @@ pub fn results_csv(check: &Results) -> Vec<u8> {
 
     for result in &check.matrix {
         let report = check.report(result);
+        let property = check.property(result);
         // No step leads to the initial state.
         let steps = result.counterexample_states.map(|states| states - 1);
         // The writer flattens nested tuples into one row.
@@ -169,7 +170,7 @@ pub fn results_csv(check: &Results) -> Vec<u8> {
             ),
             (&result.property, result.kind, result.verdict, result.fails),
             (&result.value, result.unit, steps),
-            check.property(result).premise_states,
+            (!property.is_checked_in_actions).then_some(property.premise_states),
             report.distinct_states,
         );
         writer

@@ -1,6 +1,6 @@
 //! The document of `isrlab shrink`, which minimises a failing scenario while it keeps the failure.
 
-use isrlab_runner::shrink::{Shrunk, Size};
+use isrlab_runner::shrink::{ReplacedFault, Shrunk, Size};
 use isrlab_runner::{ExitCode, Outcome, quoted};
 use itertools::{Itertools, chain};
 use serde_json::json;
@@ -46,6 +46,7 @@ pub fn shrink(shrunk: &Shrunk, files: &ShrunkFiles, code: ExitCode) -> Document 
             "before": shrunk.before,
             "after": shrunk.after,
             "other_seeds": shrunk.other_seeds,
+            "replaced_faults": shrunk.replaced_faults,
             "story": story.paragraphs,
             "diagram": story.diagram,
             "toml": files.toml,
@@ -59,6 +60,13 @@ pub fn shrink(shrunk: &Shrunk, files: &ShrunkFiles, code: ExitCode) -> Document 
 /// Says how much smaller the scenario became, how reliably it fails, and whether the search finished.
 fn remarks(shrunk: &Shrunk) -> Vec<String> {
     let mut remarks = vec![size_changes(shrunk.before, shrunk.after)];
+    for ReplacedFault { from, to } in &shrunk.replaced_faults {
+        remarks.push(format!(
+            "isrlab replaced a fault of the kind {} with a plainer one of the kind {}.",
+            from.name(),
+            to.name()
+        ));
+    }
     if let Some(seeds) = shrunk.other_seeds {
         let mut remark = format!(
             "It also fails with {} of {} other seeds.",

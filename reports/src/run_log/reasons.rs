@@ -15,13 +15,13 @@ use isrlab_sim::event::BrokerChangeKind::{Resumed, Unfenced};
 use isrlab_sim::event::Unavailability::{self, *};
 use isrlab_sim::event::{Change, QuorumState, Resource, Scope};
 use isrlab_sim::history::Outage;
-use isrlab_sim::spec::{Effect, Node, ProducerSpec, ThrottleSide};
+use isrlab_sim::spec::{BrokerFault, Effect, Node, ProducerSpec, ThrottleSide};
 use isrlab_sim::summary::{HwPause, WaitEnd};
 use itertools::{Itertools, chain, izip};
 
 use super::episode::{Impact, Reason};
 use super::facts::{PartitionFacts, touches};
-use super::partition::Outage as Phase;
+use super::partition::{Occurrence, Outage as Phase};
 use super::periods::Periods;
 use crate::human::{counted, listed};
 
@@ -50,6 +50,7 @@ const RULES: &[fn(&PartitionFacts<'_>, &mut Analysis)] = &[
     slow_followers,
     other_partition,
     round_trips,
+    slow_disk,
     // A fault says least.
     faults,
 ];
@@ -157,7 +158,29 @@ impl PartitionFacts<'_> {
                 analysis.impact.wait_ns_by_reason.insert(reason, ns);
             }
         }
+
+        if analysis.impact.main_reason.is_none() {
+            analysis.impact.main_reason = self.only_fault(&analysis);
+        }
         analysis.impact
+    }
+
+    /// Returns the fault that was active during most of an outage, if no other one affected the partition then.
+    fn only_fault(&self, analysis: &Analysis) -> Option<Reason> {
+        let time = &analysis.impact.time;
+        let is_relevant = |scope: &Scope| self.is_affected_by(scope);
+        let only = self
+            .run
+            .faults_during(time, is_relevant)
+            .into_iter()
+            .exactly_one()
+            .ok()?;
+
+        let occurrences = self.run.faults.iter().flat_map(|(_, own)| own);
+        let active = periods_of(occurrences.filter(|fault| is_relevant(&fault.scope)));
+        analysis
+            .is_most(active.within(time).total_ns())
+            .then_some(only)
     }
 
     /// Returns the obstacle of a phase, and its periods. A follower counts only while the leader has records for it.
@@ -202,6 +225,14 @@ impl PartitionFacts<'_> {
     }
 }
 
+/// Returns the time in which any of these occurrences of faults was active.
+fn periods_of<'a>(occurrences: impl IntoIterator<Item = &'a Occurrence>) -> Periods {
+    let occurrences = occurrences.into_iter();
+    occurrences
+        .map(|fault| fault.start_ns()..fault.end_ns())
+        .collect()
+}
+
 fn is_follower(obstacle: Unavailability) -> bool {
     matches!(obstacle, WaitsForFollower(_) | FollowerRetransmits(_))
 }
@@ -235,6 +266,13 @@ fn missing_controller(facts: &PartitionFacts<'_>, analysis: &mut Analysis) {
             _ => Reason::ControllerLost,
         };
         analysis.share(reason, &blocked.within(&(from..until)));
+    }
+
+    for (fault, (_, occurrences)) in izip!(&facts.run.spec.faults, &facts.run.faults) {
+        if matches!(fault.effect, Effect::Controller(..)) {
+            let reason = Reason::NoController(fault.name.clone());
+            analysis.share(reason, &blocked.intersection(&periods_of(occurrences)));
+        }
     }
 }
 
@@ -593,6 +631,41 @@ fn full_batches_per_s(producer: &ProducerSpec) -> f64 {
     sends_per_s * f64::from(producer.records_per_arrival) / f64::from(records_per_batch)
 }
 
+/// Names a disk of the partition whose delay alone makes a record late.
+fn slow_disk(facts: &PartitionFacts<'_>, analysis: &mut Analysis) {
+    let (_, leader) = facts.history.term_at(analysis.impact.time.start);
+    let slow_leader = analysis.blocked_by(|obstacle| obstacle == LeaderSlow);
+    let unexplained: Periods = chain(analysis.rest.iter(), slow_leader.iter())
+        .cloned()
+        .collect();
+
+    for (fault, (_, occurrences)) in izip!(&facts.run.spec.faults, &facts.run.faults) {
+        let Effect::Brokers(_, BrokerFault::DiskDelay { extra, .. }) = fault.effect else {
+            continue;
+        };
+        if extra.as_nanos() < analysis.threshold_ns {
+            continue;
+        }
+
+        // The leader comes first, because its disk delays the followers too.
+        let brokers = facts.brokers().iter().copied();
+        for id in brokers.sorted_by_key(|&id| Some(id) != leader) {
+            let own = occurrences
+                .iter()
+                .filter(|fault| fault.scope.affects_broker(id));
+            let reason = if Some(id) == leader {
+                Reason::SlowLeaderDisk
+            } else {
+                Reason::SlowFollowerDisk(id)
+            };
+            analysis.add(
+                reason,
+                unexplained.intersection(&periods_of(own)).total_ns(),
+            );
+        }
+    }
+}
+
 /// Names the faults if most of the outage is left, and that is more than the threshold.
 fn faults(facts: &PartitionFacts<'_>, analysis: &mut Analysis) {
     let rest_ns = analysis.rest.total_ns();
@@ -609,8 +682,7 @@ fn faults(facts: &PartitionFacts<'_>, analysis: &mut Analysis) {
     let faults = facts.run.faults_during(&analysis.impact.time, is_wanted);
     let occurrences = facts.run.faults.iter().flat_map(|(_, own)| own);
     let wanted = occurrences.filter(|fault| is_wanted(&fault.scope));
-    let active = wanted.map(|fault| fault.start_ns()..fault.end_ns());
-    analysis.take_for_faults(faults, &active.collect());
+    analysis.take_for_faults(faults, &periods_of(wanted));
 }
 
 /// Names the latest fault of a mirror that writes to the partition, if it overlaps the episode or precedes its

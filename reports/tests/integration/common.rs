@@ -354,6 +354,7 @@ pub(crate) fn summary() -> RunSummary {
             ..Findings::default()
         },
         exercised: Exercised {
+            idle_faults: Default::default(),
             has_throttle: false,
             has_reassigned: false,
             faults: vec![("broker 3 paused".to_owned(), 0)],

@@ -5,9 +5,10 @@
 
 use isrlab_protocol::formula::LagInput;
 use isrlab_protocol::properties::Property;
+use isrlab_scenarios::Safeguard;
 use isrlab_scenarios::{Expectation, ExpectationObserver};
 use isrlab_sim::engine::{SimDuration, SimTime};
-use isrlab_sim::event::{Cause, Evaluation};
+use isrlab_sim::event::{Allowance, Cause, Evaluation};
 use isrlab_sim::history;
 use isrlab_sim::spec::invariant::Invariant;
 use isrlab_sim::summary::metric::OverSeeds;
@@ -47,7 +48,10 @@ pub(crate) fn checks(
         {
             add_expected_violation(&mut checks, property, at);
         }
+        let limits_losses = verdict.failed_metrics.contains(&MetricId::RecordsLost);
+        let losses = summary.history.losses.iter().map(|loss| loss.allowed_by);
         checks.push(Check {
+            allowing_settings: allowing_settings(losses.filter(|_| limits_losses)),
             margins: verdict.margins,
             measurement: verdict.measurement.map(Box::new),
             ..Check::of_expectation(scenario, expectation, verdict.status, verdict.evidence)
@@ -56,12 +60,13 @@ pub(crate) fn checks(
 
     // A pass means less if a fault, a formula or the whole run had nothing to do.
     for (name, count) in &summary.exercised.faults {
-        let status = if *count > 0 {
-            Status::Held
+        let id = CheckId::Fault(name.to_string());
+        if *count > 0 {
+            checks.push(Check::new(id, Status::Held, ""));
         } else {
-            Status::NotTested
-        };
-        checks.push(Check::new(CheckId::Fault(name.to_string()), status, ""));
+            let reason = summary.exercised.idle_faults.get(name);
+            checks.push(Check::not_tested(id, reason.cloned().unwrap_or_default()));
+        }
     }
     for formula in &cell.spec.lag.own_formulas {
         if summary.lag.formula(&formula.name).max.is_none() {
@@ -89,6 +94,15 @@ pub(crate) fn checks(
     }
     checks.extend(other_harms(cell, summary).map(|fact| Check::new(fact, Status::Allowed, "")));
     checks
+}
+
+/// Returns the settings behind the `allowances` of some losses; `None` without a loss, or if one is not allowed.
+fn allowing_settings(
+    allowances: impl Iterator<Item = Option<Allowance>>,
+) -> Option<Vec<Safeguard>> {
+    let allowances: Vec<Allowance> = allowances.collect::<Option<_>>()?;
+    let settings = allowances.iter().copied().filter_map(Safeguard::behind);
+    (!allowances.is_empty()).then(|| settings.dedup().collect())
 }
 
 /// Turns a violation of `candidates-complete` into a warning if a known bug of the simulated version causes it.
@@ -137,6 +151,10 @@ fn violation_check(cell: &Cell, summary: &RunSummary, found: &history::Violation
         own.map(describe_report).join("; ")
     } else if let Some(candidate) = findings.incomplete_candidate(found) {
         candidate.to_string()
+    } else if let Some((holder, leader)) = findings.passed_over(found) {
+        format!(
+            "broker {holder} had them, and truncated them after broker {leader} was elected as the last known leader"
+        )
     } else if found.cause == Cause::Unknown
         && matches!(
             found.property,
@@ -155,6 +173,7 @@ fn violation_check(cell: &Cell, summary: &RunSummary, found: &history::Violation
 
     let mut check = Check {
         cause: Some(found.cause),
+        allowing_settings: allowing_settings([found.allowed_by].into_iter()),
         violation: Some(Box::new(Violation {
             allowed_by: found.allowed_by.map(|setting| setting.to_string()),
             at_ns: found.at.as_nanos(),

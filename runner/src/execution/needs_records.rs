@@ -3,6 +3,7 @@
 //! For example, a limit on the wait of records holds trivially if the producer was idle during the only fault.
 //! This module reports such a check as not tested.
 
+use isrlab_scenarios::file::Producer;
 use isrlab_sim::summary::RunSummary;
 
 use crate::{Cell, Check, CheckId, Status};
@@ -67,11 +68,17 @@ pub(crate) fn unused_producers(cell: &Cell, summary: &RunSummary) -> Vec<Check> 
         } else {
             continue;
         };
+        let name = unused_producer_name(table);
         checks.push(Check {
             lacks_records: true,
-            advice: format!("--allow producer.{} to accept that", table.name),
-            ..Check::not_tested(CheckId::Setting(format!("producer.{}", table.name)), reason)
+            advice: format!("--allow {name} to accept that"),
+            ..Check::not_tested(CheckId::Setting(name), reason)
         });
     }
     checks
+}
+
+/// Returns the name with which a `[[producer]]` table is reported as an unused setting.
+pub(crate) fn unused_producer_name(table: &Producer) -> String {
+    format!("producer.{}", table.name)
 }

@@ -7,12 +7,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use isrlab_scenarios::{COUNTEREXAMPLE_MARK, Expectation};
+use isrlab_sim::summary::MetricId;
 use serde::{Serialize, Serializer};
 use serde_json::json;
 
 use crate::execution::estimates::{Moments, Quantiles};
 use crate::execution::fuzz_results::Search;
 use crate::execution::parts::Reader;
+use crate::verdicts::check::RunDigest;
 use crate::{
     Check, CheckId, CheckKind, CheckTotal, Comparison, Fact, MAIN_METRICS, Outcome, Parts, Plan,
     RunError, RunRecord, Statistic, Status, Strictness,
@@ -80,6 +82,15 @@ pub struct CellResult {
     /// The severity of the worst run. A search has none.
     #[serde(skip)]
     worst_severity: Option<Severity>,
+    /// The metrics whose value in some run is only a lower bound, because a wait never ended.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub lower_bounds: BTreeSet<MetricId>,
+    /// The first runs, which start the sample of an experiment. Only a failed cell keeps them.
+    #[serde(skip)]
+    pub(crate) first_runs: Vec<RunDigest>,
+    /// The first runs that were cut short.
+    #[serde(skip)]
+    pub(crate) cut_short_runs: Vec<RunDigest>,
 }
 
 /// Orders runs by how bad they are. The fields are compared from first to last.
@@ -164,6 +175,16 @@ impl CellResult {
         self.quantiles.get(&metric)?.at(0.5)
     }
 
+    /// Keeps the `digest` of a run if an experiment can need it.
+    fn keep_digest(&mut self, record: &RunRecord, digest: &RunDigest) {
+        if self.first_runs.len() < RunDigest::SAMPLE_MAX {
+            self.first_runs.push(digest.clone());
+        }
+        if record.is_cut_short() && self.cut_short_runs.len() < RunDigest::SAMPLE_MAX {
+            self.cut_short_runs.push(digest.clone());
+        }
+    }
+
     /// Adds a run to the counts and the statistics, and stores its seed if it is the worst so far.
     fn add(&mut self, record: &RunRecord, plan: &Plan) {
         let strictness = plan.strictness();
@@ -171,6 +192,7 @@ impl CellResult {
         let outcome = record.outcome(strictness);
         self.cell = record.cell;
         self.runs += 1;
+        self.lower_bounds.extend(&record.lower_bounds);
         if outcome.is_failure() {
             self.runs_failed += 1;
         }
@@ -264,13 +286,14 @@ impl Results {
                 results.add_cell(std::mem::take(&mut cell), std::mem::take(&mut totals));
             }
             cell.add(&record, plan);
-            let as_failed = record.as_failed();
+            let digest = record.digest();
+            cell.keep_digest(&record, &digest);
             results.not_validated.extend(record.not_validated);
             results.not_simulated.extend(record.not_simulated);
             for check in record.checks {
                 let mut total = CheckTotal::of_run(check, record.seed, plan.strictness());
                 if total.outcome == Outcome::Failed {
-                    total.failed_runs.push(as_failed.clone());
+                    total.failed_runs.push(digest.clone());
                 }
                 total.add_seed_to(&mut totals);
             }
@@ -328,6 +351,9 @@ impl Results {
             total.check.kind != CheckKind::Setting || (has_own_producers && total.runs >= cell.runs)
         });
         cell.outcome = Outcome::of(&totals);
+        if !cell.outcome.is_failure() {
+            cell.first_runs = Vec::new();
+        }
         cell.is_cut_short = totals
             .iter()
             .any(|total| total.check.kind == CheckKind::Settling && !total.outcome.is_pass());

@@ -16,8 +16,8 @@ use isrlab_sim::{RunEnd, RunOptions, Simulation};
 use serde::{Deserialize, Serialize};
 
 use super::{evaluate, needs_records, settling, unvalidated};
-use crate::verdicts::check::FailedRun;
-use crate::{Cell, Check, Outcome, RunError, Statistic, Strictness};
+use crate::verdicts::check::RunDigest;
+use crate::{Cell, Check, Fact, Outcome, RunError, Statistic, Status, Strictness};
 
 /// A run that reached its end.
 pub struct Run {
@@ -45,7 +45,17 @@ impl Run {
             checks.iter_mut().for_each(evaluate::excuse_known_risk);
         }
         checks.extend(cell.gate.untested(checks.iter()));
-        checks.push(settling::check(cell, &summary, &checks));
+        let (long_enough, longer_duration_s) = settling::check(cell, &summary, &checks);
+        checks.push(long_enough);
+
+        // A bug that has blocked a partition is a suspect for its stall.
+        let stalls = summary.history.violations.iter();
+        let stalls = stalls.filter(|violation| violation.property == Property::Recovers);
+        let suspects = stalls.filter_map(|stall| summary.history.stalled_by.get(&stall.partition));
+        let suspects = suspects.flatten().filter_map(|cause| cause.defect());
+        let lower_bounds = METRICS
+            .iter()
+            .filter(|metric| metric.has_open_wait(&summary));
 
         let record = RunRecord {
             cell: cell.number,
@@ -59,7 +69,9 @@ impl Run {
             producers: ProducerRecord::all(cell, &summary),
             formulas: FormulaRecord::all(cell, &summary),
             checks,
-            reported_bugs: summary.reported_bugs.iter().collect(),
+            reported_bugs: summary.reported_bugs.iter().chain(suspects).collect(),
+            lower_bounds: lower_bounds.map(|metric| metric.id).collect(),
+            longer_duration_s,
             not_validated: unvalidated::parts(&cell.spec, &summary),
             not_simulated: unvalidated::not_simulated(&cell.spec, &summary),
             files: Vec::new(),
@@ -162,6 +174,12 @@ pub struct RunRecord {
     /// The bugs that the brokers' state has shown, although they violate no guarantee.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) reported_bugs: Vec<Defect>,
+    /// The metrics whose values are only lower bounds, because a wait never ended.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) lower_bounds: Vec<MetricId>,
+    /// If the run was cut short: a duration in seconds that may be long enough. No run has tested it yet.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) longer_duration_s: Option<u64>,
     /// The parts of the simulator that the run used, and that were not compared with real Kafka.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub(crate) not_validated: BTreeSet<String>,
@@ -198,26 +216,31 @@ impl RunRecord {
         }
     }
 
-    /// Returns what an experiment must know about this run.
-    pub(crate) fn as_failed(&self) -> FailedRun {
+    /// Returns the results that an experiment needs.
+    pub(crate) fn digest(&self) -> RunDigest {
         let violated = self.checks.iter().filter(|check| check.has_violation());
         let causes = violated.clone().filter_map(|check| check.cause?.defect());
-        let losses = violated
-            .clone()
-            .filter(|check| check.is(Property::AcknowledgedIsKept));
-        let loss_settings: Option<Vec<&str>> = losses.map(Check::allowing_setting).collect();
+        let untested = self.checks.iter().filter(|check| check.lacks_test());
+        let values = self
+            .checks
+            .iter()
+            .filter_map(|check| Some((check.id.expectation()?, check.measurement.as_ref()?.value)));
 
-        FailedRun {
+        RunDigest {
             seed: self.seed,
             events: self.events,
             violated: violated.map(|check| check.id.clone()).collect(),
+            untested: untested.map(|check| check.id.clone()).collect(),
+            values: values.collect(),
             reported_bugs: causes.chain(self.reported_bugs.clone()).collect(),
-            loss_settings: loss_settings
-                .into_iter()
-                .flatten()
-                .map(String::from)
-                .collect(),
+            longer_duration_s: self.longer_duration_s,
         }
+    }
+
+    /// Whether the run was cut short, although the scenario does not mean to end that way.
+    pub(crate) fn is_cut_short(&self) -> bool {
+        let mut checks = self.checks.iter();
+        checks.any(|check| check.is(Fact::LongEnough) && check.status == Status::NotTested)
     }
 
     /// Returns the worst outcome of its checks, and at least `Passed`.

@@ -2,7 +2,7 @@
 //!
 //! A run is *cut short* if the cluster had not come to rest when the load ended. The simulator lists the *reasons*,
 //! such as an outage that did not end. A reason is *excused* if it follows from a violation that the user expects or
-//! allows. The first other reason is reported, with a longer duration to try if that can help.
+//! allows. The first other reason is reported. If a longer run can help, an experiment later tests a duration for it.
 
 use isrlab_protocol::properties::Property;
 use isrlab_sim::engine::SimTime;
@@ -12,10 +12,10 @@ use isrlab_sim::summary::{CutShort, ReadAt, RunSummary};
 
 use crate::{Cell, Check, CheckId, Fact, Status};
 
-/// Returns the check that the run was long enough.
+/// Returns the check that the run was long enough. If it was not, also returns a duration in seconds that may be.
 ///
 /// `checks` are the other checks of the run, after `--allow` and `--require` are applied.
-pub(crate) fn check(cell: &Cell, summary: &RunSummary, checks: &[Check]) -> Check {
+pub(crate) fn check(cell: &Cell, summary: &RunSummary, checks: &[Check]) -> (Check, Option<u64>) {
     let rising_metric = cell.scenario.rising_metric(&cell.spec.profile, summary);
     let rising = rising_metric.map(|id| CutShort::Rising(id.metric().name));
     let reason = summary
@@ -25,26 +25,27 @@ pub(crate) fn check(cell: &Cell, summary: &RunSummary, checks: &[Check]) -> Chec
         .find(|reason| !is_excused(reason, cell, summary, checks));
 
     let Some(reason) = reason else {
-        return Check::new(Fact::LongEnough, Status::Held, "");
+        return (Check::new(Fact::LongEnough, Status::Held, ""), None);
     };
 
     let mut text = describe(reason, cell);
     if cell.scenario.file().open_ended == Some(true) {
         let evidence = format!("{text}, which open.ended allows");
-        return Check::new(Fact::LongEnough, Status::Held, evidence);
+        return (Check::new(Fact::LongEnough, Status::Held, evidence), None);
     }
 
-    let mut advice = "open.ended = true in the scenario if it should end this way".to_owned();
-    if rising.is_some() || can_longer_run_help(cell, summary) {
-        let seconds = suggested_end(cell, summary).as_millis().div_ceil(1_000);
-        advice = format!("--duration {seconds}s (or {advice})");
-    } else if let Some(id) = missing_broker(reason, summary) {
+    let has_ended = reason.at().is_some();
+    if let Some(id) = missing_broker(reason, summary).filter(|_| !has_ended) {
         text += &format!("; broker {id} never returns");
     }
-    Check {
-        advice,
+    let check = Check {
+        advice: "open.ended = true in the scenario if it should end this way".to_owned(),
         ..Check::not_tested(Fact::LongEnough, text)
-    }
+    };
+
+    let can_help = rising.is_some() || can_longer_run_help(cell, summary);
+    let longer_duration_s = suggested_end(cell, summary).as_millis().div_ceil(1_000);
+    (check, can_help.then_some(longer_duration_s))
 }
 
 /// Returns the id of a broker that never returns, and that has a replica of the reason's partition.
@@ -58,6 +59,8 @@ fn missing_broker(reason: &CutShort, summary: &RunSummary) -> Option<i32> {
 }
 
 /// Whether something is still due or under way, so that a longer run can end in another state.
+///
+/// This only saves the experiment for a cluster that is stuck or overloaded.
 fn can_longer_run_help(cell: &Cell, summary: &RunSummary) -> bool {
     let spec = &cell.spec;
     let end = spec.end_of_load();

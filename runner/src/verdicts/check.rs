@@ -7,7 +7,7 @@
 //! A [`CheckTotal`] adds up one check over the runs of a *cell*, which are runs that differ only in their seed.
 
 use isrlab_protocol::profile::Defect;
-use isrlab_scenarios::{Expectation, Scenario};
+use isrlab_scenarios::{Expectation, Safeguard, Scenario};
 pub use isrlab_scenarios::{Margin, Measurement, Side, Status};
 use isrlab_sim::event::Cause;
 use serde::{Deserialize, Serialize};
@@ -141,6 +141,10 @@ pub struct Check {
     /// The details, if the history of a run violates a property or an invariant.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub violation: Option<Box<Violation>>,
+    /// Set if it failed because of losses that Kafka allows: the settings that allow them.
+    /// The list is empty if an operator has requested an unclean election.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub allowing_settings: Option<Vec<Safeguard>>,
     /// The changes with which it holds. Only a failed total has them, after [`Results::explain`](crate::Results::explain).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub explanation: Option<Box<Explanation>>,
@@ -233,6 +237,7 @@ impl Check {
             advice: String::new(),
             place: String::new(),
             violation: None,
+            allowing_settings: None,
             explanation: None,
         }
     }
@@ -364,15 +369,9 @@ impl Check {
         self.can_depend_on_changes() && self.cause.is_none_or(|cause| cause == Cause::Unknown)
     }
 
-    /// Returns the name of the setting that allows its violation, such as `acks`.
-    pub(crate) fn allowing_setting(&self) -> Option<&str> {
-        let (name, _) = self
-            .violation
-            .as_ref()?
-            .allowed_by
-            .as_ref()?
-            .split_once('=')?;
-        Some(name)
+    /// Whether `--strict` demands a test of the check, and the run was none. One seed that meets a fault is enough.
+    pub(crate) fn lacks_test(&self) -> bool {
+        !self.lacks_records && self.outcome(Strictness::Strict) == Outcome::Incomplete
     }
 
     /// Returns the changes that an experiment has confirmed.
@@ -396,9 +395,18 @@ impl Check {
     /// Returns the explanation of the cause in complete sentences; it may be empty.
     pub fn explanation(&self) -> String {
         // A guarantee must hold with any settings, so only a rule or a fix settles an unknown cause.
-        let is_settled = self
-            .confirmed_changes()
-            .any(|change| !matches!(change, Change::Setting { .. }));
+        let is_settled = self.confirmed_changes().any(|change| !change.is_setting());
+        let explanation = self.explanation.as_deref();
+        let suspects = explanation.map_or(&[][..], |explanation| &explanation.unconfirmed_bugs);
+        if !suspects.is_empty() && !is_settled {
+            let names = suspects.iter().map(|bug| bug.name()).collect::<Vec<_>>();
+            return format!(
+                "The cause is unknown. The suspect is {}, but that is not confirmed: with its fix, the run could not \
+                 test this check.",
+                names.join(" or ")
+            );
+        }
+
         match self.cause {
             None => String::new(),
             Some(Cause::Unknown) if is_settled => String::new(),
@@ -407,19 +415,44 @@ impl Check {
     }
 }
 
-/// A run in which a check failed, as far as an experiment needs to know it.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct FailedRun {
+/// The results of one run, as far as an experiment needs to know them.
+#[derive(Clone, Debug, PartialEq)]
+pub struct RunDigest {
     /// The seed of the simulation.
-    pub seed: u64,
+    pub(crate) seed: u64,
     /// The number of simulated events.
-    pub events: u64,
+    pub(crate) events: u64,
     /// The checks that it violated, even if that is expected or allowed.
-    pub violated: Vec<CheckId>,
+    pub(crate) violated: Vec<CheckId>,
+    /// The checks that [lack a test](Check::lacks_test).
+    pub(crate) untested: Vec<CheckId>,
+    /// The index and the value of each expectation that has a [`Measurement`].
+    pub(crate) values: Vec<(usize, f64)>,
     /// The bugs that have caused a violation, or that the brokers' state has shown.
-    pub reported_bugs: Vec<Defect>,
-    /// The names of the settings that allow its lost records; empty unless they allow all of them.
-    pub loss_settings: Vec<String>,
+    pub(crate) reported_bugs: Vec<Defect>,
+    /// If the run was cut short: a duration in seconds that may be long enough.
+    pub(crate) longer_duration_s: Option<u64>,
+}
+
+// The values come from integers, so none is NaN.
+impl Eq for RunDigest {}
+
+impl RunDigest {
+    /// The most seeds of one cell that an experiment looks at.
+    pub(crate) const SAMPLE_MAX: usize = 50;
+
+    pub(crate) fn violates(&self, id: &CheckId) -> bool {
+        self.violated.contains(id)
+    }
+
+    /// Returns the value of the expectation with this index, in the unit of its limit.
+    pub(crate) fn value(&self, expectation: usize) -> Option<f64> {
+        let (_, value) = self
+            .values
+            .iter()
+            .find(|(index, _)| *index == expectation)?;
+        Some(*value)
+    }
 }
 
 /// One check over all runs of a cell, or a check of the whole command.
@@ -444,7 +477,7 @@ pub struct CheckTotal {
     pub command: String,
     /// If it failed in a replay or a sweep: the first such run, and then the quoted run or else the second.
     #[serde(skip)]
-    pub failed_runs: Vec<FailedRun>,
+    pub failed_runs: Vec<RunDigest>,
 }
 
 /// Whether a total quotes the `new` run in place of the `old` one, which has the same rank.

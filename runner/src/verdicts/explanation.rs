@@ -1,19 +1,49 @@
-//! Why a check failed: the changes with which it holds. `experiment.rs` finds them.
+//! Why a check failed: the changes with which it holds. The module `experiment` finds them.
 
 use isrlab_protocol::profile::Defect;
-use isrlab_scenarios::SettingValue;
+use isrlab_scenarios::{Measurement, SettingValue, Untried};
 use isrlab_sim::event::Cause;
 use serde::{Deserialize, Serialize};
 
 /// The result of repeating a failed run with one thing changed at a time.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Explanation {
-    /// The changes with which the check was tested and held. Those that helped with more seeds come first.
+    /// The changes with which the check was tested and held.
     pub holds_with: Vec<Remedy>,
-    /// The changes that did not help.
+    /// The changes that did not help, or that helped only by chance.
     pub fails_with: Vec<Change>,
+    /// The settings of the user that were not changed, each with the reason.
+    pub untried: Vec<Untried>,
+    /// The bugs that occurred in the failed run, if a repetition with their fixes could not test the check.
+    pub unconfirmed_bugs: Vec<Defect>,
+    /// Whether a change helped in the failed run, but too few seeds failed to rule out chance.
+    pub needs_more_failures: bool,
+    /// How often the check fails; set if a replay or a sweep has found no cause.
+    pub sample: Option<SeedSample>,
     /// Whether the limit on repetitions, or an interrupt, left some out.
     pub has_left_out: bool,
+}
+
+/// The results of a check in consecutive seeds, without any change.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SeedSample {
+    /// The first of the seeds.
+    pub first_seed: u64,
+    /// The number of seeds: at least 2, and at most 50.
+    pub runs: u64,
+    /// The number of seeds in which the check failed.
+    pub runs_failed: u64,
+    /// Set if the check limits one metric, and each seed has a value.
+    pub spread: Option<Spread>,
+}
+
+/// The values of an expectation in several seeds, in the unit of its limit.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Spread {
+    /// The median of all seeds.
+    pub median: Measurement,
+    /// The value that was furthest beyond the limit.
+    pub worst: Measurement,
 }
 
 /// A change with which a failed check holds.
@@ -21,9 +51,9 @@ pub struct Explanation {
 pub struct Remedy {
     /// The one difference from the failed run.
     pub change: Change,
-    /// The seeds of the failed runs in which it helped: one or two.
+    /// The seeds with which it worked: one or two that had failed, or all seeds of the test against chance.
     pub seeds: Vec<u64>,
-    /// The seed of a second failed run, if the change did not help there.
+    /// The seed of another failed run, if the change did not help there.
     pub unconfirmed_by: Option<u64>,
     /// The names of the properties, invariants and expectations that are violated only with the change.
     pub breaks: Vec<String>,
@@ -43,9 +73,16 @@ pub enum Change {
         from: SettingValue,
         /// The earlier value, if it is known.
         to: Option<SettingValue>,
-        /// Whether `to` is just one less than `from`.
+        /// Whether `to` is just a lower value, and neither an earlier value nor a default.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         is_lowered: bool,
+    },
+    /// The command lacks an override of a key that Kafka does not have, such as `link.producer.latency`.
+    WithoutOverride {
+        /// The key of the override.
+        key: String,
+        /// Its value, and the option that gave it.
+        from: SettingValue,
     },
     /// The profile lacks the custom ISR rule of this name.
     WithoutRule(String),
@@ -60,6 +97,16 @@ pub enum Change {
     },
 }
 
+impl Change {
+    /// Whether it changes a value of the scenario, and not the code of Kafka.
+    pub(crate) fn is_setting(&self) -> bool {
+        matches!(
+            self,
+            Change::Setting { .. } | Change::WithoutOverride { .. }
+        )
+    }
+}
+
 impl Explanation {
     /// Returns the changes that helped in each run in which they were tried.
     pub fn confirmed(&self) -> impl Iterator<Item = &Change> {
@@ -68,6 +115,19 @@ impl Explanation {
             .iter()
             .filter(|remedy| remedy.unconfirmed_by.is_none());
         confirmed.map(|remedy| &remedy.change)
+    }
+
+    /// Returns the changes that a user can follow.
+    pub fn advice(&self) -> impl Iterator<Item = &Change> {
+        let advice = self.holds_with.iter().filter(|remedy| remedy.is_advice());
+        advice.map(|remedy| &remedy.change)
+    }
+}
+
+impl Remedy {
+    /// Whether the change helped in each run in which it was tried, and broke no other check.
+    pub fn is_advice(&self) -> bool {
+        self.unconfirmed_by.is_none() && self.breaks.is_empty()
     }
 }
 

@@ -171,6 +171,16 @@ const WAITS: &[MetricId] = &[
     RecordsDelayed,
 ];
 
+/// The harms in which records do not reach their readers. A remedy must not bring one about.
+pub(crate) const DROPPED_RECORDS: [MetricId; 6] = [
+    RecordsLost,
+    RecordsFailed,
+    RecordsMissed,
+    MirrorRecordsSkipped,
+    ShareRecordsUnprocessed,
+    TimestampRecordsDeletedEarly,
+];
+
 /// The metrics of reports, the most serious first.
 ///
 /// A loss has no warning here, because it violates a guarantee.

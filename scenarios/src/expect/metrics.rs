@@ -118,9 +118,22 @@ impl Condition<RunQuantity> {
         margins(&self.expression, &read)
     }
 
+    /// Returns the metrics in the first operand of `&&` that fails. The condition must be refuted.
+    pub(super) fn failed_metrics(&self, summary: &RunSummary) -> Vec<MetricId> {
+        let fails = |part: &_| truth(part, summary, counted) == Interval::FALSE;
+        let (_, clause) = self.first_failing_clause(fails);
+        let metrics = clause.quantities().filter_map(RunQuantity::metric);
+        metrics.map(|metric| metric.id).collect()
+    }
+
     /// Returns the value that the condition limits. If the condition fails, that is the value of the operand that fails.
     pub(super) fn measurement(&self, summary: &RunSummary) -> Option<Measurement> {
-        let read = |quantity| truth(&Expression::Quantity(quantity), summary, counted);
+        let with_open_end = |metric: &Metric, summary: &_| {
+            let Interval(low, high) = counted(metric, summary);
+            let is_open = metric.has_open_wait(summary);
+            Interval(low, if is_open { INFINITY } else { high })
+        };
+        let read = |quantity| truth(&Expression::Quantity(quantity), summary, with_open_end);
         let fails = |part: &_| truth(part, summary, counted) == Interval::FALSE;
         if !fails(&self.expression) {
             return measurement(&self.text, &self.expression, &read);
@@ -264,6 +277,10 @@ fn range(metric: &Metric, summary: &RunSummary) -> Interval {
         Some(Reading::Exact(value) | Reading::Rising(value) | Reading::Observed { value, .. }) => {
             Interval::exactly(scaled(value))
         }
+        Some(Reading::Partial {
+            value,
+            with_unreported,
+        }) => Interval(scaled(value), scaled(with_unreported)),
         Some(Reading::Unfinished { so_far_ns, .. }) => Interval(so_far_ns.into(), INFINITY),
         Some(Reading::Unacknowledged {
             measured_ns,
@@ -386,8 +403,19 @@ fn describe(metric: &Metric, summary: &RunSummary) -> String {
             "{name} is only known for the topic, because the loss began too far back in a shared partition"
         ),
         None => format!("{name} has no value"),
+        Some(Reading::Observed { value, .. }) if metric.has_open_wait(summary) => {
+            format!("{name} >= {} (the run ended first)", with_unit(value))
+        }
         Some(Reading::Exact(value) | Reading::Rising(value) | Reading::Observed { value, .. }) => {
             format!("{name} = {}", with_unit(value))
+        }
+        Some(Reading::Partial {
+            value,
+            with_unreported,
+        }) => {
+            format!(
+                "{name} >= {value} (a backlog had no report; with that it is {with_unreported})"
+            )
         }
         Some(Reading::Unfinished {
             so_far_ns,

@@ -158,6 +158,8 @@ pub struct Verdict {
     pub margins: Vec<Margin>,
     /// The value that was compared with a limit; `None` if it was not tested, or has no single value.
     pub measurement: Option<Measurement>,
+    /// The metrics in the part of the condition that failed; empty unless a condition on metrics failed.
+    pub failed_metrics: Vec<MetricId>,
 }
 
 /// Separates the observed from the expected part in the evidence of a failure.
@@ -366,7 +368,20 @@ impl Expectation {
             },
             margins,
             measurement,
+            failed_metrics: match status {
+                Status::Violated => self.failed_metrics(summary),
+                _ => Vec::new(),
+            },
         }
+    }
+
+    /// Returns the metrics in the first operand of `&&` that the run refutes.
+    fn failed_metrics(&self, summary: &RunSummary) -> Vec<MetricId> {
+        let Check::Metrics { condition, subset } = &self.check else {
+            return Vec::new();
+        };
+        let selected = subset.as_ref().map(|subset| summary.select(subset));
+        condition.failed_metrics(selected.as_ref().unwrap_or(summary))
     }
 
     /// Whether `given` reads a metric, and the run refutes it. A `given` that stays open excuses nothing.

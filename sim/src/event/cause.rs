@@ -95,11 +95,11 @@ impl Cause {
             ),
             Cause::PowerLoss => (
                 "power-loss",
-                "A broker lost power before the records were on its disk, and no other replica restored them.",
+                "A broker lost power before the records were on its disk. It had the only copy, or led without them.",
             ),
             Cause::DiskLoss => (
                 "disk-loss",
-                "A broker lost its disk with the records, and no other replica restored them.",
+                "A broker lost its disk with the records. It had the only copy, or led without them.",
             ),
 
             // Bugs in Kafka, or in the user's own code.

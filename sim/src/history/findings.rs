@@ -180,6 +180,8 @@ pub struct LostRecords {
     pub partition: PartitionIndex,
     /// The broker that was elected without them; `None` if no election was involved.
     pub leader: Option<i32>,
+    /// A broker that truncated them to follow `leader`, if that was elected as the last known leader.
+    pub passed_over: Option<i32>,
     /// The number of records with this explanation.
     pub records: u64,
     /// The setting with which they were sent.
@@ -244,6 +246,16 @@ impl Findings {
             }
         }
 
+        // An outage that never ended is theirs if one of them still waited at its end.
+        let end = |timeline: &Timeline| timeline.listed().last().map(|outage| outage.until);
+        let mut open_outages = self.open_outages.clone();
+        open_outages.retain(|partition| {
+            let of_all = &self.outages.observed.partitions[partition.index()];
+            observed
+                .get(partition)
+                .is_some_and(|own| end(own) == end(of_all))
+        });
+
         // The two lists must have the same partitions in the same order.
         for (partition, timeline) in observed {
             let periods = &impaired[partition.index()];
@@ -255,6 +267,7 @@ impl Findings {
         Findings {
             records,
             outages,
+            open_outages,
             has_unknown_losses: producers.iter().any(|producer| producer.has_unknown_losses),
             misses_faults: producers.iter().all(|producer| producer.misses_faults),
             ..Findings::default()
@@ -275,6 +288,18 @@ impl Findings {
             "" => String::new(),
             names => format!("{separator}in a repetition of the run with {names} fixed"),
         }
+    }
+
+    /// Returns a broker that had the lost records of a violation, and the last known leader that was elected instead.
+    pub fn passed_over(&self, violation: &Violation) -> Option<(i32, i32)> {
+        if violation.property != Property::AcknowledgedIsKept {
+            return None;
+        }
+        let mut losses = self
+            .losses
+            .iter()
+            .filter(|loss| (loss.partition, loss.cause) == (violation.partition, violation.cause));
+        losses.find_map(|loss| loss.passed_over.zip(loss.leader))
     }
 
     /// Returns the broker and the record behind a violation of `candidates-complete`; `None` for other properties.

@@ -177,6 +177,19 @@ impl<'a> Loss<'a> {
             .find(|removed| removed.step == step)
     }
 
+    /// Returns the broker that had the records until it followed the last known leader, which lacked them.
+    pub(super) fn passed_over(&self) -> Option<i32> {
+        let is_last_resort = self
+            .elections
+            .iter()
+            .any(|election| election.is_last_known_leader);
+        let mut removals = self.replicas.removals(self.span);
+        let truncation = removals.find(|removed| {
+            removed.step > self.dropped_at && matches!(removed.reason, Removal::Truncation(_))
+        })?;
+        is_last_resort.then_some(truncation.broker)
+    }
+
     /// Returns the removals of the records before a broker led without them, oldest first.
     pub(super) fn removals(&self) -> impl Iterator<Item = &Removed> {
         self.replicas

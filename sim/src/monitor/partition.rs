@@ -444,6 +444,10 @@ impl Monitor {
         let (kind, slots) = self.count_isr_change(update, now);
         let latest = self.partitions[partition].latest;
 
+        // A follower can catch up while the proposal to remove it is on its way, so its state no longer shows the cause.
+        // The versions that count messages change the ISR without such a delay.
+        let counts_messages = config.profile.rules().counts_messages();
+
         let describe = |slot| {
             let follower = follower_state(slot);
             // A leader keeps no follower state for itself.
@@ -458,8 +462,10 @@ impl Monitor {
                 (IsrAuthor::Controller(_), _) => IsrCause::Controller,
                 (_, IsrChangeKind::Expand) => IsrCause::Fetch,
                 _ if config.profile.custom.is_some() => IsrCause::Rule,
-                _ if since_caught_up_ms.is_none_or(|age| age > limit) => IsrCause::LagTime,
-                _ => IsrCause::LagMessages,
+                _ if counts_messages && since_caught_up_ms.is_some_and(|age| age <= limit) => {
+                    IsrCause::LagMessages
+                }
+                _ => IsrCause::LagTime,
             };
             let broker = self.id_of(config, partition, slot).broker;
             IsrChangeReplica {

@@ -27,6 +27,8 @@ pub struct LagCounts {
     pub min: Option<i64>,
     /// The highest reported lag; `None` if none was reported.
     pub max: Option<i64>,
+    /// Like `max`, if a partition without a report counts with its backlog. It is 0 if no such partition had one.
+    pub(crate) max_with_unreported: i64,
     /// The largest amount by which a report was too low, or 0.
     pub below_max: i64,
     /// The largest amount by which a report was too high, or 0.
@@ -310,6 +312,7 @@ impl LagCounts {
         self.unknown += other.unknown;
         self.min = self.min.into_iter().chain(other.min).min();
         self.max = self.max.max(other.max);
+        self.max_with_unreported = self.max_with_unreported.max(other.max_with_unreported);
         self.below_max = self.below_max.max(other.below_max);
         self.above_max = self.above_max.max(other.above_max);
     }

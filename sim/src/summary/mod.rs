@@ -28,6 +28,7 @@ pub use operation::{OperationSummary, StepUnit};
 pub use properties::PropertyHistory;
 pub use subset::Subset;
 
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 use crate::engine::{SimDuration, SimTime};
@@ -420,6 +421,8 @@ impl RunSummary {
 pub struct Exercised {
     /// Each fault and how often it was applied, by its name in the scenario.
     pub faults: Vec<(String, u64)>,
+    /// Why a fault was never applied, as a clause, by its name.
+    pub idle_faults: BTreeMap<String, String>,
     /// Runs of the ISR check with at least one follower in the ISR.
     pub isr_checks: u64,
     /// Fetches by a replica outside the ISR.

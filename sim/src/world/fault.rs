@@ -69,6 +69,8 @@ pub(super) struct Fault {
     delay_stream: Option<Stream>,
     /// The number of occurrences that had an effect.
     pub applied: u64,
+    /// Why the first occurrence without an effect had none, as a clause.
+    obstacle: Option<&'static str>,
     /// The scheduled end of the first occurrence, once that has begun.
     pub first_end: Option<SimTime>,
     /// The active occurrences, oldest first.
@@ -91,6 +93,7 @@ impl Fault {
             delay_stream: (!spec.schedule.spread.is_zero())
                 .then(|| streams.stream(&spec.name, "delay")),
             applied: 0,
+            obstacle: None,
             first_end: None,
             active: VecDeque::new(),
             flushed_ends: Vec::new(),
@@ -150,6 +153,19 @@ impl Fault {
                 .after
                 .map_or(SimDuration::ZERO, |trigger| trigger.delay);
         self.next_due.is_some() && schedule.until.is_none_or(|until| now <= until + delay)
+    }
+
+    /// Says why no occurrence has had an effect, as a clause.
+    pub(super) fn why_idle(&self) -> String {
+        let is_hold = matches!(self.spec.effect, Effect::Hold { .. });
+        match (self.obstacle, self.spec.schedule.after) {
+            (Some(obstacle), _) => obstacle.to_owned(),
+            (None, Some(trigger)) if self.subject.is_none() => {
+                format!("its trigger {} did not occur in time", trigger.event.name())
+            }
+            (None, _) if is_hold => "no such message was sent in time".to_owned(),
+            (None, _) => "the load ended before it was due".to_owned(),
+        }
     }
 
     /// Returns the event with which an occurrence begins.
@@ -504,6 +520,9 @@ impl Cluster {
         if has_effect {
             self.last_fault = Some(now);
             self.faults[fault].applied += 1;
+        } else {
+            let obstacle = self.obstacle(&spec.effect, &brokers);
+            self.faults[fault].obstacle.get_or_insert(obstacle);
         }
         observer.emit(now, Evidence::FaultApplied { fault, has_effect });
         self.environment.monitor.on_fault_started(index, &stopped);
@@ -515,6 +534,49 @@ impl Cluster {
                 .schedule(end, Scheduled::FaultEnds(index));
         } else if may_end {
             self.end_fault(index, observer);
+        }
+    }
+
+    /// Says why an `effect` on these `brokers` has just changed nothing, as a clause.
+    fn obstacle(&self, effect: &Effect, brokers: &[BrokerIndex]) -> &'static str {
+        use BrokerFault::*;
+        let is_down = |&broker: &BrokerIndex| !self.brokers[broker].is_running();
+
+        match effect {
+            Effect::Controller(..) | Effect::Admin(_) | Effect::Brokers(_, SessionExpiry)
+                if !self.controller.is_active() =>
+            {
+                "no controller was active"
+            }
+            Effect::Admin(Command::CancelReassignment(_)) => {
+                "no reassignment was under way, or this version cannot cancel one"
+            }
+            Effect::Admin(Command::Elect(..) | Command::PreferLeader(..)) => {
+                "no election was needed, the wanted replica was not eligible, or this version has no such command"
+            }
+            Effect::Admin(_) => "the controller refused the request",
+
+            Effect::Brokers(_, DeleteCheckpoints) => {
+                "the broker was running, or had no checkpoints"
+            }
+            Effect::Brokers(..) if brokers.iter().all(is_down) => "the broker was not running",
+            Effect::Brokers(_, Stop(..)) => "the broker was already shutting down",
+            Effect::Brokers(_, FetcherStall(..)) => "the broker was no follower of that partition",
+            Effect::Brokers(_, SessionExpiry) => "the broker had no session",
+            Effect::Brokers(..) => "the broker was not in a state to do that",
+
+            Effect::Partition(_, PartitionAction::OffloadRecords) => {
+                "no replica had records to offload"
+            }
+            Effect::Partition(..) => {
+                "the partition had no leader that responded, or this version cannot do that"
+            }
+            Effect::Links { .. } => "those nodes had no connection while it lasted",
+            Effect::Mirror { .. } => "no task of the mirror was running",
+            Effect::Controller(..)
+            | Effect::Restarts(..)
+            | Effect::Hold { .. }
+            | Effect::ShareWrites { .. } => "it changed nothing",
         }
     }
 

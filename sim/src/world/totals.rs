@@ -75,6 +75,13 @@ impl Cluster {
                 (fault.spec.name.clone(), fault.applied + late)
             })
             .collect();
+        summary.exercised.idle_faults = self
+            .faults
+            .iter()
+            .zip(&summary.exercised.faults)
+            .filter(|(_, (_, count))| *count == 0)
+            .map(|(fault, (name, _))| (name.clone(), fault.why_idle()))
+            .collect();
         summary
     }
 

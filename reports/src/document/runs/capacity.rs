@@ -181,8 +181,7 @@ fn catch_up(run: &RunDetails) -> Option<String> {
     let catch_up = &run.end_of_load().catch_up;
     (catch_up.bytes > 0).then(|| {
         format!(
-            "when the load ended, {} still had {} to copy in total (the peak was {}). \
-             A longer --duration shows how that ends",
+            "when the load ended, {} still had {} to copy in total (the peak was {})",
             counted(catch_up.replicas, "replica"),
             bytes(catch_up.bytes as f64),
             bytes(catch_up.bytes_max as f64)

@@ -170,7 +170,8 @@ fn metric_rows(cell: &CellResult, metrics: &[Statistic]) -> Block {
     // A share of runs has one value for all seeds.
     let statistic = |metric: Statistic, value: Option<f64>| {
         let share = cell.metric(metric).mean().filter(|_| metric.is_share());
-        Cell::number(share.or(value), |value| wording::measured(metric, value))
+        let shown = Cell::number(share.or(value), |value| wording::measured(metric, value));
+        with_bound(shown, cell, metric)
     };
     table
         .number("min", |&metric| {
@@ -244,10 +245,20 @@ pub(super) fn value_cell(cell: &CellResult, metric: Statistic) -> Cell {
         text += &format!(" of {}", count(acknowledged));
     }
 
-    Cell {
+    let shown = Cell {
         value: estimate.value,
         ..text.into()
+    };
+    with_bound(shown, cell, metric)
+}
+
+/// Puts "at least" in front of the `shown` value of a metric, if a wait in a run of the `cell` never ended.
+fn with_bound(mut shown: Cell, cell: &CellResult, metric: Statistic) -> Cell {
+    let id = metric.metric().map(|metric| metric.id);
+    if id.is_some_and(|id| cell.lower_bounds.contains(&id)) {
+        shown.text.insert_str(0, "at least ");
     }
+    shown
 }
 
 /// Warns that a table of `metrics` covers all producers, if an expectation limits one of the metrics only for a part.

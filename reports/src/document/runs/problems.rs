@@ -211,7 +211,12 @@ fn warning(results: &Results, group: &Group<'_>, metric: MetricId, cells: &str) 
     } else {
         wording::measured(metric.into(), highest)
     };
-    if !is_one_run && highest != 1.0 {
+    if harmed
+        .iter()
+        .any(|cell| cell.lower_bounds.contains(&metric))
+    {
+        value.insert_str(0, "at least ");
+    } else if !is_one_run && highest != 1.0 {
         value.insert_str(0, "up to ");
     } else if is_one_run
         && metric == MetricId::RecordsFailed
@@ -230,10 +235,10 @@ fn warning(results: &Results, group: &Group<'_>, metric: MetricId, cells: &str) 
     format!("{clause}{cells}. To fail on that, {advice}.")
 }
 
-/// Explains the cause of a violation; empty without one.
+/// Explains the cause of a failure, or names its suspect; empty without either.
 fn why(check: &Check) -> String {
     let Some((cause, label)) = check.cause.zip(check.cause_label()) else {
-        return String::new();
+        return check.explanation();
     };
 
     let mut text = match check.allowed_by() {

@@ -33,6 +33,12 @@ pub(crate) enum Reason {
     Timeout(&'static str),
     /// The voters had lost their active controller.
     ControllerLost,
+    /// The fault with this name had stopped the controller.
+    NoController(String),
+    /// A fault delayed the disk of the leader.
+    SlowLeaderDisk,
+    /// A fault delayed the disk of the follower with this id.
+    SlowFollowerDisk(i32),
     /// The voters had no majority to elect a controller.
     NoMajority,
     /// A replica from outside the ISR was elected.
@@ -102,6 +108,15 @@ impl Reason {
             Self::ControllerLost => [
                 "active controller lost",
                 "the voters had lost their active controller",
+            ],
+            Self::NoController(fault) => [
+                &format!("no active controller (fault {fault})"),
+                &format!("for most of that time, no controller was active (fault {fault})"),
+            ],
+            Self::SlowLeaderDisk => ["slow disk of the leader", "the leader's disk was slow"],
+            Self::SlowFollowerDisk(id) => [
+                &format!("slow disk of follower {id}"),
+                &format!("the disk of the follower on broker {id} was slow"),
             ],
             Self::NoMajority => [
                 "no controller without a majority of voters",

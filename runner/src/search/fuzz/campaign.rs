@@ -28,6 +28,7 @@ use super::generate::{Sequence, kept_expectations};
 use super::length::{Extension, has_steady_load, shorten};
 use super::{Corpus, Coverage, Generator, Visit};
 use crate::execution::fuzz_results::{ClassicResult, Example};
+use crate::execution::needs_records::unused_producer_name;
 use crate::execution::panic::{Panic, catch_panic};
 use crate::{
     Cell, Check, CheckId, CheckKind, CheckTotal, ClassicsProgress, Control, Fact, Finding,
@@ -729,6 +730,12 @@ fn for_search(check: Check, plan: &Plan, drawn: &Cell) -> Option<Check> {
                 check.status,
                 check.evidence,
             ))
+        }
+        // The fuzzer's own producers are no settings of the user.
+        CheckId::Setting(name) => {
+            let mut producers = plan.scenario.file().producers.iter();
+            let is_users = producers.any(|table| unused_producer_name(table) == *name);
+            is_users.then_some(check)
         }
         CheckId::Expectation(index) => {
             // The drawn scenario has only some expectations. Report the index and the place in the user's file.

@@ -7,6 +7,7 @@ use isrlab_scenarios::file::{BrokerRef, Fault, FaultKind, Node};
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::event::{Change, Event, Observer};
 
+use super::ReplacedFault;
 use super::Search;
 
 /// Passes that try every pair wait until there are at most this many faults.
@@ -193,7 +194,12 @@ pub(crate) fn make_plain(search: &mut Search<'_>) {
         .collect();
     for index in 0..search.file().faults.len() {
         for fault in plainer(&search.file().faults[index], &brokers) {
+            let replaced = ReplacedFault {
+                from: search.file().faults[index].kind,
+                to: fault.kind,
+            };
             if search.attempt(|file| file.faults[index] = fault) {
+                search.replaced_faults.push(replaced);
                 break;
             }
         }

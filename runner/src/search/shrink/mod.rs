@@ -16,6 +16,7 @@ use std::ops::Range;
 
 use isrlab_protocol::Profile;
 use isrlab_scenarios::Scenario;
+use isrlab_scenarios::file::FaultKind;
 use isrlab_scenarios::file::{Expect, ScenarioFile};
 use isrlab_sim::spec::invariant::Invariant;
 use oracle::Oracle;
@@ -87,8 +88,19 @@ pub struct Shrunk {
     pub other_seeds: Option<SeedCount>,
     /// Whether the finding is an expectation or invariant that the input also fails without its faults.
     pub fails_without_faults: bool,
+    /// The faults of `scenario` that had another kind in the input.
+    pub replaced_faults: Vec<ReplacedFault>,
     /// False if an interrupt or the limit of 4,000 runs ended the search.
     pub is_complete: bool,
+}
+
+/// A fault that was replaced by a plainer one with the same finding.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct ReplacedFault {
+    /// The kind in the input.
+    pub from: FaultKind,
+    /// The kind in the minimised scenario.
+    pub to: FaultKind,
 }
 
 /// The size of a scenario.
@@ -172,6 +184,13 @@ pub fn shrink(
     }
 
     let scenario = search.best;
+    let mut replaced_faults = search.replaced_faults;
+    replaced_faults.dedup();
+    replaced_faults.retain(|replaced| {
+        let mut faults = scenario.file().faults.iter();
+        faults.any(|fault| fault.kind == replaced.to)
+    });
+
     let failed = TEST_SEEDS.filter(|&seed| fails(&scenario, seed)).count();
     let is_interrupted = control.is_stopped();
     let other_seeds = (!is_interrupted).then_some(SeedCount {
@@ -190,6 +209,7 @@ pub fn shrink(
         after,
         other_seeds,
         fails_without_faults: oracle.fails_without_faults,
+        replaced_faults,
         is_complete: has_converged && !is_interrupted,
     })
 }

@@ -14,6 +14,7 @@ use isrlab_sim::event::Observer;
 use isrlab_sim::spec::ClusterSpec;
 use isrlab_sim::summary::RunSummary;
 
+use super::ReplacedFault;
 use super::{Pass, RUNS_MAX, SEARCH_SEEDS};
 use crate::execution::folder::digest;
 use crate::simulate;
@@ -39,6 +40,8 @@ pub(crate) struct Search<'a> {
     pub keeps_promises: bool,
     /// Whether all settings of the brokers, links, topics and clients must stay.
     pub keeps_settings: bool,
+    /// The faults that got another kind. A later pass can have removed them.
+    pub replaced_faults: Vec<ReplacedFault>,
     /// Whether a scenario fails in the wanted way with a seed.
     fails: &'a dyn Fn(&Scenario, u64) -> bool,
     /// The number of [`SEARCH_SEEDS`] with which `best` fails.
@@ -65,6 +68,7 @@ impl<'a> Search<'a> {
             best: start,
             keeps_promises: false,
             keeps_settings: false,
+            replaced_faults: Vec::new(),
             fails,
             tried: HashSet::new(),
             accepted_edits: 0,

@@ -47,6 +47,13 @@ named_enum! {
     }
 }
 
+impl IsrRules<'_> {
+    /// Whether `replica.lag.max.messages` can remove a member.
+    pub fn counts_messages(&self) -> bool {
+        self.out_of_sync == OutOfSyncRule::StuckOrSlow
+    }
+}
+
 /// The rules that make up an ISR profile.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct IsrRules<'a> {

@@ -29,11 +29,17 @@ struct Reported {
 }
 
 impl Reported {
-    /// Returns the extremes, including the current report.
-    fn extremes(&self) -> LagCounts {
+    /// Returns the extremes, including the current report. `total_backlog` is that of all partitions.
+    fn extremes(&self, total_backlog: i64) -> LagCounts {
         let mut counts = self.earlier;
+        let lag = self.sum.clamp(i64::MIN.into(), i64::MAX.into()) as i64;
+        let unreported = total_backlog - self.backlog;
+        if unreported > 0 {
+            let with_unreported = lag.saturating_add(unreported);
+            counts.max_with_unreported = counts.max_with_unreported.max(with_unreported);
+        }
+
         if self.partitions > 0 {
-            let lag = self.sum.clamp(i64::MIN.into(), i64::MAX.into()) as i64;
             counts.min = Some(counts.min.map_or(lag, |min| min.min(lag)));
             counts.max = counts.max.max(Some(lag));
             counts.below_max = counts.below_max.max(self.backlog.saturating_sub(lag));
@@ -79,7 +85,7 @@ impl Extremes {
     fn advance(&mut self, now: SimTime) {
         if self.changed_at < now {
             for formula in &mut self.reported {
-                formula.earlier = formula.extremes();
+                formula.earlier = formula.extremes(self.backlog.value);
             }
         }
         self.changed_at = now;
@@ -132,9 +138,10 @@ impl Extremes {
         }
 
         for ((_, counts), formula) in reader.formulas.iter_mut().zip(&self.reported) {
-            let extremes = formula.extremes();
+            let extremes = formula.extremes(self.backlog.value);
             counts.min = extremes.min;
             counts.max = extremes.max;
+            counts.max_with_unreported = extremes.max_with_unreported;
             counts.below_max = extremes.below_max;
             counts.above_max = extremes.above_max;
         }

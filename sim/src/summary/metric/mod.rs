@@ -253,6 +253,15 @@ pub enum Reading {
         with_missed: MetricValue,
         /// The longest period that the value ignores. A limit above 0 and below this is not tested either.
         ignored_ns: u64,
+        /// Whether the value includes a wait that never ended.
+        has_open_wait: bool,
+    },
+    /// A result of the reports of a lag, although some backlog had no report.
+    Partial {
+        /// The value of the reports, which tables show. It is a lower bound.
+        value: MetricValue,
+        /// The value if that backlog counts too.
+        with_unreported: MetricValue,
     },
     /// The time until an event that has not happened yet. Tables have no value.
     Unfinished {
@@ -415,12 +424,25 @@ impl Metric {
     /// Returns the value for tables; `None` if undefined, such as the time of an event that never happened.
     pub fn value(&self, summary: &RunSummary) -> Option<MetricValue> {
         match self.reading(summary)? {
-            Reading::Exact(value) | Reading::Rising(value) | Reading::Observed { value, .. } => {
-                Some(value)
-            }
+            Reading::Exact(value)
+            | Reading::Rising(value)
+            | Reading::Observed { value, .. }
+            | Reading::Partial { value, .. } => Some(value),
             Reading::Unfinished { .. } => None,
             Reading::Unacknowledged { measured_ns, .. } => measured_ns.map(MetricValue::Nanos),
         }
+    }
+
+    /// Whether its value includes a wait that never ended.
+    pub fn has_open_wait(&self, summary: &RunSummary) -> bool {
+        self.needs == Component::Waits
+            && matches!(
+                self.reading(summary),
+                Some(Reading::Observed {
+                    has_open_wait: true,
+                    ..
+                })
+            )
     }
 
     /// Returns the sentence of its [`Premise`] if the run did not meet it.

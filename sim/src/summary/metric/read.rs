@@ -66,6 +66,7 @@ fn observed(value: SimDuration, with_missed: SimDuration, ignored: SimDuration) 
         value: MetricValue::Nanos(value.as_nanos()),
         with_missed: MetricValue::Nanos(value.max(with_missed).as_nanos()),
         ignored_ns: ignored.as_nanos(),
+        has_open_wait: false,
     })
 }
 
@@ -81,17 +82,27 @@ pub(super) fn outages(
     measure: fn(&Timelines) -> SimDuration,
 ) -> Option<Reading> {
     let outages = &summary.history.outages;
-    observed(
+    let reading = observed(
         measure(&outages.observed),
         measure(&outages.with_missed()),
         outages.on_time_max,
-    )
+    );
+    with_open_waits(reading, summary)
+}
+
+/// Marks a `reading` of the waits of records if one of those never ended.
+fn with_open_waits(mut reading: Option<Reading>, summary: &RunSummary) -> Option<Reading> {
+    if let Some(Reading::Observed { has_open_wait, .. }) = &mut reading {
+        *has_open_wait = !summary.history.open_outages.is_empty();
+    }
+    reading
 }
 
 /// Reads the longest wait of a record. It could have been as long as an outage that the load missed.
 pub(super) fn longest_wait(summary: &RunSummary) -> Option<Reading> {
     let outages = &summary.history.outages;
-    observed(outages.wait_max, longest_missed(summary), SimDuration::ZERO)
+    let reading = observed(outages.wait_max, longest_missed(summary), SimDuration::ZERO);
+    with_open_waits(reading, summary)
 }
 
 /// Returns the longest period that the load missed in any partition.
@@ -107,6 +118,7 @@ fn count_with_missed(value: u64, has_missed: bool) -> Option<Reading> {
         value: MetricValue::Count(value),
         with_missed: MetricValue::Count(if has_missed { i64::MAX } else { value }),
         ignored_ns: 0,
+        has_open_wait: false,
     })
 }
 
@@ -229,6 +241,18 @@ pub(super) fn last_lag(counts: LagCounts) -> Option<Reading> {
         return None;
     }
     signed(counts.last?)
+}
+
+/// Reads the highest reported lag. It is only a lower bound if an unreported backlog would raise it.
+pub(super) fn highest_lag(counts: LagCounts) -> Option<Reading> {
+    let max = counts.max?;
+    if counts.max_with_unreported <= max {
+        return signed(max);
+    }
+    Some(Reading::Partial {
+        value: MetricValue::Count(max),
+        with_unreported: MetricValue::Count(counts.max_with_unreported),
+    })
 }
 
 /// Reads the most records that one of the backlogs ever had.

@@ -356,11 +356,11 @@ metrics! {
         |run| signed(run.lag.reported().min?),
         "Lowest total lag that one mirror or share group reported.";
     ReportedLagMax, "reported_lag_max", None, Count, Max, EndOfLoad, Formulas, Unobserved, LAG,
-        |run| signed(run.lag.reported().max?),
-        "Highest total lag that one mirror or share group reported.";
+        |run| highest_lag(run.lag.reported()),
+        "Highest total lag that one mirror or share group reported. It is a lower bound if a larger backlog had no report.";
     ReportedLagBelowMax, "reported_lag_below_max", None, Count, Max, EndOfLoad, Formulas, Unobserved, LAG_REPORTED,
         |run| signed(run.lag.reported().below_max),
-        "Largest amount by which the reported lag was too low, in records.";
+        "Largest amount by which the reported lag was too low, in records. It judges only the reports that were made.";
     ReportedLagAboveMax, "reported_lag_above_max", None, Count, Max, EndOfLoad, Formulas, Unobserved, LAG_REPORTED,
         |run| signed(run.lag.reported().above_max),
         "Largest amount by which the reported lag was too high, in records.";

@@ -1,0 +1,343 @@
+//! Advice is right or absent, with the files of `scenarios/tests/advice`.
+
+use serde_json::Value;
+
+use crate::cases::run_in;
+use crate::common::{Got, Lab, total};
+
+fn lab() -> Lab {
+    Lab::with_files_of("scenarios/tests/advice")
+}
+
+/// Replays a scenario of the folder as a strict gate.
+#[track_caller]
+fn replay(arguments: &str) -> Got {
+    run_in(&lab(), &format!("replay {arguments} --strict --no-files"))
+}
+
+/// Returns the explanation of the expectation `limit`, after a command that must fail.
+#[track_caller]
+fn explanation(lab: &Lab, arguments: &str) -> Value {
+    let got = lab.run_line(&format!("isrlab {arguments} --format json"));
+    total(&got.code(1).json(), "limit")["check"]["explanation"].clone()
+}
+
+/// Runs the rows of `chance.tsv` that `is_wanted`. Each must name its setting or none, and pass with that remedy.
+#[track_caller]
+fn assert_named_settings(is_wanted: impl Fn(&str) -> bool) {
+    let lab = lab();
+    let table = lab.read("chance.tsv");
+    let rows = table.lines().skip(1).filter(|row| is_wanted(row));
+    let rows: Vec<Vec<&str>> = rows.map(|row| row.split('\t').collect()).collect();
+    assert!(!rows.is_empty());
+
+    for row in rows {
+        let explanation = explanation(&lab, row[0]);
+        let remedies = explanation["holds_with"].as_array().unwrap();
+        if row[1] == "none" {
+            assert!(remedies.is_empty(), "{row:?}: {explanation}");
+            continue;
+        }
+
+        assert_eq!(remedies.len(), 1, "{row:?}: {explanation}");
+        let setting = &remedies[0]["change"]["setting"];
+        assert_eq!(setting["key"], row[1]);
+        let value = setting["to"]["text"].as_str().unwrap();
+        lab.run_line(&format!("isrlab {} --set {}={value}", row[0], row[1]))
+            .code(0);
+    }
+}
+
+#[test]
+fn a_setting_is_named_only_if_chance_cannot_explain_it() {
+    assert_named_settings(|row| {
+        row.contains("marginal-crash-50.toml --seed 3") || row.contains("cause-lag.toml --strict")
+    });
+}
+
+#[test]
+#[ignore = "700 runs: .ci/full searches"]
+fn each_case_of_chance_names_its_setting_or_none() {
+    assert_named_settings(|_| true);
+}
+
+#[test]
+fn a_failure_without_a_cause_has_the_share_and_the_spread_of_its_seeds() {
+    let lab = lab();
+    let command = "replay marginal-crash-50.toml --seed 3 --no-files";
+    let [one, two] =
+        [1, 2].map(|threads| explanation(&lab, &format!("{command} --threads {threads}")));
+    assert_eq!(one, two);
+
+    // A plain replay of the same seeds is the oracle.
+    let runs = one["sample"]["runs"].as_u64().unwrap();
+    lab.run_line(&format!(
+        "isrlab replay marginal-crash-50.toml --seed 3 --seeds {runs} --out o"
+    ));
+    let rows = lab.rows("o/summary.csv").into_iter();
+    let mut outages_ms: Vec<f64> = rows
+        .map(|run| run["unavailable_ms_max"].parse().unwrap())
+        .collect();
+    let is_failure = |outage_ms: &&f64| **outage_ms > 8_382.0;
+    assert_eq!(outages_ms.iter().filter(is_failure).count(), 6);
+    assert!(outages_ms.last().filter(is_failure).is_some());
+
+    outages_ms.sort_by(f64::total_cmp);
+    let spread = &one["sample"]["spread"];
+    assert_eq!(spread["median"]["value"], outages_ms[outages_ms.len() / 2]);
+    assert_eq!(spread["worst"]["value"], outages_ms[outages_ms.len() - 1]);
+}
+
+#[test]
+#[ignore = "50 runs: .ci/full searches"]
+fn a_rare_failure_says_that_too_few_seeds_failed() {
+    replay("marginal-loss-5.toml --seed 4")
+        .code(1)
+        .out_has("when in 3 of 50 seeds")
+        .out_has("too few failed to tell whether a setting is the cause");
+}
+
+#[test]
+fn no_remedy_deletes_skips_or_reorders_records() {
+    replay("retention.toml")
+        .code(1)
+        .out_has("untried resetting min.insync.replicas and topic.orders.retention.bytes, because")
+        .out_lacks(" try ");
+
+    let lab = lab();
+    let cluster =
+        "title = 't'\nduration = '2s'\nbrokers = 1\ntopic = [{ name = 't', replicas = [1] }]
+        expect = [{ that = 'limit', holds = 'records_offered == 0' }]";
+    let producer = "producer = [{ name = 'p', rate = '5/s' }]";
+    for (tables, untried) in [
+        (
+            "producer = [{ name = 'p', rate = '5/s', client.version = '2.8', max.in.flight.requests.per.connection = 1 }]",
+            "producer.p.max.in.flight.requests.per.connection",
+        ),
+        (
+            &format!("{producer}\nconsumer = [{{ name = 'c', auto.offset.reset = 'earliest' }}]"),
+            "consumer.c.auto.offset.reset",
+        ),
+        (
+            &format!("{producer}\nsettings.log.retention.ms = '30d'"),
+            "log.retention.ms",
+        ),
+        (
+            &format!("{producer}\nsettings.message.max.bytes = '5MB'"),
+            "message.max.bytes",
+        ),
+    ] {
+        lab.write("s.toml", format!("{cluster}\n{tables}"));
+        let explanation = explanation(&lab, "replay s.toml --no-files");
+        assert_eq!(
+            explanation["untried"][0]["unsafe"], untried,
+            "{explanation}"
+        );
+    }
+}
+
+#[test]
+fn no_remedy_lets_retention_delete_earlier() {
+    let options = "--set topic.orders.retention.bytes=20MB --set topic.orders.segment.bytes=1GB";
+    replay(&format!("retention.toml {options}"))
+        .code(1)
+        .out_lacks(" try ");
+}
+
+/// The first change lets records fail in place of a long wait. Without the second, the crash never happens.
+#[test]
+fn a_change_that_drops_records_or_prevents_a_fault_is_no_advice() {
+    let lab = lab();
+    let cluster =
+        "title = 't'\nduration = '60s'\nbrokers = 2\ntopic = [{ name = 't', replicas = [1, 2] }]";
+    for (tables, option, broken) in [
+        (
+            "producer = [{ name = 'p', rate = '2/s', request.timeout.ms = 1000, delivery.timeout.ms = 2000 }]
+             fault = [{ name = 'f', kind = 'crash', broker = 1, at = '5s', restart.after = '20s' }]
+             expect = [{ that = 'limit', holds = 'records_delayed == 0 || records_failed > 0' }]",
+            "producer.p.delivery.timeout.ms=60s",
+            "records_failed == 0",
+        ),
+        (
+            "producer = [{ name = 'p', rate = '2/s' }]
+             fault = [
+               { name = 'gc', kind = 'pause', broker = 2, at = '5s', for = '4s' },
+               { name = 'f', kind = 'crash', broker = 1, at = '5s', after = 'isr-expand', restart.after = '20s' },
+             ]
+             expect = [{ that = 'limit', holds = 'unavailable_ms_max <= 5s' }]",
+            "replica.lag.time.max.ms=2s",
+            "the fault f happens",
+        ),
+    ] {
+        lab.write("s.toml", format!("{cluster}\n{tables}"));
+        run_in(&lab, &format!("replay s.toml --no-files --set {option}"))
+            .out_has(&format!("but the change breaks \"{broken}\""))
+            .out_lacks(" try ");
+    }
+}
+
+#[test]
+fn any_other_value_of_an_option_is_tried() {
+    replay("crash.toml --set min.insync.replicas=4")
+        .out_has("try min.insync.replicas=2 (from crash.toml:4) instead of 4 (from --set)");
+    replay("crash.toml --set link.producer.latency=8s")
+        .out_has("try leaving out link.producer.latency=8s (from --set)");
+}
+
+#[test]
+fn only_the_bug_whose_fix_is_needed_is_named() {
+    replay("wrong-cause.toml")
+        .out_has("13 records in a-0, first at 23.00 s why forgotten-proposal.")
+        .out_lacks("late-proposal");
+}
+
+#[test]
+fn a_suspect_stays_unconfirmed_if_its_fix_leaves_the_check_untested() {
+    replay("unknown-stall.toml --allow cleared-elr")
+        .code(1)
+        .out_has("The suspect is cleared-elr, but that is not confirmed")
+        .out_has("never happened why its trigger isr-expand did not occur in time")
+        .out_lacks("new bug");
+}
+
+#[test]
+fn an_unreported_lag_passes_no_limit_below_the_backlog() {
+    replay("unknown-lag.toml")
+        .code(3)
+        .out_has("not tested why formula flushed: reported_lag_max >= 1 (a backlog had no report");
+
+    // The backlog reaches 4,830 records.
+    let lab = lab();
+    for (holds, code) in [
+        ("reported_lag_max >= 1000", 3),
+        ("reported_lag_max <= 5000", 0),
+    ] {
+        lab.write(
+            "s.toml",
+            lab.read("unknown-lag.toml")
+                .replace("reported_lag_max <= 100", holds),
+        );
+        run_in(&lab, "replay s.toml --strict --no-files").code(code);
+    }
+}
+
+#[test]
+fn a_loss_names_the_replica_that_the_last_known_leader_passed_over() {
+    replay("last-known-leader.toml").out_has(
+        "broker 1 had them, and truncated them after broker 2 was elected as the last known leader",
+    );
+}
+
+#[test]
+fn a_removal_keeps_its_cause_if_the_follower_catches_up_meanwhile() {
+    let lab = lab();
+    lab.run_line("isrlab replay lag-messages.toml --out o");
+    assert_eq!(lab.rows("o/isr_changes.csv")[0]["cause"], "lag-time");
+}
+
+#[test]
+fn an_outage_names_a_missing_controller_or_a_slow_disk() {
+    let lab = lab();
+    lab.run_line("isrlab replay failover.toml --out o")
+        .out_has("no controller was active (fault failover)");
+    let reasons = &lab.rows("o/incidents.csv")[0]["reasons"];
+    assert!(reasons.contains("no active controller"), "{reasons}");
+
+    replay("slow-disk.toml").out_has("orders-0. The leader's disk was slow.");
+}
+
+#[test]
+fn a_wait_that_never_ended_is_a_lower_bound() {
+    replay("two-down.toml")
+        .out_has("longest outage at least 265.00 s")
+        .out_has("an outage of at least 265.00 s")
+        .out_has("broker 2 never returns");
+}
+
+#[test]
+fn a_duration_is_suggested_only_if_it_works() {
+    for name in ["two-down", "slow-move", "stuck"] {
+        replay(&format!("{name}.toml"))
+            .out_has("cut short")
+            .out_lacks("--duration");
+    }
+
+    let short = replay("crash.toml --duration 12s --seeds 2").code(3);
+    let (_, advice) = short.out.split_once("try --duration ").unwrap();
+    let (duration, _) = advice.split_once(' ').unwrap();
+    replay(&format!("crash.toml --duration {duration} --seeds 2")).code(0);
+}
+
+#[test]
+fn open_ended_is_not_said_to_change_nothing() {
+    replay("crash.toml --duration 30s").code(3);
+    let got = replay("crash.toml --duration 30s --set open.ended=true").code(0);
+    assert!(!got.err.contains("changes nothing"), "{}", got.shown());
+}
+
+#[test]
+fn a_fault_that_never_happened_has_a_reason() {
+    replay("move-in-failover.toml").out_has("never happened why no controller was active");
+
+    let lab = lab();
+    let cluster =
+        "title = 't'\nduration = '20s'\nbrokers = 3\ntopic = [{ name = 't', replicas = [1, 2] }]
+        [[fault]]\nname = 'down'\nkind = 'crash'\nbroker = 3\nat = '1s'";
+    for (keys, reason) in [
+        (
+            "kind = 'pause'\nbroker = 3\nfor = '1s'",
+            "the broker was not running",
+        ),
+        ("kind = 'preferred-election'", "no election was needed"),
+        (
+            "kind = 'hold'\nmessage = 'alter-partition'\nfor = '1s'",
+            "no such message was sent in time",
+        ),
+    ] {
+        lab.write(
+            "s.toml",
+            format!("{cluster}\n[[fault]]\nname = 'f'\nat = '2s'\n{keys}"),
+        );
+        run_in(&lab, "replay s.toml --no-files").out_has(reason);
+    }
+}
+
+#[test]
+fn shrink_says_that_it_replaced_a_fault() {
+    lab()
+        .run_line("isrlab shrink slow-link.toml")
+        .out_has("replaced a fault of the kind link-delay with a plainer one of the kind pause");
+}
+
+#[test]
+fn a_search_does_not_report_its_own_producers() {
+    let options =
+        "--no-shrink --no-files --profile kafka-3.5 --set topic.orders.replication.factor=1";
+    lab()
+        .run_line(&format!("isrlab fuzz orders.toml --seeds 20 {options}"))
+        .out_has("--allow producer.app")
+        .out_lacks("final-writes");
+}
+
+/// docs/guides/ci.md warns of this.
+#[test]
+fn an_allowed_bug_hides_a_setting_that_makes_it_likelier() {
+    let allowing = "allow.toml --allow KIP-966";
+    replay(allowing).code(0).out_has("records lost 0");
+    replay(&format!("{allowing} --set replica.lag.time.max.ms=2s"))
+        .code(0)
+        .out_has("records lost 200 of 1,200");
+}
+
+#[test]
+fn a_property_without_a_counted_premise_has_no_premise_states() {
+    let lab = lab();
+    lab.run_line("isrlab check cluster --brokers 2 --crashes 1 --out o");
+    let rows = lab.rows("o/results.csv");
+    let states = |name: &str| {
+        let row = rows.iter().find(|row| row["property"] == name);
+        row.unwrap()["premise_states"].clone()
+    };
+    assert_eq!(states("isr-contains-leader"), "");
+    assert_ne!(states("committed-is-kept"), "");
+}

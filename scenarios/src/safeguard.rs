@@ -1,0 +1,190 @@
+//! The settings that protect records from being lost, deleted, skipped or reordered.
+//!
+//! A reader takes the result of an experiment as advice. So no experiment weakens one of these *safeguards*.
+
+use std::iter::zip;
+
+use isrlab_protocol::client::OffsetReset;
+use isrlab_protocol::timestamp::TimestampType;
+use isrlab_sim::event::Allowance;
+use isrlab_sim::spec::{ClusterSpec, Retention, TopicSpec};
+use serde::{Deserialize, Serialize};
+
+/// With a lower `min.insync.replicas`, one lost disk can destroy acknowledged records.
+pub(crate) const SAFE_MIN_ISR: u32 = 2;
+
+/// A setting that protects records.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Safeguard {
+    /// `acks`: with a lower value, a failover loses records.
+    Acks,
+    /// `min.insync.replicas`: with 1, a lost disk loses records. Any higher value is safe.
+    MinIsr,
+    /// `unclean.leader.election.enable=false`: an unclean election loses records.
+    CleanElections,
+    /// `replication.factor`.
+    Replicas,
+    /// `eligible.leader.replicas.version`: without it, the last member of an ISR can lose records (KIP-966).
+    EligibleLeaders,
+    /// `enable.idempotence`: without it, retries write records twice.
+    Idempotence,
+    /// `max.in.flight.requests.per.connection`: without idempotence, a retry can overtake each further request.
+    Order,
+    /// `max.message.bytes` and `max.request.size`: a lower value refuses large records.
+    RecordSize,
+    /// `retention.ms` and `retention.bytes`: a lower value deletes records. If retention can delete any, so do smaller
+    /// segments, more frequent checks, and the timestamps of producers.
+    Retention,
+    /// `auto.offset.reset` and `share.auto.offset.reset`: `latest` skips records.
+    OffsetReset,
+    /// `group.share.delivery.count.limit`: with a lower value, a share group gives up on more records.
+    Deliveries,
+}
+
+impl Safeguard {
+    const ALL: [Self; 11] = [
+        Self::Acks,
+        Self::MinIsr,
+        Self::CleanElections,
+        Self::Replicas,
+        Self::EligibleLeaders,
+        Self::Idempotence,
+        Self::Order,
+        Self::RecordSize,
+        Self::Retention,
+        Self::OffsetReset,
+        Self::Deliveries,
+    ];
+
+    /// Returns the setting that allows a loss; `None` for an operator's request.
+    pub fn behind(allowance: Allowance) -> Option<Self> {
+        match allowance {
+            Allowance::AcksZero | Allowance::AcksOne => Some(Self::Acks),
+            Allowance::UncleanElection => Some(Self::CleanElections),
+            Allowance::DestroyedCopies(_) => Some(Self::MinIsr),
+            Allowance::RequestedUncleanElection => None,
+        }
+    }
+
+    /// Whether two clusters differ in this setting.
+    pub fn differs(self, first: &ClusterSpec, second: &ClusterSpec) -> bool {
+        self.levels(first) != self.levels(second)
+    }
+
+    /// Whether the `changed` cluster protects records in each way as well as the user's `own`.
+    pub(crate) fn all_kept(own: &ClusterSpec, changed: &ClusterSpec) -> bool {
+        Self::ALL.into_iter().all(|safeguard| {
+            let safe_level = match safeguard {
+                Self::MinIsr => SAFE_MIN_ISR.into(),
+                _ => i64::MAX,
+            };
+            let is_kept = |(old, new): (i64, i64)| new >= old.min(safe_level);
+            let old = safeguard.levels(own);
+            let new = safeguard.levels(changed);
+            if old.len() == new.len() {
+                return zip(old, new).all(is_kept);
+            }
+
+            // With other numbers of clients or partitions, only the weakest can be compared.
+            old.into_iter()
+                .min()
+                .zip(new.into_iter().min())
+                .is_none_or(is_kept)
+        })
+    }
+
+    /// Returns a level for each client, topic or partition of a cluster. A higher level is safer.
+    ///
+    /// The levels come from the values that take effect. For example, `client.version` sets the default of `acks`, and
+    /// the number of replicas limits `min.insync.replicas`.
+    fn levels(self, cluster: &ClusterSpec) -> Vec<i64> {
+        let brokers = &cluster.replication;
+        let partitions = cluster.partitions();
+        let producers = cluster.producers.iter().map(|producer| &producer.settings);
+        let groups = cluster.lag.share_groups.iter();
+
+        // The brokers' own values come first, because the fuzzer can add topics.
+        match self {
+            Self::Acks => producers.map(|producer| producer.acks as i64).collect(),
+            Self::MinIsr => {
+                let minimums = partitions.map(|partition| {
+                    let replicas = partition.replicas.len() as u32;
+                    partition.min_isr(brokers).min(replicas)
+                });
+                let all = [brokers.min_insync_replicas].into_iter().chain(minimums);
+                all.map(i64::from).collect()
+            }
+            Self::CleanElections => {
+                let unclean =
+                    partitions.map(|partition| partition.allows_unclean_election(brokers));
+                let all = [brokers.unclean_leader_election].into_iter().chain(unclean);
+                all.map(|is_unclean| (!is_unclean).into()).collect()
+            }
+            Self::Replicas => partitions
+                .map(|partition| partition.replicas.len() as i64)
+                .collect(),
+            Self::EligibleLeaders => vec![cluster.profile.has_elr().into()],
+            Self::Idempotence => producers
+                .map(|producer| producer.enable_idempotence.into())
+                .collect(),
+            Self::Order => producers
+                .map(|producer| {
+                    let can_reorder = !producer.enable_idempotence && producer.retries > 0;
+                    let overtaking = if can_reorder {
+                        producer.max_in_flight - 1
+                    } else {
+                        0
+                    };
+                    -i64::from(overtaking)
+                })
+                .collect(),
+            Self::RecordSize => {
+                let topics = cluster.topics.iter();
+                let batches = topics.map(|topic| topic.batch_limits(brokers).max_message_bytes);
+                let requests = producers.map(|producer| producer.max_request_size);
+                batches.chain(requests).map(i64::from).collect()
+            }
+            Self::Retention => cluster
+                .topics
+                .iter()
+                .flat_map(|topic| retention_levels(topic, cluster))
+                .collect(),
+            Self::OffsetReset => {
+                let consumers = cluster.consumers.iter();
+                let resets =
+                    consumers.map(|consumer| Some(consumer.client.consumer.auto_offset_reset));
+                let all = resets.chain(groups.map(|group| group.offset_reset));
+                all.map(|reset| (reset != Some(OffsetReset::Latest)).into())
+                    .collect()
+            }
+            Self::Deliveries => groups
+                .map(|group| group.settings.delivery_count_limit.into())
+                .collect(),
+        }
+    }
+}
+
+/// Returns the levels of [`Safeguard::Retention`] for one topic of a cluster.
+fn retention_levels(topic: &TopicSpec, cluster: &ClusterSpec) -> impl Iterator<Item = i64> {
+    let level = |value: u64| value.try_into().unwrap_or(i64::MAX);
+    let retention = topic.storage.retention.unwrap_or(Retention::DEFAULT);
+    let limits = [
+        retention.time.as_millis(),
+        retention.bytes.map_or(i64::MAX, level),
+    ];
+
+    let trusts_producers = topic
+        .timestamps
+        .is_some_and(|policy| policy.timestamp_type == TimestampType::CreateTime);
+    let mut timing = [
+        level(retention.segment_bytes),
+        retention.segment_time.as_millis(),
+        level(cluster.replication.log_retention_check_interval.as_millis()),
+        (!trusts_producers).into(),
+    ];
+    if topic.retention_within(cluster.duration).is_none() {
+        timing.fill(i64::MAX);
+    }
+    limits.into_iter().chain(timing)
+}
