@@ -12,6 +12,7 @@ use isrlab_scenarios::{SettingValue, Untried};
 use isrlab_sim::event::Cause;
 use itertools::Itertools;
 
+use crate::group::grouped;
 use crate::human::{self, count, counted, listed};
 use crate::wording;
 
@@ -117,13 +118,21 @@ fn failure_rate(sample: &SeedSample) -> String {
 
 /// Lists the settings that were not tried, with one text for each reason.
 fn untried(settings: &[Untried]) -> impl Iterator<Item = String> {
+    const RISK: &str = "that could lose, refuse, skip or reorder records";
     let by_reason = settings.iter().map(|setting| match setting {
-        Untried::Unsafe(key) => ("that could lose, refuse, skip or reorder records", key),
-        Untried::Kept(key) => ("a repetition keeps the duration and the version", key),
-        Untried::Needed(key) => ("the scenario is invalid then", key),
+        Untried::Unsafe(key) => (("resetting", RISK), key),
+        Untried::UnsafeValue(key) => (("another value of", RISK), key),
+        Untried::Kept(key) => (
+            (
+                "resetting",
+                "a repetition keeps the duration and the version",
+            ),
+            key,
+        ),
+        Untried::Needed(key) => (("resetting", "the scenario is invalid then"), key),
     });
-    let by_reason = crate::group::grouped(by_reason).into_iter();
-    by_reason.map(|(reason, keys)| format!("resetting {}, because {reason}", listed(keys)))
+    let by_reason = grouped(by_reason).into_iter();
+    by_reason.map(|((change, reason), keys)| format!("{change} {}, because {reason}", listed(keys)))
 }
 
 /// Describes a change, and the runs in which the check held with it.

@@ -74,12 +74,14 @@ pub enum ReversalKind {
     Removed,
 }
 
-/// A setting of the user that has no reversal, by its [`key`](Reversal::key).
+/// A setting of the user that lacks a reversal, by its [`key`](Reversal::key).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Untried {
     /// Its earlier values would weaken a [`Safeguard`].
     Unsafe(String),
+    /// It has a reversal, but another of its earlier values would weaken a [`Safeguard`].
+    UnsafeValue(String),
     /// The scenario is invalid without this override.
     Needed(String),
     /// It sets the duration, or the bugs of Kafka. A repetition keeps the first, and the second have their own experiment.
@@ -148,12 +150,18 @@ impl<'a> Reversals<'a> {
             .get_or_insert(Untried::Needed(self.key.clone()));
     }
 
-    /// Returns the reversals, or else the reason why there is none.
+    /// Returns the reversals, and the reason if one is missing.
     fn finish(self) -> Vec<Result<Reversal, Untried>> {
-        match self.untried {
-            Some(untried) if self.found.is_empty() => vec![Err(untried)],
-            _ => self.found.into_iter().map(Ok).collect(),
-        }
+        let untried = match self.untried {
+            untried if self.found.is_empty() => untried,
+            Some(Untried::Unsafe(key)) => Some(Untried::UnsafeValue(key)),
+            _ => None,
+        };
+        self.found
+            .into_iter()
+            .map(Ok)
+            .chain(untried.map(Err))
+            .collect()
     }
 }
 

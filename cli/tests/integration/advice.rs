@@ -141,6 +141,7 @@ fn no_remedy_lets_retention_delete_earlier() {
     let options = "--set topic.orders.retention.bytes=20MB --set topic.orders.segment.bytes=1GB";
     replay(&format!("retention.toml {options}"))
         .code(1)
+        .out_has("untried another value of topic.orders.segment.bytes")
         .out_lacks(" try ");
 }
 

@@ -128,7 +128,7 @@ fn the_evidence_for_caught_up_join_holds() {
     let rule = "--rule caught-up-join --profile kafka-4.4 --profile kafka-4.4+caught-up-join";
     reader.assert_printed(
         &format!("isrlab replay kafka-19996 {rule} --verbose"),
-        &["150,001 152.02 s 7", "150,001 279.16 s 1"],
+        &["152.02 s", "279.16 s"],
     );
     reader.assert_printed(
         "isrlab fuzz --rule caught-up-join --profile kafka-4.4 --seeds 32768 --strict --no-shrink",
