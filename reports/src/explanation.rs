@@ -119,16 +119,13 @@ fn failure_rate(sample: &SeedSample) -> String {
 /// Lists the settings that were not tried, with one text for each reason.
 fn untried(settings: &[Untried]) -> impl Iterator<Item = String> {
     const RISK: &str = "that could lose, refuse, skip or reorder records";
+    const KEPT: &str = "a repetition keeps the duration and the version";
+
     let by_reason = settings.iter().map(|setting| match setting {
         Untried::Unsafe(key) => (("resetting", RISK), key),
         Untried::UnsafeValue(key) => (("another value of", RISK), key),
-        Untried::Kept(key) => (
-            (
-                "resetting",
-                "a repetition keeps the duration and the version",
-            ),
-            key,
-        ),
+        Untried::Kept(key) => (("resetting", KEPT), key),
+        Untried::Unrelated(key) => (("resetting", "the events name the cause"), key),
         Untried::Needed(key) => (("resetting", "the scenario is invalid then"), key),
     });
     let by_reason = grouped(by_reason).into_iter();

@@ -82,7 +82,9 @@ pub enum Untried {
     Unsafe(String),
     /// It has a reversal, but another of its earlier values would weaken a [`Safeguard`].
     UnsafeValue(String),
-    /// The scenario is invalid without this override.
+    /// The events name another setting as the cause, so this one could help only by chance.
+    Unrelated(String),
+    /// The scenario is invalid with its earlier value.
     Needed(String),
     /// It sets the duration, or the bugs of Kafka. A repetition keeps the first, and the second have their own experiment.
     Kept(String),
@@ -120,7 +122,7 @@ impl<'a> Reversals<'a> {
     ) {
         let (Some(own), Ok(cluster)) = (self.clusters.first(), scenario.cluster_spec(self.profile))
         else {
-            return;
+            return self.mark_as_needed();
         };
         if self.clusters.contains(&cluster) {
             return;

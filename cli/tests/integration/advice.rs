@@ -186,6 +186,18 @@ fn any_other_value_of_an_option_is_tried() {
 }
 
 #[test]
+fn a_setting_is_listed_as_untried_if_the_events_name_another() {
+    let lab = Lab::with_files_of("scenarios/tests/causes");
+    let got = lab.run_line("isrlab replay keyless.toml --seed 3 --strict --no-files --format json");
+    assert!(
+        got.out
+            .contains(r#""unrelated": "producer.app.batch.size""#),
+        "{}",
+        got.shown()
+    );
+}
+
+#[test]
 fn only_the_bug_whose_fix_is_needed_is_named() {
     replay("wrong-cause.toml")
         .out_has("13 records in a-0, first at 23.00 s why forgotten-proposal.")
@@ -253,6 +265,7 @@ fn a_wait_that_never_ended_is_a_lower_bound() {
         .out_has("longest outage at least 265.00 s")
         .out_has("an outage of at least 265.00 s")
         .out_has("broker 2 never returns");
+    replay("two-down.toml --verbose").out_has("at least 265.00 s at least 265.00 s");
 }
 
 #[test]

@@ -386,7 +386,8 @@ fn describe_expectation(
     {
         let longest = human::duration(human::ms(impact.wait_ns));
         let reasons = human::in_brackets("", impact.reasons.iter());
-        ending += &format!(" Records for {partition} waited for up to {longest}{reasons}.");
+        let bound = if impact.is_open { "at least" } else { "up to" };
+        ending += &format!(" Records for {partition} waited for {bound} {longest}{reasons}.");
     }
     (headline, ending)
 }

@@ -313,6 +313,13 @@ fn row(episodes: &[&Episode]) -> [Cell; 8] {
             "".into()
         }
     };
+    let wait = |ns: u64| {
+        let mut cell = number(ms(ns), human::measured);
+        if impact.is_open && ns > 0 {
+            cell.text.insert_str(0, "at least ");
+        }
+        cell
+    };
 
     [
         period(episodes, &impact).into(),
@@ -320,8 +327,8 @@ fn row(episodes: &[&Episode]) -> [Cell; 8] {
         leaders(episodes).into(),
         number(impact.lost.values().sum::<u64>() as f64, human::count),
         number(impact.duplicated as f64, human::count),
-        number(ms(impact.wait_ns), human::measured),
-        number(ms(impact.unavailable_ns), human::measured),
+        wait(impact.wait_ns),
+        wait(impact.unavailable_ns),
         if impact.reasons.is_empty() {
             let resent = (impact.duplicated > 0).then_some(&"records sent again");
             impact.errors.keys().chain(resent).join(", ").into()

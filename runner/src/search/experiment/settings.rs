@@ -12,7 +12,7 @@ use isrlab_scenarios::{Reversal, ReversalKind, Scenario, Untried};
 use isrlab_sim::Retest;
 use itertools::Itertools;
 
-use super::repetitions::{Experiment, LeftOut, REPETITIONS_MAX};
+use super::repetitions::{Experiment, LeftOut, REPETITIONS_MAX, Variant};
 use crate::verdicts::check::RunDigest;
 use crate::verdicts::explanation::{Change, Explanation, Remedy, SeedSample, Spread};
 use crate::{Check, CheckId, Measurement};
@@ -55,23 +55,10 @@ impl Experiment<'_, '_> {
             };
             let scenario = reverse(&reversal);
             let cell = scenario.and_then(|scenario| self.original.with_scenario(scenario, profile));
-            let Reversal {
-                key,
-                from,
-                to,
-                kind,
-                ..
-            } = reversal;
-            let change = match kind {
-                ReversalKind::Removed => Change::WithoutOverride { key, from },
-                _ => Change::Setting {
-                    key,
-                    from,
-                    to,
-                    is_lowered: kind == ReversalKind::Lowered,
-                },
-            };
-            variants.extend(cell.map(|cell| self.variant(change, |_| cell)));
+            match cell {
+                Some(cell) => variants.push(self.variant(change_of(reversal), |_| cell)),
+                None => untried.push(Untried::Needed(reversal.key)),
+            }
         }
 
         let own_profile = self.original.spec.profile.clone();
@@ -104,21 +91,16 @@ impl Experiment<'_, '_> {
         runs: &[RunDigest],
         explanation: &mut Explanation,
     ) -> Result<(), LeftOut> {
-        // If the events name a setting, another one could help only by chance.
         let first = &runs[0];
-        let named = check.allowing_settings.clone();
-        let mut variants = changes.variants.clone();
-        variants.retain(|&variant| {
-            let variant = &self.variants[variant];
-            let is_setting = variant.change.is_setting();
-            named.as_ref().filter(|_| is_setting).is_none_or(|named| {
-                let mut named = named.iter();
-                named.any(|setting| setting.differs(&self.original.spec, &variant.cell.spec))
-            })
-        });
-        if named.is_none() {
-            explanation.untried.clone_from(&changes.untried);
+        explanation.untried.clone_from(&changes.untried);
+        let mut variants = Vec::new();
+        for &variant in &changes.variants {
+            match self.unrelated_setting(variant, check) {
+                Some(key) => explanation.untried.push(Untried::Unrelated(key.to_owned())),
+                None => variants.push(variant),
+            }
         }
+        explanation.untried.dedup();
 
         let repetitions = variants.iter();
         let repetitions = repetitions.map(|&variant| self.repetition(variant, first.seed));
@@ -135,7 +117,9 @@ impl Experiment<'_, '_> {
             }
 
             let can_help_by_chance = match change {
-                Change::Setting { .. } | Change::WithoutOverride { .. } => named.is_none(),
+                Change::Setting { .. } | Change::WithoutOverride { .. } => {
+                    check.allowing_settings.is_none()
+                }
                 Change::WithoutRule(_) => check.cause.is_none(),
                 Change::WithoutDefect(_) | Change::Fixes { .. } => false,
             };
@@ -159,6 +143,18 @@ impl Experiment<'_, '_> {
             }
         }
         Ok(())
+    }
+
+    /// Returns the key that a variant changes, if the events name other settings as the cause of `check`.
+    fn unrelated_setting(&self, variant: usize, check: &Check) -> Option<&str> {
+        let Variant { change, cell } = &self.variants[variant];
+        let (Change::Setting { key, .. } | Change::WithoutOverride { key, .. }) = change else {
+            return None;
+        };
+
+        let mut named = check.allowing_settings.as_ref()?.iter();
+        let changes_named = named.any(|setting| setting.differs(&self.original.spec, &cell.spec));
+        (!changes_named).then_some(key)
     }
 
     /// Returns the sample for the check `id`, and runs its missing seeds.
@@ -234,6 +230,26 @@ impl Experiment<'_, '_> {
             runs_failed: failures(sample, &check.id) as u64,
             spread: spread.and_then(|(index, quoted)| spread_of(sample, index, quoted)),
         }
+    }
+}
+
+/// Describes a reversal for reports.
+fn change_of(reversal: Reversal) -> Change {
+    let Reversal {
+        key,
+        from,
+        to,
+        kind,
+        ..
+    } = reversal;
+    match kind {
+        ReversalKind::Removed => Change::WithoutOverride { key, from },
+        ReversalKind::Earlier | ReversalKind::Lowered => Change::Setting {
+            key,
+            from,
+            to,
+            is_lowered: kind == ReversalKind::Lowered,
+        },
     }
 }
 
