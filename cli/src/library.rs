@@ -258,8 +258,14 @@ fn validate_file(name: &str, outside: OutsideFiles) -> Result<String, Error> {
     }
 
     let scenario = read(name, outside)?;
-    scenario.check_formula_names()?;
     print_releases(&scenario, &[]);
+
+    // The command that runs the scenario can add a formula with `--rule`.
+    for formula in scenario.missing_formulas() {
+        output::note(&format!(
+            "{name}: note: an expectation names the formula {formula}, so each command needs a --rule that adds it"
+        ));
+    }
 
     // Each value of a sweep must give a valid scenario. Combinations of values are not tried.
     let axes = scenario.sweep().map_or(&[][..], |sweep| &sweep.axes);

@@ -28,8 +28,8 @@ pub use execution::{estimates, folder, layout};
 pub use exit::ExitCode;
 pub use search::{fuzz, shrink};
 pub use verdicts::check::{
-    Check, CheckKey, CheckTotal, InvariantFacts, Margin, Measurement, Outcome, Policy, RunDigest,
-    Side, Status, Strictness, Violation,
+    Check, CheckKey, CheckTotal, InvariantFacts, Lack, Margin, Measurement, Outcome, Policy,
+    RunDigest, Side, Status, Strictness, Violation,
 };
 pub use verdicts::check_id::{CheckId, CheckKind, Fact};
 pub use verdicts::explanation::{Change, Explanation, Remedy, SeedSample, Spread, page_of};

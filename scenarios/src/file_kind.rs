@@ -7,7 +7,7 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 
 use crate::diagnostic::LoadError;
-use crate::import::{YAML_HELP, is_yaml, looks_like_settings};
+use crate::import::{YAML_HELP, is_dump, is_yaml, looks_like_settings};
 use crate::schema::SchemaNode;
 
 /// Number of bytes at the start of a file that decide its kind.
@@ -22,7 +22,7 @@ pub enum FileKind {
     Rule,
     /// TOML with `[[invariant]]` tables, for `--invariants`.
     Invariants,
-    /// Java properties, or environment variables.
+    /// Java properties, environment variables, or the output of `kafka-configs`.
     Settings,
     /// YAML, which no command reads.
     Yaml,
@@ -82,6 +82,8 @@ impl FileKind {
             Some(FileKind::Invariants)
         } else if lines().any(is_log_line) {
             Some(FileKind::Log)
+        } else if is_dump(text) {
+            Some(FileKind::Settings)
         } else if looks_like_reassignment(text) {
             Some(FileKind::Reassignment)
         } else if is_yaml(path, text) {

@@ -168,11 +168,11 @@ impl<'a> Reversals<'a> {
 }
 
 /// A key that a scenario sets.
-struct Entry {
-    path: TableKey,
-    value: SettingValue,
+pub(crate) struct Entry {
+    pub path: TableKey,
+    pub value: SettingValue,
     /// The index of the layer that has the value.
-    layer: usize,
+    pub layer: usize,
 }
 
 impl Entry {
@@ -340,7 +340,7 @@ impl Scenario {
     }
 
     /// Returns the settings that the user wrote.
-    fn users_entries(&self) -> Vec<Entry> {
+    pub(crate) fn users_entries(&self) -> Vec<Entry> {
         let mut entries = self.entries();
         entries.retain(|entry| match self.layers()[entry.layer].kind {
             LayerKind::BuiltIn => false,
@@ -351,7 +351,7 @@ impl Scenario {
     }
 
     /// Returns each key of the [`SECTIONS`] with the value that takes effect.
-    fn entries(&self) -> Vec<Entry> {
+    pub(crate) fn entries(&self) -> Vec<Entry> {
         let sources = &self.input.sources;
         let mut entries = Vec::new();
         // Values that a program has built have no layers to undo.
@@ -543,7 +543,7 @@ fn default_among(defaults: &Settings, key: &str) -> Option<SettingValue> {
 }
 
 /// Whether a setting of brokers is the default of a table's `key`, in the same unit.
-fn is_default_of(setting: &str, key: &str) -> bool {
+pub(crate) fn is_default_of(setting: &str, key: &str) -> bool {
     setting == key
         || setting.strip_prefix("log.") == Some(key)
         || (setting, key) == ("message.max.bytes", "max.message.bytes")
@@ -570,7 +570,7 @@ fn is_kafka_setting(TableKey { section, key, .. }: &TableKey) -> bool {
 }
 
 /// Returns the name of a setting that these tables share.
-fn display_key(paths: &[TableKey]) -> String {
+pub(crate) fn display_key(paths: &[TableKey]) -> String {
     let TableKey {
         section,
         table,

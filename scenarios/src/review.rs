@@ -1,4 +1,4 @@
-//! Finds the overrides that have no effect, or another one than the user may expect.
+//! Finds the settings and overrides that have no effect, or another one than the user may expect.
 //!
 //! An override is *useless* if the runs are the same without it. It is *hidden* if a more specific value, such as a
 //! topic's, takes precedence. It is *ignored* if a profile lacks the setting or never reads it.
@@ -7,19 +7,23 @@
 //! Loading does none of this work, so the cells of a sweep do not pay for it.
 
 use isrlab_protocol::Profile;
+use isrlab_protocol::controller::ControllerKind;
+use isrlab_protocol::profile::ClientProfile;
 use isrlab_protocol::timestamp::Compression;
 use itertools::Itertools;
 
-use crate::build::supported::{has_effect, has_setting};
+use crate::build::supported::{client_reads, has_effect, has_setting};
 use crate::build::{Blueprint, range_notes};
-use crate::file::{Mirror, ScenarioFile, Settings};
+use crate::file::{ClientLibrary, Mirror, ScenarioFile, Settings, property_value};
 use crate::import::{
-    CLIENTS, UNPLACED, UnusedSetting, concerns_replication, profile_names, table_names,
+    CLIENTS, Properties, UNPLACED, UnusedSetting, broker_defaults, has_value, profile_names,
+    table_names,
 };
-use crate::layer::{Layer, LayerKind};
+use crate::layer::{Layer, LayerKind, TableKey};
 use crate::many_sends;
+use crate::revert::{Entry, display_key, is_default_of};
 use crate::scenario::Scenario;
-use crate::schema::{SchemaNode, literal_default};
+use crate::schema::SchemaNode;
 use crate::sweep::Axis;
 use crate::versions::versions_with;
 
@@ -131,39 +135,162 @@ impl Scenario {
             .collect()
     }
 
-    /// Returns the overrides that differ from their default, and that every selected profile ignores.
+    /// Returns the user's settings that differ from their default, and that Kafka ignores under every selected profile.
     fn ignored_settings(&self) -> Vec<UnusedSetting> {
         let mut ignored = Vec::new();
-        for (name, layer) in self.applied_overrides() {
-            // Real files have many harmless settings, so only those about losses and outages count.
-            let matters = layer.kind != LayerKind::Property || concerns_replication(name);
-            if matters
-                && self.selected().iter().all(|profile| ignores(profile, name))
-                && !self.has_default(name)
-                && let Some(reason) = no_effect(name, self.selected())
-            {
-                let reason = format!("it {reason}");
-                ignored.push(UnusedSetting::new(name, &layer.place, &reason));
-            }
+        for entry in self.users_entries() {
+            let reason = if CLIENTS.contains(&entry.path.section) {
+                self.ignored_by_client(&entry)
+            } else {
+                self.ignored_by_brokers(&entry)
+            };
+            let Some(reason) = reason else {
+                continue;
+            };
+
+            // The command line is no place that a message needs to name.
+            let layer = &self.layers()[entry.layer];
+            let place = match entry.value.place {
+                Some(place) if layer.kind == LayerKind::File => place,
+                _ => layer.place.clone(),
+            };
+            ignored.push(UnusedSetting::new(
+                &entry.path.key,
+                &place,
+                &format!("it {reason}"),
+            ));
         }
         ignored
     }
 
-    /// Whether `[settings]` gives a key the value that each selected profile has without it.
-    fn has_default(&self, name: &str) -> bool {
-        let value = |settings: &Settings| settings.to_properties().remove(name);
-        let Some(given) = self.file().settings.as_ref().and_then(value) else {
-            return false;
+    /// Returns a clause if every selected profile ignores a setting of brokers or topics, and simulates another value.
+    fn ignored_by_brokers(&self, entry: &Entry) -> Option<String> {
+        let name = &entry.path.key;
+        let profiles = self.selected();
+        let is_for_brokers = ["settings", "topic"].contains(&entry.path.section);
+        let is_ignored = is_for_brokers && profiles.iter().all(|profile| ignores(profile, name));
+        if !is_ignored || self.is_default(name, &entry.value.text) {
+            return None;
+        }
+        no_effect(name, profiles)
+    }
+
+    /// Returns a clause if a client lacks a setting under every selected profile, and the value is not the default.
+    fn ignored_by_client(&self, entry: &Entry) -> Option<String> {
+        let TableKey {
+            section,
+            table,
+            key,
+        } = &entry.path;
+        let file = self.file();
+        let (version, defaults) = if *section == "producer" {
+            let producer = file
+                .producers
+                .iter()
+                .find(|producer| producer.name == *table)?;
+            if producer.client_library == Some(ClientLibrary::Librdkafka) {
+                return None;
+            }
+            (
+                producer.client_version,
+                Settings::of(&ClientProfile::NEWEST.producer),
+            )
+        } else {
+            let consumer = file
+                .consumers
+                .iter()
+                .find(|consumer| consumer.name == *table)?;
+            (
+                consumer.client_version,
+                Settings::of(&ClientProfile::NEWEST.consumer),
+            )
         };
 
-        // If the profile has no default for the key, the one in the key's description applies.
-        let documented = SchemaNode::section("settings").key(name).and_then(|key| {
-            value(&Settings::default().with(name, literal_default(key.text("description"))))
+        let client_under = |profile| {
+            version.map_or(ClientProfile::of_brokers(profile), |version| {
+                version.profile
+            })
+        };
+        let mut clients = self.selected().iter().map(client_under);
+        let is_read = clients.any(|client| client_reads(key, &client));
+        if is_read || has_value(&defaults, key, &entry.value.text) {
+            return None;
+        }
+
+        let first = ClientProfile::VERSIONS
+            .into_iter()
+            .find(|client| client_reads(key, client))?;
+        Some(format!("has no effect before client {}", first.name))
+    }
+
+    /// Whether `[settings]` gives a key the value that each selected profile has without it.
+    fn has_default(&self, name: &str) -> bool {
+        let settings = self.file().settings.as_ref();
+        let given = settings.and_then(|settings| settings.to_properties().remove(name));
+        given.is_some_and(|given| self.is_default(name, &given))
+    }
+
+    /// Whether each selected profile has this value for a key of `[settings]` that is not given.
+    fn is_default(&self, name: &str, given: &str) -> bool {
+        // The user may have written a unit.
+        let given = property_value(name, &given.into());
+        let mut profiles = self.selected().iter();
+        profiles.all(|profile| has_value(&broker_defaults(profile), name, &given))
+    }
+
+    /// Whether an override of a key of `[settings]` is certain to change nothing: all selected profiles ignore the key, or
+    /// they have this default and the scenario has no other value.
+    pub(crate) fn is_idle(&self, layer: &Layer, own_entries: &[Entry]) -> bool {
+        let Some((name, value)) = layer.text().split_once('=') else {
+            return false;
+        };
+        let is_ignored = self.selected().iter().all(|profile| ignores(profile, name));
+        let has_own = own_entries
+            .iter()
+            .any(|entry| is_default_of(name, &entry.path.key));
+        is_ignored || (!has_own && self.is_default(name, value))
+    }
+
+    /// Returns a note for each value of this scenario that a default in a dump has replaced in `changed`.
+    pub(crate) fn replaced_value_notes(
+        &self,
+        changed: &Scenario,
+        properties: &Properties,
+    ) -> Vec<String> {
+        let defaults = properties.default_layers();
+        let layers = defaults.iter().flat_map(|(_, layers)| layers).collect_vec();
+        if layers.is_empty() {
+            return Vec::new();
+        }
+
+        let remaining = changed.entries();
+        let mut replaced = self.entries();
+        replaced.retain(|old| {
+            let mut same = remaining.iter().filter(|new| new.path == old.path);
+            same.all(|new| new.value.text != old.value.text)
         });
-        self.selected().iter().all(|profile| {
-            let default = value(&Settings::of(&profile.defaults));
-            default.as_ref().or(documented.as_ref()) == Some(&given)
-        })
+
+        let mut notes = Vec::new();
+        for Entry { path, value, .. } in replaced {
+            let own_key = display_key(std::slice::from_ref(&path));
+            // In a built-in scenario, a setting of brokers also replaces the values of topics.
+            let is_inherited = |key| path.section == "topic" && is_default_of(key, &path.key);
+            let replacing = layers.iter().find(|layer| {
+                layer
+                    .key()
+                    .is_some_and(|key| key == own_key || is_inherited(key))
+            });
+            notes.extend(replacing.map(|layer| {
+                format!(
+                    "{}: Kafka's default {} replaces {} from {}",
+                    layer.place,
+                    layer.text,
+                    value.text,
+                    value.place.unwrap_or_default()
+                )
+            }));
+        }
+        notes
     }
 
     /// Returns enough cells of a sweep to find all notes; without axes, the scenario itself.
@@ -365,13 +492,24 @@ fn ignores(profile: &Profile, name: &str) -> bool {
 fn no_effect(name: &str, profiles: &[Profile]) -> Option<String> {
     let ignoring = profile_names(profiles, |profile| ignores(profile, name))?;
     let all_have_setting = profiles.iter().all(|profile| has_setting(name, profile));
-    let owners = if all_have_setting {
-        None
-    } else {
-        versions_with(|profile| has_setting(name, profile))
-    };
-    Some(match owners {
-        Some(owners) => format!("has no effect under {ignoring}; it exists under {owners}"),
+    let owners = versions_with(|profile| has_setting(name, profile)).filter(|_| !all_have_setting);
+    if let Some(owners) = owners {
+        return Some(format!(
+            "has no effect under {ignoring}; it exists under {owners}"
+        ));
+    }
+
+    // A managed cluster can use ZooKeeper without showing `zookeeper.connect`.
+    let with_zookeeper = profiles
+        .iter()
+        .filter(|profile| ignores(profile, name))
+        .filter_map(|profile| Profile::covering(profile.version?, Some(ControllerKind::ZooKeeper)))
+        .find(|profile| !ignores(profile, name));
+    Some(match with_zookeeper {
+        Some(profile) => format!(
+            "has no effect under {ignoring}; if your cluster has ZooKeeper, use --profile {}",
+            profile.name()
+        ),
         None => format!("has no effect under {ignoring}"),
     })
 }

@@ -300,6 +300,22 @@ impl Scenario {
         check_formula_names(&self.blueprint).map_err(|problem| self.input.resolve(problem))
     }
 
+    /// Returns the names for which [`Scenario::check_formula_names`] fails.
+    pub fn missing_formulas(&self) -> Vec<&str> {
+        let in_use = self.blueprint.lag.formulas_in_use();
+        let names =
+            self.expectations()
+                .iter()
+                .filter_map(|expectation| match expectation.subset() {
+                    Some(Subset::Formula(name)) => Some(name.as_str()),
+                    _ => None,
+                });
+        names
+            .filter(|name| in_use.iter().all(|formula| formula.name() != *name))
+            .unique()
+            .collect()
+    }
+
     /// Returns the ISR rules among its `[[rule]]` tables.
     pub fn rules(&self) -> &[OwnRule] {
         &self.blueprint.rules
@@ -330,23 +346,61 @@ impl Scenario {
         self.input.selection.among(self.profiles())
     }
 
-    /// Overrides the settings of brokers and clients with those in files of Java properties or `KAFKA_*` variables.
-    /// A profile ignores the settings that it lacks. [`Scenario::notes`] lists those that are not used.
+    /// Overrides the settings of brokers and clients with those in files of Java properties or `KAFKA_*` variables,
+    /// in logs, or in the output of `kafka-configs --describe`. A profile ignores the settings that it lacks. [`Scenario::notes`] lists those that are not used.
     ///
     /// # Errors
     /// If a file cannot be read, has another format, or has no setting that is used. Also if two files have different
     /// values, or if a value is wrong.
     pub fn with_properties(&self, files: &[PathBuf]) -> Result<Scenario, LoadError> {
         let mut properties = Properties::clone(&self.input.properties);
-        for file in files {
-            FileKind::Settings.check(file)?;
-            properties.read(file, self.file())?;
-        }
+        properties.read(files, self.file(), self.selected())?;
         properties.place_voters(self.file(), &self.blueprint.brokers);
+        self.drop_idle_defaults(&mut properties)?;
 
         let mut scenario = self.with_layers(properties.layers(self.file()))?;
+        for note in self.replaced_value_notes(&scenario, &properties) {
+            properties.add_note(note);
+        }
         scenario.input.properties = Arc::new(properties);
         Ok(scenario)
+    }
+
+    /// Leaves out the overrides for the defaults in a dump that do not change the simulated clusters.
+    ///
+    /// A dump has hundreds of defaults. As overrides, they would get notes, and experiments would try to undo them.
+    fn drop_idle_defaults(&self, properties: &mut Properties) -> Result<(), LoadError> {
+        let mut defaults = properties.default_layers();
+        let entries = self.entries();
+        let is_idle = |layers: &[Layer]| layers.iter().all(|layer| self.is_idle(layer, &entries));
+        for (name, _) in defaults.extract_if(.., |(_, layers)| is_idle(layers)) {
+            properties.drop_layers(&name);
+        }
+        if defaults.is_empty() {
+            return Ok(());
+        }
+
+        let mut layers = self.layers_with(properties.layers(self.file()));
+        let with_all = self.reload(layers.clone(), Runs::Changed)?;
+
+        // Few defaults matter, so this tries to drop many at a time, and halves a group that has one of the few.
+        let mut groups = vec![&defaults[..]];
+        while let Some(group) = groups.pop() {
+            let mut others = layers.clone();
+            others.retain(|layer| group.iter().all(|(_, own)| !own.contains(layer)));
+            let without_group = self.reload(others.clone(), Runs::Changed);
+
+            if without_group.is_ok_and(|other| with_all.has_clusters_of(&other)) {
+                layers = others;
+                for (name, _) in group {
+                    properties.drop_layers(name);
+                }
+            } else if group.len() > 1 {
+                let (first, second) = group.split_at(group.len() / 2);
+                groups.extend([first, second]);
+            }
+        }
+        Ok(())
     }
 
     /// Returns the paths of the files of [`Scenario::with_properties`].

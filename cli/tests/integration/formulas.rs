@@ -458,13 +458,11 @@ fn an_expectation_can_name_the_formula_of_a_rule_file() {
         .json();
     assert_eq!(total(&results, "x")["check"]["status"], "held");
 
-    for line in ["isrlab replay s.toml --no-files", "isrlab validate s.toml"] {
-        lab.run_line(line)
-            .code(2)
-            .err_has("\"added\" is not known here")
-            .err_has("corrected-14112")
-            .err_has("--rule");
-    }
+    lab.run_line("isrlab replay s.toml --no-files")
+        .code(2)
+        .err_has("\"added\" is not known here")
+        .err_has("corrected-14112")
+        .err_has("--rule");
 }
 
 #[test]

@@ -77,7 +77,7 @@ fn files_that_are_no_logs_say_so() {
     lab.write("other.txt", "nothing\n");
     lab.run(&["logs", "other.txt"])
         .code(4)
-        .out_has("Not understood: 1 of 1 line.");
+        .out_has("1 of 1 line concerns other things.");
     lab.run(&["logs", "missing.log"])
         .code(3)
         .err_has("failed to read missing.log");
@@ -133,7 +133,7 @@ fn every_command_checks_the_properties() {
                 .code(2)
         };
         run("one").err_has("one:1: settings.min.insync.replicas");
-        run("two --properties three").err_has("in another file");
+        run("two --properties three").err_has("and 2 in two:1");
         run("missing").err_has("does not exist");
     }
 }

@@ -34,6 +34,7 @@ mod generated_rules;
 #[cfg(unix)]
 mod harmful_rules;
 mod hostile;
+mod inputs;
 mod interrupted;
 mod invariants;
 mod isr;

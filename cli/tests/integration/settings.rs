@@ -320,7 +320,7 @@ fn a_file_for_another_command_names_that_command() {
     let lab = lab();
     lab.write(
         "a.log",
-        "[2024-01-01 10:00:00,000] INFO KafkaConfig values:\n\tnum.io.threads = 8\n",
+        "[2025-03-04 10:00:00,000] INFO Kafka version: 4.4.0\n",
     );
     lab.write("rule.toml", "leaves = \"lag > 5\"\n");
     let commands = [

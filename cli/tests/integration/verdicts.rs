@@ -250,23 +250,6 @@ fn a_partition_that_is_never_writable_is_unavailable() {
 }
 
 #[test]
-fn more_seeds_do_not_hide_a_fault_that_never_happened() {
-    let lab = lab();
-    let fault = "[[fault]]\nname = 'second'\nkind = 'crash'\nbroker = 2\nat = '1s'\nuntil = '18s'\n\
-                 after = 'isr-shrink'\nrestart.after = '1s'";
-    let cluster = lab.read("no-expectation.toml").replace("50/s", "5/s");
-    lab.write("s.toml", cluster + "\n" + fault);
-    let run = |options: &str| run_in(&lab, &format!("sweep s.toml --strict --no-files {options}"));
-    let missed = (1..=8)
-        .filter(|seed| run(&format!("--seed {seed} --seeds 1")).code == 3)
-        .count();
-    assert!((1..8).contains(&missed));
-    run("--seeds 8")
-        .code(3)
-        .out_has(&format!("in {missed} of 8 seeds"));
-}
-
-#[test]
 fn a_missing_junit_file_and_an_early_timeout_are_incomplete() {
     let command = "isrlab replay gate.toml --no-files --junit gate.toml/j.xml";
     lab().run_line(command).code(3).out_has("\n? ");

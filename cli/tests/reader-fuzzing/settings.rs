@@ -8,6 +8,8 @@ title = 't'
 duration = '1s'
 brokers = 1
 topic = [{ name = 't', replicas = [1] }]
+producer = [{ name = 'p', rate = '1/s' }]
+consumer = [{ name = 'c' }]
 ";
 
 libfuzzer_sys::fuzz_target!(|bytes: &[u8]| {

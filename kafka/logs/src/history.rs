@@ -135,6 +135,8 @@ pub struct Election {
     pub partition_epoch: Option<i32>,
     /// Whether a line shows that the election was unclean. `false` does not prove that it was clean.
     pub is_unclean: bool,
+    /// Whether a line shows that the new leader was an eligible leader replica (KIP-966), and not in the ISR.
+    pub is_from_elr: bool,
 }
 
 impl Election {
@@ -153,6 +155,7 @@ impl Election {
             leader_epoch: state.leader_epoch,
             partition_epoch: state.leader_epoch.and(state.partition_epoch),
             is_unclean: state.is_unclean,
+            is_from_elr: state.is_from_elr,
         }
     }
 }
@@ -287,6 +290,28 @@ struct LateLine {
     target: usize,
     /// The partition epoch after the change.
     epoch: i32,
+}
+
+/// Gives a topic its name in the lines that have only its id, if another line has both.
+pub(super) fn name_topics(entries: &mut [Entry]) {
+    let mut names = HashMap::new();
+    for entry in entries.iter() {
+        if let LogEvent::State(name, state) = &entry.event
+            && let Some(id) = state.topic_id.as_ref().filter(|id| **id != name.topic)
+            && !names.contains_key(id)
+        {
+            names.insert(id.clone(), name.topic.clone());
+        }
+    }
+
+    for entry in entries {
+        if let LogEvent::State(name, state) = &mut entry.event
+            && state.topic_id.as_ref() == Some(&name.topic)
+            && let Some(topic) = names.get(&name.topic)
+        {
+            name.topic.clone_from(topic);
+        }
+    }
 }
 
 /// Moves each line with an old and a new ISR before the first line that shows its partition epoch or a later one.
@@ -1018,6 +1043,7 @@ impl History {
                 last.leader_epoch = last.leader_epoch.or(state.leader_epoch);
                 last.from = last.from.or(state.old_leader.filter(is_other));
                 last.is_unclean |= state.is_unclean;
+                last.is_from_elr |= state.is_from_elr;
                 return;
             }
         }
@@ -1029,6 +1055,7 @@ impl History {
             .or(previous.leader.filter(is_other));
         let is_stated = state.is_failover
             || state.is_unclean
+            || state.is_from_elr
             || (leader == NO_LEADER && previous.leader.is_none());
         if from.is_some() || previous.was_follower || is_stated {
             cursor.last_election = Some(self.elections.len());

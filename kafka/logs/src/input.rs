@@ -79,7 +79,9 @@ pub struct Input {
     pub files: Vec<PathBuf>,
     /// The number of lines that are not empty.
     pub lines: u64,
-    /// The number of lines that are malformed, or are neither an event nor part of a message.
+    /// The number of lines that concern other things: they are neither an event nor part of a message.
+    pub lines_unrelated: u64,
+    /// The number of lines that look like an event, but cannot be parsed.
     pub lines_not_understood: u64,
     /// The number of lines that have an event, but no date and time.
     pub lines_without_time: u64,
@@ -449,7 +451,7 @@ impl Reader {
     /// Counts a line that is neither an event nor a message. It may still name the file's broker, or give a time.
     #[inline]
     fn skip(&mut self, line: &[u8], matches: Matches, last_skipped: &mut Vec<u8>) {
-        self.input.lines_not_understood += 1;
+        self.input.lines_unrelated += 1;
         // Most lines are skipped, so only those with ` id=` are searched for their writer.
         if let Some(writers) = self.input.writers.last_mut()
             && memchr::memchr_iter(b'=', line).any(|at| line[..at].ends_with(b" id"))

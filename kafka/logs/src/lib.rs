@@ -70,6 +70,7 @@ impl Logs {
     /// If a file cannot be read or exceeds a limit. A line that cannot be parsed is no error.
     pub fn read(paths: &[PathBuf]) -> Result<Self, Error> {
         let mut input = Input::read(paths)?;
+        history::name_topics(&mut input.entries);
         history::correct_skew(&mut input.entries);
         Ok(Logs {
             history: History::of(&input.entries),

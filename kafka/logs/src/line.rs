@@ -98,6 +98,8 @@ pub(crate) struct State {
     pub is_failover: bool,
     /// Whether Kafka calls the election unclean.
     pub is_unclean: bool,
+    /// Whether the new leader was an eligible leader replica (KIP-966), and not in the ISR.
+    pub is_from_elr: bool,
 }
 
 /// A broker that becomes leader or follower.
@@ -371,6 +373,51 @@ pub(crate) fn same_role(line: &str) -> Option<Vec<LogEvent>> {
     state_in(line, printed_state(line)?)
 }
 
+/// A request of a ZooKeeper controller has the state of a partition, in the form of Kafka 2.4 and later:
+/// `LeaderAndIsrPartitionState(topicName='t', partitionIndex=0, …)`, or the same for `UpdateMetadata`.
+pub(crate) fn sent_state(line: &str) -> Option<Vec<LogEvent>> {
+    let state = printed_state(line)?;
+    // The leader of a partition that is being deleted is -2.
+    if state.leader < Some(NO_LEADER) {
+        return Some(Vec::new());
+    }
+
+    let topic = between(line, "topicName='", "'")?;
+    let number = id_after(line, "partitionIndex=")?;
+    let name = partition(&format!("{topic}-{number}")).or_else(|| named_partition(line))?;
+    Some(vec![LogEvent::State(name, state)])
+}
+
+/// A KRaft controller elects an eligible leader replica (`PartitionChangeBuilder.tryElection`).
+///
+/// The line has the topic's id instead of its name. It may also have the previous state.
+pub(crate) fn elected_from_elr(line: &str) -> Option<Vec<LogEvent>> {
+    let Some(election) = between(line, "Setting new leader for topicId ", " using ELR") else {
+        return Some(Vec::new());
+    };
+    let (topic_id, rest) = election.split_once(", partition ")?;
+    let name = partition(&format!("{topic_id}-{}", number(rest)?))?;
+    let leader = id_after(rest, " to ")?;
+
+    let previous = between(line, "Previous partition: ", "change record").and_then(printed_state);
+    let before = previous.unwrap_or_default();
+    let next = |epoch: Option<i32>| epoch?.checked_add(1);
+    let elected = State {
+        topic_id: Some(topic_id.to_owned()),
+        replicas: before.replicas,
+        isr: Some(vec![leader]),
+        old_isr: before.isr,
+        leader: Some(leader),
+        old_leader: before.leader,
+        leader_epoch: next(before.leader_epoch),
+        partition_epoch: next(before.partition_epoch),
+        author: Author::Controller,
+        is_from_elr: true,
+        ..State::default()
+    };
+    Some(vec![LogEvent::State(name, elected)])
+}
+
 /// A controller creates a partition. A KRaft controller also logs this when it loads its metadata.
 pub(crate) fn created(line: &str) -> Option<Vec<LogEvent>> {
     let state = match field(line, &["assigned replicas "], list) {
@@ -538,6 +585,16 @@ pub(crate) fn broker(line: &str, kind: BrokerChangeKind) -> Option<Vec<LogEvent>
             .into_iter()
             .collect::<Vec<_>>(),
     )
+}
+
+/// A broker with ZooKeeper logs `[KafkaServer id=2] started`. Other components log the same word after their prefix.
+pub(crate) fn server_started(line: &str) -> Option<Vec<LogEvent>> {
+    let marks = ["[KafkaServer id=", "[Kafka Server "];
+    if marks.iter().any(|mark| line.contains(mark)) {
+        broker(line, BrokerChangeKind::Started)
+    } else {
+        Some(Vec::new())
+    }
 }
 
 /// Each voter logs the leader of each epoch (`QuorumController.handleLeaderChange`).

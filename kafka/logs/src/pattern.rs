@@ -43,9 +43,8 @@ const EVENTS: &[(&str, Parser)] = &[
     // A broker starts and stops.
     ("Kafka version", line::version),
     (" is now STARTING", |text| broker(text, Started)),
-    (" started (kafka.server.KafkaServer)", |text| {
-        broker(text, Started)
-    }),
+    ("] started", line::server_started),
+    ("], started", line::server_started),
     ("Successfully registered broker ", |text| {
         broker(text, Registered)
     }),
@@ -62,6 +61,7 @@ const EVENTS: &[(&str, Parser)] = &[
     // The KRaft controller.
     ("Rejecting AlterPartition request from", line::rejected),
     (" has altered ISR for ", line::isr_altered),
+    (" using ELR", line::elected_from_elr),
     ("artition change for ", line::partition_change),
     ("PartitionRecord for new partition", line::created),
     ("leader election for offline partition", line::offline),
@@ -97,6 +97,8 @@ const EVENTS: &[(&str, Parser)] = &[
     ("ewly added brokers: ", line::sessions),
     ("Shutting down broker ", |text| broker(text, ShuttingDown)),
     ("Deletion of topic ", line::deletion),
+    // A ZooKeeper controller sends a state, or a broker receives it. The rows above say more about some of these lines.
+    ("PartitionState(topicName='", line::sent_state),
     // A dump of the metadata log. `CreateTime` is the time of the records that follow.
     ("\"type\":\"PARTITION_", line::record),
     ("CreateTime: ", |_| Some(Vec::new())),

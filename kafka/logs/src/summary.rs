@@ -97,6 +97,8 @@ pub struct ElectionGroup {
     pub to: Option<i32>,
     /// Unclean elections form their own groups.
     pub is_unclean: bool,
+    /// Elections of an eligible leader replica form their own groups too.
+    pub is_from_elr: bool,
     /// The number of elections. A partition can have several.
     pub count: usize,
     /// The time from the first election to the last; `None` if none has a time.
@@ -227,15 +229,21 @@ fn left_repeatedly(history: &History, rows: &[Row<'_>]) -> Vec<Repeated> {
 fn election_groups(history: &History) -> Vec<ElectionGroup> {
     let name = |index: usize| history.partitions[index].name.clone();
     let by_leaders = group_by(&history.elections, |election| {
-        (election.from, election.to, election.is_unclean)
+        (
+            election.from,
+            election.to,
+            election.is_unclean,
+            election.is_from_elr,
+        )
     });
 
     let mut groups = Vec::new();
-    for ((from, to, is_unclean), elections) in by_leaders {
+    for ((from, to, is_unclean, is_from_elr), elections) in by_leaders {
         groups.push(ElectionGroup {
             from,
             to,
             is_unclean,
+            is_from_elr,
             count: elections.len(),
             period: Period::of(elections.iter().filter_map(|election| election.time_ms)),
             partitions: elections

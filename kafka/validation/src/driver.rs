@@ -242,7 +242,9 @@ impl Driver<'_, '_> {
             BrokerRef::LeaderOf { topic, partition } => {
                 self.metadata((topic, partition))?.latest_leader().broker
             }
-            BrokerRef::Subject => unreachable!("the plan replaces this role"),
+            BrokerRef::Subject | BrokerRef::Random => {
+                unreachable!("the plan replaces or refuses these roles")
+            }
         };
         let state = self.node(id).state;
         if state == State::Stopped {

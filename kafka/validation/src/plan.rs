@@ -705,6 +705,7 @@ fn check_fault(fault: &FaultSpec, spec: &ClusterSpec) -> Result<()> {
                 matches!(target, Some(Target::List(_))),
             ),
             (".concurrency", limits_concurrency),
+            (".broker: a random broker", fault.effect.has_random_broker()),
             (".broker: a role in place of an id", needs_id && !has_id),
             (
                 ".after: this event with ZooKeeper",

@@ -153,6 +153,7 @@ impl<'a> View<'a> {
         json!({
             "period": input.period,
             "lines": input.lines,
+            "lines_unrelated": input.lines_unrelated,
             "lines_not_understood": input.lines_not_understood,
             "lines_without_time": input.lines_without_time,
             "versions": history.versions,
@@ -240,11 +241,18 @@ impl<'a> View<'a> {
                     .to_owned(),
             );
         }
-        remarks.push(format!(
-            "Not understood: {} of {}.",
-            count(input.lines_not_understood),
-            counted(input.lines, "line")
-        ));
+        if input.lines_unrelated > 0 {
+            let verb = if input.lines_unrelated == 1 {
+                "concerns"
+            } else {
+                "concern"
+            };
+            remarks.push(format!(
+                "{} of {} {verb} other things.",
+                count(input.lines_unrelated),
+                counted(input.lines, "line")
+            ));
+        }
         remarks
     }
 
@@ -322,7 +330,7 @@ impl<'a> View<'a> {
         let unclean = elections.iter().filter(|election| election.is_unclean);
         let offline = elections
             .iter()
-            .filter(|election| election.to == Some(NO_LEADER))
+            .filter(|election| [election.from, election.to].contains(&Some(NO_LEADER)))
             .unique_by(|election| &self.logs.history.partitions[election.partition].name);
 
         let remarks = [
@@ -400,6 +408,12 @@ impl<'a> View<'a> {
                 "partition was",
                 "partitions were",
                 "created again.",
+            ),
+            count_remark(
+                self.logs.input.lines_not_understood as usize,
+                "line looks",
+                "lines look",
+                "like an event, but could not be parsed.",
             ),
             count_remark(
                 self.logs.input.lines_without_time as usize,
@@ -616,7 +630,12 @@ impl<'a> View<'a> {
                     .text("first logged", |row| self.period(row.period))
                     .text("from", |row| broker(row.from))
                     .text("to", |row| {
-                        broker(row.to) + if row.is_unclean { " (unclean)" } else { "" }
+                        let kind = match (row.is_unclean, row.is_from_elr) {
+                            (true, _) => " (unclean)",
+                            (_, true) => " (from the ELR)",
+                            _ => "",
+                        };
+                        broker(row.to) + kind
                     })
                     .number("count", |row| Cell::count(row.count))
                     .text("partitions", |row| names(&row.partitions));

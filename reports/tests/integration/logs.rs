@@ -97,7 +97,7 @@ fn every_form_of_a_line_is_read() {
     for (number, line) in (1..).zip(include_str!("../logs/lines.log").lines()) {
         let logs = read(line);
         assert!(
-            logs.input.lines_not_understood == 0 && !logs.is_empty(),
+            logs.input.lines_unrelated + logs.input.lines_not_understood == 0 && !logs.is_empty(),
             "{line}"
         );
         let expected = expected.iter().find(|row| row.0 == number);
@@ -189,7 +189,11 @@ fn each_case_has_its_facts() {
     for (name, expected, part) in cases {
         let logs = read_case(name);
         assert_eq!(facts(&logs), expected, "{name}");
-        assert_shows(&logs, &[part, "Not understood: 0 of"]);
+        assert_shows(&logs, &[part]);
+        assert_eq!(
+            logs.input.lines_unrelated + logs.input.lines_not_understood,
+            0
+        );
     }
 }
 
@@ -285,7 +289,7 @@ fn the_clocks_of_two_brokers_do_not_change_the_counts() {
         assert_shows(
             &logs,
             &[
-                "show 1 ISR removal and 1 ISR addition Removals: 1 by a leader. Not",
+                "show 1 ISR removal and 1 ISR addition Removals: 1 by a leader. ISR",
                 "1 the leader 1 1",
             ],
         );
@@ -411,7 +415,8 @@ fn no_warning_is_dropped() {
     assert_shows(
         &logs,
         &[
-            "Not understood: 2 of 11",
+            "1 line looks like an event, but could not be parsed",
+            "1 of 11 lines concerns other things",
             "No space left",
             "level, 10:00:04.000",
             "INFO, not understood",
@@ -446,7 +451,10 @@ fn whatever_collectors_put_around_a_line_does_not_matter() {
     ] {
         let logs = read(&wrapped);
         assert_eq!(
-            (facts(&logs).as_str(), logs.input.lines_not_understood),
+            (
+                facts(&logs).as_str(),
+                logs.input.lines_unrelated + logs.input.lines_not_understood
+            ),
             ("-1:Written", 0),
             "{wrapped}"
         );

@@ -19,7 +19,7 @@ use itertools::Itertools;
 
 use crate::verdicts::harm::value;
 use crate::{
-    Cell, Check, CheckId, CheckKind, Fact, InvariantFacts, MAIN_METRICS, MainMetric, Policy,
+    Cell, Check, CheckId, CheckKind, Fact, InvariantFacts, Lack, MAIN_METRICS, MainMetric, Policy,
     Status, Violation,
 };
 
@@ -50,7 +50,10 @@ pub(crate) fn checks(
         }
         let limits_losses = verdict.failed_metrics.contains(&MetricId::RecordsLost);
         let losses = summary.history.losses.iter().map(|loss| loss.allowed_by);
+        let lacks_fault =
+            verdict.status == Status::NotTested && expectation.awaits_idle_fault(summary);
         checks.push(Check {
+            lacks: lacks_fault.then_some(Lack::Fault),
             allowing_settings: allowing_settings(losses.filter(|_| limits_losses)),
             margins: verdict.margins,
             measurement: verdict.measurement.map(Box::new),
@@ -65,7 +68,10 @@ pub(crate) fn checks(
             checks.push(Check::new(id, Status::Held, ""));
         } else {
             let reason = summary.exercised.idle_faults.get(name);
-            checks.push(Check::not_tested(id, reason.cloned().unwrap_or_default()));
+            checks.push(Check {
+                lacks: Some(Lack::Fault),
+                ..Check::not_tested(id, reason.cloned().unwrap_or_default())
+            });
         }
     }
     for formula in &cell.spec.lag.own_formulas {

@@ -6,7 +6,7 @@
 use isrlab_scenarios::file::Producer;
 use isrlab_sim::summary::RunSummary;
 
-use crate::{Cell, Check, CheckId, Status};
+use crate::{Cell, Check, CheckId, Lack, Status};
 
 /// Marks the limits on waits and failures that held as not tested, if no record of their subject met a fault.
 pub(crate) fn skip_limits(cell: &Cell, summary: &RunSummary, checks: &mut [Check]) {
@@ -15,7 +15,7 @@ pub(crate) fn skip_limits(cell: &Cell, summary: &RunSummary, checks: &mut [Check
             check.skip(
                 "no record met a fault: none was offered or waited in an affected partition while a fault was active",
             );
-            check.lacks_records = true;
+            check.lacks = Some(Lack::Records);
             check.advice =
                 "a load that runs during the fault, with partition = \"round-robin\" or a higher rate".into();
             if let CheckId::Expectation(index) = check.id
@@ -70,7 +70,7 @@ pub(crate) fn unused_producers(cell: &Cell, summary: &RunSummary) -> Vec<Check> 
         };
         let name = unused_producer_name(table);
         checks.push(Check {
-            lacks_records: true,
+            lacks: Some(Lack::Records),
             advice: format!("--allow {name} to accept that"),
             ..Check::not_tested(CheckId::Setting(name), reason)
         });

@@ -102,6 +102,16 @@ pub enum Policy {
     Replaced,
 }
 
+/// What a run lacked for testing a check, although another seed may have it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Lack {
+    /// No record was offered, or none met a fault.
+    Records,
+    /// The fault that the check is about did not happen.
+    Fault,
+}
+
 /// One statement about one run, one model, or a whole command.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Check {
@@ -116,9 +126,9 @@ pub struct Check {
     /// The statement of this untested property was false, in a situation in which Kafka does not promise it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub was_false: bool,
-    /// The check was not tested only for lack of records. Among several seeds, one with such records is enough.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub lacks_records: bool,
+    /// Set if the check was not tested because of the timing of this seed. Another seed that tests it is enough.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lacks: Option<Lack>,
     /// Set if `--require`, `--allow` or the key `allow` applies to it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub policy: Option<Policy>,
@@ -228,7 +238,7 @@ impl Check {
             name,
             status,
             was_false: false,
-            lacks_records: false,
+            lacks: None,
             policy: None,
             cause: None,
             evidence: evidence.into(),
@@ -371,7 +381,7 @@ impl Check {
 
     /// Whether `--strict` demands a test of the check, and the run was none. One seed that meets a fault is enough.
     pub(crate) fn lacks_test(&self) -> bool {
-        !self.lacks_records && self.outcome(Strictness::Strict) == Outcome::Incomplete
+        self.lacks != Some(Lack::Records) && self.outcome(Strictness::Strict) == Outcome::Incomplete
     }
 
     /// Returns the changes that an experiment has confirmed.
@@ -539,11 +549,11 @@ impl CheckTotal {
         self.add_ranked(totals, |total| total.check.rank());
     }
 
-    /// Adds a later seed to the totals of its cell. The worst outcome counts, among the seeds with records.
+    /// Adds a later seed to the totals of its cell. The worst outcome counts, among the seeds without a [`Lack`].
     pub(crate) fn add_seed_to(self, totals: &mut Vec<CheckTotal>) {
         let rank = |total: &CheckTotal| {
-            let has_records = !total.check.lacks_records;
-            (has_records, total.outcome, total.check.rank())
+            let had_its_chance = total.check.lacks.is_none();
+            (had_its_chance, total.outcome, total.check.rank())
         };
         self.add_ranked(totals, rank);
     }

@@ -267,7 +267,7 @@ fn busy_link() -> impl Strategy<Value = Link> {
 }
 
 fn client_version(name: &str) -> Option<ClientVersion> {
-    Some(ClientVersion(name.parse().unwrap()))
+    Some(ClientVersion::parse(name).unwrap())
 }
 
 /// Replaces the consumers with an old one and a new one.

@@ -115,7 +115,7 @@ fn scenarios(adapt: fn(&mut ScenarioFile)) -> impl Strategy<Value = Case> {
 }
 
 fn give_up_early(producer: &mut Producer, timeout_ms: u64) {
-    producer.client_version = Some(ClientVersion(ClientProfile::NEWEST));
+    producer.client_version = ClientVersion::parse(ClientProfile::NEWEST.name);
     producer.settings.set("linger.ms", 0);
     producer.settings.set("request.timeout.ms", timeout_ms);
     producer

@@ -415,7 +415,9 @@ pub(super) fn producers_under(
 
 /// Returns the client profile of `client.version`, or else that of the brokers' version.
 fn client_profile(version: Option<ClientVersion>, brokers: &Profile) -> ClientProfile {
-    version.map_or(ClientProfile::of_brokers(brokers), |version| version.0)
+    version.map_or(ClientProfile::of_brokers(brokers), |version| {
+        version.profile
+    })
 }
 
 /// Applies the keys of a table that start with `prefix`, and checks the result.

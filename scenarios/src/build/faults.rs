@@ -440,14 +440,16 @@ impl FaultBuilder<'_> {
         let at = self.at.entry("broker");
         match self.table.broker {
             None => Ok(None),
-            Some(BrokerRef::LeaderOf { .. }) if self.table.kind.affects_links() => {
-                self.at
-                    .refuse("broker", "names a leader", "the id of a broker")
-            }
-            Some(BrokerRef::Subject) if self.table.kind.affects_links() => {
-                self.at
-                    .refuse("broker", "is \"subject\"", "the id of a broker")
-            }
+            Some(BrokerRef::LeaderOf { .. }) if self.table.kind.affects_links() => self.at.refuse(
+                "broker",
+                "names a leader",
+                "the id of a broker, or \"random\"",
+            ),
+            Some(BrokerRef::Subject) if self.table.kind.affects_links() => self.at.refuse(
+                "broker",
+                "is \"subject\"",
+                "the id of a broker, or \"random\"",
+            ),
             Some(BrokerRef::Subject) if self.table.after.is_none() => self.at.refuse(
                 "broker",
                 "is \"subject\", but the fault follows no event",
@@ -455,6 +457,7 @@ impl FaultBuilder<'_> {
             ),
 
             Some(BrokerRef::Subject) => Ok(Some(spec::BrokerRef::Subject)),
+            Some(BrokerRef::Random) => Ok(Some(spec::BrokerRef::Random)),
             Some(BrokerRef::Id(id)) => self
                 .blueprint
                 .check_brokers(&[id], at)

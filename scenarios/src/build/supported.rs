@@ -4,6 +4,8 @@
 //! `server.properties` file. A profile may also accept a setting and ignore it, as KRaft does with
 //! `zookeeper.session.timeout.ms`.
 
+use isrlab_protocol::controller::ControllerRules;
+use isrlab_protocol::profile::{ClientProfile, FetchSizeRule};
 use isrlab_protocol::{IsrProfile, Profile};
 
 use super::settings::apply;
@@ -23,9 +25,27 @@ pub(crate) fn has_effect(key: &str, profile: &Profile) -> bool {
         "zookeeper.session.timeout.ms" | "controller.partition.time" => {
             profile.controller.has_zookeeper()
         }
+        "unclean.leader.election.enable" => match profile.controller {
+            ControllerRules::Kraft(rules) => rules.unclean_election_setting,
+            ControllerRules::ZooKeeper(_) => true,
+        },
+        "replica.fetch.response.max.bytes" => {
+            profile.fetch_size_rule != FetchSizeRule::PartitionLimit
+        }
         "controller.socket.timeout.ms" => profile.controller.alter_partition_version().is_some(),
         _ if key.starts_with("controller.quorum.") => !profile.controller.has_zookeeper(),
         _ if key.starts_with("socket.connection.setup.") => profile.has_setup_timeout,
+        _ => true,
+    }
+}
+
+/// Returns false for a setting that this version of the Java clients lacks, and true for all other keys.
+pub(crate) fn client_reads(key: &str, client: &ClientProfile) -> bool {
+    let rules = client.producer.rules;
+    match key {
+        "delivery.timeout.ms" => rules.delivery_timeout,
+        "retry.backoff.max.ms" => rules.exponential_backoff,
+        _ if key.starts_with("socket.connection.setup.") => rules.has_setup_timeout,
         _ => true,
     }
 }

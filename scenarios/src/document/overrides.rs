@@ -25,6 +25,24 @@ const LISTED_TABLES_MAX: usize = 10;
 /// The most paths that a help text suggests, so that it stays short.
 const SUGGESTED_PATHS_MAX: usize = 3;
 
+const ARRIVALS: &str = "arrivals";
+const RATE: &str = "rate";
+
+/// The sections with several tables, each of which has a name or an id.
+const NAMED_SECTIONS: [&str; 8] = [
+    "invariant",
+    "broker",
+    "topic",
+    "producer",
+    "consumer",
+    "fault",
+    "mirror",
+    "share-group",
+];
+
+/// The other sections that an override can name.
+const OTHER_SECTIONS: [&str; 5] = ["settings", "fuzz", "machine", "link", "rule"];
+
 /// Describes the keys that can be set, for error messages.
 const ACCEPTED: &str = "a key of [settings]; a key of the top level such as duration; fuzz.KEY; machine.KEY; link.follower.KEY, \
                         link.producer.KEY, link.NAME.KEY; broker.ID.KEY; topic.NAME.KEY, producer.NAME.KEY, \
@@ -36,7 +54,7 @@ fn replaced_keys(key: &str) -> &'static [&'static str] {
     match key {
         "latency" => &["request.latency", "response.latency"],
         "arrivals" | "interval" | "mean" => &["rate"],
-        "rate" => &["arrivals", "interval", "mean"],
+        "rate" => &["interval", "mean"],
         "replicas" => &["replication.factor"],
         "replication.factor" => &["replicas"],
         _ => &[],
@@ -87,7 +105,7 @@ pub(super) fn apply<'a>(
                 .accepted(ACCEPTED)
                 .help(help)
         })?;
-        let target = target.innermost()?;
+        let target = target.with_arrivals(&key_span, key)?.innermost()?;
         let parsed = parse_value(value.trim(), value_start, target.schema.key(target.key));
 
         for other in replaced_keys(target.key) {
@@ -235,6 +253,51 @@ struct Target<'t, 'a> {
 }
 
 impl Target<'_, '_> {
+    /// Handles the two ways to write a producer's load: `rate = R` is short for `arrivals = { rate = R }`.
+    ///
+    /// A new `rate` goes into the table `arrivals`, so that its kind stays. A key within `arrivals` creates that table.
+    /// `span` and `given_key` belong to the override.
+    fn with_arrivals(self, span: &Range<usize>, given_key: &str) -> Result<Self, Problem> {
+        let Target { table, schema, key } = self;
+        if schema.key(ARRIVALS).is_none() {
+            return Ok(Target { table, schema, key });
+        }
+
+        let is_within_arrivals = key
+            .split_once('.')
+            .is_some_and(|(first, _)| first == ARRIVALS);
+        if is_within_arrivals
+            && !table.contains_key(ARRIVALS)
+            && let Some((rate_key, rate)) = table.remove_entry(RATE)
+        {
+            let arrivals = table_or_insert(table, ARRIVALS, span).expect("it is new");
+            arrivals.insert(rate_key, rate);
+        }
+
+        let arrivals = table.get(ARRIVALS).map(Spanned::get_ref);
+        let Some(arrivals) = arrivals.and_then(DeValue::as_table).filter(|_| key == RATE) else {
+            return Ok(Target { table, schema, key });
+        };
+        let kind = arrivals
+            .get("kind")
+            .and_then(|kind| kind.get_ref().as_str());
+        if let Some(kind @ ("ramp" | "recorded")) = kind {
+            let message = format!(
+                "cannot be set, because arrivals of the kind \"{kind}\" have no single rate"
+            );
+            let accepted =
+                "a key within `arrivals`, or a whole new table such as arrivals={rate=\"100/s\"}";
+            return Err(
+                Problem::new(span.clone().into(), excerpt(given_key), message).accepted(accepted),
+            );
+        }
+        Ok(Target {
+            table,
+            schema,
+            key: "arrivals.rate",
+        })
+    }
+
     /// Follows a key such as `arrivals.rate` into the nested table, if that exists.
     fn innermost(self) -> Result<Self, Problem> {
         let Target { table, schema, key } = self;
@@ -307,13 +370,14 @@ fn find_target<'t, 'a>(
             }
         }
         "rule" => return find_rule_target(root, rest),
-        "invariant" | "broker" | "topic" | "producer" | "consumer" | "fault" | "mirror"
-        | "share-group" => {}
+        _ if NAMED_SECTIONS.contains(&section) => {}
         _ => {
             let names = top_keys
                 .into_iter()
                 .chain(settings.key_names().iter().copied());
-            return Err(suggest_full_path(root, key).or_else(|| did_you_mean(key, names)));
+            return Err(suggest_full_path(root, key)
+                .or_else(|| did_you_mean(key, names))
+                .or_else(|| suggest_section(root, section, rest)));
         }
     }
 
@@ -447,13 +511,40 @@ fn find_rule_target<'t, 'a>(
     Err(Some(help))
 }
 
+/// Suggests a key whose first word is wrong: a misspelt section, or the name of a table without its section.
+fn suggest_section(root: &mut DeTable<'_>, first_word: &str, rest: &str) -> Option<String> {
+    let rest = excerpt(rest);
+    let with_table = NAMED_SECTIONS.into_iter().find(|section| {
+        let tables = named_tables(root, section);
+        tables.iter().any(|(name, _)| name == first_word)
+    });
+    if let Some(section) = with_table {
+        return Some(format!(
+            "did you mean \"{section}.{}.{rest}\"?",
+            excerpt(first_word)
+        ));
+    }
+
+    let section = nearest(first_word, NAMED_SECTIONS.into_iter().chain(OTHER_SECTIONS))?;
+    Some(format!("did you mean \"{section}.{rest}\"?"))
+}
+
+/// Whether a table with this schema has a key, which may lead into a nested table as `arrivals.rate` does.
+fn has_path(schema: SchemaNode, key: &str) -> bool {
+    let is_in_nested_table = |(dot, _)| {
+        let nested = schema.key(&key[..dot]);
+        nested.is_some_and(|nested| has_path(nested, &key[dot + 1..]))
+    };
+    schema.key(key).is_some() || key.match_indices('.').any(is_in_nested_table)
+}
+
 /// Suggests a few full paths for a key that lacks its table, such as `producer.p.acks` for `acks`.
 fn suggest_full_path(root: &mut DeTable<'_>, key: &str) -> Option<String> {
     if find_rule_target(root, key).is_ok() {
         return Some(format!("did you mean \"rule.{}\"?", excerpt(key)));
     }
     let mut sections = vec!["producer", "consumer", "topic", "broker", "link", "fault"];
-    sections.retain(|section| SchemaNode::section(section).key(key).is_some());
+    sections.retain(|section| has_path(SchemaNode::section(section), key));
 
     let mut paths = Vec::new();
     for &section in &sections {

@@ -214,6 +214,18 @@ impl Expectation {
         summary.history.misses_faults && condition.needs_records_in_fault(summary)
     }
 
+    /// Whether its `given` is not proven, and names a fault that did not happen in this run.
+    pub fn awaits_idle_fault(&self, summary: &RunSummary) -> bool {
+        let is_idle_fault = |quantity| {
+            let faults = &summary.exercised.faults;
+            matches!(quantity, RunQuantity::Fault(index) if matches!(faults.get(index), Some((_, 0))))
+        };
+        self.given.as_ref().is_some_and(|given| {
+            let quantities = given.expression.quantities();
+            !given.is_proven(summary) && quantities.into_iter().any(is_idle_fault)
+        })
+    }
+
     /// Returns the lowest and the highest value that it allows for a metric of the whole cluster, in
     /// the metric's unit. An open end is infinite. `None` if no constant limits the metric.
     pub fn bounds(&self, metric: MetricId) -> Option<(f64, f64)> {

@@ -45,10 +45,10 @@ pub struct Fault {
     pub every: Option<NonZeroDuration>,
     /// The fault does not happen at this time or later. Default: `duration`.
     pub until: Option<NonZeroDuration>,
-    /// The affected broker: an id, `"leader of orders-0"`, or the `"subject"` of the event in
-    /// `after`.
+    /// The affected broker: an id, `"leader of orders-0"`, a `"random"` one that is running, or the
+    /// `"subject"` of the event in `after`.
     ///
-    /// The `link-` kinds need an id. They affect the links to this broker and its own fetches, but
+    /// The `link-` kinds need an id or `"random"`. They affect the links to this broker and its own fetches, but
     /// not its heartbeats. With a `client.` key, they affect only that client's links to it.
     /// Default: any broker, for the `link-` kinds and `hold`; all, for `rolling-restart`.
     pub broker: Option<BrokerRef>,

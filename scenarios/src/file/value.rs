@@ -4,7 +4,7 @@
 //! The macro `scalar!` implements serde's traits and the JSON Schema for each type. Its part `read` matches
 //! the value in a file, `write` converts back to such a value, and `schema` describes the accepted values.
 
-use isrlab_protocol::profile::ClientProfile;
+use isrlab_protocol::profile::{ClientProfile, KafkaVersion};
 use isrlab_protocol::timestamp::Compression;
 pub(crate) use isrlab_protocol::value::INT_MAX;
 pub use isrlab_protocol::value::{
@@ -144,14 +144,29 @@ scalar! {
 /// A version of Kafka's clients. A file may name any version, which selects the newest client
 /// profile that is not newer than it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct ClientVersion(pub ClientProfile);
+pub struct ClientVersion {
+    /// The version that the user wrote, for messages.
+    release: KafkaVersion,
+    /// The defaults and rules of that version.
+    pub profile: ClientProfile,
+}
+
+impl ClientVersion {
+    /// Parses a release such as `2.8` or `2.8.2`; `None` if Kafka has no such release, or it is older than 0.9.
+    pub fn parse(text: &str) -> Option<Self> {
+        Some(ClientVersion {
+            release: KafkaVersion::from_name(text)?,
+            profile: text.parse().ok()?,
+        })
+    }
+}
 
 scalar! {
     impl [] ClientVersion;
     read {
-        Value::String(text) => text.parse().map(Self).map_err(|_| invalid(&text, "is not a known client release")),
+        Value::String(text) => Self::parse(&text).ok_or_else(|| invalid(&text, "is not a known client release")),
     }
-    write |version| version.0.name.into();
+    write |version| version.release.to_string().into();
     schema {
         "type": "string",
         "pattern": r"^[0-9]+(\.[0-9]+)+$",
@@ -173,6 +188,8 @@ pub enum BrokerRef {
     },
     /// `"subject"`: the broker that the event in `after` is about.
     Subject,
+    /// `"random"`: one of the brokers that are running when the fault begins. The seed decides which.
+    Random,
 }
 
 /// Parses a text such as `leader of orders-0`.
@@ -194,18 +211,20 @@ scalar! {
     read {
         Value::Integer(id) => parse_id(id).map(Self::Id),
         Value::String(text) if text == "subject" => Ok(Self::Subject),
+        Value::String(text) if text == "random" => Ok(Self::Random),
         Value::String(text) => parse_leader_of(&text).ok_or_else(|| invalid(&text, "is not a broker")),
     }
     write |broker| match broker {
         Self::Id(id) => (*id).into(),
         Self::LeaderOf { topic, partition } => format!("leader of {topic}-{partition}").into(),
         Self::Subject => "subject".into(),
+        Self::Random => "random".into(),
     };
     schema {
         "type": ["integer", "string"],
-        "pattern": "^(leader of .+-[0-9]+|subject)$",
+        "pattern": "^(leader of .+-[0-9]+|subject|random)$",
         "x-label": "id or string",
-        "x-accepts": "the id of a broker, the leader of a partition such as \"leader of orders-0\", or \"subject\" with `after`",
+        "x-accepts": "the id of a broker, \"random\", the leader of a partition such as \"leader of orders-0\", or \"subject\" with `after`",
     }
 }
 

@@ -2,20 +2,22 @@
 //!
 //! The scenario decides these. If the files say something else, that is an unused setting. A *place* is `FILE:LINE`.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use isrlab_protocol::Profile;
 use isrlab_protocol::controller::ControllerKind;
+use isrlab_protocol::profile::KafkaVersion;
 use isrlab_sim::spec::{BrokerSpec, TopicSpec};
 use itertools::Itertools;
 
-use super::java::Entry;
+use super::java::{Entry, Source};
 use super::{UnusedSetting, is_settings_key};
 
 /// The name of an unused version, for `--allow`.
 pub(crate) const VERSION: &str = "version";
 const RACK: &str = "broker.rack";
-const FACTOR: &str = "default.replication.factor";
+pub(super) const FACTOR: &str = "default.replication.factor";
+pub(super) const PROTOCOL: &str = "inter.broker.protocol.version";
 
 /// The names under which a file states the release of Kafka. They are no settings of Kafka.
 const RELEASE_NAMES: [&str; 3] = ["KAFKA_VERSION", "kafka.version", "kafka_version"];
@@ -44,10 +46,40 @@ pub(crate) struct StatedCluster {
     brokers: Vec<PlacedBroker>,
     /// Each `default.replication.factor` with its place; `None` if it is no number.
     replication_factors: Vec<(Option<usize>, String)>,
-    /// The simulated settings in the files of each node, each with its place. A key is the node's roles and its id.
-    own_settings: BTreeMap<(String, i32), BTreeMap<String, String>>,
-    /// The simulated settings in the files without a node's id. They are for all nodes.
-    shared_settings: BTreeSet<String>,
+    /// The simulated settings in the files of each node, by their names. A key is the node's group and its id.
+    own_settings: BTreeMap<(NodeGroup, i32), BTreeMap<String, StatedValue>>,
+    /// The values of the simulated settings in the files without a node's id. They are for all nodes.
+    shared_settings: BTreeMap<String, String>,
+}
+
+/// Nodes whose files should list the same settings.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum NodeGroup {
+    /// The nodes with this value of `process.roles`.
+    Roles(String),
+    /// The brokers for which `kafka-configs` lists only the dynamic settings.
+    Dynamic,
+}
+
+/// The value of a simulated setting in the file of one node.
+#[derive(Clone, Debug)]
+struct StatedValue {
+    /// This text may be a secret.
+    text: String,
+    place: String,
+}
+
+/// Returns the numbers of a version of the protocol: `3.9` for `3.9-IV0`.
+pub(super) fn numbers_of(version: &str) -> &str {
+    version
+        .split_once("-IV")
+        .map_or(version, |(numbers, _)| numbers)
+}
+
+/// Whether a version of the protocol, such as `3.9-IV0`, belongs to the same series as a `release`.
+pub(super) fn is_in_series(protocol: &str, release: Option<KafkaVersion>) -> bool {
+    let series = KafkaVersion::from_name(numbers_of(protocol)).map(KafkaVersion::series);
+    series.is_some() && series == release.map(KafkaVersion::series)
 }
 
 impl StatedCluster {
@@ -61,12 +93,19 @@ impl StatedCluster {
         true
     }
 
-    /// Reads the settings of one node. Returns whether they have anything to compare.
-    pub(super) fn add_node(&mut self, entries: &BTreeMap<&str, &Entry>, file: &str) -> bool {
-        let entry = |name| entries.get(name).filter(|entry| !entry.value.is_empty());
+    /// Reads the settings of the node with this `id`. Returns whether they have anything to compare.
+    pub(super) fn add_node(
+        &mut self,
+        id: Option<i32>,
+        entries: &BTreeMap<&str, &Entry>,
+        file: &str,
+    ) -> bool {
+        let is_chosen =
+            |entry: &&&Entry| !entry.value.is_empty() && entry.source != Source::Default;
+        let entry = |name| entries.get(name).filter(is_chosen);
         let place = |entry: &Entry| format!("{file}:{}", entry.line);
 
-        let protocol = entry("inter.broker.protocol.version");
+        let protocol = entry(PROTOCOL);
         if let Some(protocol) = protocol {
             self.add_version(&protocol.value, place(protocol));
         }
@@ -75,23 +114,26 @@ impl StatedCluster {
         self.replication_factors
             .extend(factor.map(|factor| (factor.value.parse().ok(), place(factor))));
 
-        // A `broker.id` of -1 asks Kafka to generate one.
-        let id = entry("node.id").or(entry("broker.id"));
-        let id = id
-            .and_then(|id| id.value.parse().ok())
-            .filter(|&id| id >= 0);
         let roles = entry("process.roles").map_or("broker", |roles| &roles.value);
         let simulated = entries
             .values()
             .filter(|entry| is_settings_key(&entry.name));
-        match id {
-            Some(id) => {
-                let own = self.own_settings.entry((roles.to_owned(), id)).or_default();
-                own.extend(simulated.map(|entry| (entry.name.clone(), place(entry))));
+        if let Some(id) = id {
+            let is_dynamic = entries.values().all(|entry| entry.source.is_dynamic());
+            let group = if is_dynamic {
+                NodeGroup::Dynamic
+            } else {
+                NodeGroup::Roles(roles.to_owned())
+            };
+            let own = self.own_settings.entry((group, id)).or_default();
+            for entry in simulated {
+                let text = entry.value.clone();
+                let place = place(entry);
+                own.insert(entry.name.clone(), StatedValue { text, place });
             }
-            None => self
-                .shared_settings
-                .extend(simulated.map(|entry| entry.name.clone())),
+        } else {
+            let values = simulated.map(|entry| (entry.name.clone(), entry.value.clone()));
+            self.shared_settings.extend(values);
         }
 
         let is_broker = roles.contains("broker");
@@ -108,8 +150,7 @@ impl StatedCluster {
 
     /// Records a version such as `3.9.1` or `3.9-IV0`.
     fn add_version(&mut self, text: &str, place: String) {
-        let numbers = text.split_once("-IV").map_or(text, |(numbers, _)| numbers);
-        let profile = Profile::covering_name(numbers);
+        let profile = Profile::covering_name(numbers_of(text));
         self.versions.push(StatedVersion { profile, place });
     }
 
@@ -159,16 +200,17 @@ impl StatedCluster {
             .collect()
     }
 
-    /// Reports each setting that one node has, and another with the same roles lacks. That one has Kafka's default.
+    /// Reports each setting that one node has, and another node of the same group lacks.
     pub(crate) fn partial_settings(&self) -> Vec<UnusedSetting> {
         let mut partial = Vec::new();
-        for ((roles, _), settings) in &self.own_settings {
-            for (name, place) in settings {
-                let lacking = self.own_settings.iter().find(|((other_roles, _), other)| {
-                    other_roles == roles && !other.contains_key(name)
+        for ((group, _), settings) in &self.own_settings {
+            for (name, StatedValue { text, place }) in settings {
+                let lacking = self.own_settings.iter().find(|((other_group, _), other)| {
+                    other_group == group && !other.contains_key(name)
                 });
+                let shared = self.shared_settings.get(name);
                 if let Some(((_, id), _)) = lacking
-                    && !self.shared_settings.contains(name)
+                    && !shared.is_some_and(|shared| shared.eq_ignore_ascii_case(text))
                 {
                     let reason = format!(
                         "the file of node {id} lacks it, but all simulated brokers share their settings"
@@ -296,7 +338,7 @@ fn group_sizes<'a>(names: impl Iterator<Item = &'a String>) -> Vec<usize> {
 }
 
 /// Returns the profile of the same version with ZooKeeper, if the files use it and there is one.
-fn with_controller(profile: &Profile, has_zookeeper: Option<bool>) -> Profile {
+pub(super) fn with_controller(profile: &Profile, has_zookeeper: Option<bool>) -> Profile {
     let with_zookeeper = profile
         .version
         .filter(|_| has_zookeeper == Some(true))

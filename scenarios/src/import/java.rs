@@ -16,6 +16,42 @@ pub(super) struct Entry {
     pub value: String,
     /// The line of the file on which it starts, from 1.
     pub line: usize,
+    pub source: Source,
+    /// Whether a dynamic value in another place takes precedence.
+    pub is_replaced: bool,
+}
+
+impl Entry {
+    pub(super) fn new(name: &str, value: &str, line: usize, source: Source) -> Self {
+        Entry {
+            name: name.to_owned(),
+            value: value.to_owned(),
+            line,
+            source,
+            is_replaced: false,
+        }
+    }
+}
+
+/// Who has chosen the value of an [`Entry`]. The two dynamic sources are in the order of their precedence.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Source {
+    /// Kafka has printed its default.
+    Default,
+    /// Kafka has printed the value, and it is not known to be a default.
+    Dumped,
+    /// The user has written it into a file.
+    Written,
+    /// An operator has set it for all running brokers.
+    DynamicForCluster,
+    /// An operator has set it for one running broker.
+    DynamicForBroker,
+}
+
+impl Source {
+    pub(super) fn is_dynamic(self) -> bool {
+        self >= Source::DynamicForCluster
+    }
 }
 
 /// Parses names and values like Java's `Properties.load`, and trims the values like Kafka.
@@ -46,11 +82,13 @@ pub(super) fn entries(text: &str) -> Vec<Entry> {
             value = value.split_once(" #").map_or(value, |(before, _)| before);
             value = value.trim().trim_matches(QUOTES);
         }
-        entries.push(Entry {
-            name: unescape(name),
-            value: unescape(value).trim().to_owned(),
+        let value = unescape(value);
+        entries.push(Entry::new(
+            &unescape(name),
+            value.trim(),
             line,
-        });
+            Source::Written,
+        ));
     }
     entries
 }

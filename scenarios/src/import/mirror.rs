@@ -267,7 +267,10 @@ impl Properties {
             let flow = flow_for(mirror, &flows);
             for (rank, route) in routes(reader, flow).into_iter().enumerate() {
                 let Some(route) = route else { continue };
-                for Entry { name, value, line } in last.values() {
+                for entry in last.values() {
+                    let Entry {
+                        name, value, line, ..
+                    } = entry;
                     let Some(key) = route.key_for(name) else {
                         continue;
                     };
@@ -275,7 +278,7 @@ impl Properties {
                     let place = format!("{file}:{line}");
                     if let Some(schema) = SchemaNode::section("mirror").key(&key) {
                         let full_key = format!("mirror.{}.{key}", mirror.name);
-                        self.insert(&full_key, rank, value, schema, &place, scenario)?;
+                        self.insert(&full_key, rank, entry, schema, &place, scenario)?;
                         used += 1;
                     } else {
                         let default = fixed_default(route.client(), &key[route.key_prefix.len()..]);

@@ -1,7 +1,7 @@
 //! The settings of real brokers and clients (`--properties`).
 //!
 //! [`Properties::read`] parses the files, and sorts each setting into one of four groups: simulated, not simulated,
-//! not applicable, or unknown. A simulated setting becomes overrides of the scenario ([`Properties::layers`]).
+//! not applicable, or unknown. A file has Java properties ([`java`]), or a [`dump`] that Kafka has printed. A simulated setting becomes overrides of the scenario ([`Properties::layers`]).
 //!
 //! - An *entry* is a name and its value, and its *place* is `FILE:LINE`.
 //! - An *owner* reads a setting: `broker`, `producer` or `consumer`. A file has the settings of one broker or application.
@@ -14,6 +14,8 @@
 //! setting, and the value of a simulated one if it is a number or an accepted word.
 
 mod cluster;
+mod defaults;
+mod dump;
 mod export;
 mod java;
 mod librdkafka;
@@ -22,21 +24,26 @@ mod quorum;
 mod versioned;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 pub(crate) use cluster::VERSION;
+pub(crate) use defaults::{broker_defaults, has_value};
+pub(crate) use dump::is_dump;
+use dump::{OtherEntity, Section};
 use isrlab_protocol::Profile;
 use isrlab_protocol::controller::ControllerKind;
+use isrlab_protocol::profile::{ClientProfile, KafkaVersion};
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::spec::ClusterSpec;
 use itertools::Itertools;
-use java::Entry;
+use java::{Entry, Source};
 use mirror::Reader;
 pub(crate) use quorum::UNPLACED;
 use versioned::{BY_VERSION, Owner, VersionedSetting};
 
 use crate::diagnostic::LoadError;
 use crate::file::{ClientLibrary, ScenarioFile, parse_size};
+use crate::file_kind::FileKind;
 use crate::kafka::{fixed_default, is_not_simulated, is_setting, is_setting_of, setting_names};
 use crate::layer::{Layer, LayerKind};
 use crate::read::read_bytes;
@@ -82,12 +89,15 @@ pub(crate) const YAML_HELP: &str = "isrlab reads no YAML or JSON. Extract the se
     the result to --properties. For example, with Strimzi:\n    \
     yq -o props 'select(.kind == \"Kafka\") | .spec.kafka.config' kafka.yaml > server.properties";
 
+const LOG_HELP: &str = "pass only the last block of the log that starts with `Config values:`";
+
 const TOPIC_HELP: &str =
     "isrlab reads no files of topics; put a topic's settings into its [[topic]] in the scenario";
 
 // The reasons why a setting is unused.
 const DIFFERS: &str = "it is not simulated, and differs from its default";
 const MISSPELT: &str = "its name is misspelt";
+const HIDDEN: &str = "Kafka has hidden its value";
 const OTHER_NAME: &str = "the file has it under a name that Kafka lacks";
 
 const AMBIGUOUS_HELP: &str = "the file fits both a broker and a client, and only the brokers got it; \
@@ -100,7 +110,7 @@ fn split_client(name: &str) -> Option<(&str, &str)> {
 }
 
 /// Whether a setting decides about losses and outages.
-pub(crate) fn concerns_replication(name: &str) -> bool {
+fn concerns_replication(name: &str) -> bool {
     REPLICATION_PREFIXES
         .iter()
         .any(|prefix| name.starts_with(prefix))
@@ -153,8 +163,11 @@ const BROKER_MARKS: [&str; 4] = ["broker.id", "log.dirs", "node.id", "process.ro
 #[derive(Clone, Debug)]
 struct Setting {
     value: String,
+    place: String,
     /// A mirror gets a setting under several prefixes. The one with the highest rank counts.
     rank: usize,
+    /// Whether only a dump has it, with Kafka's default.
+    is_default: bool,
     /// One override for each table that gets the value.
     layers: Vec<Layer>,
 }
@@ -173,6 +186,8 @@ pub(crate) struct Properties {
     not_applicable: BTreeSet<String>,
     /// `FILE:LINE` of each name that Kafka does not have. The name itself might be a secret.
     unknown_places: Vec<String>,
+    /// The number of names in dumps that only a vendor's build of Kafka has.
+    foreign_count: usize,
     /// A file that has each kind of controller. The key is whether that is ZooKeeper instead of KRaft.
     controller_files: BTreeMap<bool, String>,
     /// The settings that are unused under every profile, and that could change the result.
@@ -180,6 +195,8 @@ pub(crate) struct Properties {
     /// The settings that are in the file of a node that ignores them, each with the overrides that would give it to
     /// its owners. For example, a broker's file has a setting of controllers or topics.
     misplaced: Vec<(UnusedSetting, Vec<Layer>)>,
+    /// The release of the Java client that has logged the settings of each kind of client, and the place of that line.
+    client_releases: BTreeMap<&'static str, (KafkaVersion, String)>,
     /// Warnings that hold under every profile.
     file_notes: Vec<String>,
     /// How the files were understood, where they could mean something else.
@@ -264,7 +281,8 @@ impl Properties {
         let count = self.simulated.len()
             + self.not_simulated.len()
             + self.not_applicable.len()
-            + self.unknown_places.len();
+            + self.unknown_places.len()
+            + self.foreign_count;
         let lists = [
             list("not settings of Kafka", &self.unknown_places),
             list("overridden by the scenario, --set or --vary", overridden),
@@ -275,7 +293,7 @@ impl Properties {
         };
         let total =
             (count > 0).then(|| format!("{} of {count} settings are used{hint}", used.count()));
-        let readings = self.readings.iter().cloned();
+        let readings = self.readings.iter().unique().cloned();
         let mut parts = total
             .into_iter()
             .chain(readings)
@@ -395,6 +413,10 @@ impl Properties {
             .collect();
         // `false` sorts first.
         layers.sort_by_key(|layer| !layer.key().is_some_and(is_settings_key));
+        for (client, (release, place)) in &self.client_releases {
+            let key = format!("{client}.client.version");
+            layers.extend(layers_for(&key, &release.to_string(), place, scenario));
+        }
         if let Some(file) = &self.librdkafka_file {
             layers.extend(layers_for(
                 "producer.client.library",
@@ -406,45 +428,184 @@ impl Properties {
         layers
     }
 
-    /// Adds the settings of a file. Fails if it cannot be read, is a topic's, or if `scenario` uses nothing of it.
-    pub(crate) fn read(&mut self, path: &Path, scenario: &ScenarioFile) -> Result<(), LoadError> {
-        let file = path.display().to_string();
-        let mut entries = read_entries(path)?;
-        self.files.push(file.clone());
-        let earlier_unused_count = self.unused.len();
+    /// Returns the overrides that apply the defaults in dumps, grouped by the name of their setting.
+    pub(crate) fn default_layers(&self) -> Vec<(String, Vec<Layer>)> {
+        let defaults = self.simulated.iter();
+        let defaults = defaults.filter(|(_, setting)| setting.is_default);
+        defaults
+            .map(|(name, setting)| (name.clone(), setting.layers.clone()))
+            .collect()
+    }
 
-        let has_release = self.cluster.take_release(&mut entries, &file);
-        for Entry { name, line, .. } in ambiguous_entries(&entries, scenario) {
+    /// Leaves out the overrides of a simulated setting. The setting still counts as used.
+    pub(crate) fn drop_layers(&mut self, name: &str) {
+        if let Some(setting) = self.simulated.get_mut(name) {
+            setting.layers.clear();
+        }
+    }
+
+    /// Adds a warning that holds under every profile.
+    pub(crate) fn add_note(&mut self, note: String) {
+        self.file_notes.push(note);
+    }
+
+    /// Adds the settings of some files to those of `scenario`, which will run under `profiles`.
+    ///
+    /// Fails if a file cannot be read or is a topic's, or if `scenario` uses nothing of a file.
+    pub(crate) fn read(
+        &mut self,
+        paths: &[PathBuf],
+        scenario: &ScenarioFile,
+        profiles: &[Profile],
+    ) -> Result<(), LoadError> {
+        // A dynamic value takes precedence in whichever file it is, so all files are parsed first.
+        let mut sections_by_file: Vec<_> =
+            paths.iter().map(|path| read_sections(path)).try_collect()?;
+        dump::mark_replaced(&mut sections_by_file.iter_mut().flatten().collect_vec());
+
+        for (path, sections) in paths.iter().zip(sections_by_file) {
+            let file = path.display().to_string();
+            self.files.push(file.clone());
+            let earlier_unused_count = self.unused.len();
+
+            let mut used = 0;
+            let mut entries = Vec::new();
+            for mut section in sections {
+                used += match section.dump {
+                    Some(_) => self.add_dump(&mut section, &file, scenario, profiles)?,
+                    None => self.add_written(&mut section, &file, scenario)?,
+                };
+                entries.append(&mut section.entries);
+            }
+
+            if used == 0 {
+                let help = spelling_help(&self.unused[earlier_unused_count..])
+                    .unwrap_or_else(|| self.help_for_unused_file(&entries).to_owned());
+                let message = "has no setting that isrlab uses";
+                return Err(LoadError::in_file(&file, message, Some(help)));
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds the settings of a properties file, and returns how many of them are used.
+    fn add_written(
+        &mut self,
+        section: &mut Section,
+        file: &str,
+        scenario: &ScenarioFile,
+    ) -> Result<usize, LoadError> {
+        let entries = &mut section.entries;
+        let has_release = self.cluster.take_release(entries, file);
+        for Entry { name, line, .. } in ambiguous_entries(entries, scenario) {
             self.note_unused(name, &format!("{file}:{line}"), AMBIGUOUS_HELP);
         }
 
         let is_broker = entries
             .iter()
             .any(|entry| BROKER_MARKS.contains(&setting_name(&entry.name).as_str()));
-        let used = match Reader::of(&entries, scenario).filter(|_| !is_broker) {
-            Some(reader) => self.add_connect(reader, &entries, &file, scenario)?,
-            None if is_topic_file(&entries) => {
-                let message = "looks like the settings of a topic";
-                return Err(LoadError::in_file(
-                    &file,
-                    message,
-                    Some(TOPIC_HELP.to_owned()),
-                ));
-            }
+        let used = match Reader::of(entries, scenario).filter(|_| !is_broker) {
+            Some(reader) => self.add_connect(reader, entries, file, scenario)?,
+            None if is_topic_file(entries) => return Err(topic_error(file)),
             None => {
-                self.translate_names(&mut entries, is_broker, &file);
-                self.add_entries(&entries, &file, scenario)?
+                self.translate_names(entries, is_broker, file);
+                let readers = readers(entries);
+                self.add_entries(section, &readers, file, scenario)?
             }
         };
+        Ok(used + usize::from(has_release))
+    }
 
-        if used > 0 || has_release {
-            return Ok(());
+    /// Adds the settings that Kafka has printed for one broker or client, and returns how many of them are used.
+    fn add_dump(
+        &mut self,
+        section: &mut Section,
+        file: &str,
+        scenario: &ScenarioFile,
+        profiles: &[Profile],
+    ) -> Result<usize, LoadError> {
+        let dump = section.dump.clone().unwrap_or_default();
+        if is_topic_file(&section.entries) {
+            return Err(topic_error(file));
+        }
+        let owner = dump.owner.unwrap_or_else(|| readers(&section.entries)[0]);
+
+        // Kafka prints only names that it knows. So a name that we lack is a vendor's, and no typo.
+        let has_owner = owner == BROKER || !table_names(scenario, owner).is_empty();
+        let is_read = |name: &str| {
+            has_owner && (is_setting_of(owner, name) || (owner == BROKER && is_settings_key(name)))
+        };
+        for entry in section
+            .entries
+            .extract_if(.., |entry| !is_read(&entry.name))
+        {
+            if is_known(&entry.name) {
+                self.not_applicable.insert(entry.name);
+            } else {
+                self.foreign_count += 1;
+            }
+        }
+        if !has_owner {
+            return Ok(0);
         }
 
-        let help = spelling_help(&self.unused[earlier_unused_count..])
-            .unwrap_or_else(|| self.help_for_unused_file(&entries).to_owned());
-        let message = "has no setting that isrlab uses";
-        Err(LoadError::in_file(&file, message, Some(help)))
+        for Entry { name, line, .. } in &dump.hidden {
+            let matters = !is_not_simulated(name) || fixed_default(owner, name).is_some();
+            if is_read(name) && matters {
+                self.note_unused(name, &format!("{file}:{line}"), HIDDEN);
+            }
+        }
+
+        defaults::mark_defaults(section, owner, profiles);
+        defaults::correct_overruled_defaults(section);
+        self.add_release(section, owner, file, scenario, profiles);
+
+        // A broker without dynamic settings has an empty section. That is an answer too, so it counts as used.
+        let used = self.add_entries(section, &[owner], file, scenario)?;
+        Ok(used + usize::from(section.entries.is_empty()))
+    }
+
+    /// Simulates the release of a client that has logged its settings. For a broker it only adds a note, because the
+    /// user may want to know how these settings work under another version.
+    fn add_release(
+        &mut self,
+        section: &Section,
+        owner: &'static str,
+        file: &str,
+        scenario: &ScenarioFile,
+        profiles: &[Profile],
+    ) {
+        let Some(release) = defaults::own_version(section) else {
+            return;
+        };
+
+        if owner == BROKER {
+            let own = Profile::latest(Some(release), None);
+            let has_zookeeper = section.value("zookeeper.connect").is_some();
+            let series = |profile: &Profile| profile.version?.series();
+            if profiles
+                .iter()
+                .all(|profile| series(profile) != series(&own))
+            {
+                let suggested = cluster::with_controller(&own, Some(has_zookeeper));
+                self.file_notes.push(format!(
+                    "{file} is from Kafka {release}; to simulate that version, use --profile {}",
+                    suggested.name()
+                ));
+            }
+            return;
+        }
+
+        let is_known_client = release.to_string().parse::<ClientProfile>().is_ok();
+        let mut libraries = scenario.producers.iter().map(|table| table.client_library);
+        let is_java = owner != "producer" || !libraries.contains(&Some(ClientLibrary::Librdkafka));
+        if is_known_client && is_java {
+            let logged = section.dump.iter().flat_map(|dump| &dump.release);
+            let place = logged.map(|(_, line)| format!("{file}:{line}")).join("");
+            self.readings
+                .push(format!("{place}: client {release} is simulated"));
+            self.client_releases.insert(owner, (release, place));
+        }
     }
 
     /// Converts the names of variables and of librdkafka to those of brokers and Java clients.
@@ -485,24 +646,25 @@ impl Properties {
         }
     }
 
-    /// Adds the settings of one broker or application, and returns how many of them are used.
+    /// Adds the settings of one broker or application, and returns how many of them are used. `readers` are their owners.
     fn add_entries(
         &mut self,
-        entries: &[Entry],
+        section: &Section,
+        readers: &[&str],
         file: &str,
         scenario: &ScenarioFile,
     ) -> Result<usize, LoadError> {
         // The last value counts, as in Kafka.
+        let entries = &section.entries;
         let last: BTreeMap<_, _> = entries
             .iter()
             .map(|entry| (entry.name.as_str(), entry))
             .collect();
-        let readers = readers(&last.keys().copied().collect::<Vec<_>>());
 
         let mut used = usize::from(self.record_controller(&last, file));
         if readers == [BROKER] {
             let describes_controllers = self.controllers.add_node(&last, file);
-            let describes_cluster = self.cluster.add_node(&last, file);
+            let describes_cluster = self.cluster.add_node(section.node_id(), &last, file);
             if describes_controllers || describes_cluster {
                 used += 1;
             }
@@ -520,11 +682,11 @@ impl Properties {
                 continue;
             }
 
-            let is_skipped = self.skip_on_broker(entry, &last, &place, scenario);
-            if is_skipped {
+            let is_replaced = entry.is_replaced && readers == [BROKER];
+            if is_replaced || self.skip_for_roles(entry, &last, &place, scenario) {
                 used += 1;
             } else {
-                used += self.add_known(entry, &readers, &place, scenario)?;
+                used += self.add_known(entry, readers, &place, scenario)?;
             }
         }
         Ok(used)
@@ -557,14 +719,14 @@ impl Properties {
             };
             if applies && let Some(schema) = SchemaNode::section(section).key(name) {
                 let key = format!("{section}.{name}");
-                self.insert(&key, DEFAULT_RANK, &entry.value, schema, place, scenario)?;
+                self.insert(&key, DEFAULT_RANK, entry, schema, place, scenario)?;
                 let has_prefix = name != entry.name;
-                if owner != BROKER && !has_prefix {
+                if owner != BROKER && !has_prefix && entry.source == Source::Written {
                     self.unprefixed.insert(place.to_owned());
                 }
                 is_simulated = true;
                 used += 1;
-            } else {
+            } else if entry.source != Source::Default {
                 let default = self.default_of(owner, name, scenario);
                 used += self.check_default(Owner::named(owner), name, &entry.value, default, place);
             }
@@ -719,13 +881,13 @@ impl Properties {
         &mut self,
         key: &str,
         rank: usize,
-        value: &str,
+        entry: &Entry,
         schema: SchemaNode,
         place: &str,
         scenario: &ScenarioFile,
     ) -> Result<(), LoadError> {
-        let value = plain_value(key, value, schema)
-            .ok_or_else(|| invalid_value(place, key, value, schema))?;
+        let value = plain_value(key, &entry.value, schema)
+            .ok_or_else(|| invalid_value(place, key, &entry.value, schema))?;
 
         let name = key.trim_start_matches("settings.");
         let earlier = self.simulated.get(name);
@@ -737,7 +899,10 @@ impl Properties {
                 return Ok(());
             }
         } else if let Some(earlier) = earlier.filter(|earlier| earlier.value != value) {
-            let message = format!("{name} is {value}, and {} in another file", earlier.value);
+            let message = format!(
+                "{name} is {value}, and {} in {}",
+                earlier.value, earlier.place
+            );
             let help = if is_setting_of(TOPIC, name) {
                 format!(
                     "all brokers share their settings, so keep one value. If it is a topic's: {TOPIC_HELP}"
@@ -748,12 +913,16 @@ impl Properties {
             return Err(LoadError::in_file(place, message, Some(help)));
         }
 
+        let is_default =
+            entry.source == Source::Default && earlier.is_none_or(|earlier| earlier.is_default);
         let layers = layers_for(name, &value, place, scenario);
         self.simulated.insert(
             name.to_owned(),
             Setting {
                 value,
+                place: place.to_owned(),
                 rank,
+                is_default,
                 layers,
             },
         );
@@ -810,15 +979,38 @@ fn spelling_help(unused: &[UnusedSetting]) -> Option<String> {
     ))
 }
 
-/// Parses a file as Java properties. Fails if it cannot be read, or is YAML or JSON.
-fn read_entries(path: &Path) -> Result<Vec<Entry>, LoadError> {
+/// Returns the error for a file with the settings of a topic.
+fn topic_error(file: &str) -> LoadError {
+    let message = "looks like the settings of a topic";
+    LoadError::in_file(file, message, Some(TOPIC_HELP.to_owned()))
+}
+
+/// Parses a file as a dump, or else as Java properties. Fails if it cannot be read, or has another format.
+fn read_sections(path: &Path) -> Result<Vec<Section>, LoadError> {
+    let file = path.display().to_string();
     // Java reads Latin-1. Any text that matters here is ASCII, and so the same in UTF-8.
-    let bytes = read_bytes(path, "a file with settings", |_| None)?;
+    let bytes = read_bytes(path, "a file with settings", |_| None).map_err(|mut error| {
+        if FileKind::of(path) == Some(FileKind::Log) {
+            error.0.help = Some(LOG_HELP.to_owned());
+        }
+        error
+    })?;
     let text = String::from_utf8_lossy(&bytes);
     let text = text.trim_start_matches('\u{FEFF}');
 
+    let sections = dump::sections(text).map_err(|entity| match entity {
+        OtherEntity::Topic => topic_error(&file),
+        OtherEntity::Other => {
+            let help = "run kafka-configs --describe --entity-type brokers".to_owned();
+            LoadError::in_file(&file, "describes no brokers", Some(help))
+        }
+    })?;
+    if !sections.is_empty() {
+        return Ok(sections);
+    }
+
+    FileKind::Settings.check(path)?;
     if is_yaml(path, text) || text.trim_start().starts_with('{') {
-        let file = path.display().to_string();
         let message = "looks like YAML or JSON";
         return Err(LoadError::in_file(
             &file,
@@ -826,7 +1018,10 @@ fn read_entries(path: &Path) -> Result<Vec<Entry>, LoadError> {
             Some(YAML_HELP.to_owned()),
         ));
     }
-    Ok(java::entries(text))
+    Ok(vec![Section {
+        entries: java::entries(text),
+        dump: None,
+    }])
 }
 
 /// Whether a file has the name of a YAML file, or a key whose value is nested on the next line.
@@ -1008,9 +1203,11 @@ fn is_only_in_settings(name: &str) -> bool {
     is_settings_key(name) && !is_setting_of(BROKER, name)
 }
 
-/// Returns who reads a file with these names: a broker, or one or both kinds of client. They share
+/// Returns who reads a file with these entries: a broker, or one or both kinds of client. They share
 /// some names, such as `request.timeout.ms`, so the other names decide.
-fn readers(names: &[&str]) -> Vec<&'static str> {
+fn readers(entries: &[Entry]) -> Vec<&'static str> {
+    let names = entries.iter().map(|entry| entry.name.as_str());
+    let names = names.unique().collect_vec();
     let count = |owner: &str| {
         names
             .iter()

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use isrlab_sim::spec::BrokerSpec;
 use itertools::Itertools;
 
-use super::java::Entry;
+use super::java::{Entry, Source};
 use super::{DEFAULT_RANK, Properties, Setting, UnusedSetting, layers_for};
 use crate::file::{Node, ScenarioFile, VOTERS_MAX};
 
@@ -126,18 +126,30 @@ impl Controllers {
 }
 
 impl Properties {
-    /// Skips a setting of controllers in the file of a node that is only a broker. Returns whether it did.
-    pub(super) fn skip_on_broker(
+    /// Skips a setting that the node with these `entries` does not read, because of its roles. Returns whether it did.
+    pub(super) fn skip_for_roles(
         &mut self,
-        Entry { name, value, .. }: &Entry,
+        entry: &Entry,
         entries: &BTreeMap<&str, &Entry>,
         place: &str,
         scenario: &ScenarioFile,
     ) -> bool {
-        let is_only_broker = entries
-            .get(ROLES)
-            .is_some_and(|entry| entry.value == "broker");
-        if !is_only_broker || !CONTROLLER_SETTINGS.contains(&name.as_str()) {
+        let Entry { name, value, .. } = entry;
+        let roles = entries.get(ROLES).map_or("", |roles| &roles.value);
+        let is_for_controllers = CONTROLLER_SETTINGS.contains(&name.as_str());
+
+        // A dump also has the defaults of the other role. They say nothing about the nodes that have that role.
+        if entry.source == Source::Default {
+            let other_role = if is_for_controllers {
+                "broker"
+            } else {
+                "controller"
+            };
+            return roles == other_role;
+        }
+
+        // The controllers also read a dynamic setting of the whole cluster.
+        if roles != "broker" || !is_for_controllers || entry.source == Source::DynamicForCluster {
             return false;
         }
         let unused = UnusedSetting::new(name, place, ONLY_A_BROKER);
@@ -188,7 +200,9 @@ impl Properties {
             if was_given || name == ROLES {
                 let setting = Setting {
                     value: value.clone(),
+                    place: place.clone(),
                     rank: DEFAULT_RANK,
+                    is_default: false,
                     layers: std::mem::take(&mut layers),
                 };
                 self.simulated.insert(name.to_owned(), setting);

@@ -3,10 +3,13 @@
 //! There are two: the message format of brokers, and the recovery strategy of clients. The version is not yet
 //! known when a file is read. So a [`VersionedSetting`] is stored then, and is later compared with each cluster.
 
+use isrlab_protocol::Profile;
 use isrlab_protocol::client::ClientRules;
+use isrlab_protocol::profile::KafkaVersion;
 use isrlab_protocol::timestamp::TimestampRules;
 use isrlab_sim::spec::ClusterSpec;
 
+use super::dump::Section;
 use super::{DIFFERS, UnusedSetting, is_default};
 use crate::file::Mirror;
 
@@ -16,6 +19,7 @@ pub(super) const BY_VERSION: &str = "*";
 // The values of `metadata.recovery.strategy` (KIP-1102).
 const NO_RECOVERY: &str = "none";
 const REBOOTSTRAP: &str = "rebootstrap";
+const REBOOTSTRAP_TRIGGER: &str = "metadata.recovery.rebootstrap.trigger.ms";
 
 // The releases with each message format, written as in `fixed_settings.txt`. Format 1 added
 // timestamps (KIP-32), and format 2 added leader epochs (KIP-101).
@@ -121,6 +125,24 @@ fn message_format(rules: Option<TimestampRules>) -> &'static str {
         Some(TimestampRules::Proposed3026 | TimestampRules::V0_10) => FORMAT_1,
         Some(_) => FORMAT_2,
     }
+}
+
+/// Whether a setting in a dump has the default of the `version` that wrote it. An unknown version counts as recent.
+pub(super) fn is_own_default(
+    name: &str,
+    value: &str,
+    dump: &Section,
+    version: Option<KafkaVersion>,
+) -> bool {
+    let default = match SettingKind::named(name) {
+        Some(SettingKind::MessageFormat) => {
+            message_format(Profile::latest(version, None).timestamp_rules)
+        }
+        // KIP-1102 changed the default, and also added this setting.
+        _ if dump.value(REBOOTSTRAP_TRIGGER).is_some() => REBOOTSTRAP,
+        _ => NO_RECOVERY,
+    };
+    is_default(default, value)
 }
 
 /// A setting in a user's file whose default depends on the version.

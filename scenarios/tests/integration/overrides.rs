@@ -246,9 +246,9 @@ fn notes_name_the_keys_that_interact_with_an_override() {
         "link.follower.latency also replaces response.latency = \"3ms\", which the scenario sets explicitly",
     ];
     assert_eq!(latency, wanted);
-    let rate = notes("producer.p.rate", "100/s");
+    let rate = notes("producer.p.rate", "50/s");
     assert!(
-        rate.len() == 1 && rate[0].starts_with("producer.p.rate also replaces arrivals = "),
+        rate.len() == 1 && rate[0].starts_with("producer.p.rate also replaces interval = "),
         "{rate:?}"
     );
     assert_eq!(

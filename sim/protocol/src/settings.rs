@@ -55,7 +55,7 @@ pub struct ReplicationSettings {
     /// is larger. Before 0.10.1 a larger record stops replication permanently.
     #[serde(rename = "replica.fetch.max.bytes", with = "As::<Bytes<0>>")]
     pub replica_fetch_max_bytes: u64,
-    /// Maximum size of a response with all its partitions.
+    /// Maximum size of a response with all its partitions, from Kafka 0.10.1 on.
     #[serde(rename = "replica.fetch.response.max.bytes", with = "As::<Bytes<0>>")]
     pub replica_fetch_response_max_bytes: u64,
     /// How long a fetcher waits after an error.
@@ -147,6 +147,8 @@ pub struct ReplicationSettings {
     )]
     pub high_watermark_checkpoint_interval: SimDuration,
     /// Whether a replica that may lack committed records can be elected.
+    ///
+    /// KRaft ignores it before Kafka 3.9.
     #[serde(rename = "unclean.leader.election.enable")]
     pub unclean_leader_election: bool,
     /// Whether leadership returns to the preferred replica.

@@ -191,6 +191,11 @@ impl Effect {
         }
     }
 
+    /// Whether the run picks its broker at random.
+    pub fn has_random_broker(&self) -> bool {
+        self.target() == Some(Target::One(BrokerRef::Random))
+    }
+
     /// Calls `visit` with each partition that the effect names.
     pub(crate) fn visit_partitions(&self, mut visit: impl FnMut(PartitionRef)) {
         use Command::*;
@@ -326,13 +331,13 @@ pub struct Restart {
     pub wait: Wait,
 }
 
-/// A selection of links and their directions.
+/// A selection of links and their directions. The only role that it accepts is [`BrokerRef::Random`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LinkSet {
-    /// Both directions of the connections from a client to brokers; `None` for any. Roles are not accepted.
+    /// Both directions of the connections from a client to brokers; `None` for any.
     Connections(Option<Node>, Option<Target>),
     /// Both directions of the connections to these brokers, and of those over which they fetch.
-    /// Their connections to the controller are not included. Roles are not accepted.
+    /// Their connections to the controller are not included.
     OfBrokers(Target),
     /// Both directions of the connections that brokers open: to each other, and to the controller.
     Internal,
@@ -348,6 +353,13 @@ pub enum LinkSet {
 }
 
 impl LinkSet {
+    /// Replaces its role, if it has one, by the brokers that have that role now.
+    pub(crate) fn resolve(&mut self, ids: &[i32]) {
+        if let LinkSet::Connections(_, Some(target)) | LinkSet::OfBrokers(target) = self {
+            *target = Target::List(ids.to_vec());
+        }
+    }
+
     /// Returns whether it includes each direction of a link, as `[requests, responses]`.
     pub fn directions(&self, [client, server]: [&Node; 2]) -> [bool; 2] {
         match self {
@@ -586,6 +598,8 @@ pub enum BrokerRef {
     },
     /// The subject of the event in [`Schedule::after`].
     Subject,
+    /// One of the brokers that are running when an occurrence starts. Each fault has its own random stream for this.
+    Random,
 }
 
 /// The brokers that a fault names.

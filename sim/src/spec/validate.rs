@@ -100,6 +100,7 @@ impl ClusterSpec {
         // A role, such as the leader of a partition, stands for a broker that only the run can find.
         let takes_roles = !matches!(fault.effect, Effect::Links { .. });
         let has_brokers = fault.effect.target().is_none_or(|target| match target {
+            Target::One(BrokerRef::Random) => true,
             Target::One(BrokerRef::LeaderOf { .. }) => takes_roles,
             Target::One(BrokerRef::Subject) => takes_roles && fault.schedule.after.is_some(),
             _ => !target.ids().is_empty() && target.ids().iter().all(has_broker),

@@ -34,6 +34,9 @@ const FOLLOWER_WAKE_STEPS: u32 = 2;
 /// The full steps that a waking broker needs to check all its ISRs.
 const LATE_CHECK_STEPS: u64 = 2;
 
+/// The reason why a fault with a random broker had no effect.
+const NONE_RUNNING: &str = "no broker was running";
+
 /// An occurrence of a fault that has started and not ended.
 #[derive(Clone, Debug)]
 struct Occurrence {
@@ -67,6 +70,8 @@ pub(super) struct Fault {
     delay: SimDuration,
     /// The random stream for `delay`; `None` if the fault has no `spread`.
     delay_stream: Option<Stream>,
+    /// The random stream that picks its broker; `None` if the fault names the broker in another way.
+    broker_stream: Option<Stream>,
     /// The number of occurrences that had an effect.
     pub applied: u64,
     /// Why the first occurrence without an effect had none, as a clause.
@@ -92,6 +97,10 @@ impl Fault {
             delay: SimDuration::ZERO,
             delay_stream: (!spec.schedule.spread.is_zero())
                 .then(|| streams.stream(&spec.name, "delay")),
+            broker_stream: spec
+                .effect
+                .has_random_broker()
+                .then(|| streams.stream(&spec.name, "broker")),
             applied: 0,
             obstacle: None,
             first_end: None,
@@ -345,8 +354,8 @@ impl Cluster {
         }
     }
 
-    /// Returns the broker that has an id or a role now.
-    fn resolve(&self, fault: &Fault, broker: BrokerRef) -> Option<BrokerIndex> {
+    /// Returns the broker that has an id or a role now, for the fault with this `index`.
+    fn resolve(&mut self, index: usize, broker: BrokerRef) -> Option<BrokerIndex> {
         match broker {
             BrokerRef::Id(id) => Some(self.spec.broker_index(id)),
             BrokerRef::LeaderOf { topic, partition } => {
@@ -354,32 +363,58 @@ impl Cluster {
                 let (leader, _) = view!(self).latest_leader(partition);
                 Some(leader.broker)
             }
-            BrokerRef::Subject => fault.subject,
+            BrokerRef::Subject => self.faults[index].subject,
+            BrokerRef::Random => self.pick_running_broker(index),
         }
+    }
+
+    /// Draws a broker for the fault with this `index`; `None` if no broker is running.
+    fn pick_running_broker(&mut self, index: usize) -> Option<BrokerIndex> {
+        let all = self.spec.brokers.iter();
+        let all = all.map(|broker| self.spec.broker_index(broker.id));
+        let running: Vec<_> = all
+            .filter(|&broker| self.brokers[broker].is_running())
+            .collect();
+        if running.is_empty() {
+            return None;
+        }
+
+        let stream = self.faults[index].broker_stream.as_mut()?;
+        Some(running[stream.below(running.len() as u64) as usize])
     }
 
     /// Lets a hold wait for its message.
     pub(super) fn await_message(&mut self, index: u32) {
-        let fault = &self.faults[index as usize];
-        if let Effect::Hold {
-            broker, message, ..
-        } = fault.spec.effect
-        {
-            let broker = broker.and_then(|named| self.resolve(fault, named));
-            let network = &mut self.environment.network;
-            network.await_message(index, message, broker, fault.spec.schedule.until);
-            self.faults[index as usize].subject = broker.or(fault.subject);
+        let fault = index as usize;
+        let Effect::Hold {
+            broker: named,
+            message,
+            ..
+        } = self.faults[fault].spec.effect
+        else {
+            return;
+        };
+
+        // To the network, no broker means any broker. So a role that nobody has must not wait.
+        let broker = named.and_then(|named| self.resolve(fault, named));
+        if named.is_some() && broker.is_none() {
+            self.faults[fault].obstacle = Some(NONE_RUNNING);
+            return;
         }
+
+        let fault = &mut self.faults[fault];
+        let network = &mut self.environment.network;
+        network.await_message(index, message, broker, fault.spec.schedule.until);
+        fault.subject = broker.or(fault.subject);
     }
 
-    /// Returns the brokers that a fault names as it starts.
-    fn named_brokers(&self, fault: &Fault) -> Vec<BrokerIndex> {
+    /// Returns the brokers that the fault with this `index` names as it starts.
+    fn named_brokers(&mut self, index: usize) -> Vec<BrokerIndex> {
+        let fault = &self.faults[index];
         match (fault.spec.effect.target(), &fault.spec.effect) {
             (None, _) => Vec::new(),
-            (_, Effect::Hold { .. }) => fault.subject.into_iter().collect::<Vec<_>>(),
-            (Some(Target::One(broker)), _) => {
-                self.resolve(fault, broker).into_iter().collect::<Vec<_>>()
-            }
+            (_, Effect::Hold { .. }) => fault.subject.into_iter().collect(),
+            (Some(Target::One(broker)), _) => self.resolve(index, broker).into_iter().collect(),
             (Some(Target::List(ids)), _) => {
                 ids.iter().map(|&id| self.spec.broker_index(id)).collect()
             }
@@ -478,12 +513,12 @@ impl Cluster {
         self.faults[fault].plan_repetition();
         self.faults[fault].schedule(index, &mut self.environment.scheduler);
 
-        let spec = self.faults[fault].spec.clone();
+        let mut spec = self.faults[fault].spec.clone();
         self.faults[fault]
             .first_end
             .get_or_insert(now + spec.effect.length());
         let end = now + spec.effect.active_time();
-        let brokers = self.named_brokers(&self.faults[fault]);
+        let brokers = self.named_brokers(fault);
         self.faults[fault].active.push_back(Occurrence {
             brokers: brokers.clone(),
             end,
@@ -494,7 +529,11 @@ impl Cluster {
             .map(|&broker| self.spec.brokers[broker].id)
             .collect();
         let names_one_broker = matches!(spec.effect.target(), Some(Target::One(_)));
-        let broker = names_one_broker.then(|| ids[0]);
+        let broker = ids.first().copied().filter(|_| names_one_broker);
+        let lacks_broker = names_one_broker && broker.is_none();
+        if let Effect::Links { links, .. } = &mut spec.effect {
+            links.resolve(&ids);
+        }
         let scope = self.scope(&spec.effect, ids);
         observer.emit(
             now,
@@ -520,6 +559,8 @@ impl Cluster {
         if has_effect {
             self.last_fault = Some(now);
             self.faults[fault].applied += 1;
+        } else if lacks_broker {
+            self.faults[fault].obstacle.get_or_insert(NONE_RUNNING);
         } else {
             let obstacle = self.obstacle(&spec.effect, &brokers);
             self.faults[fault].obstacle.get_or_insert(obstacle);
@@ -617,7 +658,7 @@ impl Cluster {
 
             Effect::Restarts(_, restart) => {
                 self.begin_restarts(index, restart, brokers);
-                true
+                !brokers.is_empty()
             }
 
             Effect::Links {

@@ -4,7 +4,7 @@
 
 use std::cmp::Reverse;
 
-use isrlab_sim::event::BrokerChangeKind;
+use isrlab_sim::event::{BrokerChangeKind, Change};
 use isrlab_sim::summary::MetricId;
 use itertools::Itertools;
 
@@ -113,6 +113,27 @@ pub(crate) fn broker_timeout(details: &Details) -> Option<String> {
         }
         Some(format!("{text}. {reason}"))
     })
+}
+
+/// Names the brokers that each fault with `broker = "random"` has picked in a run.
+pub(crate) fn random_brokers(run: &RunDetails) -> Vec<String> {
+    let picks = run
+        .log
+        .changes
+        .iter()
+        .filter_map(|(_, change)| match *change {
+            Change::FaultStarted { fault, broker, .. } => Some((fault, broker?)),
+            _ => None,
+        });
+    let random = picks.filter(|&(fault, _)| run.spec.faults[fault].effect.has_random_broker());
+
+    let clauses = grouped(random).into_iter().map(|(fault, picked)| {
+        let name = &run.spec.faults[fault].name;
+        let ids = picked.into_iter().unique().collect_vec();
+        let noun = if ids.len() == 1 { "broker" } else { "brokers" };
+        format!("the fault \"{name}\" picked {noun} {}", human::listed(ids))
+    });
+    clauses.collect()
 }
 
 /// Says that running brokers were fenced, if their heartbeats are too rare to keep a session alive.

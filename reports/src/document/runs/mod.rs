@@ -206,6 +206,7 @@ fn which_run(results: &Results, details: &Details) -> String {
 fn events(results: &Results, details: &Details) -> Section {
     let run = which_run(results, details);
     let clauses = chain!(
+        details.clauses(incidents::random_brokers),
         incidents::broker_timeout(details),
         incidents::rare_heartbeats(details),
         lag::unprocessed(details)
@@ -432,7 +433,8 @@ fn caveats(results: &Results) -> impl Iterator<Item = String> {
         .iter()
         .take(plan.profiles.len())
         .map(|cell| &cell.spec);
-    chain!(missing, parts, rates, clients::differences(specs))
+    let faults = checks::occasional_faults(results);
+    chain!(faults, missing, parts, rates, clients::differences(specs))
 }
 
 /// States that simulated runs are deterministic.

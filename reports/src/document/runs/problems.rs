@@ -181,8 +181,8 @@ pub(super) fn which_cells(results: &Results, group: &Group<'_>) -> String {
         many => format!(" under {} and {} more", profiles[0], many - 1),
     };
 
-    // The line `got` names a single combination.
-    let has_evidence = !group.check().kind.is_harm();
+    // Only a problem has the line `got`, which names a single combination.
+    let has_evidence = !group.check().kind.is_harm() && group.outcome().needs_attention();
     if plan.axes.is_empty() || (group.totals.len() == 1 && has_evidence) {
         return under;
     }

@@ -11,9 +11,10 @@ use isrlab_protocol::properties::Property;
 use isrlab_runner::folder::Folder;
 use isrlab_runner::fuzz::{ClassicResult, Example};
 use isrlab_runner::{
-    CheckId, CheckKind, CheckTotal, Fact, Finding, Outcome, Policy, Results, Status, quoted,
+    Change, CheckId, CheckKind, CheckTotal, Fact, Finding, Outcome, Policy, Results, Status, quoted,
 };
 use isrlab_scenarios::ALLOW_ALL;
+use isrlab_sim::event::Cause;
 use itertools::Itertools;
 use maud::html;
 
@@ -67,9 +68,10 @@ pub fn search(results: &Results, folder: Option<&Folder>) -> Document {
     document
         .checks
         .extend(problems::entries(results, gaps, no_runs));
+    let all_fixes = option_with_all_fixes(results, findings);
     let entries = findings
         .iter()
-        .map(|problem| entry(results, problem, folder));
+        .map(|problem| entry(results, problem, all_fixes.as_deref(), folder));
     document.checks.extend(entries);
     if results.outcome().is_failure() {
         document.verdict = Some(Verdict::new(results.outcome(), failures(findings)));
@@ -251,8 +253,47 @@ fn saved_examples(results: &Results) -> impl Iterator<Item = SavedExample<'_>> {
     all.filter_map(SavedExample::of)
 }
 
+/// Returns the option `--set fixed=all`, if it removes the cause of each failed finding in the user's own cluster.
+fn option_with_all_fixes(results: &Results, findings: &[Problem<'_>]) -> Option<String> {
+    let file = results.plan.scenario.file();
+    let limits = file.fuzz.as_ref();
+    // A search of random clusters looks for these very bugs.
+    if limits.is_some_and(|limits| limits.random_cluster == Some(true)) {
+        return None;
+    }
+
+    let removed = Fix::defects(&[Fix::All], &file.defects);
+    let has_removed_cause = |total: &CheckTotal| {
+        let cause = total.check.cause.and_then(Cause::defect);
+        // An expectation has no cause. An experiment says with which fixes it holds.
+        let holds_with_fixes = total.check.confirmed_changes().any(|change| {
+            matches!(change, Change::Fixes { bugs, .. } if bugs.iter().all(|bug| removed.contains(bug)))
+        });
+        cause.is_some_and(|bug| removed.contains(&bug)) || holds_with_fixes
+    };
+    let mut failed = findings
+        .iter()
+        .flat_map(Problem::groups)
+        .filter(|group| group.outcome().is_failure());
+    if !failed.all(|group| group.totals.iter().any(|total| has_removed_cause(total))) {
+        return None;
+    }
+
+    // The option replaces the user's list, so it must keep the fixes that `all` lacks.
+    let own_fixes = file.fixed.iter().copied();
+    let kept = own_fixes.filter(|fix| matches!(fix, Fix::Of(bug) if !removed.contains(bug)));
+    let fixes = kept.chain([Fix::All]).map(Fix::name).join(",");
+    Some(format!("--set fixed={fixes}"))
+}
+
 /// Builds the entry of a finding: its effects, its cause, the runs that have it, and the command that repeats one.
-fn entry(results: &Results, problem: &Problem<'_>, folder: Option<&Folder>) -> Entry {
+/// `all_fixes` comes from [`option_with_all_fixes`].
+fn entry(
+    results: &Results,
+    problem: &Problem<'_>,
+    all_fixes: Option<&str>,
+    folder: Option<&Folder>,
+) -> Entry {
     let group = &problem.main;
     let check = group.check();
     let mut entry = problems::explained(results, problem);
@@ -275,9 +316,14 @@ fn entry(results: &Results, problem: &Problem<'_>, folder: Option<&Folder>) -> E
     for (label, text) in totals.flat_map(|total| advice(&total.check)) {
         entry.add(label, text);
     }
-    // To allow any other cause would hide what the search is for.
-    if let Some(bug) = check.cause.filter(|cause| cause.is_known_bug())
-        && group.outcome() == Outcome::Failed
+    // To allow any other cause than a bug would hide what the search is for.
+    let is_failure = group.outcome() == Outcome::Failed;
+    if let Some(option) = all_fixes.filter(|_| is_failure) {
+        let text =
+            format!("{option}, to judge your settings apart from the bugs with a proposed fix");
+        entry.add(Label::Try, text);
+    } else if let Some(bug) = check.cause.filter(|cause| cause.is_known_bug())
+        && is_failure
         && !check.is_required()
     {
         let option = format!("--allow {}", quoted(bug.name()));

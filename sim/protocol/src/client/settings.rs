@@ -30,7 +30,7 @@ pub struct ClientRules {
     /// A lost connection delays a metadata refresh that is due (`handleServerDisconnect`, 2.4 on).
     pub(crate) disconnect_delays_refresh: bool,
     /// The client has `socket.connection.setup.timeout.ms` (KIP-601, 2.7 on).
-    pub(crate) has_setup_timeout: bool,
+    pub has_setup_timeout: bool,
     /// A retry has no backoff once the producer knows a newer leader (KAFKA-15415, 3.6.1 on).
     pub(crate) new_leader_ends_backoff: bool,
     /// The producer reads the new leader from NOT_LEADER_OR_FOLLOWER responses (KIP-951, 3.7 on).

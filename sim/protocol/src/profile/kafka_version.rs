@@ -72,7 +72,7 @@ impl KafkaVersion {
     }
 
     /// Returns its series, such as 3.9 for 3.9.1. Returns `None` if it has too few numbers, or more than a release.
-    pub(super) fn series(self) -> Option<Self> {
+    pub fn series(self) -> Option<Self> {
         let length = self.series_length();
         (self.count == length || self.is_release()).then(|| self.with_count(length))
     }

@@ -256,7 +256,7 @@ pub(crate) fn draw_storage(file: &mut ScenarioFile, random: &mut Random) {
         topic.max_message_bytes = Some(Bytes(1_000));
         // An older producer would repeat a large batch thousands of times.
         for producer in &mut file.producers {
-            producer.client_version = Some(ClientVersion(ClientProfile::NEWEST));
+            producer.client_version = ClientVersion::parse(ClientProfile::NEWEST.name);
         }
     }
 
@@ -509,7 +509,8 @@ fn busy_broker(random: &mut Random) -> Broker {
 }
 
 fn client_version(random: &mut Random) -> Option<ClientVersion> {
-    random.maybe(8, &ClientProfile::VERSIONS).map(ClientVersion)
+    let client = random.maybe(8, &ClientProfile::VERSIONS)?;
+    ClientVersion::parse(client.name)
 }
 
 /// Draws a producer with a low rate. `index` gives it its name.

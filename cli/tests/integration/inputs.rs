@@ -1,0 +1,467 @@
+//! A gate passes for good settings, and takes what users write. The files are in `cli/tests/inputs`.
+
+use std::collections::BTreeSet;
+
+use crate::common::{Got, Lab, total};
+
+fn lab() -> Lab {
+    Lab::with_files_of("cli/tests/inputs")
+}
+
+#[track_caller]
+fn replay(lab: &Lab, arguments: &str) -> Got {
+    lab.run_line(&format!("isrlab replay {arguments} --strict --no-files"))
+}
+
+/// Returns the overrides that the settings files of a short replay of `cluster.toml` have become.
+#[track_caller]
+fn overrides(lab: &Lab, options: &str) -> Vec<String> {
+    let command = "isrlab replay cluster.toml --duration 1s --strict --out out --force";
+    lab.run_line(&format!("{command} {options}")).code(0);
+    let plan = lab.json("out/plan.json");
+    let layers = plan["layers"].as_array().unwrap().iter();
+    let properties = layers.filter(|layer| layer["kind"] == "property");
+    properties
+        .map(|layer| layer["text"].as_str().unwrap().to_owned())
+        .collect()
+}
+
+/// Writes `s.toml`: the cluster of `cluster.toml`, with these further lines.
+fn write_scenario(lab: &Lab, lines: &str) {
+    lab.write("s.toml", lab.read("cluster.toml") + lines);
+}
+
+/// The pause happens only if its random time is after the restart at 4 s.
+const OCCASIONAL_PAUSE: &str = r#"
+fault = [
+  { name = "down", kind = "crash", broker = 1, at = "1s", restart.after = "3s" },
+  { name = "pause", kind = "pause", broker = 1, at = "2s", spread = "4s", for = "1s" },
+]
+"#;
+
+#[test]
+fn a_fault_that_happened_in_one_seed_has_happened() {
+    let lab = lab();
+    let expect =
+        r#"expect = [{ that = "limit", given = 'fault("pause")', holds = "records_lost == 0" }]"#;
+    write_scenario(&lab, &format!("{OCCASIONAL_PAUSE}{expect}"));
+
+    let happened = (1..=4).filter(|seed| replay(&lab, &format!("s.toml --seed {seed}")).code == 0);
+    let happened = happened.count();
+    assert!((1..4).contains(&happened), "{happened}");
+    replay(&lab, "s.toml --seeds 4")
+        .code(0)
+        .out_has(&format!(
+            "The fault \"pause\" happened in {happened} of 4 seeds."
+        ))
+        .out_has("✓ limit");
+
+    // Each combination needs a seed of its own.
+    lab.run_line(
+        "isrlab sweep s.toml --seeds 4 --vary fault.down.restart.after=3s,6s --strict --no-files",
+    )
+    .code(3)
+    .out_has("the fault \"pause\" never happened")
+    .out_has("of 4 seeds in 1 combination.");
+}
+
+#[test]
+fn a_false_limit_also_fails_in_a_seed_without_its_fault() {
+    let lab = lab();
+    let expect = r#"expect = [{ that = "limit", given = 'fault("pause")', holds = "records_offered == 0" }]"#;
+    write_scenario(&lab, &format!("{OCCASIONAL_PAUSE}{expect}"));
+    replay(&lab, "s.toml --seeds 4")
+        .code(1)
+        .out_has("4 of 4 seeds failed");
+}
+
+#[test]
+fn a_random_broker_is_one_that_is_running() {
+    let lab = lab();
+    replay(&lab, "crash-while-down.toml")
+        .code(3)
+        .out_has("the broker was not running");
+
+    // Broker 1 is down at that time.
+    let mut picked = BTreeSet::new();
+    for seed in 1..=4 {
+        let options =
+            format!("crash-while-down.toml --set fault.crash.broker=random --seed {seed}");
+        let got = replay(&lab, &options).code(0);
+        let (_, rest) = got
+            .out
+            .split_once("The fault \"crash\" picked broker ")
+            .unwrap();
+        picked.insert(rest[..1].to_owned());
+    }
+    assert_eq!(picked, ["2".to_owned(), "3".to_owned()].into());
+}
+
+#[test]
+fn a_random_broker_moves_no_other_draw() {
+    let lab = lab();
+    for kind in ["pause", "link-stall"] {
+        let fault =
+            format!(r#"kind = "{kind}", broker = "random", at = "1s", spread = "2s", for = "1s""#);
+        write_scenario(&lab, &format!("fault = [{{ name = \"f\", {fault} }}]"));
+
+        let command = "isrlab replay s.toml --duration 5s --strict --force";
+        let got = lab.run_line(&format!("{command} --out random")).code(0);
+        let (_, rest) = got.out.split_once("picked broker ").unwrap();
+        lab.run_line(&format!(
+            "{command} --out fixed --set fault.f.broker={}",
+            &rest[..1]
+        ))
+        .code(0);
+        for table in ["events.csv", "summary.csv"] {
+            assert_eq!(
+                lab.read(&format!("random/{table}")),
+                lab.read(&format!("fixed/{table}"))
+            );
+        }
+    }
+}
+
+#[test]
+fn a_random_broker_needs_a_running_one() {
+    let lab = lab();
+    let all_down =
+        r#"{ name = "all", kind = "crash", brokers = "all", at = "1s", restart.after = "2s" }"#;
+    for keys in [
+        r#"kind = "crash""#,
+        r#"kind = "link-stall", for = "1s""#,
+        r#"kind = "hold", message = "fetch", for = "1s""#,
+        r#"kind = "rolling-restart""#,
+    ] {
+        let fault = format!(r#"{{ name = "f", broker = "random", at = "2s", {keys} }}"#);
+        write_scenario(&lab, &format!("fault = [{all_down}, {fault}]"));
+        replay(&lab, "s.toml")
+            .code(3)
+            .out_has("no broker was running");
+    }
+}
+
+#[test]
+fn real_brokers_refuse_a_random_broker() {
+    let lab = lab();
+    write_scenario(
+        &lab,
+        r#"fault = [{ name = "f", kind = "crash", broker = "random", at = "2s" }]"#,
+    );
+    lab.run_line("isrlab reproduce s.toml --kafka 4.4.0")
+        .code(2)
+        .err_has("a random broker");
+}
+
+#[test]
+fn a_search_offers_all_fixes_only_if_they_remove_every_finding() {
+    let lab = lab();
+    lab.run_line("isrlab init").code(0);
+    let search = "isrlab fuzz mine.toml --seed 122 --seeds 1 --strict --no-shrink --no-files";
+    let offer = "try --set fixed=all";
+
+    lab.run_line(search)
+        .code(1)
+        .out_has("cleared-elr")
+        .out_has(offer);
+    lab.run_line(&format!("{search} --set fixed=all")).code(0);
+    lab.run_line(&format!("{search} --set fixed=KAFKA-8733"))
+        .out_has("try --set fixed=KAFKA-8733,all");
+    lab.run_line(&format!("{search} --set min.insync.replicas=1"))
+        .code(1)
+        .out_lacks(offer);
+}
+
+#[test]
+fn a_new_rate_keeps_the_kind_of_arrivals() {
+    let lab = lab();
+    let offered = |options: &str| {
+        let command = "isrlab replay cluster.toml --duration 2s --no-files --format json";
+        let results = lab.run_line(&format!("{command} {options}")).code(0).json();
+        results["cells"][0]["metrics"]["records_offered"]["mean"].clone()
+    };
+    let poisson = "--set producer.app.arrivals.kind=poisson";
+    let by_table = offered(&format!("{poisson} --set producer.app.arrivals.rate=100/s"));
+    assert_eq!(
+        offered(&format!("{poisson} --set producer.app.rate=100/s")),
+        by_table
+    );
+    assert_eq!(
+        offered(&format!("{poisson} --set producer.rate=100/s")),
+        by_table
+    );
+    assert_ne!(offered("--set producer.app.rate=100/s"), by_table);
+
+    let recorded = r#"--set 'producer.app.arrivals={kind="recorded",times=["1s"]}'"#;
+    replay(
+        &lab,
+        &format!("cluster.toml {recorded} --set producer.app.rate=5/s"),
+    )
+    .code(2)
+    .err_has("have no single rate");
+}
+
+#[test]
+fn a_setting_that_the_version_ignores_is_unused() {
+    let lab = lab();
+    let files = "two-brokers.toml --properties managed.properties";
+    replay(&lab, files)
+        .code(3)
+        .out_has("the setting unclean.leader.election.enable is not used")
+        .out_has("--profile kafka-3.6-zk");
+    replay(&lab, &format!("{files} --profile kafka-3.6-zk"))
+        .code(1)
+        .out_has("600");
+
+    for (options, code) in [
+        (
+            "--profile kafka-3.8 --set unclean.leader.election.enable=false",
+            0,
+        ),
+        (
+            "--profile kafka-3.8 --set topic.orders.unclean.leader.election.enable=true",
+            3,
+        ),
+        (
+            "--profile kafka-3.9 --set unclean.leader.election.enable=true",
+            0,
+        ),
+        (
+            "--profile kafka-2.0 --set producer.app.delivery.timeout.ms=40s",
+            3,
+        ),
+        (
+            "--profile kafka-2.1 --set producer.app.delivery.timeout.ms=40s",
+            0,
+        ),
+        (
+            "--profile kafka-0.10.0 --set replica.fetch.response.max.bytes=100",
+            3,
+        ),
+    ] {
+        replay(&lab, &format!("cluster.toml --duration 1s {options}")).code(code);
+    }
+    write_scenario(&lab, "settings.unclean.leader.election.enable = true\n");
+    replay(&lab, "s.toml --duration 1s --profile kafka-3.8")
+        .code(3)
+        .out_has("s.toml:7");
+}
+
+#[test]
+fn the_settings_that_a_producer_logs_are_read_in_any_layout() {
+    let lab = lab();
+    let block = lab.read("producer.txt");
+    let prefixed: String = block
+        .lines()
+        .map(|line| format!("app-1  | {line}\n"))
+        .collect();
+    lab.write("compose.log", prefixed);
+    let record = serde_json::json!({ "level": "INFO", "message": block });
+    lab.write("json.log", record.to_string());
+
+    for file in ["producer.txt", "values-only.txt", "compose.log", "json.log"] {
+        assert_eq!(
+            overrides(&lab, &format!("--properties {file}")),
+            ["producer.app.acks=1", "producer.app.linger.ms=20"],
+            "{file}"
+        );
+    }
+}
+
+#[test]
+fn no_default_in_a_real_log_is_unused() {
+    let lab = lab();
+    write_scenario(&lab, "consumer = [{ name = \"reader\" }]\n");
+    for (version, profiles) in [
+        ("4.4.0", ["kafka-4.4", "kafka-3.6"]),
+        ("2.8.2", ["kafka-2.8", "kafka-3.9-zk"]),
+    ] {
+        let files = ["broker", "producer", "consumer"];
+        let files = files.map(|owner| format!("--properties {owner}-{version}.log"));
+        for profile in profiles {
+            let options = format!(
+                "s.toml --duration 1s --profile {profile} {}",
+                files.join(" ")
+            );
+            replay(&lab, &options).code(0);
+        }
+    }
+
+    // The default of `metadata.recovery.strategy` was `none` until Kafka 4.0 added the second setting.
+    let old = "ProducerConfig values: \n\tacks = -1\n\tmetadata.recovery.strategy = none\n";
+    lab.write("3.9.log", old);
+    lab.write(
+        "4.0.log",
+        format!("{old}\tmetadata.recovery.rebootstrap.trigger.ms = 300000\n"),
+    );
+    replay(&lab, "s.toml --duration 1s --properties 3.9.log").code(0);
+    replay(&lab, "s.toml --duration 1s --properties 4.0.log").code(3);
+}
+
+#[test]
+fn a_note_names_the_value_that_a_default_replaces() {
+    let lab = lab();
+    let scenario = lab
+        .read("cluster.toml")
+        .replace("rate =", "acks = \"all\", rate =");
+    lab.write("s.toml", scenario);
+    replay(&lab, "s.toml --duration 1s --properties producer-2.8.2.log")
+        .code(0)
+        .err_has("Kafka's default producer.app.acks=1 replaces all from s.toml:6")
+        .err_has("client 2.8.2 is simulated");
+}
+
+#[test]
+fn a_dynamic_value_wins_over_a_logged_one() {
+    let lab = lab();
+    assert_eq!(
+        overrides(&lab, "--properties broker.txt"),
+        ["min.insync.replicas=3", "num.replica.fetchers=4"]
+    );
+
+    let (log, dynamic) = (
+        "--properties broker-4.4.0.log",
+        "--properties configs-4.4.0.txt",
+    );
+    assert!(overrides(&lab, log).contains(&"num.replica.fetchers=2".to_owned()));
+    for options in [format!("{log} {dynamic}"), format!("{dynamic} {log}")] {
+        let applied = overrides(&lab, &options);
+        for setting in ["min.insync.replicas=1", "num.replica.fetchers=3"] {
+            assert!(applied.contains(&setting.to_owned()), "{applied:?}");
+        }
+    }
+
+    // The simulated brokers share their settings, so broker 2 must have the value too.
+    lab.write(
+        "two.txt",
+        lab.read("configs-4.4.0.txt") + "Dynamic configs for broker 2 are:\n",
+    );
+    replay(&lab, "cluster.toml --duration 1s --properties two.txt")
+        .code(3)
+        .out_has("num.replica.fetchers is not used");
+}
+
+#[test]
+fn only_the_latest_block_of_a_broker_counts() {
+    let lab = lab();
+    let block = |class: &str, line: &str| {
+        format!("INFO {class} values: \n\tnode.id = 1\n\t{line}\n (k.{class})\n")
+    };
+    let blocks = [
+        block("KafkaConfig", "min.insync.replicas = 3"),
+        block("KafkaConfig", "min.insync.replicas = 2"),
+        block("ProducerConfig", "acks = 0"),
+    ];
+    lab.write("server.log", blocks.concat());
+    assert_eq!(
+        overrides(&lab, "--properties server.log"),
+        ["min.insync.replicas=2"]
+    );
+}
+
+#[test]
+fn a_sensitive_value_is_never_printed() {
+    let lab = lab();
+    let name = "follower.replication.throttled.rate";
+    lab.write(
+        "hidden.txt",
+        format!(
+            "  {name}=hunter2 sensitive=true synonyms={{DYNAMIC_BROKER_CONFIG:{name}=hunter2}}\n  \
+             ssl.key.password=hunter2 sensitive=true synonyms={{STATIC_BROKER_CONFIG:ssl.key.password=hunter2}}\n"
+        ),
+    );
+    let got = replay(
+        &lab,
+        "cluster.toml --duration 1s --properties hidden.txt --verbose",
+    )
+    .code(3)
+    .out_has("Kafka has hidden its value");
+    assert!(!got.shown().contains("hunter2"));
+}
+
+#[test]
+fn the_output_about_a_topic_is_refused() {
+    let lab = lab();
+    let setting = "  min.insync.replicas=2 sensitive=false synonyms={DYNAMIC_TOPIC_CONFIG:min.insync.replicas=2}";
+    for text in ["Dynamic configs for topic orders are:", setting] {
+        lab.write("topic.txt", text);
+        replay(&lab, "cluster.toml --properties topic.txt")
+            .code(2)
+            .err_has("looks like the settings of a topic");
+    }
+}
+
+#[test]
+fn the_settings_of_an_authorizer_are_known() {
+    replay(
+        &lab(),
+        "cluster.toml --duration 1s --properties authorizer.properties --verbose",
+    )
+    .code(0)
+    .err_has("not simulated: allow.everyone.if.no.acl.found");
+}
+
+#[test]
+fn logs_reads_state_lines_and_elections_from_the_elr() {
+    let lab = lab();
+    lab.run_line("isrlab logs follower.log --out out")
+        .code(0)
+        .out_has("1 ISR removal, 1 ISR addition and 1 leader change")
+        .out_has("09:00:03.200 4 5 1 orders-2");
+    lab.run_line("isrlab logs controller.log")
+        .code(0)
+        .out_has("2 partitions had no leader")
+        .out_has("08:12:45.300 none 4 (from the ELR) 2");
+
+    let restart = lab
+        .run_line("isrlab logs other-layout.log --format json")
+        .json();
+    assert_eq!(restart["brokers"][2]["change"], "started");
+}
+
+#[test]
+fn an_election_that_two_lines_report_is_counted_once() {
+    let lab = lab();
+    let change = "[2026-04-07 08:12:45,301] DEBUG [QuorumController id=9] Partition change for orders-0 with topic ID \
+                  q3JmW0c1TzeX7nVb5uKd2A: isr: [] -> [4], leader: -1 -> 4, leaderEpoch: 3 -> 4, partitionEpoch: 5 -> 6\n";
+    lab.write("both.log", lab.read("controller.log") + change);
+    lab.run_line("isrlab logs both.log")
+        .out_has("4 (from the ELR) 2 orders-0 and orders-1");
+}
+
+#[test]
+fn advice_quotes_the_client_version_as_it_was_written() {
+    let lab = lab();
+    let got = replay(
+        &lab,
+        "client-version.toml --set producer.app.client.version=2.8 --format json",
+    );
+    let results = got.code(1).json();
+    let explanation = &total(&results, "committed-is-kept")["check"]["explanation"];
+    assert_eq!(
+        explanation["holds_with"][0]["change"]["setting"]["from"]["text"],
+        "2.8"
+    );
+}
+
+#[test]
+fn validate_accepts_a_formula_that_an_option_will_add() {
+    lab()
+        .run_line("isrlab validate custom-formula.toml")
+        .code(0)
+        .err_has("needs a --rule");
+}
+
+#[test]
+fn a_key_with_a_wrong_start_gets_a_suggestion() {
+    let lab = lab();
+    for (given, meant) in [
+        ("prodcuer.app.acks=1", "producer.app.acks"),
+        ("app.acks=1", "producer.app.acks"),
+        ("arrivals.rate=5/s", "producer.app.arrivals.rate"),
+    ] {
+        replay(&lab, &format!("cluster.toml --set {given}"))
+            .code(2)
+            .err_has(&format!("did you mean \"{meant}\"?"));
+    }
+}

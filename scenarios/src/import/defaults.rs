@@ -1,0 +1,169 @@
+//! Finds the settings in a [dump](super::dump) that have Kafka's default.
+//!
+//! Nobody has written such a value, so it is never an unused setting. For example, every broker logs
+//! `default.replication.factor = 1`, whatever its topics have.
+//!
+//! The default is the one of the dump's own version, or of a simulated version.
+
+use isrlab_protocol::Profile;
+use isrlab_protocol::profile::{ClientProfile, KafkaVersion};
+use isrlab_protocol::share::ShareRules;
+use isrlab_protocol::timestamp::{TimestampPolicy, TimestampRules};
+
+use super::dump::Section;
+use super::java::Source;
+use super::versioned::{self, BY_VERSION};
+use super::{BROKER, cluster, is_default};
+use crate::file::{Settings, property_value};
+use crate::kafka::fixed_default;
+use crate::schema::{SchemaNode, literal_default};
+
+const ACKS: &str = "acks";
+const IDEMPOTENCE: &str = "enable.idempotence";
+const DELIVERY_TIMEOUT: &str = "delivery.timeout.ms";
+
+/// The defaults of `KafkaConfig` that the description of their key does not give as a number.
+const OTHER_BROKER_DEFAULTS: [(&str, i64); 10] = [
+    ("group.share.max.delivery.count.limit", 10),
+    ("group.share.max.partition.max.record.locks", 4_000),
+    ("group.share.max.record.lock.duration.ms", 60_000),
+    ("group.share.min.delivery.count.limit", 2),
+    ("group.share.min.partition.max.record.locks", 100),
+    ("group.share.min.record.lock.duration.ms", 15_000),
+    ("log.message.timestamp.before.max.ms", i64::MAX),
+    ("log.message.timestamp.difference.max.ms", i64::MAX),
+    ("log.retention.bytes", -1),
+    ("log.segment.bytes", 1 << 30),
+];
+
+/// Returns the default of each key of `[settings]` that has one. A key that the profile lacks has the default of
+/// the first version with that key.
+pub(crate) fn broker_defaults(profile: &Profile) -> Settings {
+    let mut defaults = Settings::default();
+    for (name, key) in SchemaNode::section("settings").keys() {
+        defaults.set(name, literal_default(key.text("description")));
+    }
+    for (name, value) in OTHER_BROKER_DEFAULTS {
+        defaults.set(name, value);
+    }
+
+    let timestamp_rules = profile.timestamp_rules.unwrap_or(TimestampRules::V0_10);
+    let after_max = TimestampPolicy::new(timestamp_rules).limits.after_max;
+    defaults.set("log.message.timestamp.after.max.ms", after_max.0);
+
+    let share_rules = profile.share.unwrap_or(ShareRules::Kafka40);
+    defaults.0.extend(Settings::of(&share_rules.settings()).0);
+    defaults.0.extend(Settings::of(&profile.defaults).0);
+    defaults
+}
+
+/// Returns the release that wrote a dump, as far as the dump shows it.
+pub(super) fn own_version(section: &Section) -> Option<KafkaVersion> {
+    let logged = section.dump.as_ref()?.release.as_ref();
+    // A vendor's release, such as 7.6.0-ccs, is no release of Kafka.
+    let logged = logged.map(|(text, _)| text.as_str());
+    let logged = logged.filter(|text| Profile::covering_name(text).is_some());
+
+    // Before Kafka 4.0, the default of this setting is the broker's own version.
+    let protocol = section.value(cluster::PROTOCOL).map(cluster::numbers_of);
+    KafkaVersion::from_name(logged.or(protocol)?)
+}
+
+/// Gives each entry of a dump the source [`Source::Default`] if it has that value. `owner` wrote the dump.
+pub(super) fn mark_defaults(section: &mut Section, owner: &str, simulated: &[Profile]) {
+    let version = own_version(section);
+    let tables = simulated_defaults(owner, version, simulated);
+
+    let mut sources = Vec::new();
+    for entry in &section.entries {
+        let (name, value) = (entry.name.as_str(), entry.value.as_str());
+        // Kafka logs `acks=all` as -1.
+        let value = if name == ACKS && value == "-1" {
+            "all"
+        } else {
+            value
+        };
+
+        let has_default = match fixed_default(owner, name) {
+            Some(BY_VERSION) => versioned::is_own_default(name, value, section, version),
+            Some(default) => is_default(default, value),
+            None if name == cluster::FACTOR => value == "1",
+            None if name == cluster::PROTOCOL => cluster::is_in_series(value, version),
+            None => tables.iter().any(|table| has_value(table, name, value)),
+        };
+        let is_unwritten = entry.source == Source::Dumped && has_default;
+        sources.push(if is_unwritten {
+            Source::Default
+        } else {
+            entry.source
+        });
+    }
+
+    for (entry, source) in section.entries.iter_mut().zip(sources) {
+        entry.source = source;
+    }
+}
+
+/// Returns the defaults of the simulated settings of an `owner`, in each version that can have written its dump.
+fn simulated_defaults(
+    owner: &str,
+    version: Option<KafkaVersion>,
+    simulated: &[Profile],
+) -> Vec<Settings> {
+    if owner == BROKER {
+        let own = version.map(|version| Profile::latest(Some(version), None));
+        let writers = match own {
+            Some(own) => vec![own],
+            // Only Kafka 4.0 and later have no setting that shows their version.
+            None => Profile::VERSIONS
+                .into_iter()
+                .filter(|profile| profile.version >= Some(KafkaVersion::new(4, 0)))
+                .collect(),
+        };
+        return simulated
+            .iter()
+            .chain(&writers)
+            .map(broker_defaults)
+            .collect();
+    }
+
+    // The version of a client does not follow from that of the brokers.
+    let own = version.and_then(|version| version.to_string().parse().ok());
+    let clients = own.map_or(ClientProfile::VERSIONS.to_vec(), |client| vec![client]);
+    let defaults_of = |client: &ClientProfile| match owner {
+        "producer" => Settings::of(&client.producer),
+        _ => Settings::of(&client.consumer),
+    };
+    clients.iter().map(defaults_of).collect()
+}
+
+/// Whether `value` is the one that a table of defaults has for this setting.
+pub(crate) fn has_value(defaults: &Settings, name: &str, value: &str) -> bool {
+    let default = defaults.0.get(name);
+    default.is_some_and(|default| property_value(name, default).eq_ignore_ascii_case(value))
+}
+
+/// Corrects the two defaults that a producer logs although its other settings overrule them.
+///
+/// With such values in its file, the producer would refuse to start. So they can only be defaults.
+/// Follows `ProducerConfig.idempotenceEnabled` in Kafka 3.0.0, and `KafkaProducer.configureDeliveryTimeout`.
+pub(super) fn correct_overruled_defaults(section: &mut Section) {
+    let number = |name| section.value(name)?.parse::<i64>().ok();
+    let forbids_idempotence = matches!(section.value(ACKS), Some("0" | "1"))
+        || number("retries") == Some(0)
+        || number("max.in.flight.requests.per.connection") > Some(5);
+    let linger_ms = number("linger.ms").unwrap_or(0);
+    let attempt_ms = linger_ms.saturating_add(number("request.timeout.ms").unwrap_or(0));
+    let is_timeout_too_short = number(DELIVERY_TIMEOUT).is_some_and(|ms| ms < attempt_ms);
+
+    for entry in &mut section.entries {
+        if entry.source != Source::Default {
+            continue;
+        }
+        if entry.name == IDEMPOTENCE && forbids_idempotence {
+            entry.value = false.to_string();
+        } else if entry.name == DELIVERY_TIMEOUT && is_timeout_too_short {
+            entry.value = attempt_ms.min(i32::MAX.into()).to_string();
+        }
+    }
+}
