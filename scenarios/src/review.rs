@@ -282,9 +282,10 @@ impl Scenario {
             });
             notes.extend(replacing.map(|layer| {
                 format!(
-                    "{}: Kafka's default {} replaces {} from {}",
+                    "{}: Kafka's default {} replaces {}={} ({})",
                     layer.place,
                     layer.text,
+                    path.key,
                     value.text,
                     value.place.unwrap_or_default()
                 )

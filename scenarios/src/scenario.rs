@@ -347,7 +347,8 @@ impl Scenario {
     }
 
     /// Overrides the settings of brokers and clients with those in files of Java properties or `KAFKA_*` variables,
-    /// in logs, or in the output of `kafka-configs --describe`. A profile ignores the settings that it lacks. [`Scenario::notes`] lists those that are not used.
+    /// in logs, or in the output of `kafka-configs --describe`. A profile ignores the settings that it lacks.
+    /// [`Scenario::notes`] lists those that are not used.
     ///
     /// # Errors
     /// If a file cannot be read, has another format, or has no setting that is used. Also if two files have different

@@ -259,7 +259,29 @@ fn the_settings_that_a_producer_logs_are_read_in_any_layout() {
     let record = serde_json::json!({ "level": "INFO", "message": block });
     lab.write("json.log", record.to_string());
 
-    for file in ["producer.txt", "values-only.txt", "compose.log", "json.log"] {
+    lab.write("syslog.log", block.replace("\n\t", "#012#011"));
+    lab.write("flat.log", block.replace('\n', " "));
+    lab.write("spaced.log", block.replace('\n', "\r\n\r\n"));
+    lab.write(
+        "mixed.log",
+        block.replace("\tlinger", "INFO another line\n\tlinger"),
+    );
+    lab.write(
+        "comment.txt",
+        "# from ProducerConfig values:\nacks=1\nlinger.ms=20\n",
+    );
+
+    for file in [
+        "producer.txt",
+        "values-only.txt",
+        "compose.log",
+        "json.log",
+        "syslog.log",
+        "flat.log",
+        "spaced.log",
+        "mixed.log",
+        "comment.txt",
+    ] {
         assert_eq!(
             overrides(&lab, &format!("--properties {file}")),
             ["producer.app.acks=1", "producer.app.linger.ms=20"],
@@ -307,7 +329,7 @@ fn a_note_names_the_value_that_a_default_replaces() {
     lab.write("s.toml", scenario);
     replay(&lab, "s.toml --duration 1s --properties producer-2.8.2.log")
         .code(0)
-        .err_has("Kafka's default producer.app.acks=1 replaces all from s.toml:6")
+        .err_has("Kafka's default producer.app.acks=1 replaces acks=all (s.toml:6)")
         .err_has("client 2.8.2 is simulated");
 }
 
@@ -324,7 +346,14 @@ fn a_dynamic_value_wins_over_a_logged_one() {
         "--properties configs-4.4.0.txt",
     );
     assert!(overrides(&lab, log).contains(&"num.replica.fetchers=2".to_owned()));
-    for options in [format!("{log} {dynamic}"), format!("{dynamic} {log}")] {
+    lab.write(
+        "both.txt",
+        lab.read("broker-4.4.0.log") + &lab.read("configs-4.4.0.txt"),
+    );
+    for options in [
+        format!("{dynamic} {log}"),
+        "--properties both.txt".to_owned(),
+    ] {
         let applied = overrides(&lab, &options);
         for setting in ["min.insync.replicas=1", "num.replica.fetchers=3"] {
             assert!(applied.contains(&setting.to_owned()), "{applied:?}");
@@ -360,6 +389,23 @@ fn only_the_latest_block_of_a_broker_counts() {
 }
 
 #[test]
+fn the_mixed_lines_of_two_brokers_are_told_apart() {
+    let lab = lab();
+    let lines = [
+        "a | INFO KafkaConfig values: ",
+        "b | INFO KafkaConfig values: ",
+        "a | \tmin.insync.replicas = 3",
+        "b | \tmin.insync.replicas = 2",
+        "a | \tnode.id = 1",
+        "b | \tnode.id = 2",
+    ];
+    lab.write("compose.log", lines.join("\n"));
+    replay(&lab, "cluster.toml --properties compose.log")
+        .code(2)
+        .err_has("is 2, and 3 in compose.log:3");
+}
+
+#[test]
 fn a_sensitive_value_is_never_printed() {
     let lab = lab();
     let name = "follower.replication.throttled.rate";
@@ -388,6 +434,24 @@ fn the_output_about_a_topic_is_refused() {
         replay(&lab, "cluster.toml --properties topic.txt")
             .code(2)
             .err_has("looks like the settings of a topic");
+    }
+}
+
+#[test]
+fn a_text_that_only_resembles_a_dump_loses_no_setting() {
+    let lab = lab();
+    for (text, code) in [
+        ("INFO KafkaConfig values: min.insync.replicas=3", 2),
+        ("Configs for brokers '1' are min.insync.replicas=3", 2),
+        (
+            "Dynamic configs for broker 1 are:\n  min.insync.replicas=3",
+            2,
+        ),
+        ("Dynamic configs for broker 1 are:\n", 0),
+        ("\tmin.insync.replica = 2\n\tnum.replica.fetchers = 2", 3),
+    ] {
+        lab.write("a.txt", text);
+        replay(&lab, "cluster.toml --duration 1s --properties a.txt").code(code);
     }
 }
 

@@ -77,7 +77,7 @@ fn files_that_are_no_logs_say_so() {
     lab.write("other.txt", "nothing\n");
     lab.run(&["logs", "other.txt"])
         .code(4)
-        .out_has("1 of 1 line concerns other things.");
+        .out_has("1 of 1 line concerns other things than replication.");
     lab.run(&["logs", "missing.log"])
         .code(3)
         .err_has("failed to read missing.log");

@@ -248,7 +248,7 @@ impl<'a> View<'a> {
                 "concern"
             };
             remarks.push(format!(
-                "{} of {} {verb} other things.",
+                "{} of {} {verb} other things than replication.",
                 count(input.lines_unrelated),
                 counted(input.lines, "line")
             ));

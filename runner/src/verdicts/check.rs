@@ -379,7 +379,10 @@ impl Check {
         self.can_depend_on_changes() && self.cause.is_none_or(|cause| cause == Cause::Unknown)
     }
 
-    /// Whether `--strict` demands a test of the check, and the run was none. One seed that meets a fault is enough.
+    /// Whether `--strict` demands a test of the check, and the run was none.
+    ///
+    /// Whether a record meets a fault is chance, so that lack does not count. A missing fault does count, because a
+    /// change that prevents the fault has not shown that it helps.
     pub(crate) fn lacks_test(&self) -> bool {
         self.lacks != Some(Lack::Records) && self.outcome(Strictness::Strict) == Outcome::Incomplete
     }

@@ -43,7 +43,7 @@ pub struct Fault {
     /// It is longer than `spread` and the fault together. Not with `after` or `hold`. Default:
     /// once.
     pub every: Option<NonZeroDuration>,
-    /// The fault does not happen at this time or later. Default: `duration`.
+    /// No occurrence is due at this time or later, although `spread` can delay one beyond it. Default: `duration`.
     pub until: Option<NonZeroDuration>,
     /// The affected broker: an id, `"leader of orders-0"`, a `"random"` one that is running, or the
     /// `"subject"` of the event in `after`.

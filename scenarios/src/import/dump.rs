@@ -17,17 +17,24 @@
 use itertools::Itertools;
 
 use super::java::{Entry, Source};
-use super::{BROKER, CLIENTS};
+use super::{BROKER, split_client};
+use crate::kafka::is_setting;
 
 /// The classes that log the settings of an owner. Other classes log blocks too, such as `AdminClientConfig`.
 const LOGGING_CLASSES: [(&str, &str); 3] = [
     ("KafkaConfig", BROKER),
-    ("ProducerConfig", CLIENTS[0]),
-    ("ConsumerConfig", CLIENTS[1]),
+    ("ProducerConfig", "producer"),
+    ("ConsumerConfig", "consumer"),
 ];
 
 /// The text between the name of the class and its settings.
 const BLOCK_MARK: &str = "Config values:";
+
+/// rsyslog replaces a tab by this text.
+const SYSLOG_TAB: &str = "#011";
+
+/// The most blocks whose lines can be mixed. It bounds the time for each line.
+const OPEN_BLOCKS_MAX: usize = 32;
 
 /// The settings that tell the nodes or clients of one log apart.
 const ID_NAMES: [&str; 3] = ["node.id", "broker.id", "client.id"];
@@ -50,32 +57,35 @@ pub(super) struct Dump {
     pub release: Option<(String, usize)>,
     /// The broker in a heading of `kafka-configs`.
     pub broker: Option<i32>,
+    /// Whether `kafka-configs` has printed it. Only then can it be empty, for a broker without dynamic settings.
+    pub is_described: bool,
+    /// Whether a broker's log also has the settings of clients, which are left out.
+    pub omits_clients: bool,
     /// The settings whose values Kafka has hidden. Their entries have no value.
     pub hidden: Vec<Entry>,
 }
 
-/// The output of `kafka-configs` is about something else than brokers.
-pub(super) enum OtherEntity {
-    Topic,
-    /// A user, a client, a group or a logger.
-    Other,
+/// The reason why the output of `kafka-configs` is refused.
+pub(super) enum Refusal {
+    AboutTopic,
+    /// It is about a user, a client, a group or a logger.
+    AboutOthers,
+    /// The line with this number has a setting in another form, as that of `kafka-configs --zookeeper`.
+    OtherForm(usize),
 }
 
 /// Returns the sections of a dump; none if the text is no dump.
 ///
 /// # Errors
-/// If the text is the output of `kafka-configs`, but not about brokers.
-pub(super) fn sections(text: &str) -> Result<Vec<Section>, OtherEntity> {
-    let described = described_sections(text)?;
-    if !described.is_empty() {
-        return Ok(described);
+/// If the text is the output of `kafka-configs`, but not about brokers or in an unknown form.
+pub(super) fn sections(text: &str) -> Result<Vec<Section>, Refusal> {
+    // One file can have a log and the output of a command.
+    let mut sections = logged_sections(text);
+    sections.extend(described_sections(text)?);
+    if sections.is_empty() {
+        sections.extend(pasted_values(text));
     }
-
-    let logged = logged_sections(text);
-    if !logged.is_empty() {
-        return Ok(logged);
-    }
-    Ok(pasted_values(text).into_iter().collect())
+    Ok(sections)
 }
 
 /// Whether a text is a dump, of any owner.
@@ -135,60 +145,117 @@ fn is_name(text: &str) -> bool {
     !text.is_empty() && text.chars().all(is_allowed)
 }
 
-/// Splits `name = value`. A log collector may have put a prefix before the name.
-fn logged_setting(line: &str) -> Option<(&str, &str)> {
-    // An editor may have removed the space before an empty value.
-    let (start, value) = match line.split_once(" = ") {
-        Some(parts) => parts,
-        None => (line.trim_end().strip_suffix(" =")?, ""),
-    };
-    let name = start.rsplit([' ', '\t']).next()?;
-    is_name(name).then(|| (name, value.trim()))
+/// A line such as `kafka-1 | \tacks = -1`.
+struct LoggedSetting<'a> {
+    /// The text before the name: the prefix of a log collector, and Kafka's tab.
+    prefix: &'a str,
+    name: &'a str,
+    value: &'a str,
 }
 
-/// Returns the lines of a log with their numbers. A record in JSON has a whole block in one line, so it is split.
+impl<'a> LoggedSetting<'a> {
+    fn parse(line: &'a str) -> Option<Self> {
+        // An editor may have removed the space before an empty value.
+        let (start, value) = match line.split_once(" = ") {
+            Some(parts) => parts,
+            None => (line.trim_end().strip_suffix(" =")?, ""),
+        };
+        let last_word = start.rsplit([' ', '\t']).next()?;
+        let name = last_word.trim_start_matches(SYSLOG_TAB);
+        is_name(name).then(|| LoggedSetting {
+            prefix: &start[..start.len() - name.len()],
+            name,
+            value: value.trim(),
+        })
+    }
+
+    /// Whether the name is indented. A paste may have turned Kafka's tab into spaces.
+    fn is_indented(&self) -> bool {
+        ["\t", "  ", SYSLOG_TAB]
+            .iter()
+            .any(|indent| self.prefix.ends_with(indent))
+    }
+}
+
+/// Returns the lines of a log with their numbers. JSON, syslog and some pastes have a whole block in one line, which
+/// is split.
 fn numbered_lines(text: &str) -> impl Iterator<Item = (usize, &str)> {
     (1..).zip(text.lines()).flat_map(|(number, line)| {
-        let parts = line.split("\\n\\t");
-        // The last setting is followed by the other fields of the record.
-        let parts = parts.map(|part| part.split("\\n").next().unwrap_or(part));
+        let (_, block) = line.split_once(BLOCK_MARK).unwrap_or_default();
+        let separators = ["\\n\\t", "#012#011", "\t"];
+        let separator = separators.into_iter().find(|mark| block.contains(mark));
+
+        // The last setting is followed by the name of the logger, or by the other fields of a JSON record.
+        let parts = line.split(separator.unwrap_or("\n")).map(move |part| {
+            let ends = ["\\n", "#012", " (org.apache.kafka.", " (kafka."];
+            let end = ends.iter().filter_map(|end| part.find(end)).min();
+            &part[..end.filter(|_| separator.is_some()).unwrap_or(part.len())]
+        });
         parts.map(move |part| (number, part))
     })
 }
 
-/// Returns the latest block of each broker in a log, or else the latest block of each client.
-fn logged_sections(text: &str) -> Vec<Section> {
-    let mut blocks: Vec<Section> = Vec::new();
-    let mut is_in_block = false;
+/// Returns each block of settings in a log, and the release that the log names last.
+fn logged_blocks(text: &str) -> (Vec<Section>, Option<(String, usize)>) {
+    // Each heading with its block. A class that isrlab does not simulate has none.
+    let mut blocks: Vec<(&str, Option<Section>)> = Vec::new();
+    let mut follows_block = false;
     let mut release = None;
 
     for (number, line) in numbered_lines(text) {
+        // A properties file can quote a heading in a comment.
+        if line.trim().is_empty() || line.trim_start().starts_with(['#', '!']) {
+            continue;
+        }
+
         if line.contains(BLOCK_MARK) {
             let owner = logging_owner(line);
-            is_in_block = owner.is_some();
-            blocks.extend(owner.map(|_| {
-                Section::of_dump(Dump {
-                    owner,
-                    ..Dump::default()
-                })
-            }));
-        } else if is_in_block
-            && let Some((name, value)) = logged_setting(line)
-            && let Some(block) = blocks.last_mut()
-        {
-            block.add_logged(name, value, number);
-        } else {
-            // Each block ends with an empty line, or with the name of its logger.
-            is_in_block = false;
+            let dump = Dump {
+                owner,
+                ..Dump::default()
+            };
+            blocks.push((line, owner.map(|_| Section::of_dump(dump))));
+            follows_block = true;
+            continue;
+        }
+
+        // A collector can put lines of other programs into a block.
+        let setting = LoggedSetting::parse(line);
+        let setting = setting.filter(|setting| follows_block || setting.is_indented());
+        follows_block = setting.is_some();
+        let Some(setting) = setting else {
             release = logged_release(line).map(|text| (text, number)).or(release);
+            continue;
+        };
+
+        // It can also mix the blocks of several brokers. Its prefix then says whose line this is.
+        let writer = setting.prefix.trim();
+        let recent = blocks.len().saturating_sub(OPEN_BLOCKS_MAX);
+        let open = &mut blocks[recent..];
+        let own = open
+            .iter()
+            .rposition(|(heading, _)| heading.starts_with(writer));
+        let index = own.unwrap_or(open.len().saturating_sub(1));
+        if let Some((_, Some(block))) = open.get_mut(index) {
+            block.add_logged(setting.name, setting.value, number);
         }
     }
+
+    let blocks = blocks.into_iter().filter_map(|(_, block)| block);
+    (blocks.collect(), release)
+}
+
+/// Returns the latest block of each broker in a log, or else the latest block of each client.
+fn logged_sections(text: &str) -> Vec<Section> {
+    let (mut blocks, release) = logged_blocks(text);
+    let block_count = blocks.len();
 
     // The clients in a broker's log are those of its plugins, such as a reporter of metrics.
     let owner = |block: &Section| block.dump.as_ref()?.owner;
     if blocks.iter().any(|block| owner(block) == Some(BROKER)) {
         blocks.retain(|block| owner(block) == Some(BROKER));
     }
+    let omits_clients = blocks.len() < block_count;
 
     // A broker logs its settings again after each dynamic change.
     let identity = |block: &Section| {
@@ -199,6 +266,7 @@ fn logged_sections(text: &str) -> Vec<Section> {
     latest.reverse();
     for dump in latest.iter_mut().filter_map(|block| block.dump.as_mut()) {
         dump.release.clone_from(&release);
+        dump.omits_clients = omits_clients;
     }
     latest
 }
@@ -228,25 +296,41 @@ fn pasted_values(text: &str) -> Option<Section> {
     let lines = (1..).zip(text.lines());
     let lines = lines.filter(|(_, line)| !line.trim().is_empty() && !is_logger(line));
 
-    let mut section = Section::of_dump(Dump::default());
-    let mut has_logged_form = false;
-    for (number, line) in lines {
-        let (name, value) = logged_setting(line)?;
-        if !line.trim_start().starts_with(name) {
-            return None;
-        }
-        has_logged_form |= line.starts_with('\t') || value == "null" || value.starts_with('[');
-        section.add_logged(name, value, number);
+    let parse = |(number, line)| Some((number, LoggedSetting::parse(line)?));
+    let settings: Vec<_> = lines.map(parse).collect::<Option<_>>()?;
+
+    // Kafka sorts the names, and gives them no prefix. It indents each, but a paste may have lost that.
+    let names = settings.iter().map(|(_, setting)| setting.name);
+    let has_prefix = |name: &str| split_client(name).is_some() && !is_setting(name);
+    let is_written_by_hand = !names.clone().is_sorted() || names.clone().any(has_prefix);
+    let has_dumped_value = settings
+        .iter()
+        .any(|(_, setting)| setting.value == "null" || setting.value.starts_with('['));
+    let has_tabs = settings.iter().all(|(_, setting)| setting.prefix == "\t");
+    let has_other_text = settings
+        .iter()
+        .any(|(_, setting)| !setting.prefix.trim().is_empty());
+    if settings.is_empty()
+        || has_other_text
+        || !(has_dumped_value || (has_tabs && !is_written_by_hand))
+    {
+        return None;
     }
-    has_logged_form.then_some(section)
+
+    let mut section = Section::of_dump(Dump::default());
+    for (number, setting) in settings {
+        section.add_logged(setting.name, setting.value, number);
+    }
+    Some(section)
 }
 
 /// Returns a section for each broker in the output of `kafka-configs --describe`, and one for the cluster's defaults.
-fn described_sections(text: &str) -> Result<Vec<Section>, OtherEntity> {
+fn described_sections(text: &str) -> Result<Vec<Section>, Refusal> {
     let section_of = |broker| {
         Section::of_dump(Dump {
             owner: Some(BROKER),
             broker,
+            is_described: true,
             ..Dump::default()
         })
     };
@@ -255,15 +339,24 @@ fn described_sections(text: &str) -> Result<Vec<Section>, OtherEntity> {
     for (number, line) in (1..).zip(text.lines()) {
         if let Some(entity) = described_entity(line) {
             sections.push(section_of(broker_in(entity)?));
+            if line.contains('=') {
+                return Err(Refusal::OtherForm(number));
+            }
         } else if let Some(setting) = DescribedSetting::parse(line) {
             if setting.synonyms.starts_with("DYNAMIC_TOPIC_CONFIG") {
-                return Err(OtherEntity::Topic);
+                return Err(Refusal::AboutTopic);
             }
             // The user may have pasted the settings without their heading.
             if sections.is_empty() {
                 sections.push(section_of(None));
             }
             setting.add_to(sections.last_mut().expect("there is a section"), number);
+        } else if !sections.is_empty()
+            && line
+                .split_once('=')
+                .is_some_and(|(name, _)| is_setting(name.trim_start()))
+        {
+            return Err(Refusal::OtherForm(number));
         }
     }
     Ok(sections)
@@ -283,12 +376,12 @@ fn described_entity(line: &str) -> Option<&str> {
 }
 
 /// Returns the id in an entity such as `broker 1`; `None` for the defaults of all brokers.
-fn broker_in(entity: &str) -> Result<Option<i32>, OtherEntity> {
+fn broker_in(entity: &str) -> Result<Option<i32>, Refusal> {
     let mut words = entity.split(' ');
     match words.next() {
         Some("broker" | "brokers") => Ok(words.next().and_then(|id| id.parse().ok())),
-        Some("topic" | "topics") => Err(OtherEntity::Topic),
-        _ => Err(OtherEntity::Other),
+        Some("topic" | "topics") => Err(Refusal::AboutTopic),
+        _ => Err(Refusal::AboutOthers),
     }
 }
 

@@ -1,7 +1,8 @@
 //! The settings of real brokers and clients (`--properties`).
 //!
 //! [`Properties::read`] parses the files, and sorts each setting into one of four groups: simulated, not simulated,
-//! not applicable, or unknown. A file has Java properties ([`java`]), or a [`dump`] that Kafka has printed. A simulated setting becomes overrides of the scenario ([`Properties::layers`]).
+//! not applicable, or unknown. A simulated setting becomes overrides of the scenario ([`Properties::layers`]).
+//! A file has Java properties ([`java`]), or a [`dump`] that Kafka has printed.
 //!
 //! - An *entry* is a name and its value, and its *place* is `FILE:LINE`.
 //! - An *owner* reads a setting: `broker`, `producer` or `consumer`. A file has the settings of one broker or application.
@@ -29,7 +30,7 @@ use std::path::{Path, PathBuf};
 pub(crate) use cluster::VERSION;
 pub(crate) use defaults::{broker_defaults, has_value};
 pub(crate) use dump::is_dump;
-use dump::{OtherEntity, Section};
+use dump::{Refusal, Section};
 use isrlab_protocol::Profile;
 use isrlab_protocol::controller::ControllerKind;
 use isrlab_protocol::profile::{ClientProfile, KafkaVersion};
@@ -90,6 +91,8 @@ pub(crate) const YAML_HELP: &str = "isrlab reads no YAML or JSON. Extract the se
     yq -o props 'select(.kind == \"Kafka\") | .spec.kafka.config' kafka.yaml > server.properties";
 
 const LOG_HELP: &str = "pass only the last block of the log that starts with `Config values:`";
+
+const DESCRIBE_HELP: &str = "pass the unchanged output of kafka-configs --bootstrap-server HOST --describe --entity-type brokers";
 
 const TOPIC_HELP: &str =
     "isrlab reads no files of topics; put a topic's settings into its [[topic]] in the scenario";
@@ -195,6 +198,8 @@ pub(crate) struct Properties {
     /// The settings that are in the file of a node that ignores them, each with the overrides that would give it to
     /// its owners. For example, a broker's file has a setting of controllers or topics.
     misplaced: Vec<(UnusedSetting, Vec<Layer>)>,
+    /// The release of the first broker whose dump shows one.
+    dumped_release: Option<KafkaVersion>,
     /// The release of the Java client that has logged the settings of each kind of client, and the place of that line.
     client_releases: BTreeMap<&'static str, (KafkaVersion, String)>,
     /// Warnings that hold under every profile.
@@ -394,7 +399,7 @@ impl Properties {
         };
         let suggested = match self.cluster.profile(Some(has_zookeeper)) {
             Some(profile) if profile.controller.has_zookeeper() == has_zookeeper => profile,
-            _ => Profile::latest(None, Some(controller)),
+            _ => Profile::latest(self.dumped_release, Some(controller)),
         };
 
         let reason = format!(
@@ -528,7 +533,14 @@ impl Properties {
         if is_topic_file(&section.entries) {
             return Err(topic_error(file));
         }
-        let owner = dump.owner.unwrap_or_else(|| readers(&section.entries)[0]);
+
+        // Without a heading, the user may have written these lines. So their names are checked as in a properties file.
+        let Some(owner) = dump.owner else {
+            let readers = readers(&section.entries);
+            defaults::mark_defaults(section, readers[0], profiles);
+            defaults::correct_overruled_defaults(section);
+            return self.add_entries(section, &readers, file, scenario);
+        };
 
         // Kafka prints only names that it knows. So a name that we lack is a vendor's, and no typo.
         let has_owner = owner == BROKER || !table_names(scenario, owner).is_empty();
@@ -560,9 +572,24 @@ impl Properties {
         defaults::correct_overruled_defaults(section);
         self.add_release(section, owner, file, scenario, profiles);
 
+        if dump.omits_clients {
+            let reading = format!("{file}: the settings of clients in a broker's log are left out");
+            self.readings.push(reading);
+        }
+        for Entry {
+            name, line, source, ..
+        } in &section.entries
+        {
+            if *source == Source::DynamicForBroker && is_settings_key(name) {
+                self.readings.push(format!(
+                    "{file}:{line}: {name} is set for one broker, but all simulated brokers get it"
+                ));
+            }
+        }
+
         // A broker without dynamic settings has an empty section. That is an answer too, so it counts as used.
         let used = self.add_entries(section, &[owner], file, scenario)?;
-        Ok(used + usize::from(section.entries.is_empty()))
+        Ok(used + usize::from(dump.is_described && section.entries.is_empty()))
     }
 
     /// Simulates the release of a client that has logged its settings. For a broker it only adds a note, because the
@@ -581,6 +608,7 @@ impl Properties {
 
         if owner == BROKER {
             let own = Profile::latest(Some(release), None);
+            self.dumped_release.get_or_insert(release);
             let has_zookeeper = section.value("zookeeper.connect").is_some();
             let series = |profile: &Profile| profile.version?.series();
             if profiles
@@ -599,9 +627,12 @@ impl Properties {
         let is_known_client = release.to_string().parse::<ClientProfile>().is_ok();
         let mut libraries = scenario.producers.iter().map(|table| table.client_library);
         let is_java = owner != "producer" || !libraries.contains(&Some(ClientLibrary::Librdkafka));
-        if is_known_client && is_java {
-            let logged = section.dump.iter().flat_map(|dump| &dump.release);
-            let place = logged.map(|(_, line)| format!("{file}:{line}")).join("");
+        let logged = section.dump.as_ref().and_then(|dump| dump.release.as_ref());
+        if let Some((_, line)) = logged
+            && is_known_client
+            && is_java
+        {
+            let place = format!("{file}:{line}");
             self.readings
                 .push(format!("{place}: client {release} is simulated"));
             self.client_releases.insert(owner, (release, place));
@@ -998,11 +1029,20 @@ fn read_sections(path: &Path) -> Result<Vec<Section>, LoadError> {
     let text = String::from_utf8_lossy(&bytes);
     let text = text.trim_start_matches('\u{FEFF}');
 
-    let sections = dump::sections(text).map_err(|entity| match entity {
-        OtherEntity::Topic => topic_error(&file),
-        OtherEntity::Other => {
-            let help = "run kafka-configs --describe --entity-type brokers".to_owned();
-            LoadError::in_file(&file, "describes no brokers", Some(help))
+    let sections = dump::sections(text).map_err(|refusal| match refusal {
+        Refusal::AboutTopic => topic_error(&file),
+        Refusal::AboutOthers => LoadError::in_file(
+            &file,
+            "describes no brokers",
+            Some(DESCRIBE_HELP.to_owned()),
+        ),
+        Refusal::OtherForm(line) => {
+            let message = "has a setting in a form that isrlab does not read";
+            LoadError::in_file(
+                &format!("{file}:{line}"),
+                message,
+                Some(DESCRIBE_HELP.to_owned()),
+            )
         }
     })?;
     if !sections.is_empty() {
