@@ -13,7 +13,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [searches, instructions, seeds, mutants, readers, yaml, recorder, brokers, python, browser, wasm, package]
+        part: [searches, instructions, seeds, mutants, readers, yaml, recorder, kafka-tests, brokers, python, browser, wasm, package]
     runs-on: ubuntu-latest
     timeout-minutes: 120
     steps:

@@ -355,7 +355,8 @@ impl Scenario {
     /// values, or if a value is wrong.
     pub fn with_properties(&self, files: &[PathBuf]) -> Result<Scenario, LoadError> {
         let mut properties = Properties::clone(&self.input.properties);
-        properties.read(files, self.file(), self.selected())?;
+        let check_kind = |path: &Path| FileKind::Settings.check(path);
+        properties.read(files, check_kind, self.file(), self.selected())?;
         properties.place_voters(self.file(), &self.blueprint.brokers);
         self.drop_idle_defaults(&mut properties)?;
 

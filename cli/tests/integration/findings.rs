@@ -6,7 +6,7 @@
 use itertools::Itertools;
 use serde_json::Value;
 
-use crate::common::root;
+use crate::common::{files, root};
 use crate::links::anchor;
 
 const LIST: &str = "docs/findings/fuzzing.md";
@@ -30,8 +30,8 @@ struct Bug {
 impl Bug {
     fn parse(row: &str) -> Bug {
         let cells: Vec<&str> = row.trim_matches('|').split('|').map(str::trim).collect();
-        let [link, effect, needs, _versions, known, evidence] = cells[..] else {
-            panic!("a row needs six cells: {row}");
+        let [link, effect, needs, _versions, _found_by, known, evidence] = cells[..] else {
+            panic!("a row needs seven cells: {row}");
         };
         let (name, target) = link.split_once("](").unwrap();
         Bug {
@@ -48,14 +48,19 @@ impl Bug {
         self.evidence.contains("command")
     }
 
-    /// Whether one command makes Kafka lose acknowledged records, without a lost disk.
+    /// Whether one command makes Kafka lose acknowledged records, without a failed disk.
     fn is_worst_loss(&self) -> bool {
-        self.has_command() && self.effect.starts_with("Loss:") && !self.needs.contains("lost disk")
+        self.has_command() && self.effect.starts_with("Loss:") && !self.needs.contains("disk")
     }
 
     /// Whether `RELEASING.md` asks to report this bug.
     fn is_to_report(&self) -> bool {
-        self.is_worst_loss() || self.effect.starts_with("Resignation:")
+        read("RELEASING.md").contains(&format!("[`{}`]", self.name))
+    }
+
+    /// Returns the kind of its effect, such as `Loss`.
+    fn harm(&self) -> &str {
+        self.effect.split_once(':').unwrap().0
     }
 
     fn stored_runs(&self) -> Vec<StoredRun> {
@@ -92,7 +97,8 @@ fn bugs() -> Vec<Bug> {
 /// A run on real brokers.
 struct StoredRun {
     command: String,
-    has_fix: bool,
+    /// `fix` or `control` for a run that should not show the bug; `None` for a run that should.
+    remedy: Option<&'static str>,
     has_violation: bool,
     log: Vec<String>,
     /// The words in which a page must give the result.
@@ -110,9 +116,11 @@ impl StoredRun {
             let rest = text.lines().find_map(|line| line.strip_prefix(prefix));
             rest.expect(path).to_owned()
         };
+        let has_fix = text.contains("Fixes.java");
+        let is_control = path.ends_with("-control.txt");
         StoredRun {
             command: line_after("$ "),
-            has_fix: text.contains("Fixes.java"),
+            remedy: has_fix.then_some("fix").or(is_control.then_some("control")),
             has_violation: !text.ends_with("exit code 0\n"),
             log: text.lines().map(str::to_owned).collect(),
             result: line_after("Result: "),
@@ -152,7 +160,7 @@ impl StoredRun {
 
         StoredRun {
             command,
-            has_fix: !fixes.is_empty(),
+            remedy: (!fixes.is_empty()).then_some("fix"),
             has_violation: violated != "none",
             log: [strings(&recording["log"]), faults].concat(),
             result,
@@ -247,7 +255,7 @@ fn each_page_quotes_only_stored_log_lines() {
 fn each_bug_with_a_command_has_one_run_that_shows_it() {
     for bug in bugs().into_iter().filter(Bug::has_command) {
         let runs = bug.stored_runs();
-        let released: Vec<&StoredRun> = runs.iter().filter(|run| !run.has_fix).collect();
+        let released: Vec<&StoredRun> = runs.iter().filter(|run| run.remedy.is_none()).collect();
         assert_eq!(released.len(), 1, "{}", bug.name);
         assert!(released[0].has_violation, "{}", bug.name);
         assert!(!released[0].log.is_empty(), "{}", bug.name);
@@ -255,10 +263,10 @@ fn each_bug_with_a_command_has_one_run_that_shows_it() {
 }
 
 #[test]
-fn each_bug_to_report_has_one_run_with_our_fix_and_without_a_violation() {
+fn each_bug_to_report_has_one_run_with_a_remedy_and_without_a_violation() {
     for bug in bugs().into_iter().filter(Bug::is_to_report) {
         let runs = bug.stored_runs();
-        let fixed: Vec<&StoredRun> = runs.iter().filter(|run| run.has_fix).collect();
+        let fixed: Vec<&StoredRun> = runs.iter().filter(|run| run.remedy.is_some()).collect();
         assert_eq!(fixed.len(), 1, "{}", bug.name);
         assert!(!fixed[0].has_violation, "{}", bug.name);
         assert!(!fixed[0].log.is_empty(), "{}", bug.name);
@@ -281,19 +289,22 @@ fn the_runs_of_the_stale_elr_index_show_the_fix_and_the_workaround() {
 #[test]
 fn the_list_names_the_evidence_that_exists() {
     for bug in bugs() {
-        let (fixed, released): (Vec<StoredRun>, Vec<StoredRun>) =
-            bug.stored_runs().into_iter().partition(|run| run.has_fix);
-        let has_command = bug.page.contains(" --kafka 4.4.0") || bug.page.contains("\njava -cp ");
+        let (fixed, released): (Vec<StoredRun>, Vec<StoredRun>) = bug
+            .stored_runs()
+            .into_iter()
+            .partition(|run| run.remedy.is_some());
+        let has_command =
+            bug.page.contains(" --kafka 4.4.0") || bug.page.contains("/findings/run ");
         let kinds = [
             ("by hand", !has_command),
             ("command", has_command),
             ("result", !released.is_empty()),
             ("log", released.iter().any(|run| !run.log.is_empty())),
-            ("fix", !fixed.is_empty()),
         ];
         let evidence = kinds
             .into_iter()
             .filter_map(|(kind, exists)| exists.then_some(kind))
+            .chain(fixed.iter().filter_map(|run| run.remedy))
             .join(", ");
         assert_eq!(bug.evidence, evidence, "{}", bug.name);
     }
@@ -322,14 +333,53 @@ fn the_numbers_of_bugs_are_those_of_the_list() {
         format!("a real run for each. Of the {repeatable}, {losses} lose records"),
         format!("{other_known} others were at least partly known"),
     ];
-    let mut in_releasing = vec![format!("These {losses} bugs lose acknowledged records")];
-    for bug in bugs.iter().filter(|bug| bug.is_to_report()) {
-        in_releasing.push(format!("[`{}`]", bug.name));
-    }
 
     assert_says(LIST, &in_list);
     assert_says("README.md", &in_readme);
-    assert_says("RELEASING.md", &in_releasing);
+}
+
+#[test]
+fn the_list_is_ordered_by_harm() {
+    let bugs = bugs();
+    let harms = bugs.iter().map(Bug::harm).dedup().join(", ");
+    let expected = "Loss, Resignation, Outage, Wrong replicas, Duplicates, Wrong order, Truncation";
+    assert_eq!(harms, expected);
+}
+
+#[test]
+fn the_worst_bugs_are_to_be_reported() {
+    for bug in bugs() {
+        let is_serious = bug.is_worst_loss() || bug.harm() == "Resignation";
+        assert!(bug.is_to_report() || !is_serious, "{}", bug.name);
+    }
+}
+
+#[test]
+fn each_report_of_a_loss_or_a_resignation_starts_with_its_result() {
+    for bug in bugs() {
+        if !["Loss", "Resignation"].contains(&bug.harm()) {
+            continue;
+        }
+        let start = bug.page.lines().take(8).join("\n");
+        for label in ["**Expected:**", "**Actual:**", "**How likely:**"] {
+            assert!(start.contains(label), "{} lacks {label}", bug.name);
+        }
+    }
+}
+
+#[test]
+fn each_junit_test_that_a_page_names_exists() {
+    let folder = root().join("kafka/tests");
+    let sources: String = files(&folder)
+        .iter()
+        .filter_map(|path| std::fs::read_to_string(path).ok())
+        .collect();
+    for bug in bugs() {
+        let spans = bug.page.split('`').skip(1).step_by(2);
+        for name in spans.filter(|span| span.starts_with("test")) {
+            assert!(sources.contains(name), "{}: {name}", bug.name);
+        }
+    }
 }
 
 #[test]

@@ -166,67 +166,60 @@ fn mirrors_timestamps_and_limited_cards_are_predicted() {
 
 #[test]
 #[ignore = "needs Java and Maven: .ci/full brokers"]
-fn the_jars_of_a_run_serve_as_a_folder_and_show_bugs_without_a_cluster() {
+fn the_jars_of_a_run_serve_as_a_folder() {
     let lab = Lab::new();
     assert_agrees(&lab, "share-locks.toml", "4.4.0", "share_");
-    std::fs::create_dir(lab.path("jars")).unwrap();
-    for line in lab.read("out/jars.sha256").lines() {
-        let jar = Path::new(line.split_once("  ").unwrap().1);
-        std::fs::copy(jar, lab.path("jars").join(jar.file_name().unwrap())).unwrap();
-    }
+    copy_jars(&lab, "jars");
     assert_agrees(&lab, "healthy.toml", "jars", "records_");
 
-    assert_programs_show_bugs(&lab);
-
     // A fix fits only the released class, which this patch replaces.
+    let fixes = format!("{VALIDATION}/java/Fixes.java");
+    let mut java = Command::new("java");
+    java.current_dir(lab.path(""));
+    java.args([
+        "-cp",
+        "jars/*",
+        &fixes,
+        "forgotten-proposal",
+        "forgotten-proposal",
+    ]);
+    Got::of(fixes, java.output().unwrap()).code(0);
     let patched = "jars --classpath forgotten-proposal --fixed stale-fetch-offset";
     let refused = reproduce(&lab, "healthy.toml", patched).code(2);
     refused.err_has("does not fit kafka.cluster.Partition");
 }
 
-/// Runs the programs of the findings on the folder `jars`. Leaves the classes of each fix in a folder of its name.
-fn assert_programs_show_bugs(lab: &Lab) {
-    let run = |program: &str, patch: &str, args: &[&str]| {
-        let mut command = Command::new(program);
-        command.current_dir(lab.path(""));
-        command.args(["-cp", &format!("{patch}:.:jars/*")]);
-        Got::of(args.join(" "), command.args(args).output().unwrap())
-    };
-    for name in [
-        "findings/ControllerBugs",
-        "findings/LeaderBugs",
-        "java/Fixes",
-    ] {
-        let source = format!("{VALIDATION}/{name}.java");
-        run("javac", ".", &["-d", ".", &source]).code(0);
-    }
-    let controller = "org.apache.kafka.controller.ControllerBugs";
-    for (class, bug) in [
-        ("LeaderBugs", "forgotten-proposal"),
-        ("LeaderBugs", "stale-fetch-offset"),
-        (controller, "removed-replica-elected"),
-        (controller, "reassigned-below-min-isr"),
-        (controller, "stuck-reassignment"),
-        (controller, "deleted-replica"),
-        (controller, "cleared-elr"),
-        (controller, "removed-last-leader"),
-        (controller, "stale-elr-index"),
-    ] {
-        run("java", ".", &[class, bug]).code(1).out_has("BUG: ");
-        let fix = match bug {
-            "cleared-elr" => continue,
-            "deleted-replica" => "stuck-reassignment",
-            _ => bug,
-        };
-        run("java", ".", &["Fixes", fix, fix]).code(0);
-        run("java", fix, &[class, bug]).code(0);
-    }
+/// These bugs need steps that no scenario has, so each has a program that starts its own cluster.
+#[test]
+#[ignore = "needs Java and Maven: .ci/full brokers"]
+fn programs_show_their_bugs_only_without_the_fix() {
+    let lab = Lab::new();
+    reproduce(&lab, "healthy.toml", "4.4.0 --set duration=5s");
+    copy_jars(&lab, "libs");
 
-    // This program starts real brokers with its own class path.
-    let cluster = format!("{VALIDATION}/findings/StaleElrIndex.java");
-    let released = run("java", ".", &[&cluster]).code(1);
-    released.out_has("existed in isrMembers, but not in the topics map");
-    run("java", "stale-elr-index", &[&cluster]).code(0);
+    let run = |args: &[&str]| {
+        let mut command = Command::new(format!("{VALIDATION}/findings/run"));
+        command.env("KAFKA", lab.path("")).args(args);
+        Got::of(args.join(" "), command.output().unwrap())
+    };
+    for (bug, remedy) in [
+        ("removed-directory", "removed-directory"),
+        ("disabled-elr", "--control"),
+        ("stale-directory-index", "stale-directory-index"),
+        ("stale-elr-index", "stale-elr-index"),
+    ] {
+        run(&[bug]).code(1);
+        run(&[bug, remedy]).code(0);
+    }
+}
+
+/// Copies the jars of the last run into a new `folder`.
+fn copy_jars(lab: &Lab, folder: &str) {
+    std::fs::create_dir(lab.path(folder)).unwrap();
+    for line in lab.read("out/jars.sha256").lines() {
+        let jar = Path::new(line.split_once("  ").unwrap().1);
+        std::fs::copy(jar, lab.path(folder).join(jar.file_name().unwrap())).unwrap();
+    }
 }
 
 /// Returns the real value of a row, which must agree with its prediction.

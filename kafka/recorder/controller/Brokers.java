@@ -58,10 +58,12 @@ class Brokers {
 
     void heartbeat(int broker, List<String> flaws) {
         Process process = process(broker);
-        var request = new BrokerHeartbeatRequestData().setBrokerId(broker)
-            .setBrokerEpoch(flaws.contains("old-epoch") ? process.formerEpoch : process.epoch)
-            .setCurrentMetadataOffset(flaws.contains("lagging") ? process.epoch - 1 : kafka.nextOffset - 1)
-            .setWantFence(flaws.contains("want-fence")).setWantShutDown(flaws.contains("want-shutdown"));
+        var request = new BrokerHeartbeatRequestData()
+                .setBrokerId(broker)
+                .setBrokerEpoch(flaws.contains("old-epoch") ? process.formerEpoch : process.epoch)
+                .setCurrentMetadataOffset(flaws.contains("lagging") ? process.epoch - 1 : kafka.nextOffset - 1)
+                .setWantFence(flaws.contains("want-fence"))
+                .setWantShutDown(flaws.contains("want-shutdown"));
 
         running.add(broker);
         if (flaws.contains("timed-out")) {
@@ -80,8 +82,12 @@ class Brokers {
 
     /** Moves the clock until the sessions of these brokers have expired. The controller has not noticed that yet. */
     void silence(List<Integer> silent) {
-        List<Integer> expiring = kafka.sessionOrder().stream().filter(silent::contains).filter(kafka::hasSession).toList();
-        // isrlab fences the broker with the oldest heartbeat first. Heartbeats in the order of Kafka's table make both orders the same.
+        List<Integer> expiring = kafka.sessionOrder().stream()
+                .filter(silent::contains)
+                .filter(kafka::hasSession)
+                .toList();
+        // isrlab fences the broker with the oldest heartbeat first. Heartbeats in the order of Kafka's table make both
+        // orders the same.
         if (expiring.size() > 1) {
             expiring.forEach(this::renew);
         }
@@ -101,7 +107,11 @@ class Brokers {
     private void renew(int broker) {
         if (isRegistered(broker)) {
             BrokerRegistration state = kafka.cluster.registration(broker);
-            heartbeat(broker, state.fenced() ? List.of("want-fence") : state.inControlledShutdown() ? List.of("want-shutdown") : List.of());
+            heartbeat(
+                    broker,
+                    state.fenced()
+                            ? List.of("want-fence")
+                            : state.inControlledShutdown() ? List.of("want-shutdown") : List.of());
         }
     }
 }

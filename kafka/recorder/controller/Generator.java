@@ -15,27 +15,27 @@ class Generator {
     private record Group(int percentOfScripts, String commands) {}
 
     private static final List<Group> GROUPS = List.of(
-        new Group(100, "up up up up up down down join join join join"),
-        new Group(70, "crash crash crash"),
-        new Group(60, "stop stop"),
-        new Group(70, "drop drop"),
-        new Group(60, "reassign reassign reassign"),
-        new Group(60, "reassign reassign cancel cancel"),
-        new Group(60, "min-isr min-isr"),
-        new Group(40, "hold-join hold-drop deliver deliver"),
-        new Group(30, "flawed-proposal flawed-proposal"),
-        new Group(30, "flawed-heartbeat flawed-heartbeat"),
-        new Group(25, "register-early register-again register-former"),
-        new Group(35, "down-together"),
-        new Group(10, "wait"),
-        new Group(35, "restart"),
-        new Group(35, "unclean"),
-        new Group(35, "elect"),
-        new Group(40, "balance elect-leaderless"),
-        new Group(35, "failover"),
-        new Group(25, "unregister"),
-        new Group(20, "create add"),
-        new Group(20, "delete"));
+            new Group(100, "up up up up up down down join join join join"),
+            new Group(70, "crash crash crash"),
+            new Group(60, "stop stop"),
+            new Group(70, "drop drop"),
+            new Group(60, "reassign reassign reassign"),
+            new Group(60, "reassign reassign cancel cancel"),
+            new Group(60, "min-isr min-isr"),
+            new Group(40, "hold-join hold-drop deliver deliver"),
+            new Group(30, "flawed-proposal flawed-proposal"),
+            new Group(30, "flawed-heartbeat flawed-heartbeat"),
+            new Group(25, "register-early register-again register-former"),
+            new Group(35, "down-together"),
+            new Group(10, "wait"),
+            new Group(35, "restart"),
+            new Group(35, "unclean"),
+            new Group(35, "elect"),
+            new Group(40, "balance elect-leaderless"),
+            new Group(35, "failover"),
+            new Group(25, "unregister"),
+            new Group(20, "create add"),
+            new Group(20, "delete"));
 
     private final Random random;
     private final Script script;
@@ -89,7 +89,8 @@ class Generator {
             case "down-together" -> run("down", brokers(random.nextInt(2, 4)));
             // After `down`, 4,499 ms reach the last moment of the other sessions.
             case "wait" -> run(kind, pick(List.of(1, 4499, 4499, 4500)));
-            case "crash", "restart", "register-early", "register-again", "register-former", "unregister" -> run(kind, broker());
+            case "crash", "restart", "register-early", "register-again", "register-former", "unregister" ->
+                run(kind, broker());
             case "flawed-heartbeat" -> run("up", broker(), flaws(Brokers.FLAWS));
             case "join", "drop", "hold-join", "hold-drop" -> propose(kind, partition, state, "");
             case "flawed-proposal" -> {
@@ -100,8 +101,10 @@ class Generator {
                 }
             }
             case "deliver" -> runIf(!script.held.isEmpty(), kind);
-            case "reassign" -> run(kind, partition, brokers(random.nextBoolean() ? replicationFactor : random.nextInt(1, 4)));
-            case "cancel" -> runIf(state.addingReplicas.length + state.removingReplicas.length > 0 || oneIn(8), kind, partition);
+            case "reassign" ->
+                run(kind, partition, brokers(random.nextBoolean() ? replicationFactor : random.nextInt(1, 4)));
+            case "cancel" ->
+                runIf(state.addingReplicas.length + state.removingReplicas.length > 0 || oneIn(8), kind, partition);
             case "elect" -> run(kind, partition, pick(List.of("preferred", "unclean")));
             case "min-isr" -> run(kind, scope, oneIn(8) ? "default" : random.nextInt(1, 4));
             case "unclean" -> run(kind, scope, pick(List.of("true", "true", "false", "default")));
@@ -131,8 +134,10 @@ class Generator {
     /** Adds or drops a follower. Most leaders would not propose one that is not active. */
     private void propose(String kind, String partition, PartitionRegistration state, String flaws) {
         List<Integer> followers = Replicas.toList(state.replicas).stream()
-            .filter(replica -> replica != state.leader && Replicas.contains(state.isr, replica) == kind.endsWith("drop"))
-            .filter(replica -> kafka.cluster.isActive(replica) || oneIn(9)).toList();
+                .filter(replica ->
+                        replica != state.leader && Replicas.contains(state.isr, replica) == kind.endsWith("drop"))
+                .filter(replica -> kafka.cluster.isActive(replica) || oneIn(9))
+                .toList();
         if (state.hasLeader() && !followers.isEmpty()) {
             run(kind, partition, pick(followers), flaws);
         }
@@ -156,7 +161,10 @@ class Generator {
     }
 
     private void run(Object... words) {
-        script.run(Arrays.stream(words).map(String::valueOf).collect(Collectors.joining(" ")).strip());
+        script.run(Arrays.stream(words)
+                .map(String::valueOf)
+                .collect(Collectors.joining(" "))
+                .strip());
     }
 
     private void runIf(boolean condition, Object... words) {

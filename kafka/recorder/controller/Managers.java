@@ -58,6 +58,7 @@ class Managers {
     private final Map<Uuid, String> topicNames = new HashMap<>();
     /** A label for each record of the current step. */
     final List<String> labels = new ArrayList<>();
+
     long nextOffset = 1;
     /** Stays true if a record cannot be replayed. A real controller then exits. */
     boolean isReplaying;
@@ -66,19 +67,44 @@ class Managers {
         this.hasElr = hasElr;
         var registry = new SnapshotRegistry(new LogContext());
         var quorum = new QuorumFeatures(NODE_ID, QuorumFeatures.defaultSupportedFeatureMap(false), List.of(NODE_ID));
-        features = new FeatureControlManager.Builder().setSnapshotRegistry(registry).setQuorumFeatures(quorum).build();
-        configs = new ConfigurationControlManager.Builder().setSnapshotRegistry(registry).setNodeId(NODE_ID)
-            .setFeatureControl(features).setKafkaConfigSchema(KafkaRaftServer.configSchema()).build();
-        cluster = new ClusterControlManager.Builder().setSnapshotRegistry(registry).setTime(clock).setClusterId(CLUSTER_ID)
-            .setSessionTimeoutNs(SESSION_MS * 1_000_000).setFeatureControlManager(features).setBrokerShutdownHandler(this::onRestart).build();
-        replication = new ReplicationControlManager.Builder().setSnapshotRegistry(registry)
-            .setFeatureControl(features).setClusterControl(cluster).setConfigurationControl(configs).build();
+        features = new FeatureControlManager.Builder()
+                .setSnapshotRegistry(registry)
+                .setQuorumFeatures(quorum)
+                .build();
+        configs = new ConfigurationControlManager.Builder()
+                .setSnapshotRegistry(registry)
+                .setNodeId(NODE_ID)
+                .setFeatureControl(features)
+                .setKafkaConfigSchema(KafkaRaftServer.configSchema())
+                .build();
+        cluster = new ClusterControlManager.Builder()
+                .setSnapshotRegistry(registry)
+                .setTime(clock)
+                .setClusterId(CLUSTER_ID)
+                .setSessionTimeoutNs(SESSION_MS * 1_000_000)
+                .setFeatureControlManager(features)
+                .setBrokerShutdownHandler(this::onRestart)
+                .build();
+        replication = new ReplicationControlManager.Builder()
+                .setSnapshotRegistry(registry)
+                .setFeatureControl(features)
+                .setClusterControl(cluster)
+                .setConfigurationControl(configs)
+                .build();
 
         // A new cluster starts with these records. They get no offsets, because isrlab does not have them.
-        features.replay(new FeatureLevelRecord().setName(MetadataVersion.FEATURE_NAME).setFeatureLevel(MetadataVersion.latestProduction().featureLevel()));
+        features.replay(new FeatureLevelRecord()
+                .setName(MetadataVersion.FEATURE_NAME)
+                .setFeatureLevel(MetadataVersion.latestProduction().featureLevel()));
         if (hasElr) {
-            features.replay(new FeatureLevelRecord().setName(EligibleLeaderReplicasVersion.FEATURE_NAME).setFeatureLevel((short) 1));
-            configs.replay(new ConfigRecord().setResourceType(ConfigResource.Type.BROKER.id()).setResourceName("").setName(MIN_ISR).setValue("1"));
+            features.replay(new FeatureLevelRecord()
+                    .setName(EligibleLeaderReplicasVersion.FEATURE_NAME)
+                    .setFeatureLevel((short) 1));
+            configs.replay(new ConfigRecord()
+                    .setResourceType(ConfigResource.Type.BROKER.id())
+                    .setResourceName("")
+                    .setName(MIN_ISR)
+                    .setValue("1"));
         }
         cluster.activate();
     }
@@ -115,8 +141,12 @@ class Managers {
         try {
             var table = BrokerHeartbeatTracker.class.getDeclaredField("contactTimes");
             table.setAccessible(true);
-            return ((Map<?, ?>) table.get(cluster.heartbeatManager().tracker())).keySet().stream().map(BrokerIdAndEpoch.class::cast)
-                .filter(session -> session.epoch() == epoch(session.id())).map(BrokerIdAndEpoch::id).toList();
+            return ((Map<?, ?>) table.get(cluster.heartbeatManager().tracker()))
+                    .keySet().stream()
+                            .map(BrokerIdAndEpoch.class::cast)
+                            .filter(session -> session.epoch() == epoch(session.id()))
+                            .map(BrokerIdAndEpoch::id)
+                            .toList();
         } catch (ReflectiveOperationException error) {
             throw new AssertionError(error);
         }
@@ -168,7 +198,8 @@ class Managers {
             return "unregister_broker " + record.brokerId();
         } else if (message instanceof BrokerRegistrationChangeRecord record) {
             cluster.replay(record);
-            return "broker_change " + record.brokerId() + (record.fenced() > 0 ? " fence" : record.fenced() < 0 ? " unfence" : " controlled_shutdown");
+            return "broker_change " + record.brokerId()
+                    + (record.fenced() > 0 ? " fence" : record.fenced() < 0 ? " unfence" : " controlled_shutdown");
         } else if (message instanceof ConfigRecord record) {
             configs.replay(record);
             return "config " + record.resourceName() + " " + record.name();

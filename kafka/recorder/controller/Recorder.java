@@ -11,7 +11,8 @@ import java.util.*;
  */
 class Recorder {
     private static final int RANDOM_SEQUENCES = 2000;
-    private static final ObjectMapper JSON = new ObjectMapper().setPropertyNamingStrategy(PropertyNamingStrategies.SNAKE_CASE);
+    private static final ObjectMapper JSON =
+            new ObjectMapper().setPropertyNamingStrategy(PropertyNamingStrategies.SNAKE_CASE);
 
     private static int done;
 
@@ -43,13 +44,29 @@ class Recorder {
     private static void recordInput(String release) throws IOException {
         var input = new BufferedReader(new InputStreamReader(System.in));
         for (String line = input.readLine(); line != null; line = input.readLine()) {
-            print(release, Script.of(line.startsWith("{") ? JSON.readTree(line).required("script").asText() : line));
+            print(
+                    release,
+                    Script.of(
+                            line.startsWith("{")
+                                    ? JSON.readTree(line).required("script").asText()
+                                    : line));
         }
     }
 
     private static void print(String release, Script script) throws IOException {
-        System.out.writeBytes(JSON.writeValueAsBytes(Steps.fields("script", script.toString(), "variant", "released", "metadata_version", release,
-            "elr", script.kafka.hasElr, "session_timeout_ms", Managers.SESSION_MS, "steps", script.steps.recorded)));
+        System.out.writeBytes(JSON.writeValueAsBytes(Steps.fields(
+                "script",
+                script.toString(),
+                "variant",
+                "released",
+                "metadata_version",
+                release,
+                "elr",
+                script.kafka.hasElr,
+                "session_timeout_ms",
+                Managers.SESSION_MS,
+                "steps",
+                script.steps.recorded)));
         System.out.println();
         done++;
         if (System.out.checkError()) {

@@ -15,18 +15,27 @@ class Script {
     static final int BROKERS = 4;
     static final String NO_ELR = "no-elr";
     /** Only `QuorumController` validates settings, so this also keeps invalid values from the managers. */
-    private static final Pattern COMMAND = Pattern.compile(String.join("|",
-            "no-elr|balance|elect-leaderless|failover|deliver", "wait \\d{1,6}", "down {ids}", "up {id}{flaws}",
-            "(stop|restart|crash|register-early|register-again|register-former|unregister) {id}",
-            "create {topic}( {ids})+", "add {topic} {ids}", "delete {topic}",
-            "min-isr (\\*|{topic}) ([1-9]|default)", "unclean (\\*|{topic}) (true|false|default)",
-            "reassign {partition} {ids}", "cancel {partition}", "elect {partition} (preferred|unclean)",
-            "(hold-)?(join|drop) {partition} {ids}{flaws}")
-        .replace("{partition}", "{topic}-\\d{1,3}")
-        .replace("{topic}", "[a-z]+")
-        .replace("{ids}", "{id}(,{id})*")
-        .replace("{id}", "[1-" + BROKERS + "]")
-        .replace("{flaws}", "( [a-z-]+)*"));
+    private static final Pattern COMMAND = Pattern.compile(String.join(
+                    "|",
+                    "no-elr|balance|elect-leaderless|failover|deliver",
+                    "wait \\d{1,6}",
+                    "down {ids}",
+                    "up {id}{flaws}",
+                    "(stop|restart|crash|register-early|register-again|register-former|unregister) {id}",
+                    "create {topic}( {ids})+",
+                    "add {topic} {ids}",
+                    "delete {topic}",
+                    "min-isr (\\*|{topic}) ([1-9]|default)",
+                    "unclean (\\*|{topic}) (true|false|default)",
+                    "reassign {partition} {ids}",
+                    "cancel {partition}",
+                    "elect {partition} (preferred|unclean)",
+                    "(hold-)?(join|drop) {partition} {ids}{flaws}")
+            .replace("{partition}", "{topic}-\\d{1,3}")
+            .replace("{topic}", "[a-z]+")
+            .replace("{ids}", "{id}(,{id})*")
+            .replace("{id}", "[1-" + BROKERS + "]")
+            .replace("{flaws}", "( [a-z-]+)*"));
 
     final Managers kafka;
     final Steps steps;
@@ -34,6 +43,7 @@ class Script {
     final List<String> commands = new ArrayList<>();
     /** The AlterPartition requests that the network holds, oldest first. */
     final Queue<Proposal> held = new ArrayDeque<>();
+
     private final Requests requests;
 
     Script(boolean hasElr) {
@@ -48,7 +58,10 @@ class Script {
     }
 
     static Script of(String text) {
-        List<String> commands = Arrays.stream(text.split(";")).map(String::strip).filter(command -> !command.isEmpty()).toList();
+        List<String> commands = Arrays.stream(text.split(";"))
+                .map(String::strip)
+                .filter(command -> !command.isEmpty())
+                .toList();
         var script = new Script(!commands.contains(NO_ELR));
         commands.forEach(script::run);
         return script;
@@ -61,7 +74,8 @@ class Script {
 
     void run(String command) {
         if (!COMMAND.matcher(command).matches()) {
-            throw new IllegalArgumentException("invalid command \"" + command + "\"; accepted are those in sim/tests/vectors/controller/README.md");
+            throw new IllegalArgumentException("invalid command \"" + command
+                    + "\"; accepted are those in sim/tests/vectors/controller/README.md");
         }
         commands.add(command);
         dispatch(List.of(command.split(" ")));
@@ -82,7 +96,9 @@ class Script {
                 brokers.silence(ids(words.get(1)));
                 requests.fenceStaleBrokers();
             }
-            case "create" -> requests.createTopic(words.get(1), words.stream().skip(2).map(Script::ids).toList());
+            case "create" ->
+                requests.createTopic(
+                        words.get(1), words.stream().skip(2).map(Script::ids).toList());
             case "add" -> requests.addPartition(words.get(1), ids(words.get(2)));
             case "delete" -> {
                 if (kafka.topicIds.containsKey(words.get(1))) {
@@ -108,7 +124,9 @@ class Script {
     private void configure(String scope, String key, String value) {
         boolean isDeletion = value.equals("default");
         // With the ELR, Kafka refuses to delete the cluster's minimum. isrlab has no such request.
-        boolean applies = scope.equals("*") ? !(isDeletion && kafka.hasElr && key.equals(Managers.MIN_ISR)) : kafka.topicIds.containsKey(scope);
+        boolean applies = scope.equals("*")
+                ? !(isDeletion && kafka.hasElr && key.equals(Managers.MIN_ISR))
+                : kafka.topicIds.containsKey(scope);
         if (applies) {
             requests.configure(scope.equals("*") ? "" : scope, key, isDeletion ? null : value);
         }
@@ -121,8 +139,15 @@ class Script {
         switch (words.get(0)) {
             case "reassign" -> requests.reassign(topic, number, ids(words.get(2)));
             case "cancel" -> requests.reassign(topic, number, null);
-            case "elect" -> requests.elect(topic, number, ElectionType.valueOf(words.get(2).toUpperCase(Locale.ROOT)));
-            default -> propose(words.get(0), topic, number, ids(words.get(2)), flaws(words.subList(3, words.size()), Proposal.FLAWS));
+            case "elect" ->
+                requests.elect(topic, number, ElectionType.valueOf(words.get(2).toUpperCase(Locale.ROOT)));
+            default ->
+                propose(
+                        words.get(0),
+                        topic,
+                        number,
+                        ids(words.get(2)),
+                        flaws(words.subList(3, words.size()), Proposal.FLAWS));
         }
     }
 
@@ -160,7 +185,8 @@ class Script {
 
     private static List<String> flaws(List<String> words, List<String> accepted) {
         if (!accepted.containsAll(words)) {
-            throw new IllegalArgumentException("invalid flaw in " + words + "; accepted are " + String.join(", ", accepted));
+            throw new IllegalArgumentException(
+                    "invalid flaw in " + words + "; accepted are " + String.join(", ", accepted));
         }
         return words;
     }

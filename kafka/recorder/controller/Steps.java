@@ -8,12 +8,28 @@ import org.apache.kafka.metadata.*;
 
 /** Records the steps of one sequence. A step is a request or a task, with its response, its records and the states that it changes. */
 class Steps {
-    record Partition(int leader, int leaderEpoch, int partitionEpoch, List<Integer> isr, List<Integer> elr, List<Integer> lastKnownElr,
-        LeaderRecoveryState recovery, List<Integer> replicas, List<Integer> adding, List<Integer> removing) {}
+    record Partition(
+            int leader,
+            int leaderEpoch,
+            int partitionEpoch,
+            List<Integer> isr,
+            List<Integer> elr,
+            List<Integer> lastKnownElr,
+            LeaderRecoveryState recovery,
+            List<Integer> replicas,
+            List<Integer> adding,
+            List<Integer> removing) {}
 
     /** The fields with `hb`, and both offsets, are those of `BrokerHeartbeatManager`. */
-    record Broker(long epoch, long incarnation, boolean fenced, boolean inControlledShutdown,
-        boolean hbFenced, boolean hbShuttingDown, long metadataOffset, long shutdownOffset) {}
+    record Broker(
+            long epoch,
+            long incarnation,
+            boolean fenced,
+            boolean inControlledShutdown,
+            boolean hbFenced,
+            boolean hbShuttingDown,
+            long metadataOffset,
+            long shutdownOffset) {}
 
     /** An unexpected exception, with Kafka's methods on its stack. */
     record Fault(String effect, String message, List<String> methods) {}
@@ -21,6 +37,7 @@ class Steps {
     final List<Map<String, Object>> recorded = new ArrayList<>();
     /** One entry for each response and each notable change. The recorder prints their counts. */
     final List<String> reached = new ArrayList<>();
+
     private final Managers kafka;
     private Map<String, Partition> partitions = Map.of();
     private Map<String, Broker> brokers = Map.of();
@@ -57,7 +74,8 @@ class Steps {
                 noteFault("exits", thrown);
             } else if (op.startsWith("maybe_")) {
                 noteFault("task fails", thrown); // `PeriodicTaskControlManager` keeps the controller active.
-            } else if (EventHandlerExceptionInfo.fromInternal(thrown, OptionalInt::empty).causesFailover()) {
+            } else if (EventHandlerExceptionInfo.fromInternal(thrown, OptionalInt::empty)
+                    .causesFailover()) {
                 noteFault("resigns", thrown);
                 resigns = true;
             }
@@ -89,8 +107,10 @@ class Steps {
 
     void noteFault(String effect, RuntimeException thrown) {
         List<String> methods = Arrays.stream(thrown.getStackTrace())
-            .takeWhile(frame -> !frame.getClassName().equals(Requests.class.getName()))
-            .filter(frame -> frame.getClassName().startsWith("org.apache.kafka")).map(StackTraceElement::getMethodName).toList();
+                .takeWhile(frame -> !frame.getClassName().equals(Requests.class.getName()))
+                .filter(frame -> frame.getClassName().startsWith("org.apache.kafka"))
+                .map(StackTraceElement::getMethodName)
+                .toList();
         step.put("exception", new Fault(effect, thrown.toString(), methods));
         reached.add("exception: " + effect);
     }
@@ -146,8 +166,14 @@ class Steps {
 
     private void count(Partition before, Partition after) {
         if (after.leader != before.leader) {
-            reached.add(after.leader < 0 ? "leader: none" : before.isr.contains(after.leader) ? "leader: from the ISR"
-                : before.elr.contains(after.leader) ? "leader: from the ELR" : "leader: from neither");
+            reached.add(
+                    after.leader < 0
+                            ? "leader: none"
+                            : before.isr.contains(after.leader)
+                                    ? "leader: from the ISR"
+                                    : before.elr.contains(after.leader)
+                                            ? "leader: from the ELR"
+                                            : "leader: from neither");
         }
         if (after.replicas.size() < before.replicas.size()) {
             reached.add("reassignment: ended");
@@ -159,9 +185,19 @@ class Steps {
         for (String topic : kafka.topicIds.keySet()) {
             for (int number = kafka.partitionCount(topic) - 1; number >= 0; number--) {
                 PartitionRegistration state = kafka.partition(topic, number);
-                all.put(topic + "-" + number, new Partition(state.leader, state.leaderEpoch, state.partitionEpoch,
-                    Replicas.toList(state.isr), Replicas.toList(state.elr), Replicas.toList(state.lastKnownElr), state.leaderRecoveryState,
-                    Replicas.toList(state.replicas), Replicas.toList(state.addingReplicas), Replicas.toList(state.removingReplicas)));
+                all.put(
+                        topic + "-" + number,
+                        new Partition(
+                                state.leader,
+                                state.leaderEpoch,
+                                state.partitionEpoch,
+                                Replicas.toList(state.isr),
+                                Replicas.toList(state.elr),
+                                Replicas.toList(state.lastKnownElr),
+                                state.leaderRecoveryState,
+                                Replicas.toList(state.replicas),
+                                Replicas.toList(state.addingReplicas),
+                                Replicas.toList(state.removingReplicas)));
             }
         }
         return all;
@@ -173,9 +209,17 @@ class Steps {
         for (var state : heartbeats.brokers()) {
             BrokerRegistration broker = kafka.cluster.registration(state.id());
             if (broker != null) {
-                all.put(String.valueOf(broker.id()), new Broker(broker.epoch(), broker.incarnationId().getLeastSignificantBits(),
-                    broker.fenced(), broker.inControlledShutdown(), state.fenced(), state.shuttingDown(), state.metadataOffset(),
-                    heartbeats.controlledShutdownOffset(broker.id()).orElse(-1)));
+                all.put(
+                        String.valueOf(broker.id()),
+                        new Broker(
+                                broker.epoch(),
+                                broker.incarnationId().getLeastSignificantBits(),
+                                broker.fenced(),
+                                broker.inControlledShutdown(),
+                                state.fenced(),
+                                state.shuttingDown(),
+                                state.metadataOffset(),
+                                heartbeats.controlledShutdownOffset(broker.id()).orElse(-1)));
             }
         }
         return all;

@@ -47,7 +47,12 @@ abstract class Broker {
 
     /** Returns a clock that shows {@link #nowMs}. Its interface differs between releases. */
     <T> T clock(Class<T> type) {
-        return Mockito.mock(type, Mockito.withSettings().stubOnly().defaultAnswer(call ->
-            call.getMethod().getName().equals("milliseconds") ? nowMs : Mockito.RETURNS_DEFAULTS.answer(call)));
+        return Mockito.mock(
+                type,
+                Mockito.withSettings()
+                        .stubOnly()
+                        .defaultAnswer(call -> call.getMethod().getName().equals("milliseconds")
+                                ? nowMs
+                                : Mockito.RETURNS_DEFAULTS.answer(call)));
     }
 }

@@ -26,11 +26,21 @@ abstract class Broker010 extends Broker {
     @Override
     void create(String topic, File folder, int id, long lagMs) {
         ZkUtils zooKeeper = stub(ZkUtils.class);
-        when(zooKeeper.conditionalUpdatePersistentPath(any(), any(), anyInt(), any())).thenReturn(new Tuple2<>(true, 0));
+        when(zooKeeper.conditionalUpdatePersistentPath(any(), any(), anyInt(), any()))
+                .thenReturn(new Tuple2<>(true, 0));
         manager = managers.computeIfAbsent(
-            Map.of("broker.id", id, "replica.lag.time.max.ms", lagMs, "replica.fetch.wait.max.ms", 0,
-                "log.dirs", folder.getParent(), "zookeeper.connect", ""),
-            settings -> newManager(new KafkaConfig(settings, false), zooKeeper));
+                Map.of(
+                        "broker.id",
+                        id,
+                        "replica.lag.time.max.ms",
+                        lagMs,
+                        "replica.fetch.wait.max.ms",
+                        0,
+                        "log.dirs",
+                        folder.getParent(),
+                        "zookeeper.connect",
+                        ""),
+                settings -> newManager(new KafkaConfig(settings, false), zooKeeper));
         local = newLocalReplica(topic, folder, id, new LogConfig(Map.of()));
         partition = local.partition();
         partition.addReplicaIfNotExists(local);

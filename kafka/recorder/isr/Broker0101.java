@@ -19,7 +19,8 @@ class Broker0101 extends Broker010 {
 
     @Override
     ReplicaManager newManager(KafkaConfig config, ZkUtils zooKeeper) {
-        return new ReplicaManager(config, new Metrics(), time, time, zooKeeper, null, null, new AtomicBoolean(), null, Option.empty());
+        return new ReplicaManager(
+                config, new Metrics(), time, time, zooKeeper, null, null, new AtomicBoolean(), null, Option.empty());
     }
 
     @Override
@@ -40,7 +41,8 @@ class Broker0101 extends Broker010 {
 
     @Override
     void fetch(int follower, long offset) {
-        var request = new Tuple2<>(new TopicAndPartition(partition.topic(), 0), new PartitionFetchInfo(offset, FETCH_BYTES));
+        var request =
+                new Tuple2<>(new TopicAndPartition(partition.topic(), 0), new PartitionFetchInfo(offset, FETCH_BYTES));
         manager.fetchMessages(0, follower, 0, FETCH_BYTES, false, seq(request), stub(ReplicaQuota.class), mock());
     }
 

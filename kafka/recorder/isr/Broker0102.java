@@ -21,7 +21,8 @@ class Broker0102 extends Broker010 {
 
     @Override
     ReplicaManager newManager(KafkaConfig config, ZkUtils zooKeeper) {
-        return new ReplicaManager(config, new Metrics(), time, zooKeeper, null, null, new AtomicBoolean(), null, Option.empty());
+        return new ReplicaManager(
+                config, new Metrics(), time, zooKeeper, null, null, new AtomicBoolean(), null, Option.empty());
     }
 
     @Override
@@ -49,8 +50,11 @@ class Broker0102 extends Broker010 {
     @Override
     Follower follower(int replica) throws ReflectiveOperationException {
         Replica state = partition.getReplica(replica).get();
-        return new Follower(state.logEndOffset().messageOffset(), state.lastCaughtUpTimeMs(),
-            privateField(state, "lastFetchTimeMs"), privateField(state, "lastFetchLeaderLogEndOffset"));
+        return new Follower(
+                state.logEndOffset().messageOffset(),
+                state.lastCaughtUpTimeMs(),
+                privateField(state, "lastFetchTimeMs"),
+                privateField(state, "lastFetchLeaderLogEndOffset"));
     }
 
     private static long privateField(Replica replica, String name) throws ReflectiveOperationException {

@@ -21,14 +21,15 @@ class Generator {
     }
 
     ObjectNode sequence(String name, String profile) {
-        ObjectNode sequence = Recorder.JSON.createObjectNode()
-            .put("name", name)
-            .put("version", profile)
-            .put("replica_lag_time_max_ms", LAG_MS)
-            .put("leader", leader)
-            .put("start_time_ms", 1_000_000)
-            .put("initial_leo", leo)
-            .put("initial_hw", random.nextInt(leo + 1));
+        ObjectNode sequence = Recorder.JSON
+                .createObjectNode()
+                .put("name", name)
+                .put("version", profile)
+                .put("replica_lag_time_max_ms", LAG_MS)
+                .put("leader", leader)
+                .put("start_time_ms", 1_000_000)
+                .put("initial_leo", leo)
+                .put("initial_hw", random.nextInt(leo + 1));
         replicas.forEach(sequence.putArray("replicas")::add);
         becomeLeader();
         sequence.set("initial_isr", ops.get(0).get("isr"));

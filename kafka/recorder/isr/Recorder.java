@@ -10,8 +10,8 @@ import java.util.*;
  */
 class Recorder {
     static final ObjectMapper JSON = new ObjectMapper()
-        .setPropertyNamingStrategy(PropertyNamingStrategies.SNAKE_CASE)
-        .setDefaultPropertyInclusion(JsonInclude.Include.NON_NULL);
+            .setPropertyNamingStrategy(PropertyNamingStrategies.SNAKE_CASE)
+            .setDefaultPropertyInclusion(JsonInclude.Include.NON_NULL);
     private static final int RANDOM_SEQUENCES = 300;
 
     private final Broker broker;
@@ -26,7 +26,8 @@ class Recorder {
     }
 
     public static void main(String[] args) throws Exception {
-        var recorder = new Recorder((Broker) Class.forName(args[0]).getDeclaredConstructor().newInstance());
+        var recorder = new Recorder(
+                (Broker) Class.forName(args[0]).getDeclaredConstructor().newInstance());
         // Kafka 0.10 starts threads that would keep the process alive, so both paths call exit.
         try {
             if (args.length > 2) {
@@ -35,7 +36,8 @@ class Recorder {
                     recorder.record(new Generator(random).sequence("seed-" + args[2] + "-" + i, args[1]));
                 }
             } else {
-                MappingIterator<ObjectNode> input = JSON.readerFor(ObjectNode.class).readValues(System.in);
+                MappingIterator<ObjectNode> input =
+                        JSON.readerFor(ObjectNode.class).readValues(System.in);
                 while (input.hasNextValue()) {
                     recorder.record(input.nextValue().put("version", args[1]));
                 }
@@ -44,8 +46,14 @@ class Recorder {
             System.err.printf("error: sequence %d: %s%n", recorder.sequences + 1, error);
             System.exit(2);
         }
-        System.err.printf("%s: %d sequences, %d operations, %d shrinks, %d expansions, %d high watermark advances%n",
-            args[1], recorder.sequences, recorder.operations, recorder.shrinks, recorder.expansions, recorder.hwMoves);
+        System.err.printf(
+                "%s: %d sequences, %d operations, %d shrinks, %d expansions, %d high watermark advances%n",
+                args[1],
+                recorder.sequences,
+                recorder.operations,
+                recorder.shrinks,
+                recorder.expansions,
+                recorder.hwMoves);
         System.exit(0);
     }
 
@@ -63,8 +71,13 @@ class Recorder {
             apply(name, op);
             op.set("expect", state());
             if (oldIsr != null && !isr().equals(oldIsr)) {
-                changes.addObject().put("now_ms", broker.nowMs).put("t_ms", broker.nowMs - startMs)
-                    .put("op_index", index).put("op", name).putPOJO("old", oldIsr).putPOJO("new", isr());
+                changes.addObject()
+                        .put("now_ms", broker.nowMs)
+                        .put("t_ms", broker.nowMs - startMs)
+                        .put("op_index", index)
+                        .put("op", name)
+                        .putPOJO("old", oldIsr)
+                        .putPOJO("new", isr());
                 shrinks += name.equals("isr_expiration") ? 1 : 0;
                 expansions += name.equals("fetch") ? 1 : 0;
             }
@@ -103,7 +116,8 @@ class Recorder {
             case "follower_append" -> replicate(number(op, "n"), number(op, "hw"));
             case "fetch" -> broker.fetch((int) number(op, "follower"), number(op, "offset"));
             case "isr_expiration" -> broker.checkIsr();
-            default -> throw new IllegalArgumentException("unknown op \"" + name + "\"; see sim/tests/vectors/isr/README.md");
+            default ->
+                throw new IllegalArgumentException("unknown op \"" + name + "\"; see sim/tests/vectors/isr/README.md");
         }
     }
 
@@ -120,7 +134,10 @@ class Recorder {
 
     private ObjectNode state() throws Exception {
         ObjectNode state = JSON.createObjectNode()
-            .put("now_ms", broker.nowMs).put("leo", broker.leo()).put("hw", broker.hw()).putPOJO("isr", isr());
+                .put("now_ms", broker.nowMs)
+                .put("leo", broker.leo())
+                .put("hw", broker.hw())
+                .putPOJO("isr", isr());
         ObjectNode followers = state.putObject("followers");
         for (int replica : others) {
             followers.putPOJO(String.valueOf(replica), broker.follower(replica));

@@ -9,7 +9,8 @@ import org.mockito.Mockito;
 class Clock implements Timer {
     private record Entry(long deadlineMs, long number, TimerTask task) {}
 
-    private final Queue<Entry> tasks = new PriorityQueue<>(Comparator.comparingLong(Entry::deadlineMs).thenComparingLong(Entry::number));
+    private final Queue<Entry> tasks =
+            new PriorityQueue<>(Comparator.comparingLong(Entry::deadlineMs).thenComparingLong(Entry::number));
     private long added;
     private long nowMs;
 

@@ -25,43 +25,63 @@ class Coordinator {
     Coordinator(int stateEpoch, long startOffset, List<PersisterStateBatch> batches) {
         var config = new ShareCoordinatorConfig(new AbstractConfig(ShareCoordinatorConfig.CONFIG_DEF, Map.of(), false));
         shard = new ShareCoordinatorShard.Builder(config)
-            .withSnapshotRegistry(new SnapshotRegistry(new LogContext()))
-            .withCoordinatorMetrics(mock(ShareCoordinatorMetrics.class, RETURNS_MOCKS))
-            .withTopicPartition(new TopicPartition("__share_group_state", 0))
-            .withTime(mock(Time.class))
-            .build();
+                .withSnapshotRegistry(new SnapshotRegistry(new LogContext()))
+                .withCoordinatorMetrics(mock(ShareCoordinatorMetrics.class, RETURNS_MOCKS))
+                .withTopicPartition(new TopicPartition("__share_group_state", 0))
+                .withTime(mock(Time.class))
+                .build();
         var topic = mock(CoordinatorMetadataImage.TopicMetadata.class);
         when(topic.partitionCount()).thenReturn(1);
         var image = mock(CoordinatorMetadataImage.class);
         when(image.topicMetadata(TOPIC)).thenReturn(Optional.of(topic));
         shard.onLoaded(image);
         var snapshot = new ShareGroupOffset.Builder()
-            .setStateEpoch(stateEpoch).setStartOffset(startOffset).setDeliveryCompleteCount(-1).setStateBatches(batches).build();
+                .setStateEpoch(stateEpoch)
+                .setStartOffset(startOffset)
+                .setDeliveryCompleteCount(-1)
+                .setStateBatches(batches)
+                .build();
         replay(ShareCoordinatorRecordHelpers.newShareSnapshotRecord(GROUP, TOPIC, 0, snapshot));
     }
 
     ReadShareGroupStateResponseData read(int leaderEpoch) {
         var partition = new ReadShareGroupStateRequestData.PartitionData().setLeaderEpoch(leaderEpoch);
-        var topic = new ReadShareGroupStateRequestData.ReadStateData().setTopicId(TOPIC).setPartitions(List.of(partition));
-        return commit(shard.readStateAndMaybeUpdateLeaderEpoch(new ReadShareGroupStateRequestData().setGroupId(GROUP).setTopics(List.of(topic))));
+        var topic = new ReadShareGroupStateRequestData.ReadStateData()
+                .setTopicId(TOPIC)
+                .setPartitions(List.of(partition));
+        return commit(shard.readStateAndMaybeUpdateLeaderEpoch(
+                new ReadShareGroupStateRequestData().setGroupId(GROUP).setTopics(List.of(topic))));
     }
 
     WriteShareGroupStateResponseData write(PartitionStateBatchData write) {
         var batches = write.stateBatches().stream().map(batch -> new WriteShareGroupStateRequestData.StateBatch()
-            .setFirstOffset(batch.firstOffset()).setLastOffset(batch.lastOffset())
-            .setDeliveryState(batch.deliveryState()).setDeliveryCount(batch.deliveryCount()));
+                .setFirstOffset(batch.firstOffset())
+                .setLastOffset(batch.lastOffset())
+                .setDeliveryState(batch.deliveryState())
+                .setDeliveryCount(batch.deliveryCount()));
         var partition = new WriteShareGroupStateRequestData.PartitionData()
-            .setLeaderEpoch(write.leaderEpoch()).setStateEpoch(write.stateEpoch()).setStartOffset(write.startOffset())
-            .setDeliveryCompleteCount(write.deliveryCompleteCount()).setStateBatches(batches.toList());
-        var topic = new WriteShareGroupStateRequestData.WriteStateData().setTopicId(TOPIC).setPartitions(List.of(partition));
-        return commit(shard.writeState(new WriteShareGroupStateRequestData().setGroupId(GROUP).setTopics(List.of(topic))));
+                .setLeaderEpoch(write.leaderEpoch())
+                .setStateEpoch(write.stateEpoch())
+                .setStartOffset(write.startOffset())
+                .setDeliveryCompleteCount(write.deliveryCompleteCount())
+                .setStateBatches(batches.toList());
+        var topic = new WriteShareGroupStateRequestData.WriteStateData()
+                .setTopicId(TOPIC)
+                .setPartitions(List.of(partition));
+        return commit(shard.writeState(
+                new WriteShareGroupStateRequestData().setGroupId(GROUP).setTopics(List.of(topic))));
     }
 
     /** Resets the group's offset in a new state epoch. */
     void alter(long startOffset) {
-        var partition = new InitializeShareGroupStateRequestData.PartitionData().setStateEpoch(state().stateEpoch() + 1).setStartOffset(startOffset);
-        var topic = new InitializeShareGroupStateRequestData.InitializeStateData().setTopicId(TOPIC).setPartitions(List.of(partition));
-        commit(shard.initializeState(new InitializeShareGroupStateRequestData().setGroupId(GROUP).setTopics(List.of(topic))));
+        var partition = new InitializeShareGroupStateRequestData.PartitionData()
+                .setStateEpoch(state().stateEpoch() + 1)
+                .setStartOffset(startOffset);
+        var topic = new InitializeShareGroupStateRequestData.InitializeStateData()
+                .setTopicId(TOPIC)
+                .setPartitions(List.of(partition));
+        commit(shard.initializeState(
+                new InitializeShareGroupStateRequestData().setGroupId(GROUP).setTopics(List.of(topic))));
     }
 
     ShareGroupOffset state() {

@@ -17,6 +17,7 @@ class Generator {
     private final Group group = new Group(sequence);
     /** The first offsets of the log's batches. The log grows on demand. */
     private final TreeSet<Integer> log = new TreeSet<>(Set.of(0));
+
     private final List<Delivery> deliveries = new ArrayList<>();
     private final boolean failsWrites, delaysWrites, deletesRecords, failsOver, alters;
     private int logStart;
@@ -33,10 +34,16 @@ class Generator {
     }
 
     ObjectNode sequence(String name) {
-        sequence.put("name", name).put("max_delivery_count", random.nextInt(2, 7)).put("max_in_flight", pick(4, 10, 30))
-            .put("lock_ms", LOCK_MS).put("acquire_mode", oneIn(3) ? "record_limit" : "batch_optimized");
+        sequence.put("name", name)
+                .put("max_delivery_count", random.nextInt(2, 7))
+                .put("max_in_flight", pick(4, 10, 30))
+                .put("lock_ms", LOCK_MS)
+                .put("acquire_mode", oneIn(3) ? "record_limit" : "batch_optimized");
         ArrayNode ops = sequence.putArray("ops");
-        run(op("initialize").put("start_offset", pick(-1, 0, 2)).put("state_epoch", 0).set("state_batches", sequence.arrayNode()));
+        run(op("initialize")
+                .put("start_offset", pick(-1, 0, 2))
+                .put("state_epoch", 0)
+                .set("state_batches", sequence.arrayNode()));
         while (ops.size() < OPS) {
             step();
         }
@@ -74,7 +81,10 @@ class Generator {
             return;
         }
         int member = pick(1, 2, 3);
-        ObjectNode op = op("acquire").put("member", member).put("max_records", pick(1, 2, 5, 500)).put("fetch_offset", offset);
+        ObjectNode op = op("acquire")
+                .put("member", member)
+                .put("max_records", pick(1, 2, 5, 500))
+                .put("fetch_offset", offset);
         for (int batches = random.nextInt(1, 5); batches > 0; batches--) {
             while (log.last() <= offset) {
                 log.add(log.last() + pick(1, 1, 2, 3, 6));
@@ -83,7 +93,10 @@ class Generator {
             offset = log.higher(offset);
         }
         run(op);
-        state.get("acquired").forEach(range -> deliveries.add(0, new Delivery(member, range.get(0).asInt(), range.get(1).asInt())));
+        state.get("acquired")
+                .forEach(range -> deliveries.add(
+                        0,
+                        new Delivery(member, range.get(0).asInt(), range.get(1).asInt())));
     }
 
     /** Acknowledges all or a part of a recent delivery. */
@@ -96,7 +109,8 @@ class Generator {
         ObjectNode op = op("acknowledge").put("member", delivery.member);
         while (first <= delivery.last) {
             int last = oneIn(3) ? random.nextInt(first, delivery.last + 1) : delivery.last;
-            ArrayNode types = op.withArray("batches").addArray().add(first).add(last).addArray();
+            ArrayNode types =
+                    op.withArray("batches").addArray().add(first).add(last).addArray();
             for (int count = oneIn(4) ? last - first + 1 : 1; count > 0; count--) {
                 types.add(pick(0, 1, 1, 1, 2, 2, 2, 3));
             }

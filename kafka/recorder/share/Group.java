@@ -64,19 +64,32 @@ class Group {
             case "acknowledge" -> acknowledge(member());
             case "release_acquired_records" -> putResult(leader.releaseAcquiredRecords(member()));
             case "lock_timeout" -> clock.advanceClock(number("ms"));
-            case "update_cache_and_offsets" -> Reflection.call(leader, "updateCacheAndOffsets", (long) number("log_start_offset"));
+            case "update_cache_and_offsets" ->
+                Reflection.call(leader, "updateCacheAndOffsets", (long) number("log_start_offset"));
             case "store_write" -> store(pending.get(number("index")));
             case "complete_write" -> complete(pending.remove(number("index")));
-            default -> throw new IllegalArgumentException("unknown op \"" + name + "\"; see sim/tests/vectors/share/README.md");
+            default ->
+                throw new IllegalArgumentException(
+                        "unknown op \"" + name + "\"; see sim/tests/vectors/share/README.md");
         }
         putLeader();
         var state = coordinator.state();
-        putState(expect.putObject("persisted"), state.stateEpoch(), state.startOffset(), state.deliveryCompleteCount(), state.stateBatches());
+        putState(
+                expect.putObject("persisted"),
+                state.stateEpoch(),
+                state.startOffset(),
+                state.deliveryCompleteCount(),
+                state.stateBatches());
     }
 
     private void initialize() {
-        var batches = op.required("state_batches").valueStream().map(batch ->
-            new PersisterStateBatch(batch.get(0).asLong(), batch.get(1).asLong(), (byte) batch.get(2).asInt(), batch.get(3).shortValue()));
+        var batches = op.required("state_batches")
+                .valueStream()
+                .map(batch -> new PersisterStateBatch(
+                        batch.get(0).asLong(),
+                        batch.get(1).asLong(),
+                        (byte) batch.get(2).asInt(),
+                        batch.get(3).shortValue()));
         coordinator = new Coordinator(number("state_epoch"), number("start_offset"), batches.toList());
         elect();
     }
@@ -85,10 +98,23 @@ class Group {
         clock = new Clock();
         Consumer<Object> wakeFetches = key -> {};
         Supplier<Boolean> hasDeadLetterQueue = () -> false;
-        leader = Reflection.create(SharePartition.class, Coordinator.GROUP, new TopicIdPartition(Coordinator.TOPIC, 0, "topic"), ++leaderEpoch,
-            settings.required("max_in_flight").asInt(), settings.required("max_delivery_count").asInt(), settings.required("lock_ms").asInt(),
-            clock, clock.time, persister, mock(PartitionMetadataProvider.class), wakeFetches,
-            new ShareGroupConfigProvider(mock(GroupConfigManager.class)), null, hasDeadLetterQueue, null);
+        leader = Reflection.create(
+                SharePartition.class,
+                Coordinator.GROUP,
+                new TopicIdPartition(Coordinator.TOPIC, 0, "topic"),
+                ++leaderEpoch,
+                settings.required("max_in_flight").asInt(),
+                settings.required("max_delivery_count").asInt(),
+                settings.required("lock_ms").asInt(),
+                clock,
+                clock.time,
+                persister,
+                mock(PartitionMetadataProvider.class),
+                wakeFetches,
+                new ShareGroupConfigProvider(mock(GroupConfigManager.class)),
+                null,
+                hasDeadLetterQueue,
+                null);
         putResult(leader.maybeInitialize());
     }
 
@@ -96,40 +122,82 @@ class Group {
         JsonNode batches = op.required("batches");
         var buffer = ByteBuffer.allocate(128 * batches.size());
         for (JsonNode batch : batches) {
-            try (var builder = MemoryRecords.builder(buffer, Compression.NONE, TimestampType.CREATE_TIME, batch.get(0).asLong())) {
+            try (var builder = MemoryRecords.builder(
+                    buffer,
+                    Compression.NONE,
+                    TimestampType.CREATE_TIME,
+                    batch.get(0).asLong())) {
                 // The leader reads only the first and last offset of a batch.
                 builder.appendWithOffset(batch.get(1).asLong(), 0, null, new byte[0]);
             }
         }
-        var data = new FetchPartitionData(Errors.NONE, 0, 0, MemoryRecords.readableRecords(buffer.flip()),
-            Optional.empty(), OptionalLong.empty(), Optional.empty(), OptionalInt.empty(), false);
-        long fetchOffset = op.path("fetch_offset").asLong(batches.path(0).path(0).asLong());
+        var data = new FetchPartitionData(
+                Errors.NONE,
+                0,
+                0,
+                MemoryRecords.readableRecords(buffer.flip()),
+                Optional.empty(),
+                OptionalLong.empty(),
+                Optional.empty(),
+                OptionalInt.empty(),
+                false);
+        long fetchOffset =
+                op.path("fetch_offset").asLong(batches.path(0).path(0).asLong());
         var mode = ShareAcquireMode.of(settings.required("acquire_mode").asText());
         // Kafka's consumer sends `max.poll.records` as both the batch size and the limit.
         int limit = number("max_records");
         putResult(() -> {
-            for (var range : leader.acquire(member, mode, limit, limit, fetchOffset, data, FetchIsolation.HIGH_WATERMARK).acquiredRecords()) {
-                expect.withArray("acquired").addArray().add(range.firstOffset()).add(range.lastOffset()).add(range.deliveryCount());
+            for (var range : leader.acquire(
+                            member, mode, limit, limit, fetchOffset, data, FetchIsolation.HIGH_WATERMARK)
+                    .acquiredRecords()) {
+                expect.withArray("acquired")
+                        .addArray()
+                        .add(range.firstOffset())
+                        .add(range.lastOffset())
+                        .add(range.deliveryCount());
             }
             return CompletableFuture.completedFuture(null);
         });
     }
 
     private void acknowledge(String member) {
-        var batches = op.required("batches").valueStream().map(batch -> new ShareAcknowledgementBatch(
-            batch.get(0).asLong(), batch.get(1).asLong(), batch.get(2).valueStream().map(type -> (byte) type.asInt()).toList())).toList();
+        var batches = op.required("batches")
+                .valueStream()
+                .map(batch -> new ShareAcknowledgementBatch(
+                        batch.get(0).asLong(),
+                        batch.get(1).asLong(),
+                        batch.get(2)
+                                .valueStream()
+                                .map(type -> (byte) type.asInt())
+                                .toList()))
+                .toList();
         putResult(() -> leader.acknowledge(member, batches));
     }
 
     private ReadShareGroupStateResult read() {
-        return ReadShareGroupStateResult.from(op.has("error")
-            ? ReadShareGroupStateResponse.toErrorResponseData(Coordinator.TOPIC, 0, Errors.valueOf(op.get("error").asText()), "")
-            : coordinator.read(leaderEpoch));
+        return ReadShareGroupStateResult.from(
+                op.has("error")
+                        ? ReadShareGroupStateResponse.toErrorResponseData(
+                                Coordinator.TOPIC,
+                                0,
+                                Errors.valueOf(op.get("error").asText()),
+                                "")
+                        : coordinator.read(leaderEpoch));
     }
 
     private CompletableFuture<WriteShareGroupStateResult> send(WriteShareGroupStateParameters parameters) {
-        var request = parameters.groupTopicPartitionData().topicsData().get(0).partitions().get(0);
-        putState(expect.withArray("writes").addObject(), request.stateEpoch(), request.startOffset(), request.deliveryCompleteCount(), request.stateBatches());
+        var request = parameters
+                .groupTopicPartitionData()
+                .topicsData()
+                .get(0)
+                .partitions()
+                .get(0);
+        putState(
+                expect.withArray("writes").addObject(),
+                request.stateEpoch(),
+                request.startOffset(),
+                request.deliveryCompleteCount(),
+                request.stateBatches());
         var write = new Write();
         write.request = request;
         if (op.path("persister_waits").asBoolean()) {
@@ -148,7 +216,8 @@ class Group {
 
     private void complete(Write write) {
         if (op.path("persister_fails").asBoolean()) {
-            write.response = WriteShareGroupStateResponse.toErrorResponseData(Coordinator.TOPIC, 0, Errors.COORDINATOR_NOT_AVAILABLE, "");
+            write.response = WriteShareGroupStateResponse.toErrorResponseData(
+                    Coordinator.TOPIC, 0, Errors.COORDINATOR_NOT_AVAILABLE, "");
         } else {
             store(write);
         }
@@ -165,33 +234,46 @@ class Group {
     }
 
     private void putResult(CompletableFuture<Void> result) {
-        expect.put("result", result.handle((value, error) -> error == null ? "ok" : error.getClass().getSimpleName()).getNow("pending"));
+        expect.put(
+                "result",
+                result.handle((value, error) ->
+                                error == null ? "ok" : error.getClass().getSimpleName())
+                        .getNow("pending"));
     }
 
     private void putLeader() {
         expect.put("partition_state", Reflection.call(leader, "partitionState").toString())
-            .put("spso", Reflection.<Long>call(leader, "startOffset"))
-            .put("speo", Reflection.<Long>call(leader, "endOffset"))
-            .put("delivery_complete_count", Reflection.<Integer>call(leader, "deliveryCompleteCount"))
-            .put("next_fetch_offset", leader.nextFetchOffset())
-            .put("can_acquire_records", Reflection.<Boolean>call(leader, "canAcquireRecords"));
+                .put("spso", Reflection.<Long>call(leader, "startOffset"))
+                .put("speo", Reflection.<Long>call(leader, "endOffset"))
+                .put("delivery_complete_count", Reflection.<Integer>call(leader, "deliveryCompleteCount"))
+                .put("next_fetch_offset", leader.nextFetchOffset())
+                .put("can_acquire_records", Reflection.<Boolean>call(leader, "canAcquireRecords"));
         ArrayNode records = expect.putArray("records");
         Map<Long, InFlightBatch> batches = Reflection.call(leader, "cachedState");
         for (InFlightBatch batch : batches.values()) {
             for (long offset = batch.firstOffset(); offset <= batch.lastOffset(); offset++) {
                 InFlightState state = batch.offsetState() == null
-                    ? new InFlightState(batch.batchState(), batch.batchDeliveryCount(), batch.batchMemberId())
-                    : batch.offsetState().get(offset);
+                        ? new InFlightState(batch.batchState(), batch.batchDeliveryCount(), batch.batchMemberId())
+                        : batch.offsetState().get(offset);
                 int member = state.memberId().isEmpty() ? 0 : Integer.parseInt(state.memberId());
-                records.addArray().add(offset).add(state.state().id()).add(state.deliveryCount()).add(member);
+                records.addArray()
+                        .add(offset)
+                        .add(state.state().id())
+                        .add(state.deliveryCount())
+                        .add(member);
             }
         }
     }
 
-    private static void putState(ObjectNode state, int stateEpoch, long startOffset, int count, List<PersisterStateBatch> batches) {
+    private static void putState(
+            ObjectNode state, int stateEpoch, long startOffset, int count, List<PersisterStateBatch> batches) {
         state.put("state_epoch", stateEpoch).put("start_offset", startOffset).put("delivery_complete_count", count);
         ArrayNode list = state.putArray("state_batches");
-        batches.forEach(batch -> list.addArray().add(batch.firstOffset()).add(batch.lastOffset()).add(batch.deliveryState()).add(batch.deliveryCount()));
+        batches.forEach(batch -> list.addArray()
+                .add(batch.firstOffset())
+                .add(batch.lastOffset())
+                .add(batch.deliveryState())
+                .add(batch.deliveryCount()));
     }
 
     private String member() {

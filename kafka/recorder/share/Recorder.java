@@ -19,7 +19,8 @@ class Recorder {
                     System.out.println(new Generator(random).sequence("seed-" + args[0] + "-" + done));
                 }
             } else {
-                MappingIterator<ObjectNode> input = new ObjectMapper().readerFor(ObjectNode.class).readValues(System.in);
+                MappingIterator<ObjectNode> input =
+                        new ObjectMapper().readerFor(ObjectNode.class).readValues(System.in);
                 for (; input.hasNextValue(); done++) {
                     ObjectNode sequence = input.nextValue();
                     var group = new Group(sequence);

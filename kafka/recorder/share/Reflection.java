@@ -5,7 +5,8 @@ import java.util.Arrays;
 class Reflection {
     static <T> T create(Class<T> type, Object... arguments) {
         try {
-            return type.cast(find(type.getDeclaredConstructors(), type.getName(), arguments.length).newInstance(arguments));
+            return type.cast(find(type.getDeclaredConstructors(), type.getName(), arguments.length)
+                    .newInstance(arguments));
         } catch (ReflectiveOperationException error) {
             throw new AssertionError(error);
         }
@@ -14,14 +15,18 @@ class Reflection {
     @SuppressWarnings("unchecked")
     static <T> T call(Object target, String name, Object... arguments) {
         try {
-            return (T) find(target.getClass().getDeclaredMethods(), name, arguments.length).invoke(target, arguments);
+            return (T) find(target.getClass().getDeclaredMethods(), name, arguments.length)
+                    .invoke(target, arguments);
         } catch (ReflectiveOperationException error) {
             throw new AssertionError(error);
         }
     }
 
     private static <T extends Executable> T find(T[] candidates, String name, int parameters) {
-        T found = Arrays.stream(candidates).filter(it -> it.getName().equals(name) && it.getParameterCount() == parameters).findAny().orElseThrow();
+        T found = Arrays.stream(candidates)
+                .filter(it -> it.getName().equals(name) && it.getParameterCount() == parameters)
+                .findAny()
+                .orElseThrow();
         found.setAccessible(true);
         return found;
     }

@@ -9,19 +9,30 @@ record Generator(Random random, int format) {
     ObjectNode next(String name) {
         long before = limit(), after = format == 1 ? before : limit();
         String codec = codec();
-        ObjectNode input = JsonNodeFactory.instance.objectNode().put("name", name)
-            .put("source_compression", codec).put("target_compression", oneIn(3) ? codec() : codec)
-            .put("topic_timestamp_type", oneIn(3) ? "LogAppendTime" : "CreateTime")
-            .put("now", NOW).put("offset_counter", pick(0, 100, 1L << 40));
-        long[] times = LongStream.generate(() -> timestamp(before, after)).limit(random.nextInt(1, 5)).toArray();
-        long batchTime = oneIn(5) ? timestamp(before, after) : Arrays.stream(times).max().getAsLong();
+        ObjectNode input = JsonNodeFactory.instance
+                .objectNode()
+                .put("name", name)
+                .put("source_compression", codec)
+                .put("target_compression", oneIn(3) ? codec() : codec)
+                .put("topic_timestamp_type", oneIn(3) ? "LogAppendTime" : "CreateTime")
+                .put("now", NOW)
+                .put("offset_counter", pick(0, 100, 1L << 40));
+        long[] times = LongStream.generate(() -> timestamp(before, after))
+                .limit(random.nextInt(1, 5))
+                .toArray();
+        long batchTime =
+                oneIn(5) ? timestamp(before, after) : Arrays.stream(times).max().getAsLong();
         ArrayNode records = input.putArray("records");
         for (long time : times) {
             records.addObject().put("timestamp", time);
         }
         if (format == 2) {
-            input.put("before_max_ms", before).put("after_max_ms", after).putObject("batch")
-                .put("base_timestamp", times[0]).put("max_timestamp", batchTime).put("log_append_time_bit", oneIn(10));
+            input.put("before_max_ms", before)
+                    .put("after_max_ms", after)
+                    .putObject("batch")
+                    .put("base_timestamp", times[0])
+                    .put("max_timestamp", batchTime)
+                    .put("log_append_time_bit", oneIn(10));
             return input;
         }
         input.put("magic", oneIn(10) ? 0 : 1).put("difference_max_ms", before);
@@ -38,7 +49,16 @@ record Generator(Random random, int format) {
     /** Without a limit, the sums overflow. That is intended. */
     private long timestamp(long before, long after) {
         if (oneIn(6)) {
-            return pick(NOW - before - 1, NOW + after + 1, -1, -2, 0, NOW / 1000, NOW * 1000, Long.MIN_VALUE + NOW, Long.MAX_VALUE);
+            return pick(
+                    NOW - before - 1,
+                    NOW + after + 1,
+                    -1,
+                    -2,
+                    0,
+                    NOW / 1000,
+                    NOW * 1000,
+                    Long.MIN_VALUE + NOW,
+                    Long.MAX_VALUE);
         }
         return pick(NOW, NOW - before, NOW + after, NOW - before / 2, NOW + after / 2);
     }

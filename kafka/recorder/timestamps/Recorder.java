@@ -13,11 +13,14 @@ class Recorder {
     public static void main(String[] args) {
         int cases = 0, rejected = 0;
         try {
-            var validator = (Validator) Class.forName(args[0]).getDeclaredConstructor().newInstance();
+            var validator =
+                    (Validator) Class.forName(args[0]).getDeclaredConstructor().newInstance();
             Iterator<ObjectNode> inputs;
             if (args.length > 2) {
                 var generator = new Generator(new Random(Long.parseLong(args[2])), validator.format());
-                inputs = IntStream.range(0, RANDOM_CASES).mapToObj(i -> generator.next("seed-" + args[2] + "-" + i)).iterator();
+                inputs = IntStream.range(0, RANDOM_CASES)
+                        .mapToObj(i -> generator.next("seed-" + args[2] + "-" + i))
+                        .iterator();
             } else {
                 inputs = new ObjectMapper().readerFor(ObjectNode.class).readValues(System.in);
             }

@@ -16,8 +16,11 @@ abstract class Validator {
     /** Writes the exception of the validator, and the error that a broker sends for `cause`. */
     static void rejected(ObjectNode expect, Exception thrown, Exception cause) {
         Errors error = Errors.forException(cause);
-        expect.put("accepted", false).put("exception", thrown.getClass().getSimpleName())
-            .put("error", error.name()).put("error_code", error.code()).put("message", cause.getMessage());
+        expect.put("accepted", false)
+                .put("exception", thrown.getClass().getSimpleName())
+                .put("error", error.name())
+                .put("error_code", error.code())
+                .put("message", cause.getMessage());
     }
 
     static ObjectNode describe(ObjectNode record, long offset, long timestamp, TimestampType type) {
@@ -25,7 +28,9 @@ abstract class Validator {
     }
 
     static TimestampType typeBit(JsonNode object) {
-        return object.required("log_append_time_bit").asBoolean() ? TimestampType.LOG_APPEND_TIME : TimestampType.CREATE_TIME;
+        return object.required("log_append_time_bit").asBoolean()
+                ? TimestampType.LOG_APPEND_TIME
+                : TimestampType.CREATE_TIME;
     }
 
     static String text(JsonNode object, String field) {

@@ -23,9 +23,10 @@ class Validator0102 extends Validator {
         MemoryRecords batch = batch(input);
         try {
             var result = LogValidator$.MODULE$.validateMessagesAndAssignOffsets(
-                batch, counter, now, source, target, false, Record.MAGIC_VALUE_V1, type, limit);
-            expect.put("accepted", true).put("max_timestamp", result.maxTimestamp())
-                .put("message_size_maybe_changed", result.messageSizeMaybeChanged());
+                    batch, counter, now, source, target, false, Record.MAGIC_VALUE_V1, type, limit);
+            expect.put("accepted", true)
+                    .put("max_timestamp", result.maxTimestamp())
+                    .put("message_size_maybe_changed", result.messageSizeMaybeChanged());
             for (LogEntry entry : result.validatedRecords().shallowEntries()) {
                 stored(expect, entry);
             }
@@ -55,15 +56,18 @@ class Validator0102 extends Validator {
     /** Changes the bytes, because Kafka's builder refuses negative timestamps. Format 0 has no timestamp. */
     private static void setTimestamp(Record record, JsonNode sent) {
         if (record.magic() > 0) {
-            record.buffer().putLong(Record.TIMESTAMP_OFFSET, number(sent, "timestamp"))
-                .put(Record.ATTRIBUTES_OFFSET, Record.computeAttributes(record.magic(), record.compressionType(), typeBit(sent)))
-                .putInt(Record.CRC_OFFSET, (int) record.computeChecksum());
+            record.buffer()
+                    .putLong(Record.TIMESTAMP_OFFSET, number(sent, "timestamp"))
+                    .put(
+                            Record.ATTRIBUTES_OFFSET,
+                            Record.computeAttributes(record.magic(), record.compressionType(), typeBit(sent)))
+                    .putInt(Record.CRC_OFFSET, (int) record.computeChecksum());
         }
     }
 
     private static void stored(ObjectNode expect, LogEntry outer) {
         ObjectNode shallow = add(expect, "shallow", outer.offset(), outer.record())
-            .put("compression", outer.record().compressionType().name);
+                .put("compression", outer.record().compressionType().name);
         for (LogEntry entry : outer) {
             add(expect, "records", entry.offset(), entry.record());
             if (outer.isCompressed()) {

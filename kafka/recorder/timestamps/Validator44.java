@@ -26,9 +26,19 @@ class Validator44 extends Validator {
         when(clock.milliseconds()).thenReturn(number(input, "now"));
         Compression source = Compression.of(text(input, "source_compression")).build();
         Compression target = Compression.of(text(input, "target_compression")).build();
-        var validator = new LogValidator(batch(input, source), new TopicPartition("topic", 0), clock, source.type(), target,
-            false, MAGIC, TimestampType.forName(text(input, "topic_timestamp_type")),
-            number(input, "before_max_ms"), number(input, "after_max_ms"), 0, AppendOrigin.CLIENT);
+        var validator = new LogValidator(
+                batch(input, source),
+                new TopicPartition("topic", 0),
+                clock,
+                source.type(),
+                target,
+                false,
+                MAGIC,
+                TimestampType.forName(text(input, "topic_timestamp_type")),
+                number(input, "before_max_ms"),
+                number(input, "after_max_ms"),
+                0,
+                AppendOrigin.CLIENT);
         var counter = PrimitiveRef.ofLong(number(input, "offset_counter"));
         var metrics = mock(LogValidator.MetricsRecorder.class);
         try {
@@ -36,7 +46,10 @@ class Validator44 extends Validator {
         } catch (RecordValidationException thrown) {
             rejected(expect, thrown, thrown.invalidException());
             for (var error : thrown.recordErrors()) {
-                expect.withArray("record_errors").addObject().put("index", error.batchIndex).put("message", error.message);
+                expect.withArray("record_errors")
+                        .addObject()
+                        .put("index", error.batchIndex)
+                        .put("message", error.message);
             }
         } catch (IllegalArgumentException thrown) {
             rejected(expect, thrown, thrown);
@@ -52,28 +65,55 @@ class Validator44 extends Validator {
         bytes.position(DefaultRecordBatch.RECORD_BATCH_OVERHEAD);
         try (var out = new DataOutputStream(codec.wrapForOutput(bytes, MAGIC))) {
             for (int i = 0; i < records.size(); i++) {
-                DefaultRecord.writeTo(out, i, number(records.get(i), "timestamp") - base, null, ByteBuffer.wrap(VALUE), new Header[0]);
+                DefaultRecord.writeTo(
+                        out,
+                        i,
+                        number(records.get(i), "timestamp") - base,
+                        null,
+                        ByteBuffer.wrap(VALUE),
+                        new Header[0]);
             }
         }
         ByteBuffer buffer = bytes.buffer().flip();
-        DefaultRecordBatch.writeHeader(buffer.duplicate(), 0, records.size() - 1, buffer.limit(), MAGIC, codec.type(),
-            typeBit(header), 0, number(header, "max_timestamp"), RecordBatch.NO_PRODUCER_ID, RecordBatch.NO_PRODUCER_EPOCH,
-            RecordBatch.NO_SEQUENCE, false, false, false, RecordBatch.NO_PARTITION_LEADER_EPOCH, records.size());
+        DefaultRecordBatch.writeHeader(
+                buffer.duplicate(),
+                0,
+                records.size() - 1,
+                buffer.limit(),
+                MAGIC,
+                codec.type(),
+                typeBit(header),
+                0,
+                number(header, "max_timestamp"),
+                RecordBatch.NO_PRODUCER_ID,
+                RecordBatch.NO_PRODUCER_EPOCH,
+                RecordBatch.NO_SEQUENCE,
+                false,
+                false,
+                false,
+                RecordBatch.NO_PARTITION_LEADER_EPOCH,
+                records.size());
         // `writeHeader` refuses a negative base too. The checksum is now wrong, but the validator does not read it.
         buffer.putLong(DefaultRecordBatch.LAST_OFFSET_DELTA_OFFSET + Integer.BYTES, base);
         return MemoryRecords.readableRecords(buffer);
     }
 
     private static void accepted(ObjectNode expect, LogValidator.ValidationResult result) {
-        expect.put("accepted", true).put("max_timestamp", result.maxTimestampMs())
-            .put("message_size_maybe_changed", result.messageSizeMaybeChanged());
+        expect.put("accepted", true)
+                .put("max_timestamp", result.maxTimestampMs())
+                .put("message_size_maybe_changed", result.messageSizeMaybeChanged());
         for (MutableRecordBatch batch : result.validatedRecords().batches()) {
-            batch.forEach(it -> describe(expect.withArray("records").addObject(), it.offset(), it.timestamp(), batch.timestampType()));
-            ArrayNode inner = expect.withArray("batches").addObject()
-                .put("base_offset", batch.baseOffset()).put("last_offset", batch.lastOffset())
-                .put("base_timestamp", ((DefaultRecordBatch) batch).baseTimestamp()).put("max_timestamp", batch.maxTimestamp())
-                .put("timestamp_type", batch.timestampType().name).put("compression", batch.compressionType().name)
-                .putArray("inner_timestamps");
+            batch.forEach(it -> describe(
+                    expect.withArray("records").addObject(), it.offset(), it.timestamp(), batch.timestampType()));
+            ArrayNode inner = expect.withArray("batches")
+                    .addObject()
+                    .put("base_offset", batch.baseOffset())
+                    .put("last_offset", batch.lastOffset())
+                    .put("base_timestamp", ((DefaultRecordBatch) batch).baseTimestamp())
+                    .put("max_timestamp", batch.maxTimestamp())
+                    .put("timestamp_type", batch.timestampType().name)
+                    .put("compression", batch.compressionType().name)
+                    .putArray("inner_timestamps");
             // A header with LogAppendTime hides the records' own timestamps.
             batch.setMaxTimestamp(TimestampType.CREATE_TIME, batch.maxTimestamp());
             batch.forEach(it -> inner.add(it.timestamp()));

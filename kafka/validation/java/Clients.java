@@ -34,6 +34,7 @@ public class Clients {
     static final CountDownLatch started = new CountDownLatch(1);
     /** The bytes of a record in a log besides its value: the key, its header, and its share of a batch's header. */
     static final int RECORD_OVERHEAD = 21;
+
     static volatile boolean stopRequested;
     static volatile long startNs;
     static String folder;
@@ -82,15 +83,19 @@ public class Clients {
         if (!words.hasMoreTokens()) {
             return;
         }
-        Map<String, Object> settings = Map.of("bootstrap.servers", load.get("bootstrap.servers"), "acks", "all", "retries", "100");
+        Map<String, Object> settings =
+                Map.of("bootstrap.servers", load.get("bootstrap.servers"), "acks", "all", "retries", "100");
         try (var producer = new KafkaProducer<>(settings, new LongSerializer(), new ByteArraySerializer())) {
             while (words.hasMoreTokens()) {
                 String topic = words.nextToken();
                 int partition = Integer.parseInt(words.nextToken()), records = Integer.parseInt(words.nextToken());
-                var record = new ProducerRecord<>(topic, partition, -Long.MAX_VALUE, padding(Long.parseLong(words.nextToken())));
+                var record = new ProducerRecord<>(
+                        topic, partition, -Long.MAX_VALUE, padding(Long.parseLong(words.nextToken())));
                 // A new partition can refuse the first request, which would disorder the later ones.
                 producer.send(record).get();
-                for (var response : Stream.generate(() -> producer.send(record)).limit(records - 1).toList()) {
+                for (var response : Stream.generate(() -> producer.send(record))
+                        .limit(records - 1)
+                        .toList()) {
                     response.get();
                 }
             }
@@ -123,7 +128,9 @@ public class Clients {
                 }
             }
             topic = own.getProperty("topic");
-            partitions = Arrays.stream(own.getProperty("partitions").split(" ")).map(Integer::valueOf).toList();
+            partitions = Arrays.stream(own.getProperty("partitions").split(" "))
+                    .map(Integer::valueOf)
+                    .toList();
         }
 
         long value(String name) {
@@ -140,7 +147,8 @@ public class Clients {
         final CountDownLatch ready = new CountDownLatch(partitions.size());
         final Set<Integer> acknowledged = Collections.synchronizedSet(new HashSet<>());
         final byte[] padding = padding(value("record.bytes"));
-        final KafkaProducer<Long, byte[]> producer = new KafkaProducer<>(kafka, new LongSerializer(), new ByteArraySerializer());
+        final KafkaProducer<Long, byte[]> producer =
+                new KafkaProducer<>(kafka, new LongSerializer(), new ByteArraySerializer());
 
         Writer(int index) throws IOException {
             super("producer-" + index);
@@ -152,7 +160,8 @@ public class Clients {
             warmUp();
             long key = firstKey;
             // Each arrival is a time in nanoseconds, a partition and a number of records.
-            for (var words = new StringTokenizer(own.getProperty("arrivals")); words.hasMoreTokens() && !stopRequested; ) {
+            for (var words = new StringTokenizer(own.getProperty("arrivals"));
+                    words.hasMoreTokens() && !stopRequested; ) {
                 long atNs = Long.parseLong(words.nextToken());
                 int partition = Integer.parseInt(words.nextToken()), records = Integer.parseInt(words.nextToken());
                 sleepUntil(startNs + atNs);
@@ -184,7 +193,11 @@ public class Clients {
 
         void send(int partition, long key, long skewMs) {
             Callback callback = (metadata, error) -> {
-                report(error == null ? "ack" : "failed", partition, key, " " + (error == null ? metadata.offset() : error));
+                report(
+                        error == null ? "ack" : "failed",
+                        partition,
+                        key,
+                        " " + (error == null ? metadata.offset() : error));
                 // A size limit refuses the records of the warm-up too.
                 if ((error == null || error instanceof RecordTooLargeException) && acknowledged.add(partition)) {
                     ready.countDown();
@@ -192,7 +205,9 @@ public class Clients {
             };
             report("sent", partition, key, "");
             try {
-                producer.send(new ProducerRecord<>(topic, partition, System.currentTimeMillis() + skewMs, key, padding), callback);
+                producer.send(
+                        new ProducerRecord<>(topic, partition, System.currentTimeMillis() + skewMs, key, padding),
+                        callback);
             } catch (KafkaException error) {
                 callback.onCompletion(null, error);
             }
@@ -217,7 +232,9 @@ public class Clients {
     /** Returns a consumer that reads these partitions from offset 0. */
     static KafkaConsumer<Long, byte[]> consumer(Properties settings, String topic, List<Integer> partitions) {
         var consumer = new KafkaConsumer<>(settings, new LongDeserializer(), new ByteArrayDeserializer());
-        consumer.assign(partitions.stream().map(number -> new TopicPartition(topic, number)).toList());
+        consumer.assign(partitions.stream()
+                .map(number -> new TopicPartition(topic, number))
+                .toList());
         consumer.assignment().forEach(partition -> consumer.seek(partition, 0));
         return consumer;
     }
@@ -225,9 +242,11 @@ public class Clients {
     /** Kafka 2.0 added `poll(Duration)`, and 4.0 removed `poll(long)`. */
     static ConsumerRecords<?, ?> poll(Consumer<?, ?> consumer) throws Exception {
         try {
-            return (ConsumerRecords<?, ?>) Consumer.class.getMethod("poll", Duration.class).invoke(consumer, Duration.ofMillis(200));
+            return (ConsumerRecords<?, ?>)
+                    Consumer.class.getMethod("poll", Duration.class).invoke(consumer, Duration.ofMillis(200));
         } catch (NoSuchMethodException old) {
-            return (ConsumerRecords<?, ?>) Consumer.class.getMethod("poll", long.class).invoke(consumer, 200L);
+            return (ConsumerRecords<?, ?>)
+                    Consumer.class.getMethod("poll", long.class).invoke(consumer, 200L);
         }
     }
 

@@ -6,12 +6,16 @@ public class CreateTopic {
     public static void main(String[] args) throws Exception {
         Map<Integer, List<Integer>> replicas = new TreeMap<>();
         for (String partition : args[2].split(",")) {
-            replicas.put(replicas.size(), Arrays.stream(partition.split(":")).map(Integer::valueOf).toList());
+            replicas.put(
+                    replicas.size(),
+                    Arrays.stream(partition.split(":")).map(Integer::valueOf).toList());
         }
         Map<String, String> settings = new TreeMap<>();
         Arrays.stream(args).skip(3).map(pair -> pair.split("=", 2)).forEach(pair -> settings.put(pair[0], pair[1]));
         try (var admin = Admin.create(Map.of("bootstrap.servers", args[0]))) {
-            admin.createTopics(List.of(new NewTopic(args[1], replicas).configs(settings))).all().get();
+            admin.createTopics(List.of(new NewTopic(args[1], replicas).configs(settings)))
+                    .all()
+                    .get();
         }
     }
 }

@@ -18,10 +18,8 @@ public class Fixes {
         PUBLISHER("kafka.server.metadata.BrokerMetadataPublisher", "230164725c7e9d13"),
         TOPIC_DELTA("org.apache.kafka.image.TopicDelta", "51212785d6f5acf4"),
         BUILDER("org.apache.kafka.controller.PartitionChangeBuilder", "16e1cc5071795bab"),
-        REASSIGNMENT("org.apache.kafka.controller.PartitionReassignmentReplicas", "fc86b52333c213af"),
         CONTROLLER("org.apache.kafka.controller.ReplicationControlManager", "88692b4c76bd5f9c"),
         SENDER("org.apache.kafka.clients.producer.internals.Sender", "c3232e97fabf0f7a");
-
         final String className, hash;
 
         Target(String className, String hash) {
@@ -32,7 +30,10 @@ public class Fixes {
         CtMethod method(String name) throws Exception {
             try (var file = ClassLoader.getSystemResourceAsStream(className.replace('.', '/') + ".class")) {
                 var sha256 = MessageDigest.getInstance("SHA-256");
-                if (file == null || !HexFormat.of().formatHex(sha256.digest(file.readAllBytes())).startsWith(hash)) {
+                if (file == null
+                        || !HexFormat.of()
+                                .formatHex(sha256.digest(file.readAllBytes()))
+                                .startsWith(hash)) {
                     refuse("the fix does not fit " + className + "; expected the unchanged class of Kafka 4.4.0");
                 }
             }
@@ -43,24 +44,39 @@ public class Fixes {
 
     static final ClassPool POOL = ClassPool.getDefault();
     static final Set<CtClass> CHANGED = new HashSet<>();
-    /** The part of `Partition.makeLeader` that holds the lock. Its first arguments are the partition and the new metadata. */
+    /**
+     * The part of `Partition.makeLeader` that holds the lock.
+     * Its first arguments are the partition and the new metadata.
+     */
     static final String MAKE_LEADER = "$anonfun$makeLeader$1";
 
     public static void main(String[] args) throws Exception {
         if (args.length < 2) refuse("expected an output folder, and the names of fixes");
         POOL.importPackage("java.util");
         for (String name : List.of(
-                "common.config", "controller", "metadata", "server.partition", "server.replica", "storage.internals.log")) {
+                "common.config",
+                "controller",
+                "metadata",
+                "server.partition",
+                "server.replica",
+                "storage.internals.log")) {
             POOL.importPackage("org.apache.kafka." + name);
         }
-        for (String name : new TreeSet<>(List.of(args).subList(1, args.length))) {
+
+        // Alone, the fix of stuck-reassignment lets a reassignment complete with an ISR of 2 when the minimum is 3.
+        Set<String> names = new TreeSet<>(List.of(args).subList(1, args.length));
+        if (names.contains("stuck-reassignment")) names.add("reassigned-below-min-isr");
+
+        for (String name : names) {
             switch (name) {
                 case "caught-up-join" -> joinOnlyCaughtUp();
                 case "expired-first-attempt" -> resolveFirstAttempts();
                 case "forgotten-proposal" -> keepProposal();
                 case "reassigned-below-min-isr" -> awaitMinIsr();
+                case "removed-directory" -> distrustRecreatedReplicas();
                 case "removed-last-leader" -> skipRemovedLastLeader();
                 case "removed-replica-elected" -> keepOnlyReplicasEligible();
+                case "stale-directory-index" -> updateDirectoryIndex();
                 case "stale-elr-index" -> updateElrIndex();
                 case "stale-fetch-offset" -> forgetFetchOffsets();
                 case "stale-min-isr" -> {
@@ -68,9 +84,11 @@ public class Fixes {
                     raiseAllPartitionEpochs();
                 }
                 case "stuck-reassignment" -> replaceBothLists();
-                default -> refuse("no fix for " + name + "; accepted are caught-up-join, expired-first-attempt, "
-                    + "forgotten-proposal, reassigned-below-min-isr, removed-last-leader, removed-replica-elected, "
-                    + "stale-elr-index, stale-fetch-offset, stale-min-isr and stuck-reassignment");
+                default ->
+                    refuse("no fix for " + name + "; accepted are caught-up-join, expired-first-attempt, "
+                            + "forgotten-proposal, reassigned-below-min-isr, removed-directory, removed-last-leader, "
+                            + "removed-replica-elected, stale-directory-index, stale-elr-index, stale-fetch-offset, "
+                            + "stale-min-isr and stuck-reassignment");
             }
         }
         for (CtClass changed : CHANGED) changed.writeFile(args[0]);
@@ -83,9 +101,15 @@ public class Fixes {
             $_ = $_ && sinceCaughtUpMs <= replicaLagTimeMaxMs;""");
     }
 
-    /** An expired batch makes its partition unresolved if it has a sequence number, even during its first attempt. */
+    /**
+     * An expired batch makes its partition unresolved if it has a sequence number, even during its first attempt.
+     * A transactional producer is exempt: it must abort anyway, and would lose its `TransactionAbortableException`.
+     */
     static void resolveFirstAttempts() throws Exception {
-        replaceCalls(Target.SENDER.method("failExpiredBatches"), "inRetry", "$_ = $0.hasSequence();");
+        replaceCalls(
+                Target.SENDER.method("failExpiredBatches"),
+                "inRetry",
+                "$_ = $proceed() || $0.hasSequence() && !transactionManager.isTransactional();");
     }
 
     /** Metadata whose epochs the leader already has leave its open proposal in place. */
@@ -98,7 +122,10 @@ public class Fixes {
             if (isKnown && before.isInflight()) $0.partitionState = before;""");
     }
 
-    /** A leader that has missed an epoch forgets the followers' offsets. `makeLeader` then sets their times as usual. */
+    /**
+     * A leader that has missed an epoch forgets the followers' offsets.
+     * `makeLeader` then sets their times as usual.
+     */
     static void forgetFetchOffsets() throws Exception {
         Target.PARTITION.method(MAKE_LEADER).insertBefore("""
             if ($1.isLeader() && $2.partitionEpoch >= $1.partitionEpoch && $2.leaderEpoch > $1.leaderEpoch + 1) {
@@ -134,7 +161,8 @@ public class Fixes {
      * Both skip a partition that has neither an ELR nor a last known leader, so their test always gets such a leader.
      */
     static void raiseAllPartitionEpochs() throws Exception {
-        for (CtMethod clear : List.of(Target.CONTROLLER.method("removeTopicElrs"), Target.TOPIC_DELTA.method("maybeClearElr"))) {
+        for (CtMethod clear :
+                List.of(Target.CONTROLLER.method("removeTopicElrs"), Target.TOPIC_DELTA.method("maybeClearElr"))) {
             clear.instrument(new ExprEditor() {
                 @Override
                 public void edit(FieldAccess read) throws CannotCompileException {
@@ -152,7 +180,10 @@ public class Fixes {
             targetElr.retainAll(Replicas.toList(partition.replicas));""");
     }
 
-    /** The last known leader must be a replica. This test comes first, because the method throws for any other broker. */
+    /**
+     * The last known leader must be a replica.
+     * This test comes first, because the method throws for any other broker.
+     */
     static void skipRemovedLastLeader() throws Exception {
         Target.BUILDER.method("canElectLastKnownLeader").insertBefore("""
             if (partition.lastKnownElr.length == 1) {
@@ -161,7 +192,9 @@ public class Fixes {
             }""");
     }
 
-    /** A reassignment stays open until `min.insync.replicas` of the remaining replicas, or all of them, are in the ISR. */
+    /**
+     * A reassignment stays open until `min.insync.replicas` of the remaining replicas, or all of them, are in the ISR.
+     */
     static void awaitMinIsr() throws Exception {
         Target.BUILDER.method("completeReassignmentIfNeeded").insertBefore("""
             List remaining = new ArrayList(targetReplicas);
@@ -178,17 +211,38 @@ public class Fixes {
             brokersToElrs.update($1.topicId(), $1.partitionId(), $0.elr, $_.elr);""");
     }
 
-    /** A reassignment always sets both lists, and does not wait for a replica that it removes. */
+    /**
+     * A reassignment always sets both lists.
+     * An earlier added replica stays an added one only if the new target has it.
+     */
     static void replaceBothLists() throws Exception {
         replaceCalls(Target.CONTROLLER.method("changePartitionReassignment"), "build", """
             Set added = new TreeSet(Replicas.toList(part.addingReplicas));
             added.addAll(reassignment.adding());
+            added.removeAll(reassignment.removing());
             $0.setTargetAdding(new ArrayList(added)).setTargetRemoving(reassignment.removing());
             $_ = $proceed();""");
-        replaceCalls(Target.REASSIGNMENT.method("maybeCompleteReassignment"), "containsAll", """
-            List awaited = new ArrayList($1);
-            awaited.removeAll(removing);
-            $_ = $proceed(awaited);""");
+    }
+
+    /**
+     * A replica leaves the ELR when it moves out of a directory that its broker no longer has.
+     * Until then, it cannot be elected.
+     */
+    static void distrustRecreatedReplicas() throws Exception {
+        replaceCalls(Target.CONTROLLER.method("handleAssignReplicasToDirs"), "setDirectory", """
+            if (!clusterControl.hasOnlineDir($1, partitionRegistration.directory($1))) {
+                $0.setUncleanShutdownReplicas(Collections.singletonList(Integer.valueOf($1)));
+            }
+            $_ = $proceed($$);""");
+    }
+
+    /** Deleting a topic removes each partition from the index `directoriesToPartitions`, even if its ISR is empty. */
+    static void updateDirectoryIndex() throws Exception {
+        CtClass[] record = {POOL.get("org.apache.kafka.common.metadata.RemoveTopicRecord")};
+        CtMethod replay = Target.CONTROLLER.method("replay").getDeclaringClass().getDeclaredMethod("replay", record);
+        replaceCalls(replay, "getValue", """
+            $_ = $proceed();
+            updatePartitionDirectories(record.topicId(), partitionId, ((PartitionRegistration) $_).directories, null);""");
     }
 
     static void replaceCalls(CtMethod caller, String callee, String code) throws CannotCompileException {

@@ -53,8 +53,11 @@ public class MirrorClients extends Clients {
     /** Returns the end offset of each partition. `key` names the topic in `load.properties`. */
     static long[] endOffsets(KafkaConsumer<?, ?> consumer, String key) {
         var numbers = IntStream.range(0, (int) number("partitions"));
-        var partitions = numbers.mapToObj(number -> new TopicPartition(load.getProperty(key), number)).toList();
-        return partitions.stream().mapToLong(consumer.endOffsets(partitions)::get).toArray();
+        var partitions = numbers.mapToObj(number -> new TopicPartition(load.getProperty(key), number))
+                .toList();
+        return partitions.stream()
+                .mapToLong(consumer.endOffsets(partitions)::get)
+                .toArray();
     }
 
     static void watchProgress(KafkaConsumer<?, ?> consumer) throws InterruptedException {
@@ -64,7 +67,11 @@ public class MirrorClients extends Clients {
         }
         long[] target = endOffsets(consumer, "target"), source = endOffsets(consumer, "topic");
         for (int partition = 0; partition < first.length; partition++) {
-            print("progress", partition, target[partition] - first[partition], " " + (source[partition] - target[partition]));
+            print(
+                    "progress",
+                    partition,
+                    target[partition] - first[partition],
+                    " " + (source[partition] - target[partition]));
         }
     }
 
@@ -85,7 +92,8 @@ public class MirrorClients extends Clients {
         Path offsets = Path.of(folder, "mirror.offsets");
         Pattern offset = Pattern.compile("\\{\"offset\":(\\d+)}");
         while (!stopRequested) {
-            var flushed = offset.matcher(Files.exists(offsets) ? Files.readString(offsets, StandardCharsets.ISO_8859_1) : "");
+            var flushed =
+                    offset.matcher(Files.exists(offsets) ? Files.readString(offsets, StandardCharsets.ISO_8859_1) : "");
             if (flushed.find()) {
                 print("flushed", 0, endOffsets(consumer, "topic")[0] - Long.parseLong(flushed.group(1)), "");
             }

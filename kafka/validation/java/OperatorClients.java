@@ -49,9 +49,12 @@ public class OperatorClients extends Clients {
         return switch (action) {
             case "reassign" -> reassignment(partition, numbers);
             case "cancel" -> reassignment(partition, null);
-            case "elect-preferred" -> new ElectLeadersRequest.Builder(ElectionType.PREFERRED, List.of(partition), TIMEOUT_MS).build();
-            case "elect-unclean" -> new ElectLeadersRequest.Builder(ElectionType.UNCLEAN, List.of(partition), TIMEOUT_MS).build();
-            case "set-min-isr" -> configChange(ConfigResource.Type.TOPIC, partition.topic(), "min.insync.replicas", "" + numbers.get(0));
+            case "elect-preferred" ->
+                new ElectLeadersRequest.Builder(ElectionType.PREFERRED, List.of(partition), TIMEOUT_MS).build();
+            case "elect-unclean" ->
+                new ElectLeadersRequest.Builder(ElectionType.UNCLEAN, List.of(partition), TIMEOUT_MS).build();
+            case "set-min-isr" ->
+                configChange(ConfigResource.Type.TOPIC, partition.topic(), "min.insync.replicas", "" + numbers.get(0));
             default -> throw new IllegalArgumentException(action);
         };
     }
@@ -59,21 +62,29 @@ public class OperatorClients extends Clients {
     static AbstractRequest reassignment(TopicPartition partition, List<Integer> replicas) {
         var target = new AlterPartitionReassignmentsRequestData.ReassignablePartition();
         target.setPartitionIndex(partition.partition()).setReplicas(replicas);
-        var topic = new AlterPartitionReassignmentsRequestData.ReassignableTopic().setName(partition.topic()).setPartitions(List.of(target));
-        return new AlterPartitionReassignmentsRequest.Builder(new AlterPartitionReassignmentsRequestData().setTopics(List.of(topic))).build();
+        var topic = new AlterPartitionReassignmentsRequestData.ReassignableTopic()
+                .setName(partition.topic())
+                .setPartitions(List.of(target));
+        return new AlterPartitionReassignmentsRequest.Builder(
+                        new AlterPartitionReassignmentsRequestData().setTopics(List.of(topic)))
+                .build();
     }
 
     static AbstractRequest configChange(ConfigResource.Type type, String name, String key, String value) {
         var resource = new ConfigResource(type, name);
         var change = new AlterConfigOp(new ConfigEntry(key, value), AlterConfigOp.OpType.SET);
-        return new IncrementalAlterConfigsRequest.Builder(List.of(resource), Map.of(resource, List.of(change)), false).build();
+        return new IncrementalAlterConfigsRequest.Builder(List.of(resource), Map.of(resource, List.of(change)), false)
+                .build();
     }
 
     /** Returns the names of the errors in the response, or the reason why there is no response. */
     static String send(AbstractRequest request) {
         var header = new RequestHeader(request.apiKey(), request.version(), "operator", 0);
         ByteBuffer buffer = request.serializeWithHeader(header);
-        byte[] frame = ByteBuffer.allocate(4 + buffer.remaining()).putInt(buffer.remaining()).put(buffer).array();
+        byte[] frame = ByteBuffer.allocate(4 + buffer.remaining())
+                .putInt(buffer.remaining())
+                .put(buffer)
+                .array();
         try (var socket = new Socket(load.getProperty("controller.host"), (int) number("controller.port"))) {
             socket.setSoTimeout(TIMEOUT_MS);
             socket.getOutputStream().write(frame);

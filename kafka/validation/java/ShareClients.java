@@ -29,7 +29,9 @@ public class ShareClients extends Clients {
         thread(() -> describe(firstReceived));
         run(firstReceived, command -> {});
         var atEnd = Map.copyOf(processed);
-        column(table(), "LAG").forEach((partition, lag) -> print("progress", partition, atEnd.getOrDefault(partition, 0L), " " + lag));
+        column(table(), "LAG")
+                .forEach(
+                        (partition, lag) -> print("progress", partition, atEnd.getOrDefault(partition, 0L), " " + lag));
         exit();
     }
 
@@ -42,7 +44,8 @@ public class ShareClients extends Clients {
         var member = new KafkaShareConsumer<>(settings, new LongDeserializer(), new ByteArrayDeserializer());
         member.subscribe(List.of(load.getProperty("topic")));
         while (!stopRequested) {
-            // Each poll requests a fetch. One that starts while a response arrives acquires records early, so wait long.
+            // Each poll requests a fetch. One that starts while a response arrives acquires records early, so wait
+            // long.
             var records = member.poll(Duration.ofMinutes(1));
             boolean isAfterWarmUp = false;
             for (var record : records) {
@@ -102,17 +105,28 @@ public class ShareClients extends Clients {
         var output = new ByteArrayOutputStream();
         System.setOut(new PrintStream(output, true));
         ShareGroupCommand.run(new ShareGroupCommandOptions(new String[] {
-            "--bootstrap-server", load.getProperty("bootstrap.servers"), "--describe", "--group", load.getProperty("group.id")
+            "--bootstrap-server",
+            load.getProperty("bootstrap.servers"),
+            "--describe",
+            "--group",
+            load.getProperty("group.id")
         }));
-        return output.toString().strip().lines().map(line -> List.of(line.split(" +"))).toList();
+        return output.toString()
+                .strip()
+                .lines()
+                .map(line -> List.of(line.split(" +")))
+                .toList();
     }
 
     /** Returns the known values of a column, by partition. */
     static Map<Integer, Long> column(List<List<String>> table, String heading) {
         Map<Integer, Long> values = new TreeMap<>();
         int column = table.isEmpty() ? -1 : table.get(0).indexOf(heading);
-        table.stream().skip(1).filter(row -> column >= 0 && !row.get(column).equals("-")).forEach(row ->
-            values.put(Integer.valueOf(row.get(table.get(0).indexOf("PARTITION"))), Long.valueOf(row.get(column))));
+        table.stream()
+                .skip(1)
+                .filter(row -> column >= 0 && !row.get(column).equals("-"))
+                .forEach(row -> values.put(
+                        Integer.valueOf(row.get(table.get(0).indexOf("PARTITION"))), Long.valueOf(row.get(column))));
         return values;
     }
 }

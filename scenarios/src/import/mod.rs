@@ -44,10 +44,9 @@ use versioned::{BY_VERSION, Owner, VersionedSetting};
 
 use crate::diagnostic::LoadError;
 use crate::file::{ClientLibrary, ScenarioFile, parse_size};
-use crate::file_kind::FileKind;
 use crate::kafka::{fixed_default, is_not_simulated, is_setting, is_setting_of, setting_names};
 use crate::layer::{Layer, LayerKind};
-use crate::read::read_bytes;
+use crate::read::{FILE_BYTES_MAX, read_bytes};
 use crate::schema::SchemaNode;
 use crate::suggest::{has_same_words, nearest};
 
@@ -90,7 +89,7 @@ pub(crate) const YAML_HELP: &str = "isrlab reads no YAML or JSON. Extract the se
     the result to --properties. For example, with Strimzi:\n    \
     yq -o props 'select(.kind == \"Kafka\") | .spec.kafka.config' kafka.yaml > server.properties";
 
-const LOG_HELP: &str = "pass only the last block of the log that starts with `Config values:`";
+const LOG_HELP: &str = "if it is a log, pass only the last block that starts with `Config values:`";
 
 const DESCRIBE_HELP: &str = "pass the unchanged output of kafka-configs --bootstrap-server HOST --describe --entity-type brokers";
 
@@ -161,6 +160,9 @@ impl UnusedSetting {
 
 /// A file with one of these names is a broker's, even if it has a name of Connect or librdkafka.
 const BROKER_MARKS: [&str; 4] = ["broker.id", "log.dirs", "node.id", "process.roles"];
+
+/// Refuses a file that is meant for another command. A log is one, unless it has a dump.
+type KindCheck = fn(&Path) -> Result<(), LoadError>;
 
 /// A simulated setting in a file.
 #[derive(Clone, Debug)]
@@ -460,12 +462,15 @@ impl Properties {
     pub(crate) fn read(
         &mut self,
         paths: &[PathBuf],
+        check_kind: KindCheck,
         scenario: &ScenarioFile,
         profiles: &[Profile],
     ) -> Result<(), LoadError> {
         // A dynamic value takes precedence in whichever file it is, so all files are parsed first.
-        let mut sections_by_file: Vec<_> =
-            paths.iter().map(|path| read_sections(path)).try_collect()?;
+        let mut sections_by_file: Vec<_> = paths
+            .iter()
+            .map(|path| read_sections(path, check_kind))
+            .try_collect()?;
         dump::mark_replaced(&mut sections_by_file.iter_mut().flatten().collect_vec());
 
         for (path, sections) in paths.iter().zip(sections_by_file) {
@@ -1017,11 +1022,14 @@ fn topic_error(file: &str) -> LoadError {
 }
 
 /// Parses a file as a dump, or else as Java properties. Fails if it cannot be read, or has another format.
-fn read_sections(path: &Path) -> Result<Vec<Section>, LoadError> {
+fn read_sections(path: &Path, check_kind: KindCheck) -> Result<Vec<Section>, LoadError> {
     let file = path.display().to_string();
     // Java reads Latin-1. Any text that matters here is ASCII, and so the same in UTF-8.
     let bytes = read_bytes(path, "a file with settings", |_| None).map_err(|mut error| {
-        if FileKind::of(path) == Some(FileKind::Log) {
+        if path
+            .metadata()
+            .is_ok_and(|file| file.len() > FILE_BYTES_MAX)
+        {
             error.0.help = Some(LOG_HELP.to_owned());
         }
         error
@@ -1049,7 +1057,7 @@ fn read_sections(path: &Path) -> Result<Vec<Section>, LoadError> {
         return Ok(sections);
     }
 
-    FileKind::Settings.check(path)?;
+    check_kind(path)?;
     if is_yaml(path, text) || text.trim_start().starts_with('{') {
         let message = "looks like YAML or JSON";
         return Err(LoadError::in_file(

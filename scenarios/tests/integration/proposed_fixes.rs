@@ -129,6 +129,25 @@ fn a_reassignment_that_replaces_both_lists_completes() {
 }
 
 #[test]
+fn the_fix_for_a_replaced_reassignment_keeps_enough_copies() {
+    let text = include_str!("../cases/failover/replaced-twice.toml");
+    assert_eq!(causes(text), [""; 0]);
+
+    // With two copies, the corrected lists are enough.
+    let only_this_fix = format!("defects = \"reassigned-below-min-isr\"\n{text}");
+    assert_eq!(causes(&only_this_fix), [""; 0]);
+}
+
+#[test]
+fn with_three_copies_the_fix_for_a_replaced_reassignment_needs_the_other_fix() {
+    let text = include_str!("../cases/failover/replaced-with-three-copies.toml");
+    assert_eq!(causes(text), [""; 0]);
+
+    let only_this_fix = format!("defects = \"reassigned-below-min-isr\"\n{text}");
+    assert!(causes(&only_this_fix).contains(&"reassigned-below-min-isr"));
+}
+
+#[test]
 fn a_reassignment_that_waits_for_min_isr_keeps_enough_copies() {
     for text in [
         include_str!("../../library/open-bugs/reassigned-below-min-isr.toml"),

@@ -49,9 +49,11 @@ class Broker {
 
     /** What the broker has sent in the current step, by field of the recording. */
     private final Map<String, String> outputs = new LinkedHashMap<>();
+
     final Channel channel = new Channel(request -> output("sent", request));
     /** The end offsets of the records with acks=all that have no response yet. */
     private final List<Long> waiting = new ArrayList<>();
+
     private UnifiedLog log;
 
     /** Applies metadata in the order of `BrokerMetadataPublisher`: the cache, the partition, and the topic's settings. */
@@ -76,7 +78,13 @@ class Broker {
     /** Appends one record, and returns whether the leader accepted it. */
     boolean append(int acks) {
         try {
-            var info = partition.appendRecordsToLeader(oneRecord(0, 0), AppendOrigin.CLIENT, acks, RequestLocal.noCaching(), VerificationGuard.SENTINEL, (short) 0);
+            var info = partition.appendRecordsToLeader(
+                    oneRecord(0, 0),
+                    AppendOrigin.CLIENT,
+                    acks,
+                    RequestLocal.noCaching(),
+                    VerificationGuard.SENTINEL,
+                    (short) 0);
             if (acks == -1) {
                 waiting.add(info.lastOffset() + 1);
             }
@@ -93,16 +101,21 @@ class Broker {
 
     /** Returns null if the leader refuses the fetch. */
     Fetched fetch(Peer.Fetch fetch) {
-        var params = new FetchParams(fetch.follower(), fetch.brokerEpoch(), 0, 0, MAX, FetchIsolation.LOG_END, Optional.empty());
+        var params = new FetchParams(
+                fetch.follower(), fetch.brokerEpoch(), 0, 0, MAX, FetchIsolation.LOG_END, Optional.empty());
         var lastEpoch = Optional.of(fetch.lastFetchedEpoch()).filter(epoch -> epoch != Peer.NO_EPOCH);
-        var request = new FetchRequest.PartitionData(TOPIC_ID, fetch.offset(), 0, MAX, Optional.of(fetch.leaderEpoch()), lastEpoch);
+        var request = new FetchRequest.PartitionData(
+                TOPIC_ID, fetch.offset(), 0, MAX, Optional.of(fetch.leaderEpoch()), lastEpoch);
         try {
             LogReadInfo read = partition.fetchRecords(params, request, nowMs, MAX, true, true);
             var diverging = read.divergingEpoch().orElse(null);
             Recorder.count(diverging == null ? "fetches: NONE" : "fetches: diverging");
-            output("response", diverging == null
-                ? read.fetchedData().records.sizeInBytes() / RECORD_BYTES + " records, hw " + read.highWatermark()
-                : "epoch " + diverging.epoch() + " ends at " + diverging.endOffset());
+            output(
+                    "response",
+                    diverging == null
+                            ? read.fetchedData().records.sizeInBytes() / RECORD_BYTES + " records, hw "
+                                    + read.highWatermark()
+                            : "epoch " + diverging.epoch() + " ends at " + diverging.endOffset());
             return new Fetched(diverging);
         } catch (NotLeaderOrFollowerException | FencedLeaderEpochException | UnknownLeaderEpochException error) {
             Recorder.count("fetches: " + Errors.forException(error).name());
@@ -117,7 +130,8 @@ class Broker {
             Recorder.count("truncations of broker 1");
         }
         for (int offset = shared; offset < epochs.size(); offset++) {
-            partition.appendRecordsToFollowerOrFutureReplica(oneRecord(offset, epochs.get(offset)), false, partition.getLeaderEpoch());
+            partition.appendRecordsToFollowerOrFutureReplica(
+                    oneRecord(offset, epochs.get(offset)), false, partition.getLeaderEpoch());
         }
         log.maybeUpdateHighWatermark(leaderHighWatermark);
     }
@@ -139,7 +153,11 @@ class Broker {
         state.put("hw", String.valueOf(exists ? log.highWatermark() : 0));
         state.put("isr", exists ? join(isr.isr()) : "");
         state.put("maximal_isr", exists ? join(isr.maximalIsr()) : "");
-        state.put("pending", isr instanceof PendingPartitionChange change ? join(change.sentLeaderAndIsr().isr()) : "");
+        state.put(
+                "pending",
+                isr instanceof PendingPartitionChange change
+                        ? join(change.sentLeaderAndIsr().isr())
+                        : "");
         for (int id = ID + 1; id <= Controller.BROKERS; id++) {
             state.put("follower_" + id, exists ? follower(id) : "");
         }
@@ -158,7 +176,8 @@ class Broker {
     private void createReplica() throws IOException {
         Time time = stub(Time.class, (self, method, args) -> nowMs);
         InvocationHandler ignore = (self, method, args) -> null;
-        var scheduler = stub(Scheduler.class, (self, method, args) -> stub(ScheduledFuture.class, (task, call, arguments) -> false));
+        var scheduler = stub(
+                Scheduler.class, (self, method, args) -> stub(ScheduledFuture.class, (task, call, arguments) -> false));
         var purgatory = new DelayedOperations(null, null, null, null, null, null) {
             @Override
             public void checkAndCompleteAll() {
@@ -171,10 +190,32 @@ class Broker {
             }
         };
         File folder = new File(System.getProperty("java.io.tmpdir"), "orders-0");
-        log = UnifiedLog.create(folder, config(), 0, 0, scheduler, STATS, time,
-            MAX, new ProducerStateManagerConfig(MAX, false), MAX, new LogDirFailureChannel(1), true, Optional.of(TOPIC_ID));
-        partition = new Partition(log.topicPartition(), LAG_MS, ID, () -> EPOCH, time, stub(AlterPartitionListener.class, ignore),
-            purgatory, stub(MetadataCache.class, this::lookUpBroker), null, channel.manager, Option.apply(TOPIC_ID));
+        log = UnifiedLog.create(
+                folder,
+                config(),
+                0,
+                0,
+                scheduler,
+                STATS,
+                time,
+                MAX,
+                new ProducerStateManagerConfig(MAX, false),
+                MAX,
+                new LogDirFailureChannel(1),
+                true,
+                Optional.of(TOPIC_ID));
+        partition = new Partition(
+                log.topicPartition(),
+                LAG_MS,
+                ID,
+                () -> EPOCH,
+                time,
+                stub(AlterPartitionListener.class, ignore),
+                purgatory,
+                stub(MetadataCache.class, this::lookUpBroker),
+                null,
+                channel.manager,
+                Option.apply(TOPIC_ID));
         partition.setLog(log, false);
     }
 
@@ -183,21 +224,22 @@ class Broker {
         return switch (method.getName()) {
             case "isBrokerFenced" -> broker.phase() == Controller.Phase.FENCED;
             case "isBrokerShuttingDown" -> broker.phase() == Controller.Phase.STOPPING;
-            case "getAliveBrokerEpoch" -> broker.phase() == Controller.Phase.FENCED ? Optional.empty() : Optional.of(broker.epoch());
+            case "getAliveBrokerEpoch" ->
+                broker.phase() == Controller.Phase.FENCED ? Optional.empty() : Optional.of(broker.epoch());
             default -> throw new UnsupportedOperationException(method.getName());
         };
     }
 
     private void takeRole(Controller.PartitionState state) {
         var registration = new PartitionRegistration.Builder()
-            .setReplicas(Replicas.toArray(state.replicas()))
-            .setDirectories(DirectoryId.unassignedArray(state.replicas().size()))
-            .setIsr(Replicas.toArray(state.isr()))
-            .setLeader(state.leader())
-            .setLeaderRecoveryState(LeaderRecoveryState.RECOVERED)
-            .setLeaderEpoch(state.leaderEpoch())
-            .setPartitionEpoch(state.partitionEpoch())
-            .build();
+                .setReplicas(Replicas.toArray(state.replicas()))
+                .setDirectories(DirectoryId.unassignedArray(state.replicas().size()))
+                .setIsr(Replicas.toArray(state.isr()))
+                .setLeader(state.leader())
+                .setLeaderRecoveryState(LeaderRecoveryState.RECOVERED)
+                .setLeaderEpoch(state.leaderEpoch())
+                .setPartitionEpoch(state.partitionEpoch())
+                .build();
         if (state.leader() == ID) {
             if (partition.makeLeader(registration, false, null, Option.apply(TOPIC_ID), Option.empty())) {
                 Recorder.count("leaderships of broker 1");
@@ -234,13 +276,15 @@ class Broker {
         }
         var state = partition.getReplica(id).get().stateSnapshot();
         // Before the first fetch, the leader's offset is 0 or -1. No fetch offset is below either.
-        return state.logEndOffset() + " " + time(state.lastCaughtUpTimeMs()) + " " + time(state.lastFetchTimeMs())
-            + " " + Math.max(state.lastFetchLeaderLogEndOffset(), 0);
+        return state.logEndOffset() + " " + time(state.lastCaughtUpTimeMs()) + " " + time(state.lastFetchTimeMs()) + " "
+                + Math.max(state.lastFetchLeaderLogEndOffset(), 0);
     }
 
     private LogConfig config() {
         // Small indexes make a new log cheaper.
-        return CONFIGS.computeIfAbsent(image.minIsr(), minIsr -> new LogConfig(Map.of("min.insync.replicas", minIsr, "segment.index.bytes", 1024)));
+        return CONFIGS.computeIfAbsent(
+                image.minIsr(),
+                minIsr -> new LogConfig(Map.of("min.insync.replicas", minIsr, "segment.index.bytes", 1024)));
     }
 
     private static String time(long ms) {

@@ -18,12 +18,19 @@ class Channel {
     Controller.Decision decision;
     /** The task that repeats a failed request after a backoff, or null. */
     private Runnable retry;
+
     private ControllerRequestCompletionHandler handler;
 
     /** `onSend` gets a description of each request. */
     Channel(Consumer<String> onSend) {
         var connection = Broker.stub(NodeToControllerChannelManager.class, (self, method, args) -> {
-            request = ((AlterPartitionRequest.Builder) args[0]).build().data().topics().get(0).partitions().get(0);
+            request = ((AlterPartitionRequest.Builder) args[0])
+                    .build()
+                    .data()
+                    .topics()
+                    .get(0)
+                    .partitions()
+                    .get(0);
             handler = (ControllerRequestCompletionHandler) args[1];
             onSend.accept(describe(request));
             return null;
@@ -41,17 +48,25 @@ class Channel {
         if (decision.error() == Errors.STALE_BROKER_EPOCH) {
             response.setErrorCode(decision.error().code());
         } else {
-            var result = new AlterPartitionResponseData.PartitionData().setErrorCode(decision.error().code());
+            var result = new AlterPartitionResponseData.PartitionData()
+                    .setErrorCode(decision.error().code());
             Controller.PartitionState state = decision.partition();
             if (state != null) {
-                result.setLeaderId(state.leader()).setLeaderEpoch(state.leaderEpoch()).setPartitionEpoch(state.partitionEpoch()).setIsr(state.isr());
+                result.setLeaderId(state.leader())
+                        .setLeaderEpoch(state.leaderEpoch())
+                        .setPartitionEpoch(state.partitionEpoch())
+                        .setIsr(state.isr());
             }
-            response.topics().add(new AlterPartitionResponseData.TopicData().setTopicId(Broker.TOPIC_ID).setPartitions(List.of(result)));
+            response.topics()
+                    .add(new AlterPartitionResponseData.TopicData()
+                            .setTopicId(Broker.TOPIC_ID)
+                            .setPartitions(List.of(result)));
         }
 
         request = null;
         decision = null;
-        handler.onComplete(new ClientResponse(null, null, null, 0, 0, false, null, null, new AlterPartitionResponse(response)));
+        handler.onComplete(
+                new ClientResponse(null, null, null, 0, 0, false, null, null, new AlterPartitionResponse(response)));
     }
 
     boolean backsOff() {
@@ -67,8 +82,8 @@ class Channel {
     /** For example, `0/2 1,3@300` has the leader epoch, the partition epoch, and the ISR with the followers' broker epochs. */
     private static String describe(AlterPartitionRequestData.PartitionData request) {
         return request.newIsrWithEpochs().stream()
-            .map(member -> member.brokerId() + (member.brokerId() == Broker.ID ? "" : "@" + member.brokerEpoch()))
-            .sorted()
-            .collect(Collectors.joining(",", request.leaderEpoch() + "/" + request.partitionEpoch() + " ", ""));
+                .map(member -> member.brokerId() + (member.brokerId() == Broker.ID ? "" : "@" + member.brokerEpoch()))
+                .sorted()
+                .collect(Collectors.joining(",", request.leaderEpoch() + "/" + request.partitionEpoch() + " ", ""));
     }
 }

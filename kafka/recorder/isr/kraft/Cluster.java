@@ -9,17 +9,33 @@ import org.apache.kafka.common.protocol.Errors;
  */
 class Cluster {
     /** The errors that a script can inject. The controller produces the others by itself. */
-    static final List<String> INJECTED_ERRORS = List.of("UNKNOWN_SERVER_ERROR", "STALE_BROKER_EPOCH",
-        "OPERATION_NOT_ATTEMPTED", "UNKNOWN_TOPIC_ID", "UNKNOWN_TOPIC_OR_PARTITION", "INVALID_REQUEST");
-    private static final Pattern COMMAND = Pattern.compile(String.join("|",
-        "check|decide|respond|retry|write", "append( all)?", "wait \\d{1,3}", "metadata( [1-9])?", "min-isr [1-4]",
-        "fetch [2-4]( \\d)?", "follow [1-4]( \\d)?", "(hold|release|stop|crash|wipe|register) [2-4]", "(fence|unfence|elect) [1-4]",
-        "reassign [1-4](,[1-4])*", "refuse (" + String.join("|", INJECTED_ERRORS) + ")"));
+    static final List<String> INJECTED_ERRORS = List.of(
+            "UNKNOWN_SERVER_ERROR",
+            "STALE_BROKER_EPOCH",
+            "OPERATION_NOT_ATTEMPTED",
+            "UNKNOWN_TOPIC_ID",
+            "UNKNOWN_TOPIC_OR_PARTITION",
+            "INVALID_REQUEST");
+
+    private static final Pattern COMMAND = Pattern.compile(String.join(
+            "|",
+            "check|decide|respond|retry|write",
+            "append( all)?",
+            "wait \\d{1,3}",
+            "metadata( [1-9])?",
+            "min-isr [1-4]",
+            "fetch [2-4]( \\d)?",
+            "follow [1-4]( \\d)?",
+            "(hold|release|stop|crash|wipe|register) [2-4]",
+            "(fence|unfence|elect) [1-4]",
+            "reassign [1-4](,[1-4])*",
+            "refuse (" + String.join("|", INJECTED_ERRORS) + ")"));
 
     /** `expect` has the broker's outputs, and the fields of its state that have changed. */
     record Step(String command, Map<String, Object> input, Map<String, String> expect) {}
 
-    record Metadata(Controller.PartitionState partition, Map<Integer, Controller.Registration> brokers, Integer minIsr) {}
+    record Metadata(
+            Controller.PartitionState partition, Map<Integer, Controller.Registration> brokers, Integer minIsr) {}
 
     record Replicate(int leader, List<Integer> log, int records, int highWatermark) {}
 
@@ -32,6 +48,7 @@ class Cluster {
     private final Broker broker = new Broker();
     /** By broker id. The entry of broker 1 mirrors the log of the real broker, so that the others can copy from it. */
     private final Map<Integer, Peer> peers = new TreeMap<>();
+
     private Map<String, String> state = Map.of();
     private String command = "start";
     private boolean hasThrown;
@@ -46,7 +63,8 @@ class Cluster {
     /** Returns false if the command does not apply, and so has no effect. */
     boolean run(String command) {
         if (!COMMAND.matcher(command).matches()) {
-            throw new IllegalArgumentException("invalid command \"" + command + "\"; accepted are those in sim/tests/vectors/isr/README.md");
+            throw new IllegalArgumentException(
+                    "invalid command \"" + command + "\"; accepted are those in sim/tests/vectors/isr/README.md");
         }
         this.command = command;
         String[] words = command.split(" ");
@@ -54,7 +72,9 @@ class Cluster {
 
         // A fake broker deletes a removed replica immediately.
         peers.forEach((id, peer) -> {
-            if (id == Broker.ID ? broker.partition == null : !controller.partition.replicas().contains(id)) {
+            if (id == Broker.ID
+                    ? broker.partition == null
+                    : !controller.partition.replicas().contains(id)) {
                 peer.log.clear();
             }
         });
@@ -84,12 +104,18 @@ class Cluster {
             case "retry" -> channel.backsOff() && step("retry", null, channel::endBackoff);
 
             case "fence" -> controller.setPhase(number(words, 1), Controller.Phase.FENCED);
-            case "unfence" -> isRegistered(number(words, 1)) && controller.setPhase(number(words, 1), Controller.Phase.ACTIVE);
-            case "stop" -> isRegistered(number(words, 1)) && controller.setPhase(number(words, 1), Controller.Phase.STOPPING);
+            case "unfence" ->
+                isRegistered(number(words, 1)) && controller.setPhase(number(words, 1), Controller.Phase.ACTIVE);
+            case "stop" ->
+                isRegistered(number(words, 1)) && controller.setPhase(number(words, 1), Controller.Phase.STOPPING);
             case "crash", "wipe" -> crash(peers.get(number(words, 1)), words[0].equals("wipe"));
             case "register" -> register(number(words, 1));
             case "elect" -> controller.elect(number(words, 1));
-            case "reassign" -> controller.reassign(Arrays.stream(words[1].split(",")).map(Integer::valueOf).distinct().toList());
+            case "reassign" ->
+                controller.reassign(Arrays.stream(words[1].split(","))
+                        .map(Integer::valueOf)
+                        .distinct()
+                        .toList());
             case "min-isr" -> controller.setMinIsr(number(words, 1));
 
             case "write" -> write();
@@ -152,7 +178,9 @@ class Cluster {
     private Peer.Fetch nextFetch(int id) {
         Peer peer = peers.get(id);
         Controller.PartitionState led = controller.lastLed;
-        if (peer.leaderEpoch > led.leaderEpoch() || !led.replicas().contains(id) || !controller.partition.replicas().contains(id)) {
+        if (peer.leaderEpoch > led.leaderEpoch()
+                || !led.replicas().contains(id)
+                || !controller.partition.replicas().contains(id)) {
             return null;
         }
         peer.leaderEpoch = led.leaderEpoch();
@@ -161,14 +189,18 @@ class Cluster {
 
     private boolean fetch(int id, int limit) {
         Peer.Fetch fetch = nextFetch(id);
-        return fetch != null && step("fetch", fetch, () -> {
-            Broker.Fetched response = broker.fetch(fetch);
-            if (response != null && response.diverging() != null) {
-                peers.get(id).truncate(response.diverging().epoch(), response.diverging().endOffset());
-            } else if (response != null) {
-                peers.get(id).copy(peers.get(Broker.ID).log, limit);
-            }
-        });
+        return fetch != null
+                && step("fetch", fetch, () -> {
+                    Broker.Fetched response = broker.fetch(fetch);
+                    if (response != null && response.diverging() != null) {
+                        peers.get(id)
+                                .truncate(
+                                        response.diverging().epoch(),
+                                        response.diverging().endOffset());
+                    } else if (response != null) {
+                        peers.get(id).copy(peers.get(Broker.ID).log, limit);
+                    }
+                });
     }
 
     private boolean hold(int id) {
@@ -198,7 +230,8 @@ class Cluster {
             decide(controller.alter(channel.request));
         }
         boolean isLate = state.get("pending").isEmpty();
-        Recorder.count("AlterPartition responses " + (isLate ? "after" : "before") + " the metadata: " + channel.decision.error().name());
+        Recorder.count("AlterPartition responses " + (isLate ? "after" : "before") + " the metadata: "
+                + channel.decision.error().name());
         return step("respond", channel.decision, channel::respond);
     }
 
@@ -238,7 +271,8 @@ class Cluster {
     /** Lets a broker truncate and copy from a fake leader. It joins the ISR if it then has all records. */
     private boolean follow(int id, int limit) {
         Controller.PartitionState partition = controller.partition;
-        boolean knowsEpoch = id != Broker.ID || (broker.partition != null && broker.partition.getLeaderEpoch() == partition.leaderEpoch());
+        boolean knowsEpoch = id != Broker.ID
+                || (broker.partition != null && broker.partition.getLeaderEpoch() == partition.leaderEpoch());
         if (!knowsEpoch || id == partition.leader() || !partition.replicas().contains(id) || fakeLeader() == null) {
             return false;
         }
@@ -246,11 +280,15 @@ class Cluster {
         List<Integer> leaderLog = peers.get(partition.leader()).log;
         Peer follower = peers.get(id);
         int shared = Peer.commonPrefix(follower.log, leaderLog);
-        int highWatermark = partition.isr().stream().mapToInt(member -> Peer.commonPrefix(peers.get(member).log, leaderLog)).min().orElseThrow();
+        int highWatermark = partition.isr().stream()
+                .mapToInt(member -> Peer.commonPrefix(peers.get(member).log, leaderLog))
+                .min()
+                .orElseThrow();
         follower.leaderEpoch = partition.leaderEpoch();
         follower.copy(leaderLog, limit);
         if (id == Broker.ID) {
-            var input = new Replicate(partition.leader(), List.copyOf(leaderLog), follower.log.size() - shared, highWatermark);
+            var input = new Replicate(
+                    partition.leader(), List.copyOf(leaderLog), follower.log.size() - shared, highWatermark);
             step("replicate", input, () -> broker.replicate(shared, follower.log, highWatermark));
         }
 

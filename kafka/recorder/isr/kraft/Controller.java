@@ -10,7 +10,11 @@ class Controller {
     static final int BROKERS = 4;
     static final int NO_LEADER = -1;
 
-    enum Phase { ACTIVE, STOPPING, FENCED }
+    enum Phase {
+        ACTIVE,
+        STOPPING,
+        FENCED
+    }
 
     record Registration(long epoch, Phase phase) {}
 
@@ -24,6 +28,7 @@ class Controller {
 
     /** The images that broker 1 has not applied yet, oldest first. */
     final Deque<Image> unapplied = new ArrayDeque<>();
+
     PartitionState partition = new PartitionState(Broker.ID, 0, 0, List.of(1, 2, 3), List.of(1, 2, 3));
     /** The latest state in which broker 1 was the leader. */
     PartitionState lastLed = partition;
@@ -32,6 +37,7 @@ class Controller {
     private int minIsr = 1;
     /** The replicas at the end of the latest reassignment, and those of them that must still join the ISR. */
     private List<Integer> target = partition.replicas();
+
     private List<Integer> adding = List.of();
 
     Controller() {
@@ -48,12 +54,16 @@ class Controller {
     /** Fences or unfences a broker, or begins its controlled shutdown. */
     boolean setPhase(int id, Phase phase) {
         Phase old = broker(id).phase();
-        if (phase == old || (old == Phase.STOPPING && phase == Phase.ACTIVE) || (old == Phase.FENCED && phase == Phase.STOPPING)) {
+        if (phase == old
+                || (old == Phase.STOPPING && phase == Phase.ACTIVE)
+                || (old == Phase.FENCED && phase == Phase.STOPPING)) {
             return false;
         }
         brokers.put(id, new Registration(broker(id).epoch(), phase));
         boolean leavesIsr = phase != Phase.ACTIVE && partition.isr().size() > 1;
-        List<Integer> isr = partition.isr().stream().filter(member -> member != id || !leavesIsr).toList();
+        List<Integer> isr = partition.isr().stream()
+                .filter(member -> member != id || !leavesIsr)
+                .toList();
         return change(partition.leader(), partition.replicas(), isr);
     }
 
@@ -69,8 +79,11 @@ class Controller {
     boolean elect(int id) {
         boolean isUnclean = partition.leader() == NO_LEADER;
         List<Integer> isr = isUnclean ? List.of(id) : partition.isr();
-        return id != partition.leader() && isActive(id) && partition.replicas().contains(id) && isr.contains(id)
-            && change(id, partition.replicas(), isr);
+        return id != partition.leader()
+                && isActive(id)
+                && partition.replicas().contains(id)
+                && isr.contains(id)
+                && change(id, partition.replicas(), isr);
     }
 
     boolean reassign(List<Integer> newTarget) {
@@ -80,7 +93,8 @@ class Controller {
         var replicas = new LinkedHashSet<>(newTarget);
         replicas.addAll(partition.replicas());
         target = newTarget;
-        adding = target.stream().filter(id -> !partition.replicas().contains(id)).toList();
+        adding =
+                target.stream().filter(id -> !partition.replicas().contains(id)).toList();
         return change(partition.leader(), List.copyOf(replicas), partition.isr());
     }
 
@@ -113,7 +127,8 @@ class Controller {
 
         var isr = new ArrayList<Integer>();
         for (var member : request.newIsrWithEpochs()) {
-            boolean hasRestarted = member.brokerEpoch() != Peer.UNREGISTERED && member.brokerEpoch() != broker(member.brokerId()).epoch();
+            boolean hasRestarted = member.brokerEpoch() != Peer.UNREGISTERED
+                    && member.brokerEpoch() != broker(member.brokerId()).epoch();
             if (!isActive(member.brokerId()) || hasRestarted) {
                 return new Decision(Errors.INELIGIBLE_REPLICA, null);
             }
@@ -121,23 +136,34 @@ class Controller {
         }
 
         change(partition.leader(), partition.replicas(), isr);
-        return partition.leader() == Broker.ID ? new Decision(Errors.NONE, partition) : new Decision(Errors.NEW_LEADER_ELECTED, null);
+        return partition.leader() == Broker.ID
+                ? new Decision(Errors.NONE, partition)
+                : new Decision(Errors.NEW_LEADER_ELECTED, null);
     }
 
     /** Completes a reassignment if it can, replaces a leader that cannot lead, and raises the epochs. Returns true. */
     private boolean change(int wantedLeader, List<Integer> wantedReplicas, List<Integer> wantedIsr) {
         boolean completes = wantedIsr.containsAll(adding) && !Collections.disjoint(wantedIsr, target);
         List<Integer> replicas = completes ? target : wantedReplicas;
-        List<Integer> isr = wantedIsr.stream().filter(replicas::contains).sorted().toList();
+        List<Integer> isr =
+                wantedIsr.stream().filter(replicas::contains).sorted().toList();
         if (completes) {
             adding = List.of();
         }
 
-        List<Integer> candidates = replicas.stream().filter(id -> isr.contains(id) && isActive(id)).toList();
-        int leader = candidates.contains(wantedLeader) ? wantedLeader : candidates.stream().findFirst().orElse(NO_LEADER);
+        List<Integer> candidates =
+                replicas.stream().filter(id -> isr.contains(id) && isActive(id)).toList();
+        int leader = candidates.contains(wantedLeader)
+                ? wantedLeader
+                : candidates.stream().findFirst().orElse(NO_LEADER);
         boolean isNewEpoch = leader != partition.leader() || !replicas.containsAll(partition.replicas());
         if (isNewEpoch || !replicas.equals(partition.replicas()) || !isr.equals(partition.isr())) {
-            partition = new PartitionState(leader, partition.leaderEpoch() + (isNewEpoch ? 1 : 0), partition.partitionEpoch() + 1, replicas, isr);
+            partition = new PartitionState(
+                    leader,
+                    partition.leaderEpoch() + (isNewEpoch ? 1 : 0),
+                    partition.partitionEpoch() + 1,
+                    replicas,
+                    isr);
         }
         if (leader == Broker.ID) {
             lastLed = partition;

@@ -33,7 +33,10 @@ class Generator {
         add(pick(3, 10, 30), () -> run(pick("metadata", "metadata", "metadata 1")));
         add(pick(4, 20), () -> run("respond"));
         add(pick(0, 6), () -> run("decide"));
-        add(pick(0, 3), () -> run("refuse " + Cluster.INJECTED_ERRORS.get(pick(0, 1, random.nextInt(Cluster.INJECTED_ERRORS.size())))));
+        add(
+                pick(0, 3),
+                () -> run("refuse "
+                        + Cluster.INJECTED_ERRORS.get(pick(0, 1, random.nextInt(Cluster.INJECTED_ERRORS.size())))));
         add(pick(0, 3), () -> run("hold " + follower()));
         add(pick(0, 2, 6), () -> run("fence " + broker()));
         add(pick(0, 0, 2, 6), this::restart);
@@ -62,14 +65,25 @@ class Generator {
     /** Takes a follower one step towards a new process, or through all of them. */
     private void restart() {
         int id = follower();
-        for (String command : pick("stop", "crash", "wipe", "register", "register unfence", "hold register unfence", "wipe register unfence").split(" ")) {
+        for (String command : pick(
+                        "stop",
+                        "crash",
+                        "wipe",
+                        "register",
+                        "register unfence",
+                        "hold register unfence",
+                        "wipe register unfence")
+                .split(" ")) {
             run(command + " " + id);
         }
     }
 
     /** Most targets keep broker 1, because only its steps are compared. */
     private void reassign() {
-        var target = IntStream.rangeClosed(1, Controller.BROKERS).filter(id -> random.nextInt(id == Broker.ID ? 8 : 3) > 0).boxed().toList();
+        var target = IntStream.rangeClosed(1, Controller.BROKERS)
+                .filter(id -> random.nextInt(id == Broker.ID ? 8 : 3) > 0)
+                .boxed()
+                .toList();
         if (!target.isEmpty()) {
             run("reassign " + target.stream().map(String::valueOf).collect(Collectors.joining(",")));
         }

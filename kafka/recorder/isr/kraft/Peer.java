@@ -4,12 +4,14 @@ import java.util.*;
 class Peer {
     /** The broker epoch of a process that has not registered yet. */
     static final long UNREGISTERED = -1;
+
     static final int NO_EPOCH = -1;
 
     record Fetch(int follower, long brokerEpoch, int leaderEpoch, int offset, int lastFetchedEpoch) {}
 
     /** The leader epoch of each record. */
     final List<Integer> log = new ArrayList<>();
+
     long brokerEpoch;
     /** The highest leader epoch in which it has led or followed. It never returns to an earlier one. */
     int leaderEpoch;

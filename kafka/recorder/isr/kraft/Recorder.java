@@ -44,7 +44,9 @@ class Recorder {
     private static void recordInput() throws IOException {
         var input = new BufferedReader(new InputStreamReader(System.in));
         for (String line = input.readLine(); line != null; line = input.readLine()) {
-            String script = line.startsWith("{") ? JSON.readTree(line).required("script").asText() : line;
+            String script = line.startsWith("{")
+                    ? JSON.readTree(line).required("script").asText()
+                    : line;
             var cluster = new Cluster();
             for (String command : script.split(";")) {
                 cluster.run(command.strip());
@@ -55,7 +57,8 @@ class Recorder {
 
     private static void print(Cluster cluster, String script) throws IOException {
         cluster.close();
-        String line = JSON.writeValueAsString(JSON.createObjectNode().put("script", script).putPOJO("steps", cluster.steps));
+        String line = JSON.writeValueAsString(
+                JSON.createObjectNode().put("script", script).putPOJO("steps", cluster.steps));
         System.out.writeBytes((line + "\n").getBytes());
         count("sequences");
         // The reader has closed its end, as `head` does.

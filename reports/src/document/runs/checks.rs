@@ -13,7 +13,7 @@ use itertools::{Itertools, chain};
 
 use crate::document::{Block, Entry, Item, Mark, Section, Verdict};
 use crate::group::{grouped, grouped_by};
-use crate::human::{count, counted, listed, plural};
+use crate::human::{counted, listed, plural};
 use crate::wording::{self, Among};
 
 /// More of the user's checks than this share one line if they held.
@@ -69,7 +69,7 @@ impl<'a> Problem<'a> {
 }
 
 /// Groups the totals of the same check in different cells.
-fn groups(results: &Results, is_wanted: impl Fn(&CheckTotal) -> bool) -> Vec<Group<'_>> {
+pub(super) fn groups(results: &Results, is_wanted: impl Fn(&CheckTotal) -> bool) -> Vec<Group<'_>> {
     let totals = results.checks.iter().filter(|total| is_wanted(total));
     let keyed = totals.map(|total| {
         let key = (total.check.key(), total.check.status, total.outcome);
@@ -299,34 +299,6 @@ pub(super) fn caveats(results: &Results) -> Vec<String> {
 
     sentences.extend(untested_by_rules(results));
     sentences
-}
-
-/// Returns a sentence for each fault that happened in some seeds of a cell, but not in all.
-pub(super) fn occasional_faults(results: &Results) -> Vec<String> {
-    let seeds = results.plan.seeds.count;
-    let occasional = groups(results, |total| {
-        let cell = total.cell.and_then(|cell| results.cell(cell));
-        total.check.kind == CheckKind::Fault
-            && total.check.status == Status::Held
-            && cell.is_some_and(|cell| total.runs < cell.runs)
-    });
-
-    let sentences = occasional.iter().map(|group| {
-        let runs = group.totals.iter().map(|total| total.runs);
-        let (fewest, most) = runs.minmax().into_option().expect("a group has a total");
-        let share = if fewest == most {
-            count(fewest)
-        } else {
-            format!("{} to {}", count(fewest), count(most))
-        };
-        format!(
-            "The fault \"{}\" happened in {share} of {}{}.",
-            group.check().name,
-            counted(seeds, "seed"),
-            super::problems::which_cells(results, group)
-        )
-    });
-    sentences.collect()
 }
 
 /// Names the guarantees that a custom rule left untested, although they held under another profile.

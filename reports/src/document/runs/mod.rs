@@ -433,7 +433,7 @@ fn caveats(results: &Results) -> impl Iterator<Item = String> {
         .iter()
         .take(plan.profiles.len())
         .map(|cell| &cell.spec);
-    let faults = checks::occasional_faults(results);
+    let faults = problems::occasional_faults(results);
     chain!(faults, missing, parts, rates, clients::differences(specs))
 }
 

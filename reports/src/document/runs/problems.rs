@@ -9,7 +9,7 @@ use isrlab_sim::summary::metric::Unit;
 use itertools::Itertools;
 
 use super::NAMED_MAX;
-use super::checks::{Group, Problem, held_so_far};
+use super::checks::{Group, Problem, groups, held_so_far};
 use crate::document::{Entry, Mark};
 use crate::explanation::{Label, advice};
 use crate::group::grouped;
@@ -187,6 +187,34 @@ pub(super) fn which_cells(results: &Results, group: &Group<'_>) -> String {
         return under;
     }
     format!(" in {}{under}", counted(group.totals.len(), "combination"))
+}
+
+/// Returns a sentence for each fault that happened in some seeds of a cell, but not in all.
+pub(super) fn occasional_faults(results: &Results) -> Vec<String> {
+    let seeds = results.plan.seeds.count;
+    let occasional = groups(results, |total| {
+        let cell = total.cell.and_then(|cell| results.cell(cell));
+        total.check.kind == CheckKind::Fault
+            && total.check.status == Status::Held
+            && cell.is_some_and(|cell| total.runs < cell.runs)
+    });
+
+    let sentences = occasional.iter().map(|group| {
+        let runs = group.totals.iter().map(|total| total.runs);
+        let (fewest, most) = runs.minmax().into_option().expect("a group has a total");
+        let share = if fewest == most {
+            count(fewest)
+        } else {
+            format!("{} to {}", count(fewest), count(most))
+        };
+        format!(
+            "The fault \"{}\" happened in {share} of {}{}.",
+            group.check().name,
+            counted(seeds, "seed"),
+            which_cells(results, group)
+        )
+    });
+    sentences.collect()
 }
 
 /// Describes a harm to clients with its highest value, and says how to fail on it.

@@ -151,12 +151,12 @@ described_enum! {
     ExpiredFirstAttempt, "expired-first-attempt",
         "A batch expires during its first attempt, and its leader refuses it. The idempotent producer misses the gap in \
          its sequence numbers, so the leader refuses its later batches too (Java clients from 3.6 on).";
-    StuckReassignment, "stuck-reassignment",
-        "A new reassignment can wrongly inherit the old one's list of replicas to add or remove. It then removes \
-         the wrong replica, or never completes. In Kafka 3.8 to 4.2 it does complete.";
     ReassignedBelowMinIsr, "reassigned-below-min-isr",
         "A reassignment completes although fewer than min.insync.replicas members of the ISR remain, and deletes a \
          complete replica. Fewer lost disks than that setting can then destroy acknowledged records.";
+    StuckReassignment, "stuck-reassignment",
+        "A new reassignment can wrongly inherit the old one's list of replicas to add or remove. It then removes \
+         the wrong replica, or never completes. In Kafka 3.8 to 4.2 it does complete.";
     UnassignedIsrMember, "unassigned-isr-member",
         "At the end of a reassignment the leader stops waiting for the old replicas before they leave the ISR. If \
          the controller dies in between, its successor can elect one without the latest records (ZooKeeper).";
@@ -214,6 +214,8 @@ impl Defect {
     }
 
     /// Returns the defects that a fix of this one also removes, because it builds on their fixes.
+    ///
+    /// If either fix removes a failure, an experiment names the defect that comes first in [`Defect::ALL`].
     pub(super) fn fix_includes(self) -> &'static [Defect] {
         use Defect::*;
         match self {
@@ -221,6 +223,8 @@ impl Defect {
             Kafka7128 => &[Kafka4485],
             Kafka6361 => &[Kafka1211],
             Kafka7395 => &[Kafka1211, Kafka6361, Kafka7415],
+            // Alone, this fix lets some reassignments complete with fewer copies than before.
+            StuckReassignment => &[ReassignedBelowMinIsr],
             _ => &[],
         }
     }

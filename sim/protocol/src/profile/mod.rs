@@ -309,12 +309,14 @@ impl Profile {
 
     /// Returns the profile with the defects `added` and without the defects `fixed`.
     ///
-    /// A fix includes the fixes that it builds on. For example, that of KAFKA-7395 also removes KAFKA-1211.
+    /// A fix includes the fixes that it builds on, unless `added` has their defects. For example, the fix of
+    /// KAFKA-7395 also removes KAFKA-1211.
     pub fn with_defects(&self, added: &[Defect], fixed: &[Defect]) -> Profile {
-        let mut defects = self.defects.with(added).without(fixed);
+        let mut defects = self.defects;
         for defect in fixed {
             defects = defects.without(defect.fix_includes());
         }
+        let defects = defects.with(added).without(fixed);
 
         let mut profile = Profile {
             defects,

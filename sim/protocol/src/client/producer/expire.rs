@@ -152,6 +152,7 @@ impl Producer {
         }
 
         // An attempt may have been appended. Kafka thinks only of earlier ones (`ProducerBatch.inRetry`).
+        // Our fix leaves transactional producers as they are, and those are not simulated.
         let was_sent = batch.attempts > 0
             || (batch.expired_in_flight && self.settings.rules.resolves_first_attempts);
         if self.settings.enable_idempotence && was_sent {

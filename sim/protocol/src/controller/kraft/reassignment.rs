@@ -27,8 +27,8 @@ impl KraftController {
         let keeps_lists = self.rules.keeps_replaced_lists;
         let mut adding = without(replicas, &state.replicas);
         if !keeps_lists {
-            // An added replica that the new target drops is in both lists, so it never counts as an original one.
-            adding.extend_from_slice(&state.adding);
+            // The lists stay disjoint, because their lengths decide whether the reassignment shrinks the partition.
+            adding.extend(without(&state.adding, &removing));
         }
         removing.sort_unstable();
         adding.sort_unstable();

@@ -1,12 +1,16 @@
 //! Checks `reassigned-to-target`: a reassignment ends with the replicas that were last requested, its *target*.
 //! A cancellation makes the original replicas the target (KIP-455).
 //!
+//! A cancellation may also keep a replica that one request has added and a later request has dropped. KRaft lists
+//! such a replica as a removed one, just like an original replica. Kafka's own
+//! `ReplicationControlManagerTest` requires that.
+//!
 //! The expected replicas come from the operator's requests alone. The controller's lists of added and removed replicas
 //! only say when a reassignment has ended. The ZooKeeper controller uses this check too.
 
 use std::collections::BTreeMap;
 
-use super::partition::{BrokerList, PartitionState};
+use super::partition::{BrokerList, PartitionState, without};
 use crate::controller::{BrokerIndex, PartitionIndex};
 
 /// The unfinished requests for one partition. The lists are sorted, because a preferred election can reorder replicas.
@@ -16,6 +20,9 @@ struct Unfinished {
     original: BrokerList,
     /// The replicas that the partition must have at the end.
     target: BrokerList,
+    /// The replicas that a request has added, and that a later request has dropped.
+    dropped: BrokerList,
+    is_cancelled: bool,
     /// A request arrived before an earlier one had ended.
     was_replaced: bool,
 }
@@ -47,11 +54,21 @@ impl RequestedReplicas {
         target: &[BrokerIndex],
     ) {
         let replaced = self.unfinished.remove(&partition);
-        let request = Unfinished {
-            was_replaced: replaced.is_some(),
-            original: replaced.map_or_else(|| sorted(current), |earlier| earlier.original),
+        let mut request = Unfinished {
+            original: sorted(current),
             target: sorted(target),
+            dropped: BrokerList::new(),
+            is_cancelled: false,
+            was_replaced: replaced.is_some(),
         };
+
+        if let Some(mut earlier) = replaced {
+            let added = without(&earlier.target, &earlier.original);
+            earlier.dropped.extend(without(&added, target));
+            request.dropped = sorted(&earlier.dropped);
+            request.dropped.dedup();
+            request.original = earlier.original;
+        }
         self.unfinished.insert(partition, request);
     }
 
@@ -59,6 +76,7 @@ impl RequestedReplicas {
     pub(crate) fn on_cancellation(&mut self, partition: PartitionIndex) {
         if let Some(request) = self.unfinished.get_mut(&partition) {
             request.target.clone_from(&request.original);
+            request.is_cancelled = true;
         }
     }
 
@@ -79,9 +97,15 @@ impl RequestedReplicas {
         }
 
         if let Some(request) = self.unfinished.remove(&partition) {
+            let may_stay = if request.is_cancelled {
+                &request.dropped[..]
+            } else {
+                &[]
+            };
+            let replicas = without(&state.replicas, may_stay);
             self.ended.push(Ended {
                 partition,
-                has_target: sorted(&state.replicas) == request.target,
+                has_target: sorted(&replicas) == request.target,
                 was_replaced: request.was_replaced,
             });
         }

@@ -81,8 +81,8 @@ pub struct ControllerRules {
     /// A reassignment also waits until `min.insync.replicas` of the target replicas, or all of them,
     /// are in the ISR. This is the proposed fix for `reassigned-below-min-isr`.
     pub reassignment_awaits_min_isr: bool,
-    /// A reassignment that adds or removes no replica keeps that list from the one that it replaces,
-    /// and waits for added replicas that it also removes (the defect `stuck-reassignment`).
+    /// A reassignment that adds or removes no replica keeps that list from the one that it replaces
+    /// (the defect `stuck-reassignment`).
     pub keeps_replaced_lists: bool,
     /// Which brokers have a session, and how soon its end is noticed.
     pub sessions: SessionRule,

@@ -753,9 +753,9 @@ fn a_removed_last_leader_cannot_be_unfenced_unless_that_is_fixed() {
     }
 }
 
-/// The third requests of `docs/findings/stuck-reassignment.md`, which were tried on Kafka's classes.
+/// The third requests of `docs/findings/stuck-reassignment.md`.
 #[test]
-fn with_the_fix_a_dropped_replica_never_counts_as_an_original_one() {
+fn a_dropped_replica_counts_as_an_original_one_also_with_the_fix() {
     // Partition 3 is on brokers 1 and 2.
     let replicas_after = |keeps_replaced_lists, last: &Op| {
         let mut cluster = Cluster::new(ControllerRules {
@@ -777,17 +777,13 @@ fn with_the_fix_a_dropped_replica_never_counts_as_an_original_one() {
             .collect::<Vec<_>>()
     };
 
-    for (last, released, fixed) in [
-        (Op::Cancel(3), vec![1, 2, 3], vec![1, 2]),
-        (
-            Op::Reassign(3, vec![1, 3, 4]),
-            vec![1, 3, 4],
-            vec![1, 3, 4, 2],
-        ),
-        (Op::Wait(0), vec![1, 4], vec![1, 4]),
+    for (last, expected) in [
+        (Op::Cancel(3), vec![1, 2, 3]),
+        (Op::Reassign(3, vec![1, 3, 4]), vec![1, 3, 4]),
+        (Op::Wait(0), vec![1, 4]),
     ] {
-        assert_eq!(replicas_after(true, &last), released, "{last:?}");
-        assert_eq!(replicas_after(false, &last), fixed, "{last:?}");
+        assert_eq!(replicas_after(true, &last), expected, "{last:?}");
+        assert_eq!(replicas_after(false, &last), expected, "{last:?}");
     }
 }
 
