@@ -148,6 +148,30 @@ fn with_three_copies_the_fix_for_a_replaced_reassignment_needs_the_other_fix() {
 }
 
 #[test]
+fn the_fix_for_a_replaced_reassignment_waits_for_min_isr_before_kafka_3_8() {
+    // Without the wait, the second request would leave the only copy on broker 4.
+    let text = r#"
+        title = "Replaced"
+        profiles = ["kafka-3.7"]
+        fixed = "stuck-reassignment"
+        duration = "60s"
+        brokers = 5
+        settings = { min.insync.replicas = 2 }
+        topic = [{ name = "orders", replicas = [1, 2, 3] }]
+        producer = [{ name = "app", rate = "2/s" }]
+        fault = [
+          { kind = "shutdown", broker = 5, at = "1s", restart.after = "29s" },
+          { kind = "reassignment", replicas = [4, 5, 3], at = "3s" },
+          { kind = "shutdown", broker = 2, at = "6s", restart.after = "24s" },
+          { kind = "shutdown", broker = 3, at = "7s", restart.after = "23s" },
+          { kind = "reassignment", replicas = [4, 2, 3], at = "12s" },
+          { kind = "disk-loss", broker = 4, at = "15s", restart.after = "15s" },
+        ]
+    "#;
+    assert_eq!(causes(text), [""; 0]);
+}
+
+#[test]
 fn a_reassignment_that_waits_for_min_isr_keeps_enough_copies() {
     for text in [
         include_str!("../../library/open-bugs/reassigned-below-min-isr.toml"),

@@ -590,7 +590,7 @@ impl Cluster {
                 "no controller was active"
             }
             Effect::Admin(Command::CancelReassignment(_)) => {
-                "no reassignment was under way, or this version cannot cancel one"
+                "no reassignment was under way, no original replica was in the ISR, or this version cannot cancel one"
             }
             Effect::Admin(Command::Elect(..) | Command::PreferLeader(..)) => {
                 "no election was needed, the wanted replica was not eligible, or this version has no such command"

@@ -360,8 +360,11 @@ impl Profile {
                     defects.contains(Defect::RemovedReplicaElected);
                 rules.tries_removed_last_leader = defects.contains(Defect::RemovedLastLeader);
                 rules.keeps_replaced_lists = defects.contains(Defect::StuckReassignment);
-                rules.reassignment_awaits_min_isr = Defect::ReassignedBelowMinIsr.occurs_in(self)
-                    && !defects.contains(Defect::ReassignedBelowMinIsr);
+                // The fix of `stuck-reassignment` needs this test also in the versions that promise no such minimum.
+                let needs_min_isr =
+                    Defect::ReassignedBelowMinIsr.occurs_in(self) || !rules.keeps_replaced_lists;
+                rules.reassignment_awaits_min_isr =
+                    needs_min_isr && !defects.contains(Defect::ReassignedBelowMinIsr);
 
                 rules.clears_elr_below_min_isr = defects.contains(Defect::ClearedElr);
                 rules.min_isr_change_fences_leaders =

@@ -1,8 +1,8 @@
 //! Checks `reassigned-to-target`: a reassignment ends with the replicas that were last requested, its *target*.
 //! A cancellation makes the original replicas the target (KIP-455).
 //!
-//! A cancellation may also keep a replica that one request has added and a later request has dropped. KRaft lists
-//! such a replica as a removed one, just like an original replica. Kafka's own
+//! With KRaft, a cancellation may also keep a replica that one request has added and a later request has dropped.
+//! KRaft lists such a replica as a removed one, just like an original replica. Kafka's own
 //! `ReplicationControlManagerTest` requires that.
 //!
 //! The expected replicas come from the operator's requests alone. The controller's lists of added and removed replicas
@@ -22,7 +22,8 @@ struct Unfinished {
     target: BrokerList,
     /// The replicas that a request has added, and that a later request has dropped.
     dropped: BrokerList,
-    is_cancelled: bool,
+    /// The replicas in `dropped` may remain at the end.
+    keeps_dropped: bool,
     /// A request arrived before an earlier one had ended.
     was_replaced: bool,
 }
@@ -58,7 +59,7 @@ impl RequestedReplicas {
             original: sorted(current),
             target: sorted(target),
             dropped: BrokerList::new(),
-            is_cancelled: false,
+            keeps_dropped: false,
             was_replaced: replaced.is_some(),
         };
 
@@ -72,11 +73,11 @@ impl RequestedReplicas {
         self.unfinished.insert(partition, request);
     }
 
-    /// Records an accepted cancellation.
-    pub(crate) fn on_cancellation(&mut self, partition: PartitionIndex) {
+    /// Records an accepted cancellation. `keeps_dropped` says whether the controller may keep a dropped replica.
+    pub(crate) fn on_cancellation(&mut self, partition: PartitionIndex, keeps_dropped: bool) {
         if let Some(request) = self.unfinished.get_mut(&partition) {
             request.target.clone_from(&request.original);
-            request.is_cancelled = true;
+            request.keeps_dropped = keeps_dropped;
         }
     }
 
@@ -97,7 +98,7 @@ impl RequestedReplicas {
         }
 
         if let Some(request) = self.unfinished.remove(&partition) {
-            let may_stay = if request.is_cancelled {
+            let may_stay = if request.keeps_dropped {
                 &request.dropped[..]
             } else {
                 &[]
