@@ -53,7 +53,7 @@ pub use expression::Comparison;
 pub use file_kind::FileKind;
 pub use import::UnusedSetting;
 pub use layer::{Layer, LayerKind};
-pub use library::{LibraryEntry, STARTER, library, library_groups, rule_library};
+pub use library::{LibraryEntry, RULE_TRIAL, STARTER, library, library_groups, rule_library};
 pub use read::FILE_BYTES_MAX;
 pub use reference::{keys_of, reference};
 pub use revert::{Reversal, ReversalKind, SettingValue, Untried};

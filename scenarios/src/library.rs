@@ -5,6 +5,12 @@ use std::sync::LazyLock;
 /// The scenario that `isrlab init` writes.
 pub const STARTER: &str = include_str!("../starter.toml");
 
+/// The name of the scenario that tries any ISR rule in timed runs.
+///
+/// The other scenarios of the library demonstrate something, so their expectations describe only their own runs.
+/// This one tests what the user brings, so its expectations apply to every run, like those of a file.
+pub const RULE_TRIAL: &str = "rule-trial";
+
 /// A scenario or rule file that is compiled into isrlab.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LibraryEntry {
@@ -89,6 +95,7 @@ const GROUPS: &[(&str, &[LibraryEntry])] = &[
             "kip-16-batch",
             "idle-partition",
             "new-leader-first-check",
+            "rule-trial",
         ],
     ),
     (

@@ -32,7 +32,7 @@ use crate::file::ScenarioFile;
 use crate::file_kind::FileKind;
 use crate::import::{Properties, UnusedSetting};
 use crate::layer::{Layer, LayerKind};
-use crate::library::library;
+use crate::library::{RULE_TRIAL, library};
 use crate::read::read_file;
 use crate::rule_file::{InvariantFile, RuleFile};
 use crate::schema::SchemaNode;
@@ -524,10 +524,16 @@ impl Scenario {
         self.input.sources.own_file().kind == LayerKind::BuiltIn
     }
 
-    /// Whether this is a built-in scenario that overrides or `axes` change. Its own `[sweep]` is no change.
+    /// Whether its expectations describe only its own runs.
+    pub fn is_demonstration(&self) -> bool {
+        is_demonstration(self.input.sources.own_file())
+    }
+
+    /// Whether this is a demonstration that overrides or `axes` change. Its own `[sweep]` is no change.
     pub fn drops_expectations<'a>(&self, axes: impl IntoIterator<Item = &'a Axis>) -> bool {
         let is_own = |axis| self.sweep().is_some_and(|sweep| sweep.axes.contains(axis));
-        self.has_dropped_expectations() || (self.is_built_in() && !axes.into_iter().all(is_own))
+        self.has_dropped_expectations()
+            || (self.is_demonstration() && !axes.into_iter().all(is_own))
     }
 
     fn has_dropped_expectations(&self) -> bool {
@@ -553,7 +559,7 @@ impl Scenario {
     fn with_layers(&self, added: impl IntoIterator<Item = Layer>) -> Result<Scenario, LoadError> {
         let layers = self.layers_with(added);
         let keeps_runs = |layer: &Layer| layer.key().is_none_or(|key| RUN_KEYS.contains(&key));
-        if self.is_built_in() && !layers.iter().all(keeps_runs) {
+        if self.is_demonstration() && !layers.iter().all(keeps_runs) {
             let changed = self.reload(layers.clone(), Runs::Changed)?;
             // An override that repeats a value or a default is no change.
             let unchanged = layers.iter().filter(|layer| keeps_runs(layer)).cloned();
@@ -576,7 +582,7 @@ impl Scenario {
 
     /// Loads other layers with the recorded files and the selection of this scenario.
     fn reload(&self, layers: Vec<Layer>, runs: Runs) -> Result<Scenario, LoadError> {
-        let origin = if self.is_built_in() {
+        let origin = if self.is_demonstration() {
             Origin::BuiltIn {
                 is_changed: runs == Runs::Changed,
                 compare: Some(&self.written_compare),
@@ -914,14 +920,21 @@ impl ExpectationObserver {
     }
 }
 
+/// Whether a scenario's own file is a built-in one, other than [`RULE_TRIAL`].
+fn is_demonstration(own_file: &Layer) -> bool {
+    let name = Path::new(&own_file.file).file_stem();
+    own_file.kind == LayerKind::BuiltIn && name != Some(RULE_TRIAL.as_ref())
+}
+
 /// Loads a scenario that consists only of its own file.
 fn load_layer(first: Layer, inputs: InputFiles) -> Result<Scenario, LoadError> {
-    let origin = match first.kind {
-        LayerKind::BuiltIn => Origin::BuiltIn {
+    let origin = if is_demonstration(&first) {
+        Origin::BuiltIn {
             is_changed: false,
             compare: None,
-        },
-        _ => Origin::File,
+        }
+    } else {
+        Origin::File
     };
     Input::new(first, inputs).load(origin)
 }

@@ -26,6 +26,7 @@ use isrlab_runner::folder::{
     AtomicFile, CommandKind, Comment, Folder, Manifest, REPORT_FILE, stamped,
 };
 use isrlab_runner::{Check, CheckTotal, ExitCode, Fact, Outcome, RunError, Status, quoted};
+use isrlab_scenarios::RULE_TRIAL;
 use itertools::Itertools;
 use serde_json::json;
 
@@ -112,11 +113,12 @@ pub(crate) fn check(args: &CheckArgs) -> Result<ExitCode, RunError> {
     checks.extend(results.checks(request.strictness(), |trace| {
         counterexample_text(trace, Detail::Story)
     }));
-    let mut view = view(
-        common,
-        counterexample_command(args, &request.values, &results),
-        fuzz_command(&request.values, &results),
-    );
+    let mut view = CheckView {
+        counterexample_command: counterexample_command(args, &request.values, &results),
+        trial_command: trial_command(&request.values),
+        fuzz_command: fuzz_command(&request.values, &results),
+        ..view(common)
+    };
 
     // The results are printed even if a file cannot be written. That error becomes one more check.
     let saved = common
@@ -221,6 +223,25 @@ fn counterexample_command(args: &CheckArgs, values: &Values, results: &Results) 
     Some(format!("{command} --property {}", cell.property))
 }
 
+/// Returns the command that runs the timed trial with the user's ISR rules; `None` without such a rule.
+///
+/// It keeps only the rules' parameters of `--set`, because the trial's limits are for its own settings.
+fn trial_command(values: &Values) -> Option<String> {
+    if !values.definitions.has_isr_rules() {
+        return None;
+    }
+
+    let is_parameter = |argument: &&Argument| matches!(argument, Argument::Name(text) if text.starts_with("rule."));
+    let mut command = format!("isrlab sweep {RULE_TRIAL}");
+    for argument in values.arguments("rule") {
+        command += &option_text("rule", argument);
+    }
+    for argument in values.arguments("set").filter(is_parameter) {
+        command += &option_text("set", argument);
+    }
+    Some(command + " --strict")
+}
+
 /// Returns the command that fuzzes the user's ISR rules with the same options; `None` without such a rule.
 fn fuzz_command(values: &Values, results: &Results) -> Option<String> {
     if !values.definitions.has_isr_rules() {
@@ -268,11 +289,7 @@ fn option_text(name: &str, argument: &Argument) -> String {
 }
 
 /// Converts the options that select what the document shows.
-fn view(
-    common: &Common,
-    counterexample_command: Option<String>,
-    fuzz_command: Option<String>,
-) -> CheckView {
+fn view(common: &Common) -> CheckView {
     let counterexamples = common.show.and_then(|show| match show {
         Show::None | Show::First => None,
         Show::Ends => Some(Detail::Conclusion),
@@ -291,8 +308,6 @@ fn view(
         properties,
         shows_first: common.show == Some(Show::First),
         counterexamples,
-        counterexample_command,
-        fuzz_command,
         ..CheckView::default()
     }
 }

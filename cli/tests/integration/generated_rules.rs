@@ -1,4 +1,5 @@
-//! Keeps the ISR model and the simulator in agreement: a rule that passes the model does no harm in simulations.
+//! Keeps the ISR model and the simulator in agreement: a rule that passes the model does no harm in simulations
+//! within the model's assumptions. `rule_trial.rs` has the harm outside them, such as that under a throttle.
 //!
 //! Each rule changes one or two clauses of a built-in rule. If a test here fails, the model lacks something.
 
@@ -254,7 +255,7 @@ fn a_harm_that_needs_a_controller_is_left_to_the_fuzzer() {
         "{CHECK} --rule mine.toml --followers 1 --lag 2 --strict"
     ))
     .code(0)
-    .out_has("test the rule with a controller and a network")
+    .out_has("isrlab sweep rule-trial --rule mine.toml --strict")
     .out_has("isrlab fuzz --rule mine.toml");
 
     let found = harms(&lab, Trial::Fuzz(8));

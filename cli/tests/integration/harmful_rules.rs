@@ -59,6 +59,16 @@ fn assert_harms_replay(options: fn(&str) -> &'static str) {
             "✗ an ISR member was below the high watermark (high-watermark-within-isr)",
         ),
         ("exact-hw", "rejoins-isr", "rejoins-isr is violated"),
+        // These three need a fetch that waits at the leader.
+        ("exact-read", "rejoins-isr", "rejoins-isr is violated"),
+        ("exact-probation", "rejoins-isr", "rejoins-isr is violated"),
+        (
+            "exact-caught-up",
+            "stays-in-isr",
+            "✗ a leader removed followers that kept up (stays-in-isr)",
+        ),
+        // This one raises the high watermark at the election.
+        ("skip-unknown", "has-committed", "has-committed is violated"),
         ("waits-for-near", "commits-resume", "had an outage"),
         ("evicts-in-burst", "commits-resume", "had an outage"),
         (
@@ -67,7 +77,10 @@ fn assert_harms_replay(options: fn(&str) -> &'static str) {
             "✗ an ISR member was below the high watermark (high-watermark-within-isr)",
         ),
     ] {
-        let options = options(property);
+        let options = match rule {
+            "skip-unknown" => "--start election --behaviour any --followers 1",
+            _ => options(property),
+        };
         // At 10 s, this rule needs a late removal, which the simulator cannot replay.
         let lag_time = match rule {
             "fixed-15s" => "--set replica.lag.time.max.ms=30s",
@@ -84,6 +97,8 @@ fn assert_harms_replay(options: fn(&str) -> &'static str) {
 
         lab.run_line("isrlab replay run.toml --no-files")
             .out_has("the run repeats a model's counterexample")
+            .out_lacks("as in the model")
+            .out_lacks("✗ step")
             .out_has(harm);
     }
 }
@@ -94,6 +109,7 @@ fn a_harmful_rule_has_a_counterexample_that_replays() {
     assert_harms_replay(|property| match property {
         "commits-resume" => "--followers 1 --start established --behaviour any",
         "earlier-commits" => "--start election --behaviour any",
+        "stays-in-isr" => "--start established --behaviour diligent",
         "rejoins-isr" => "--start established --behaviour returning",
         _ => "--start established --behaviour any --lag 2",
     });

@@ -1,8 +1,8 @@
 //! Runs of the ISR models in the simulator: the saved scenario goes through the same states.
 
 use isrlab_models::isr::{
-    Action, Behaviour, Budget, Focus, Graph, Schedule, Setting, Snapshot, Start, TimedEvent,
-    Witness, exact_bound, properties, scenario, verify,
+    Action, Behaviour, Budget, Focus, Graph, Setting, Snapshot, Start, TimedEvent, Witness,
+    exact_bound, properties, scenario, verify,
 };
 use isrlab_protocol::IsrProfile;
 use isrlab_scenarios::{ExpectationObserver, Status};
@@ -14,7 +14,9 @@ use crate::counterexample::{parse, run};
 
 /// Compares the simulator's steps with a schedule.
 struct Follower<'a> {
-    schedule: &'a Schedule,
+    setting: &'a Setting,
+    /// The events that the leader sees. The scenario's own expectations check the late reads.
+    events: &'a [&'a TimedEvent],
     /// The schedule does not cover the time in which the run settles, or a final election.
     end: SimTime,
     next: usize,
@@ -34,13 +36,14 @@ impl Observer for Follower<'_> {
     fn event(&mut self, at: SimTime, event: &Event<'_>) {
         match event {
             Event::Change(_) | Event::Sample(_) => self.expectations.event(at, event),
-            Event::Step(step) if at <= self.end => {
-                let Some(wanted) = self.schedule.events.get(self.next) else {
+            // A fetch at time 0 is part of the model's initial state.
+            Event::Step(step) if SimTime::ZERO < at && at <= self.end => {
+                let Some(wanted) = self.events.get(self.next) else {
                     self.differences
                         .push(format!("a step too many: {:?} at {at}", step.kind));
                     return;
                 };
-                let found = snapshot(&self.schedule.setting, step, &wanted.after);
+                let found = snapshot(self.setting, step, &wanted.after);
                 let same_time = at == SimTime::from_nanos(1_000 * wanted.micros);
                 if !same_time || !is_event(step.kind, wanted) || found != wanted.after {
                     self.differences.push(format!(
@@ -87,6 +90,10 @@ fn is_event(kind: StepKind, wanted: &TimedEvent) -> bool {
     }
 }
 
+fn is_late_read(timed: &TimedEvent) -> bool {
+    matches!(timed.action, Action::LateRead(_))
+}
+
 /// Replays a witness, and returns what differs.
 fn replay_witness(witness: &Witness) -> Vec<String> {
     let read = parse(&scenario(witness).expect("a profile has these rules"));
@@ -94,9 +101,15 @@ fn replay_witness(witness: &Witness) -> Vec<String> {
         panic!("one profile is compared")
     };
     let schedule = witness.schedule();
+    let events: Vec<_> = schedule
+        .events
+        .iter()
+        .filter(|timed| !is_late_read(timed))
+        .collect();
     let expectations = ExpectationObserver::new(&read, profile);
     let mut follower = Follower {
-        schedule: &schedule,
+        setting: &schedule.setting,
+        events: &events,
         end: read
             .file()
             .faults
@@ -110,12 +123,8 @@ fn replay_witness(witness: &Witness) -> Vec<String> {
     };
     let summary = run(&read, profile, &mut follower);
     let mut differences = follower.differences;
-    if follower.next < schedule.events.len() {
-        differences.push(format!(
-            "only {} of {} steps",
-            follower.next,
-            schedule.events.len()
-        ));
+    if follower.next < events.len() {
+        differences.push(format!("only {} of {} steps", follower.next, events.len()));
     }
     // Some runs need no ISR check, so the premise of an expectation may not hold.
     let verdicts = read.evaluate(profile, &follower.expectations, &summary);
@@ -131,7 +140,12 @@ fn replay_all(followers: u8, lag: u8, ticks_ms: &[i64]) -> usize {
     let witnesses = worst_cases(followers, lag, ticks_ms);
     for (setting, witness) in &witnesses {
         let property = witness.counter.info.name;
-        assert_eq!(replay_witness(witness), [""; 0], "{setting}: {property}");
+        if setting.tick_ms == 1 && witness.schedule().events.iter().any(is_late_read) {
+            let error = scenario(witness).unwrap_err().to_string();
+            assert!(error.contains("needs ticks of at least 4 ms"), "{error}");
+        } else {
+            assert_eq!(replay_witness(witness), [""; 0], "{setting}: {property}");
+        }
     }
     witnesses.len()
 }

@@ -62,6 +62,7 @@ mod report;
 mod reproduce;
 mod require_and_allow;
 mod results;
+mod rule_trial;
 mod rules;
 mod same_bytes;
 mod scope;

@@ -61,6 +61,10 @@ impl Unbounded {
                 self.rest.followers[index].diligent |= matches!(action, Action::Return(_));
                 (false, index == 0 && effect.joined)
             }
+            Action::LateRead(slot) => {
+                self.real.actual_leo[usize::from(slot) - 1] = self.real.leader.log_end_offset();
+                (false, false)
+            }
             Action::Restart(_) => {
                 let member = self.real.leader.isr().intersection(ReplicaSet::only(1));
                 self.real.leader.remove_from_isr(&settings, member, now);

@@ -46,6 +46,8 @@ pub struct CheckView {
     pub play_command: Option<String>,
     /// Whether to say that `--save` writes the shown counterexample for the browser.
     pub offers_save: bool,
+    /// The command that runs the timed trial with the user's ISR rules. Only a check that has passed suggests it.
+    pub trial_command: Option<String>,
     /// The command that fuzzes the user's ISR rules. Only a check that has passed suggests it.
     pub fuzz_command: Option<String>,
 }
@@ -55,6 +57,7 @@ pub fn document(check: &Results, checks: &[CheckTotal], view: &CheckView) -> Doc
     let outcome = Outcome::of(checks);
     let (summary, later_lines) = summary(check, outcome);
     let later_lines = later_lines.into_iter().map(Block::note);
+    let trial_command = view.trial_command.as_ref().filter(|_| outcome.is_pass());
     let fuzz_command = view.fuzz_command.as_ref().filter(|_| outcome.is_pass());
 
     let mut sections = vec![
@@ -74,7 +77,9 @@ pub fn document(check: &Results, checks: &[CheckTotal], view: &CheckView) -> Doc
     ];
 
     let stories = counterexample_texts(check, view);
-    let next = next_steps(check, view, fuzz_command);
+    let mut next = counterexample_steps(check, view);
+    next.extend(trial_command.map(|command| Block::next("try the rule in timed runs", command)));
+    next.extend(fuzz_command.map(|command| Block::next("test it with random faults", command)));
     if stories.is_empty() && !view.verbose {
         // Nothing follows the bounds in the terminal, so they share a paragraph with the next steps.
         let extent = sections.iter_mut().find(|section| section.id == "extent");
@@ -89,6 +94,7 @@ pub fn document(check: &Results, checks: &[CheckTotal], view: &CheckView) -> Doc
     }
 
     let mut data = json!(check);
+    data["trial_command"] = json!(trial_command);
     data["fuzz_command"] = json!(fuzz_command);
     data["counterexample_command"] = json!(view.counterexample_command);
     Document {
@@ -103,8 +109,8 @@ pub fn document(check: &Results, checks: &[CheckTotal], view: &CheckView) -> Doc
     }
 }
 
-/// Suggests a counterexample unless one was requested, then the browser, and then the search of `fuzz_command`.
-fn next_steps(check: &Results, view: &CheckView, fuzz_command: Option<&String>) -> Vec<Block> {
+/// Suggests a counterexample unless one was requested, and then the browser.
+fn counterexample_steps(check: &Results, view: &CheckView) -> Vec<Block> {
     let shows_counterexample = !view.properties.is_empty()
         || view.counterexamples.is_some()
         || (view.shows_first && check.fails());
@@ -121,12 +127,6 @@ fn next_steps(check: &Results, view: &CheckView, fuzz_command: Option<&String>) 
     } else if view.offers_save {
         let purpose = "to watch it in the browser, add --save run.toml, and then";
         steps.push(Block::next(purpose, "isrlab play run.toml"));
-    }
-    if let Some(command) = fuzz_command {
-        steps.push(Block::next(
-            "test the rule with a controller and a network",
-            command,
-        ));
     }
     steps
 }

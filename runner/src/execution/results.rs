@@ -387,7 +387,7 @@ impl Results {
         })
     }
 
-    /// Returns a check for each of `expectations`, or one for all if the scenario is built in.
+    /// Returns a check for each of `expectations`, or one for all if the scenario is a demonstration.
     pub(crate) fn untested<'a>(
         &self,
         expectations: impl Iterator<Item = &'a Expectation>,
@@ -396,7 +396,7 @@ impl Results {
         let checks: Vec<_> = expectations
             .map(|expectation| self.skipped(expectation, reason(expectation)))
             .collect();
-        if checks.is_empty() || !self.plan.scenario.is_built_in() {
+        if checks.is_empty() || !self.plan.scenario.is_demonstration() {
             return checks;
         }
 

@@ -40,9 +40,9 @@ use crate::suggest::{did_you_mean, excerpt};
 /// Where a scenario comes from. It decides which expectations apply.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Origin<'a> {
-    /// The expectations of a file apply to every run.
+    /// The expectations of a file, and those of the trial for rules, apply to every run.
     File,
-    /// The expectations of a built-in scenario describe only its own runs.
+    /// The expectations of any other built-in scenario describe only its own runs.
     BuiltIn {
         /// Whether overrides have changed the runs.
         is_changed: bool,

@@ -152,7 +152,7 @@ fn the_fix_for_a_replaced_reassignment_waits_for_min_isr_before_kafka_3_8() {
     // Without the wait, the second request would leave the only copy on broker 4.
     let text = r#"
         title = "Replaced"
-        profiles = ["kafka-3.7"]
+        compare = "kafka-3.7"
         fixed = "stuck-reassignment"
         duration = "60s"
         brokers = 5
@@ -160,12 +160,12 @@ fn the_fix_for_a_replaced_reassignment_waits_for_min_isr_before_kafka_3_8() {
         topic = [{ name = "orders", replicas = [1, 2, 3] }]
         producer = [{ name = "app", rate = "2/s" }]
         fault = [
-          { kind = "shutdown", broker = 5, at = "1s", restart.after = "29s" },
-          { kind = "reassignment", replicas = [4, 5, 3], at = "3s" },
-          { kind = "shutdown", broker = 2, at = "6s", restart.after = "24s" },
-          { kind = "shutdown", broker = 3, at = "7s", restart.after = "23s" },
-          { kind = "reassignment", replicas = [4, 2, 3], at = "12s" },
-          { kind = "disk-loss", broker = 4, at = "15s", restart.after = "15s" },
+          { name = "stop-5", kind = "shutdown", broker = 5, at = "1s", restart.after = "29s" },
+          { name = "move", kind = "reassignment", replicas = [4, 5, 3], at = "3s" },
+          { name = "stop-2", kind = "shutdown", broker = 2, at = "6s", restart.after = "24s" },
+          { name = "stop-3", kind = "shutdown", broker = 3, at = "7s", restart.after = "23s" },
+          { name = "move-again", kind = "reassignment", replicas = [4, 2, 3], at = "12s" },
+          { name = "disk", kind = "disk-loss", broker = 4, at = "15s", restart.after = "15s" },
         ]
     "#;
     assert_eq!(causes(text), [""; 0]);

@@ -206,6 +206,7 @@ fn check_names(invariants: &[&Invariant]) -> Result<(), CheckError> {
 ///
 /// A rule with durations of its own can be sound at one lag time and harmful at another. So it is analysed at both of
 /// Kafka's defaults, unless the user has set the lag time. That fails only if the model can represent neither.
+/// Any other rule gets both only if the model cannot represent it at the lag time of its profile.
 fn at_each_lag_time(
     base: &Profile,
     rule: Option<&(file::Rule, OwnRule)>,
@@ -213,9 +214,13 @@ fn at_each_lag_time(
     values: &Values,
 ) -> Result<Vec<Custom>, CheckError> {
     let analyse = |lag_time_ms| Custom::new(base, rule, invariant, lag_time_ms, values);
-    let has_durations = rule.is_some_and(|(_, own)| has_own_durations(&own.rule));
-    if !has_durations || values.definitions.lag_time_ms().is_some() {
+    if rule.is_none() || values.definitions.lag_time_ms().is_some() {
         return Ok(vec![analyse(None)?]);
+    }
+
+    let has_durations = rule.is_some_and(|(_, own)| has_own_durations(&own.rule));
+    if !has_durations && let Ok(custom) = analyse(None) {
+        return Ok(vec![custom]);
     }
 
     let [short_ms, long_ms] = DEFAULT_LAG_TIMES_MS;

@@ -136,9 +136,16 @@ fn unconfirmed(results: &Results) -> impl Iterator<Item = String> {
         let is_about = |counter: &Counter| cell.property == counter.info.name;
 
         // Only a finite bound has a unit.
-        let reason = if is_about(COMMITS_RESUME) && cell.unit.is_some() {
-            "The rule counts records, so its bound needs a minimum rate of appends. But a stalled producer stops appending"
-        } else if results.trace(cell).is_some() {
+        if is_about(COMMITS_RESUME) && cell.unit.is_some() {
+            return format!(
+                "Not confirmed: {} may violate {property}. The rule counts records, so its bound needs a minimum \
+                 rate of appends. But a stalled producer stops appending. To accept that risk, add --allow {property}.",
+                cell.profile,
+                property = cell.property
+            );
+        }
+
+        let reason = if results.trace(cell).is_some() {
             "The search found that only with hidden followers, which can do more than real ones. --followers checks only a small cluster"
         } else {
             "In the steps that the search found, a slow follower reads more records than were appended"
@@ -433,6 +440,7 @@ fn scope_of(settings: &[&Setting]) -> Vec<String> {
         setting.time(1)
     ));
 
+    lines.push("A fetch can wait at the leader for the append of its tick.".to_owned());
     lines.extend(load_limit(setting));
     let batch = setting.records(1);
     if batch > 1 {
@@ -464,7 +472,7 @@ fn scope_of(settings: &[&Setting]) -> Vec<String> {
     if setting.own_rule().is_some() {
         lines.push("Safety covers removals that take any time. The time bounds assume that they take none.".to_owned());
         lines.push("The delay of a commit counts from the append. It assumes further appends, unless the follower was in the ISR then.".to_owned());
-        lines.push("The model has no controller, and no events between two ticks.".to_owned());
+        lines.push("The model has no controller, no replication throttle, and no events between two ticks.".to_owned());
         lines.push("The leader never begins a second epoch, and its log is longer than every constant of the rule.".to_owned());
     }
     lines

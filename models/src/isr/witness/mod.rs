@@ -372,7 +372,7 @@ impl Story<'_> {
                 Some(broker(slot))
             }
             Action::Check | Action::Commit(_) | Action::Resize(_) => Some(broker(LEADER_SLOT)),
-            Action::Tick | Action::Restart(_) => None,
+            Action::Tick | Action::LateRead(_) | Action::Restart(_) => None,
         });
 
         self.steps.push(Step {
@@ -491,6 +491,11 @@ pub(super) fn describe_action(
         Action::Fetch(slot) | Action::SlowFetch(slot, _) | Action::Return(slot) => {
             describe_fetch(setting, slot, before, after, decisions)
         }
+        Action::LateRead(slot) => format!(
+            "the fetch of {} has waited at the leader, and also returns {}",
+            broker(slot),
+            records(before.actual_leo[usize::from(slot) - 1]..leo)
+        ),
         Action::Restart(_) => {
             let lost = after.actual_leo[BROKER_2_INDEX]..before.actual_leo[BROKER_2_INDEX];
             let removal = if removed.is_empty() {

@@ -4,7 +4,8 @@
 //! shows whether the simulator agrees. The replica in *slot* n becomes broker n + 1, and broker 1 is the leader.
 //!
 //! Microseconds order the events within the first millisecond of a tick. A record has one byte.
-//! Scripted fetches and appends take no time, and fetches return immediately.
+//! Scripted fetches and appends take no time. Fetches return immediately, unless one of them must read a later append.
+//! Then every fetch waits for the rest of that millisecond, and the script limits how many records it reads.
 
 use isrlab_checker::trace::Trace;
 use isrlab_protocol::{Acks, LeaderSettings, Offset, Profile, ReplicaSet, UNKNOWN_OFFSET};
@@ -24,6 +25,9 @@ use crate::isr::setting::{Setting, Start};
 use crate::isr::state::{BROKER_2_SLOT, UNKNOWN};
 use crate::isr::step::Action;
 use crate::replay::{ReplayError, timed_step};
+
+/// The shortest tick in which a fetch can wait for 1 ms, and return before the sample in the middle of the tick.
+const WAITING_TICK_MS_MIN: i64 = 4;
 
 /// Returns the scenario of a witness, as TOML.
 ///
@@ -55,6 +59,11 @@ pub fn scenario(witness: &Witness) -> Result<String, ReplayError> {
     }
 
     let schedule = witness.schedule();
+    if schedule.has_late_read() && setting.tick_ms < WAITING_TICK_MS_MIN {
+        return Err(ReplayError::Unsupported(
+            "a fetch of this run waits at the leader, which needs ticks of at least 4 ms; raise replica.lag.time.max.ms",
+        ));
+    }
     let profile =
         profile_of(setting).ok_or_else(|| ReplayError::NoProfile(format!("[{setting}]")))?;
     let timing = Timing::of(witness, &schedule);
@@ -72,10 +81,12 @@ pub fn scenario(witness: &Witness) -> Result<String, ReplayError> {
     let mut document = file
         .to_document()
         .map_err(|error| ReplayError::Simulation(error.into()))?;
-    document.comment(
-        "settings/replica.fetch.wait.max.ms",
-        "Each fetch returns immediately.",
-    );
+    let waiting = if schedule.has_late_read() {
+        "Each fetch waits until the other events of its tick have happened."
+    } else {
+        "Each fetch returns immediately."
+    };
+    document.comment("settings/replica.fetch.wait.max.ms", waiting);
     document.comment(
         "link/follower",
         "The fetches above arrive at their times. Only other requests have this latency.",
@@ -148,7 +159,7 @@ fn scenario_file(
         timer_phases: Some(TimerPhases::Fixed),
         sample_every: Some(micros(timing.sample_every)),
         compare: vec![profile.name().into()],
-        settings: Some(broker_settings(setting)),
+        settings: Some(broker_settings(schedule)),
         brokers: brokers(schedule),
         topics: vec![topic(schedule)],
         producers: producer(schedule).into_iter().collect(),
@@ -174,21 +185,27 @@ fn describe_run(trace: &Trace, schedule: &Schedule, timing: Timing) -> String {
     )
 }
 
-/// Returns the model's limits under Kafka's names, and settings that make each fetch return immediately.
-fn broker_settings(setting: &Setting) -> Settings {
+/// Returns the model's limits under Kafka's names, and the settings that decide how long each fetch waits.
+fn broker_settings(schedule: &Schedule) -> Settings {
+    let setting = &schedule.setting;
     let limits = setting.leader().lag;
     let lag_time = <Duration>::from_millis(limits.time_max.as_millis().unsigned_abs());
     let check_period = <Duration>::from_millis(ticks_to_micros(setting, setting.period) / 1_000);
     // The model ignores `min_isr` for a built-in rule alone.
     let min_isr = setting.custom.is_some().then_some(setting.min_isr);
+    let (wait, min_bytes) = if schedule.has_late_read() {
+        ("1ms", i32::MAX)
+    } else {
+        ("0s", 0)
+    };
 
     Settings::default()
         .with("replica.lag.time.max.ms", lag_time)
         .with("replica.lag.max.messages", limits.messages_max)
         .with("min.insync.replicas", min_isr)
         .with("isr.check.period", check_period)
-        .with("replica.fetch.wait.max.ms", "0s")
-        .with("replica.fetch.min.bytes", 0)
+        .with("replica.fetch.wait.max.ms", wait)
+        .with("replica.fetch.min.bytes", min_bytes)
 }
 
 /// The latency of a follower's requests that are not scripted, in microseconds.
@@ -342,29 +359,53 @@ fn brokers(schedule: &Schedule) -> Vec<Broker> {
     };
 
     let followers = (1..=schedule.setting.followers).map(|slot| {
-        let fetches = schedule
+        let fetches = fetches(schedule, slot);
+        let is_slow = schedule
             .events
             .iter()
-            .filter(|timed| timed.action.fetcher() == Some(slot));
-        let index = usize::from(slot) - 1;
-        let records_read = |timed: &TimedEvent| {
-            records_between(
-                timed.before.actual_leo[index],
-                timed.after.actual_leo[index],
-            )
-        };
-        let is_slow = fetches
-            .clone()
-            .any(|timed| matches!(timed.action, Action::SlowFetch(..)));
+            .any(|timed| matches!(timed.action, Action::SlowFetch(slow, _) if slow == slot));
+        let needs_limits = is_slow || schedule.has_late_read();
         Broker {
             id: broker_id(slot.into()),
-            fetches: Some(fetches.clone().map(|timed| micros(timed.micros)).collect()),
-            fetch_records: is_slow.then(|| fetches.map(records_read).collect()),
+            fetches: Some(fetches.iter().map(|fetch| micros(fetch.micros)).collect()),
+            fetch_records: needs_limits
+                .then(|| fetches.iter().map(|fetch| fetch.records).collect()),
             ..Broker::default()
         }
     });
 
     [leader].into_iter().chain(followers).collect()
+}
+
+/// A fetch of the script.
+struct ScriptedFetch {
+    /// The time at which it arrives.
+    micros: u64,
+    /// The number of records that it reads, with those of a late read.
+    records: u32,
+}
+
+/// Returns the fetches of the follower in `slot`.
+fn fetches(schedule: &Schedule, slot: u8) -> Vec<ScriptedFetch> {
+    let index = usize::from(slot) - 1;
+    let mut fetches: Vec<ScriptedFetch> = Vec::new();
+    for timed in &schedule.events {
+        let records = records_between(
+            timed.before.actual_leo[index],
+            timed.after.actual_leo[index],
+        );
+        if timed.action.fetcher() == Some(slot) {
+            let micros = timed.micros;
+            fetches.push(ScriptedFetch { micros, records });
+        } else if timed.action == Action::LateRead(slot) {
+            match fetches.last_mut() {
+                Some(waiting) => waiting.records += records,
+                // An established follower has fetched at the start of the run.
+                None => fetches.push(ScriptedFetch { micros: 0, records }),
+            }
+        }
+    }
+    fetches
 }
 
 /// Returns a topic with one partition, in the initial state of the run.
@@ -383,7 +424,6 @@ fn topic(schedule: &Schedule) -> Topic {
     // A new leader starts with the offsets and times from before its election.
     let Snapshot {
         log_end_offset,
-        high_watermark,
         isr,
         ref actual_leo,
         ..
@@ -403,7 +443,7 @@ fn topic(schedule: &Schedule) -> Topic {
         start: Some(TopicStart::Elected),
         earlier_isr: Some(broker_ids(isr)),
         earlier_log_ends: Some([&[log_end_offset], &actual_leo[..]].concat()),
-        earlier_high_watermark: Some(high_watermark),
+        earlier_high_watermark: Some(schedule.earlier_high_watermark),
         earlier_caught_up_before: Some(ages.collect()),
         earlier_fetched_at_log_ends: Some(fetched_at.collect()),
         ..topic

@@ -6,13 +6,13 @@
 //! A *slot* numbers a replica: 0 is the leader, and 1 and 2 are the followers. Lists of followers
 //! start with slot 1.
 
-use isrlab_protocol::{Offset, ReplicaSet};
+use isrlab_protocol::{LogOffsets, Offset, ReplicaSet};
 
 use super::decisions::Decisions;
 use super::offsets::concrete_run;
 use crate::isr::setting::{Setting, Start};
 use crate::isr::state::{Expanded, NOW, State};
-use crate::isr::step::Action;
+use crate::isr::step::{Action, advance};
 
 /// An action other than a tick, with its time in the simulator and the states around it.
 #[derive(Clone, Debug, PartialEq)]
@@ -107,11 +107,19 @@ pub struct Schedule {
     pub(crate) decisions: Vec<Decisions>,
     /// The decisions for the high watermark in the initial state, which a new leader has already evaluated.
     pub(crate) initial_decisions: Decisions,
+    /// The high watermark before the election with which the run starts. Without an election, it is the initial one.
+    pub(crate) earlier_high_watermark: Offset,
     /// The events, in the order of their times.
     pub events: Vec<TimedEvent>,
 }
 
 impl Schedule {
+    /// Whether a fetch waits at the leader, and reads a later append.
+    pub(super) fn has_late_read(&self) -> bool {
+        let mut actions = self.events.iter().map(|timed| timed.action);
+        actions.any(|action| matches!(action, Action::LateRead(_)))
+    }
+
     /// Returns the schedule of `actions` from `start`.
     ///
     /// # Panics
@@ -141,6 +149,8 @@ impl Schedule {
             within_tick = match action {
                 Action::Tick => 0,
                 Action::Check => CHECK_AT_MICROS,
+                // The leader does not see a late read, so it needs no time of its own.
+                Action::LateRead(_) => within_tick,
                 _ => within_tick + EVENT_SPACING_MICROS,
             };
 
@@ -171,7 +181,32 @@ impl Schedule {
                 initial,
                 base_offset,
             ),
+            earlier_high_watermark: earlier_high_watermark(setting, initial, base_offset)
+                - base_offset,
             events,
         }
     }
+}
+
+/// Returns the highest high watermark, from `lowest` on, that a new leader can have had before its election.
+///
+/// Every member had the records below it. A rule that does not wait for a member can then raise it at the election.
+fn earlier_high_watermark(setting: &Setting, elected: &Expanded, lowest: Offset) -> Offset {
+    let log = elected.leader.log();
+    let members = elected.leader.isr_followers();
+    let log_ends = members.map(|slot| elected.actual_leo[slot - 1]);
+    let highest = log_ends.fold(log.high_watermark, Offset::min);
+
+    let leads_to_start = |&high_watermark: &Offset| {
+        let mut earlier = elected.clone();
+        earlier.leader.set_log(LogOffsets {
+            high_watermark,
+            ..log
+        });
+        // An empty append evaluates the high watermark, as an election does.
+        let evaluated = advance(setting, &earlier, Action::Append(0), log.log_end_offset);
+        evaluated.leader.log() == log
+    };
+    let mut candidates = (lowest..=highest).rev();
+    candidates.find(leads_to_start).unwrap_or(highest)
 }
