@@ -1,4 +1,4 @@
-//! The guarantees `fenced-in-time` and `isr-not-throttled`.
+//! The guarantees `fenced-in-time`, `fenced-after-session` and `isr-not-throttled`.
 
 use crate::cases::run;
 use crate::common::{Got, Lab};
@@ -45,6 +45,16 @@ fn fencing_is_not_tested_without_a_silent_broker_or_an_active_controller() {
 
     let outage = "name = 'c', kind = 'controller-failover', at = '11s', for = '5000s'";
     require_fencing(&[CRASH, outage], "").code(3);
+}
+
+#[test]
+fn only_a_fencing_for_silence_must_wait_for_the_session() {
+    let require = "--require fenced-after-session";
+    let failover = "name = 'c', kind = 'controller-failover', at = '11s', for = '15s'";
+    let expiry = "name = 'e', kind = 'session-expiry', broker = 2, at = '5s'";
+    let shutdown = "name = 's', kind = 'shutdown', broker = 3, at = '40s', restart.after = '1s'";
+    let options = format!("{require} --profile kafka-3.9 --profile kafka-4.4");
+    require_fencing(&[CRASH, failover, expiry, shutdown], &options).code(0);
 }
 
 #[test]

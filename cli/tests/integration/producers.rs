@@ -186,3 +186,25 @@ fn a_table_of_all_producers_says_whom_a_limit_applies_to() {
         }
     }
 }
+
+#[test]
+fn only_an_idempotent_producer_is_sure_to_expire_its_batches_in_order() {
+    // The batches of 10 s and 13 s time out together. Without idempotence, the later one is then first in the queue.
+    let replay = |is_idempotent: bool| {
+        let lab = Lab::new();
+        let scenario = format!(
+            "title = 't'\nduration = '60s'\nbrokers = 1\ncompare = 'kafka-4.4'\n\
+             topic = [{{ name = 'a', replicas = [1] }}]\n\
+             fault = [{{ name = 'pause', kind = 'pause', broker = 1, at = '9s', for = '30s' }}]\n\
+             [[producer]]\nname = 'p'\nenable.idempotence = {is_idempotent}\n\
+             request.timeout.ms = '5s'\ndelivery.timeout.ms = '10s'\n\
+             arrivals = {{ kind = 'recorded', times = ['1s', '10s', '13s', '50s'] }}"
+        );
+        lab.write("s.toml", scenario);
+        lab.run_line("isrlab replay s.toml --no-files --require outcome-in-time")
+    };
+    replay(true).code(0);
+    replay(false)
+        .code(3)
+        .out_has("not promised without idempotence");
+}

@@ -439,8 +439,8 @@ fn count_changes(summary: &mut RunSummary, run: &RealRun, steps: &Steps) {
 /// Returns the simulated violations that a real run must be able to show.
 ///
 /// A real run cannot judge `stays-in-isr`, because the logs lack the fetches. But it counts the removals, and compares
-/// them with the simulation. The same applies to `new-leader-keeps-isr`. It has no check of `reassigned-to-target`
-/// or `controller-acts`. A violation of `candidates-complete` shows only if a loss follows.
+/// them with the simulation. The same applies to `new-leader-keeps-isr`. A violation of `candidates-complete`
+/// shows only if a loss follows. A real run has no check of the other guarantees in this list.
 fn predicted(simulated: &RunSummary) -> impl Iterator<Item = &Violation> {
     let violations = simulated.history.forbidden();
     let unchecked = [
@@ -449,6 +449,11 @@ fn predicted(simulated: &RunSummary) -> impl Iterator<Item = &Violation> {
         Property::ReassignedToTarget,
         Property::ControllerActs,
         Property::CandidatesComplete,
+        Property::AcknowledgedIsCommitted,
+        Property::FencedAfterSession,
+        Property::OutcomeInTime,
+        Property::ArchivedForReason,
+        Property::OnlyHolderAcknowledges,
     ];
     violations.filter(move |violation| !unchecked.contains(&violation.property))
 }

@@ -131,7 +131,7 @@ impl Effects for Recorder<'_> {
                 replica.settings(self.config).min_insync_replicas as u8,
             ),
             // Each record has its own producer, with the record's index.
-            NodeEvent::BatchCommitted(batch) => Effect::Acknowledged(batch.producer as usize),
+            NodeEvent::BatchCommitted(_, batch) => Effect::Acknowledged(batch.producer as usize),
             NodeEvent::Process(id, BrokerChangeKind::Stopped) => Effect::Stopped(id),
             NodeEvent::Process(id, BrokerChangeKind::Halted) => Effect::Halted(id),
             NodeEvent::Held(_, properties) => Effect::Held(properties),

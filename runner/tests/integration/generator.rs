@@ -208,11 +208,13 @@ fn by_default_every_profile_runs_and_most_runs_test_recovery() {
 }
 
 /// The properties whose premises the simulator reports.
-const WITH_PREMISE: [Property; 27] = {
+const WITH_PREMISE: [Property; 31] = {
     use Property::*;
     [
         LeavesInTime,
         FencedInTime,
+        FencedAfterSession,
+        OutcomeInTime,
         IsrNotThrottled,
         ReassignedInSync,
         ReassignedToTarget,
@@ -221,6 +223,8 @@ const WITH_PREMISE: [Property; 27] = {
         RetentionKeepsRecent,
         FollowsLogStart,
         WithinDeliveryLimit,
+        ArchivedForReason,
+        OnlyHolderAcknowledges,
         RetryIsRecognised,
         LagNeverUnderstated,
         LagNeverNegative,

@@ -8,7 +8,9 @@ use std::ops::Range;
 use super::TaskState;
 use isrlab_protocol::Offset;
 use isrlab_protocol::mirror::{LagMeter, MirrorFormula, SourceTask};
-use isrlab_protocol::share::{ShareOffset, SharePartition, StateSummary};
+use isrlab_protocol::share::{
+    AcknowledgeBatch, MemberId, ShareOffset, SharePartition, StateSummary,
+};
 
 /// One partition of a mirror or share group.
 #[derive(Clone, Copy, Debug)]
@@ -95,6 +97,22 @@ pub(crate) struct ShareView<'a> {
     pub acknowledged: u64,
     /// The records that members have accepted or rejected, or that reached the delivery limit.
     pub finished: u64,
+}
+
+// Kafka's ids of the acknowledgement types (KIP-932).
+pub(crate) const ACCEPT: i8 = 1;
+pub(crate) const RELEASE: i8 = 2;
+pub(crate) const REJECT: i8 = 3;
+
+/// Why a share group's leader takes acquired records back.
+#[derive(Clone, Copy)]
+pub(crate) enum Handback<'a> {
+    /// A member has sent these acknowledgements. Each batch has one type.
+    Acknowledged(MemberId, &'a [AcknowledgeBatch]),
+    /// A member's connection has closed.
+    Disconnected(MemberId),
+    /// The lock of the records has expired.
+    LockExpired,
 }
 
 /// A step of a share group in one partition.

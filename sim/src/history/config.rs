@@ -53,6 +53,15 @@ pub struct PartitionInfo {
     pub min_insync_replicas: u32,
 }
 
+/// The settings that limit how long a record waits for its outcome.
+#[derive(Clone, Copy, Debug)]
+pub struct Deadline {
+    /// `delivery.timeout.ms`.
+    pub delivery_timeout: SimDuration,
+    /// `max.block.ms`.
+    pub max_block: SimDuration,
+}
+
 /// What the checker must know of a producer before the first event.
 #[derive(Clone, Debug)]
 pub struct ProducerInfo {
@@ -66,6 +75,8 @@ pub struct ProducerInfo {
     pub linger: SimDuration,
     /// For how long the producer keeps trying to send a record. A longer problem can make records fail.
     pub retry_time: SimDuration,
+    /// `None` if the client has no delivery timeout, or the events lack the exact times of its outcomes.
+    pub deadline: Option<Deadline>,
     /// For the producer of a mirror: the source of each target partition.
     pub mirror_sources: BTreeMap<PartitionIndex, PartitionIndex>,
 }

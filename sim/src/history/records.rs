@@ -183,9 +183,16 @@ impl HistoryChecker {
                 batch,
                 is_uncertain,
                 error,
-                ..
+                age_ns,
             } => {
                 self.fail_attempt(batch, is_uncertain, error);
+                if !self.producers[batch.stream.producer as usize]
+                    .info
+                    .is_idempotent
+                {
+                    let created = SimTime::from_nanos(now.as_nanos().saturating_sub(age_ns));
+                    self.stream(batch.stream).mark_overtaking(created);
+                }
                 self.findings.overview.current().errors += 1;
             }
             RecordEvent::Acknowledged { ref batch, .. } => {
@@ -434,7 +441,12 @@ impl HistoryChecker {
         let now = self.now;
         let partition = batch.stream.partition;
         let producer = &mut self.producers[batch.stream.producer as usize];
-        let ProducerInfo { acks, linger, .. } = producer.info;
+        let ProducerInfo {
+            acks,
+            linger,
+            deadline,
+            ..
+        } = producer.info;
         let is_mirror = producer.is_mirror();
         let limit = self.config.outage_threshold + linger;
         let stream = producer.stream(partition);
@@ -451,6 +463,7 @@ impl HistoryChecker {
 
         // A batch can hold several offers, and each has waited for a different time.
         let mut first = batch.first;
+        let overtaken_at = stream.overtaken_at();
         let result = stream.buffered.remove(batch.numbers(), |offer| {
             let at = offer.at.max(waits_from);
             let part = Records {
@@ -471,6 +484,13 @@ impl HistoryChecker {
             } else {
                 // With acks=0, no broker has the records yet.
                 self.waits.begin_transit(part);
+            }
+
+            if let Some(evaluation) =
+                deadline.and_then(|limit| limit.judge(offer, overtaken_at, now))
+            {
+                self.findings
+                    .record(Property::OutcomeInTime, evaluation, now, partition);
             }
 
             if is_mirror {

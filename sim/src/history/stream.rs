@@ -12,6 +12,7 @@ use std::collections::BTreeMap;
 use smallvec::SmallVec;
 
 use super::offers::{Offer, Offers};
+use crate::engine::SimTime;
 use crate::event::{Batch, Log, Span};
 use isrlab_protocol::profile::Defect;
 
@@ -69,6 +70,8 @@ struct Irregularities {
     irregular: BTreeMap<u64, Copies>,
     /// The number of the next record when the producer last returned to a former leader.
     misrouted_end: u64,
+    /// See [`StreamHistory::overtaken_at`].
+    overtaken_at: SimTime,
     /// The appends for which the leader did not check the sequence number.
     unchecked: Vec<Append>,
 }
@@ -118,6 +121,19 @@ impl StreamHistory {
     /// Records that a broker may append the batch even after its outcome.
     pub(crate) fn mark_uncertain(&mut self, batch: Batch) {
         self.copies(batch).is_uncertain = true;
+    }
+
+    /// Records that the retry of a batch with this creation time may be queued before older batches.
+    pub(crate) fn mark_overtaking(&mut self, created: SimTime) {
+        let state = self.irregularities.get_or_insert_default();
+        state.overtaken_at = state.overtaken_at.max(created);
+    }
+
+    /// Returns the creation time of the newest batch whose retry may have overtaken older ones, or else time 0.
+    #[inline]
+    pub(crate) fn overtaken_at(&self) -> SimTime {
+        let state = self.irregularities.as_ref();
+        state.map_or(SimTime::ZERO, |state| state.overtaken_at)
     }
 
     /// Records that the producer has returned to a former leader.

@@ -95,8 +95,12 @@ impl Monitor {
             BrokerChangeKind::Fenced if !self.is_fenced[broker] => {
                 self.stats.brokers_fenced += 1;
                 self.is_fenced[broker] = true;
+                self.check_session_expired(broker, out);
             }
-            BrokerChangeKind::Unfenced => self.is_fenced[broker] = false,
+            BrokerChangeKind::Unfenced => {
+                self.is_fenced[broker] = false;
+                self.silences.on_unfenced(broker);
+            }
             BrokerChangeKind::RegistrationTimedOut | BrokerChangeKind::ShutdownTimedOut => {
                 self.stats.broker_timeouts += 1
             }

@@ -1,3 +1,5 @@
+//! The two limits on the time at which a silent broker is fenced.
+//!
 //! The property `fenced-in-time`: a silent broker is fenced within its session timeout and one check period.
 //! With ZooKeeper, its session ends within that time.
 //!
@@ -7,6 +9,9 @@
 //!
 //! For example, the last heartbeat arrives at 5 s, and the limit is 10 s. If the controller pauses for 3 s in between,
 //! the broker must be fenced by 18 s.
+//!
+//! The property `fenced-after-session`: a KRaft controller waits for the whole session timeout (KIP-631). That time
+//! counts from the last heartbeat, or from a later failover. It includes pauses, because sessions expire during them.
 
 use super::{Monitor, Reporter};
 use crate::engine::{SimDuration, SimTime};
@@ -52,6 +57,10 @@ pub(super) struct Silences {
     since: Vec<Option<SimDuration>>,
     /// No broker is silent for its session timeout before the `clock` has this value.
     next_check: SimDuration,
+    /// By broker: the time of its last heartbeat, or of a later failover.
+    renewed_at: Vec<SimTime>,
+    /// By broker: whether its fencing was requested since it was last unfenced.
+    is_fence_requested: Vec<bool>,
 }
 
 impl Silences {
@@ -59,6 +68,8 @@ impl Silences {
     pub(super) fn new(brokers: usize) -> Self {
         Silences {
             since: vec![Some(SimDuration::ZERO); brokers],
+            renewed_at: vec![SimTime::ZERO; brokers],
+            is_fence_requested: vec![false; brokers],
             ..Silences::default()
         }
     }
@@ -68,14 +79,45 @@ impl Silences {
         self.since[broker] = Some(self.clock);
     }
 
-    pub(super) fn on_failover(&mut self, config: &Config) {
+    pub(super) fn on_heartbeat(&mut self, broker: BrokerIndex, now: SimTime) {
+        self.on_contact(broker);
+        self.renewed_at[broker] = now;
+    }
+
+    pub(super) fn on_fence_requested(&mut self, broker: BrokerIndex) {
+        self.is_fence_requested[broker] = true;
+    }
+
+    pub(super) fn on_unfenced(&mut self, broker: BrokerIndex) {
+        self.is_fence_requested[broker] = false;
+    }
+
+    pub(super) fn on_failover(&mut self, config: &Config, now: SimTime) {
         if !config.profile.controller.has_zookeeper() {
             self.since.fill(Some(self.clock));
+            self.renewed_at.fill(now);
         }
     }
 }
 
 impl Monitor {
+    /// Checks `fenced-after-session` for a broker that was unfenced until now.
+    pub(super) fn check_session_expired(&mut self, broker: BrokerIndex, out: &mut Reporter<'_>) {
+        let config = out.config;
+        if config.profile.controller.has_zookeeper() || self.silences.is_fence_requested[broker] {
+            return;
+        }
+
+        let silence = out.now - self.silences.renewed_at[broker];
+        let holds = silence >= config.session_timeout();
+        self.record(
+            partition_on(broker, config),
+            Property::FencedAfterSession,
+            holds,
+            out,
+        );
+    }
+
     /// Checks `fenced-in-time`. Call it before each handler of the controller, and at the end of a run.
     /// The controller has then been in its current state ever since the previous call.
     pub(crate) fn check_fencing(&mut self, controller: &ControllerNode, out: &mut Reporter<'_>) {

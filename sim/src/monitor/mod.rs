@@ -33,7 +33,7 @@ use invariants::InvariantChecker;
 use lag::Lags;
 pub(crate) use lag::Readers;
 use partition::{IsrUpdate, PartitionRecord};
-use records::{discard, records_of};
+use records::{discard, has_few_members, records_of};
 use retries::Retries;
 use suspects::Suspects;
 
@@ -343,7 +343,7 @@ impl Monitor {
                 // The history checker needs only the first time that a property holds.
                 return !properties.is_subset_of(self.reported.ever_held());
             }
-            NodeEvent::BatchCommitted(_) => {}
+            NodeEvent::BatchCommitted(leader, _) => return has_few_members(leader),
             _ => return true,
         }
         false
@@ -462,8 +462,9 @@ impl Monitor {
                 self.on_min_isr_changed(partition, value, out)
             }
             NodeEvent::Process(broker, kind) => self.on_process(broker, kind, out),
-            NodeEvent::Heartbeat(broker) => self.silences.on_contact(broker),
-            NodeEvent::FailedOver => self.silences.on_failover(out.config),
+            NodeEvent::Heartbeat(broker) => self.silences.on_heartbeat(broker, out.now),
+            NodeEvent::FenceRequested(broker) => self.silences.on_fence_requested(broker),
+            NodeEvent::FailedOver => self.silences.on_failover(out.config, out.now),
             NodeEvent::StoppedUncleanly(broker) => self.on_unclean_stop(broker, out),
             NodeEvent::LogsLoaded(_) => out.emit(Evidence::LogsLoaded { broker: broker_id }),
             NodeEvent::FollowerChanged(partition) => self.changed_partitions.push(partition),
@@ -486,6 +487,7 @@ impl Monitor {
                 history,
                 batch,
             } => self.on_retried(replica, history, batch, out),
+            NodeEvent::BatchCommitted(leader, _) => self.on_acknowledged_by_few(leader, out),
             NodeEvent::BatchRejected(batch) => self.on_rejected(batch, out),
             NodeEvent::Read {
                 consumer,
@@ -539,7 +541,6 @@ impl Monitor {
             | NodeEvent::FollowerLog { .. }
             | NodeEvent::RetentionSkewed { .. }
             | NodeEvent::LagTimedOut(..)
-            | NodeEvent::BatchCommitted(_)
             | NodeEvent::FetchServed => {}
         }
     }

@@ -155,6 +155,21 @@ impl Monitor {
         discard(batch, out);
     }
 
+    /// Checks `acked-by-isr` for a leader that acknowledges a batch although it [`has_few_members`].
+    ///
+    /// From 3.7 on, the minimum is at most the number of replicas (`Partition.effectiveMinIsr`).
+    pub(super) fn on_acknowledged_by_few(&mut self, leader: &Replica, out: &mut Reporter<'_>) {
+        let state = leader.state();
+        let is_capped = leader.settings(out.config).min_isr_capped_by_replicas;
+        let holds = is_capped && state.maximal_isr().len() >= state.replicas().len();
+        self.record(
+            leader.partition(),
+            Property::AcknowledgedIsCommitted,
+            holds,
+            out,
+        );
+    }
+
     /// Judges a leader's reaction to a batch, if that is a retry which it must recognise.
     #[inline]
     fn judge_retry(&mut self, batch: &ProduceBatch, reaction: Reaction, out: &mut Reporter<'_>) {
@@ -168,6 +183,13 @@ impl Monitor {
             self.record(batch.partition, Property::RetryIsRecognised, holds, out);
         }
     }
+}
+
+/// Whether a leader's ISR is smaller than `min.insync.replicas`. Proposed members count, because the high watermark
+/// waits for them (KIP-497).
+#[inline(always)]
+pub(super) fn has_few_members(leader: &Replica) -> bool {
+    leader.state().maximal_isr().len() < leader.min_insync_replicas() as usize
 }
 
 /// Identifies the records of a batch for the history checker.

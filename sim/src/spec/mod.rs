@@ -233,6 +233,10 @@ impl ClusterSpec {
                 .iter()
                 .flat_map(|broker| &broker.throttled_replicas)
                 .any(|replica| replica.side == ThrottleSide::Leader),
+            has_delivery_timeout: self
+                .producers
+                .iter()
+                .any(|producer| producer.settings.rules.delivery_timeout),
             has_mirror: !self.lag.mirrors.is_empty(),
             has_share_group: !self.lag.share_groups.is_empty(),
             has_timestamps: self.topics.iter().any(|topic| topic.timestamps.is_some()),

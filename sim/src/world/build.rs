@@ -18,7 +18,7 @@ use crate::event::{Evidence, NoObserver, Observer, RecordEvent};
 use crate::hardware::machine::Machine;
 use crate::hardware::network::{Network, Peer};
 use crate::hardware::scheduled::{NodeId, Scheduled};
-use crate::history::{CheckerConfig, FaultInfo, Outages, PartitionInfo, ProducerInfo};
+use crate::history::{CheckerConfig, Deadline, FaultInfo, Outages, PartitionInfo, ProducerInfo};
 use crate::monitor::Monitor;
 use crate::spec::{
     BatchLimits, ClusterSpec, ConsumerSpec, EarlierTerms, FaultSpec, Node, PartitionSpec,
@@ -332,6 +332,14 @@ impl Cluster {
                 is_idempotent: producer.settings.enable_idempotence,
                 linger: producer.settings.linger,
                 retry_time: producer.settings.retry_time(),
+                deadline: producer
+                    .settings
+                    .rules
+                    .delivery_timeout
+                    .then_some(Deadline {
+                        delivery_timeout: producer.settings.delivery_timeout,
+                        max_block: producer.settings.max_block,
+                    }),
                 mirror_sources: spec
                     .copied_by(id)
                     .map(|(from, to)| (to.partition, from))

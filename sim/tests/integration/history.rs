@@ -45,6 +45,10 @@ impl Script {
             is_idempotent: acks == Acks::All,
             linger: ms(0),
             retry_time: ms(120_000),
+            deadline: Some(Deadline {
+                delivery_timeout: ms(120_000),
+                max_block: ms(60_000),
+            }),
         };
         let checker = HistoryChecker::new(CheckerConfig {
             faults: Vec::new(),
@@ -407,6 +411,27 @@ fn the_producer_is_not_blamed_if_a_leader_did_not_recognise_a_retry() {
     script.append(batch, term, 1, &[1]);
     let duplicate = (Property::NoDuplicates, cause, None);
     assert_eq!(script.violations()[1], duplicate);
+}
+
+#[test]
+fn a_record_is_overdue_after_its_delivery_timeout_with_or_without_an_outcome() {
+    let (mut script, term) = Script::new();
+    let batch = script.send(0);
+    let result = |script: &Script| {
+        let findings = script.checker.finish(script.now);
+        findings.evaluations.get(Property::OutcomeInTime)
+    };
+
+    // A retry does not restart the timeout.
+    script.now += ms(100_000);
+    script.time_out(batch);
+    assert_eq!(result(&script), None);
+    script.now += ms(20_000);
+    assert_eq!(result(&script), Some(false.into()));
+
+    script.append(batch, term, 0, &[1, 2, 3]);
+    script.event(RecordEvent::Acknowledged { batch, retries: 1 });
+    assert_eq!(result(&script), Some(false.into()));
 }
 
 #[test]

@@ -71,7 +71,13 @@ pub(crate) fn check(plan: &Plan, run: &Observations<'_>) -> Findings {
     events.sort_by_key(|(time_ms, _)| *time_ms);
 
     let time = |time_ms: i64| SimTime::from_millis((time_ms - start).max(0) as u64);
+    // A real callback can be late by any scheduling delay, so `outcome-in-time` is not judged.
+    let mut producers = plan.checker.producers.clone();
+    for producer in &mut producers {
+        producer.deadline = None;
+    }
     let mut checker = HistoryChecker::new(CheckerConfig {
+        producers,
         // Without faults, the checker does not ask whether records met them.
         faults: Vec::new(),
         // Clients do not see the high watermark move, so an acknowledgement counts as the commit.

@@ -43,8 +43,8 @@ pub enum NodeEvent<'a> {
     TooLarge(SizeLimit),
     /// A batch has failed with its `error`. It may be in the log nevertheless.
     BatchRejected(&'a ProduceBatch),
-    /// The high watermark has passed a batch with `acks=all`.
-    BatchCommitted(&'a ProduceBatch),
+    /// This leader acknowledges a batch with `acks=all`, which its high watermark has passed.
+    BatchCommitted(&'a Replica, &'a ProduceBatch),
     /// A leader has written a producer's batch to its log.
     Appended {
         /// The leader.
@@ -201,6 +201,9 @@ pub enum NodeEvent<'a> {
 
     /// The active controller, or ZooKeeper, has accepted a heartbeat of this broker.
     Heartbeat(BrokerIndex),
+    /// The controller may fence this broker now: its heartbeat asks for that or for a shutdown, or a fault has ended
+    /// its session.
+    FenceRequested(BrokerIndex),
     /// Another controller has become active.
     FailedOver,
     /// The controller has changed a partition.

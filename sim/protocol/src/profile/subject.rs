@@ -29,6 +29,7 @@ impl Subject {
             has_retention: false,
             has_delete_records: false,
             has_leader_throttle: false,
+            has_delivery_timeout: false,
             has_mirror: false,
             has_share_group: false,
             has_timestamps: false,

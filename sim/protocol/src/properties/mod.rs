@@ -48,6 +48,8 @@ pub struct Subject {
     pub has_delete_records: bool,
     /// A leader's replication throttle applies to some replicas.
     pub has_leader_throttle: bool,
+    /// A producer's client has `delivery.timeout.ms` (KIP-91).
+    pub has_delivery_timeout: bool,
     /// MirrorMaker 2 copies a topic.
     pub has_mirror: bool,
     /// A share group reads a topic.
@@ -244,8 +246,8 @@ properties! {
     }
     Guarantee AcknowledgedIsCommitted {
         name: "acked-by-isr",
-        sentence: "a record with acks=all is acknowledged only after it is committed",
-        violation: "a record with acks=all was acknowledged before it was committed",
+        sentence: "a record with acks=all is acknowledged only after it is committed, and only with min.insync.replicas ISR members",
+        violation: "a record with acks=all was acknowledged before it was committed, or below min.insync.replicas",
         premise: "a record is acknowledged with acks=all",
         concerns_records: true,
         applies: |_| true,
@@ -364,6 +366,14 @@ properties! {
         concerns_records: false,
         applies: |_| true,
     }
+    Guarantee FencedAfterSession {
+        name: "fenced-after-session",
+        sentence: "a controller fences a broker for silence only after a whole session timeout under that controller",
+        violation: "a broker was fenced before its session had expired",
+        premise: "a broker is fenced without asking for it",
+        concerns_records: false,
+        applies: |subject| !subject.has_zookeeper,
+    }
     Guarantee IsrNotThrottled {
         name: "isr-not-throttled",
         sentence: "a leader never throttles a follower that it knows to be in the ISR",
@@ -403,6 +413,14 @@ properties! {
         premise: "a leader gets a batch that it already has",
         concerns_records: true,
         applies: |subject| subject.keeps_five_batches,
+    }
+    Guarantee OutcomeInTime {
+        name: "outcome-in-time",
+        sentence: "a producer reports the outcome of each record within delivery.timeout.ms",
+        violation: "a record had no outcome after delivery.timeout.ms",
+        premise: "a record waits for delivery.timeout.ms",
+        concerns_records: true,
+        applies: |subject| subject.has_delivery_timeout,
     }
 
     // Mirrors and share groups.
@@ -499,6 +517,22 @@ properties! {
         sentence: "no record of a share group is delivered more often than the limit, apart from forgotten deliveries",
         violation: "a record of a share group was delivered more often than the limit",
         premise: "a record is delivered",
+        concerns_records: true,
+        applies: |subject| subject.has_share_group,
+    }
+    Guarantee ArchivedForReason {
+        name: "archived-for-a-reason",
+        sentence: "a share group archives a record only if it was rejected or deleted, or has reached the delivery limit",
+        violation: "a share group archived a record that it had to deliver again",
+        premise: "a record is archived",
+        concerns_records: true,
+        applies: |subject| subject.has_share_group,
+    }
+    Guarantee OnlyHolderAcknowledges {
+        name: "only-holder-acknowledges",
+        sentence: "only the member that holds a record can acknowledge or release it",
+        violation: "a member acknowledged or released a record that it did not hold",
+        premise: "a member acknowledges a record that it does not hold",
         concerns_records: true,
         applies: |subject| subject.has_share_group,
     }

@@ -1,19 +1,35 @@
-//! Counts the deliveries of a share partition's records for `within-delivery-limit` (KIP-932).
+//! Follows the deliveries of a share partition's records, for three promises of KIP-932.
 //!
-//! That property says that no record goes to members more often than the group's limit allows. The monitor counts
-//! for itself, and does not read the leader's own delivery counts.
+//! - `within-delivery-limit`: no record goes to members more often than the group's limit allows.
+//! - `only-holder-acknowledges`: a member *holds* a record from its delivery until the lock expires, or another member
+//!   gets it. No other member can change its state.
+//! - `archived-for-a-reason`: a record is given up only if a member has rejected it, or it has reached the limit.
+//!
+//! The monitor keeps its own list, and does not read the leader's delivery counts or holders. It does not judge
+//! records below the leader's start offset, which are finished or deleted.
 
 use std::collections::VecDeque;
 
+use crate::event::reader::{Handback, REJECT};
 use isrlab_protocol::Offset;
-use isrlab_protocol::share::{OffsetRange, StateBatch};
+use isrlab_protocol::share::{MemberId, OffsetRange, RecordState, StateBatch};
 
-/// The number of deliveries of each record from the leader's start offset on.
+/// What has happened to one record.
+#[derive(Clone, Copy, Debug, Default)]
+struct Delivered {
+    count: u16,
+    /// It stays after an acknowledgement, because a failed write returns the record to that member.
+    holder: Option<MemberId>,
+    /// Whether its holder has rejected it.
+    is_rejected: bool,
+}
+
+/// The deliveries of each record from the leader's start offset on.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Deliveries {
-    /// The offset of the first count.
+    /// The offset of the first record.
     start: Offset,
-    counts: VecDeque<u16>,
+    records: VecDeque<Delivered>,
 }
 
 impl Deliveries {
@@ -22,37 +38,106 @@ impl Deliveries {
     pub(super) fn loaded(start: Offset, saved: &[StateBatch]) -> Self {
         let mut deliveries = Deliveries {
             start,
-            counts: VecDeque::new(),
+            records: VecDeque::new(),
         };
         for batch in saved {
-            deliveries.add(batch.range, batch.delivery_count);
+            deliveries.add(batch.range, batch.delivery_count, None);
         }
         deliveries
     }
 
-    /// Drops the counts of the finished records below the leader's start offset.
+    /// Drops the finished records below the leader's start offset.
     pub(super) fn advance(&mut self, start: Offset) {
-        let finished = self.index(start).min(self.counts.len());
-        self.counts.drain(..finished);
+        let finished = self.index(start).min(self.records.len());
+        self.records.drain(..finished);
         self.start = self.start.max(start);
     }
 
-    /// Adds deliveries to each of these records. Returns their highest count.
-    pub(super) fn add(&mut self, records: OffsetRange, deliveries: u16) -> u16 {
-        let indices = self.index(records.first)..self.index(records.last + 1);
-        if self.counts.len() < indices.end {
-            self.counts.resize(indices.end, 0);
-        }
-
+    /// Adds deliveries to each of these records, and sets their holder. Returns their highest count.
+    pub(super) fn add(
+        &mut self,
+        offsets: OffsetRange,
+        deliveries: u16,
+        holder: Option<MemberId>,
+    ) -> u16 {
         let mut highest = 0;
-        for count in self.counts.range_mut(indices) {
-            *count = count.saturating_add(deliveries);
-            highest = highest.max(*count);
+        for record in self.at(offsets) {
+            *record = Delivered {
+                count: record.count.saturating_add(deliveries),
+                holder,
+                is_rejected: false,
+            };
+            highest = highest.max(record.count);
         }
         highest
     }
 
-    /// Returns the position of an offset in `counts`; 0 for one below `start`.
+    /// Whether the leader has `changed` only records that the acting member holds. Returns `None` if that member
+    /// asked for nothing else, and got nothing else.
+    pub(super) fn only_holder_acts(
+        &mut self,
+        handback: Handback<'_>,
+        changed: &[StateBatch],
+    ) -> Option<bool> {
+        let (member, requested) = match handback {
+            Handback::Acknowledged(member, batches) => (member, batches),
+            Handback::Disconnected(member) => (member, &[][..]),
+            Handback::LockExpired => return None,
+        };
+
+        let mut is_foreign = |offsets| self.at(offsets).any(|record| record.holder != Some(member));
+        if changed.iter().any(|batch| is_foreign(batch.range)) {
+            return Some(false);
+        }
+        // A leader accepts a request whole or not at all.
+        let has_refused =
+            changed.is_empty() && requested.iter().any(|batch| is_foreign(batch.range));
+        has_refused.then_some(true)
+    }
+
+    /// Notes the rejections that the leader has accepted, and the locks that have expired.
+    pub(super) fn take_back(&mut self, handback: Handback<'_>, changed: &[StateBatch]) {
+        match handback {
+            Handback::Acknowledged(_, batches) if !changed.is_empty() => {
+                for batch in batches.iter().filter(|batch| batch.types == [REJECT]) {
+                    self.at(batch.range)
+                        .for_each(|record| record.is_rejected = true);
+                }
+            }
+            Handback::LockExpired => {
+                for batch in changed {
+                    self.at(batch.range).for_each(|record| record.holder = None);
+                }
+            }
+            Handback::Acknowledged(..) | Handback::Disconnected(_) => {}
+        }
+    }
+
+    /// Whether each archived record in `changed` was rejected or has reached the `limit`; `None` if there is none.
+    pub(super) fn may_archive(&mut self, changed: &[StateBatch], limit: u16) -> Option<bool> {
+        let mut holds = None;
+        for batch in changed
+            .iter()
+            .filter(|batch| batch.state == RecordState::Archived)
+        {
+            for record in self.at(batch.range) {
+                let has_reason = record.is_rejected || record.count >= limit;
+                holds = Some(has_reason && holds != Some(false));
+            }
+        }
+        holds
+    }
+
+    /// Returns the records at these offsets, apart from those below `start`.
+    fn at(&mut self, offsets: OffsetRange) -> impl Iterator<Item = &mut Delivered> {
+        let indices = self.index(offsets.first)..self.index(offsets.last + 1);
+        if self.records.len() < indices.end {
+            self.records.resize(indices.end, Delivered::default());
+        }
+        self.records.range_mut(indices)
+    }
+
+    /// Returns the position of an offset in `records`; 0 for one below `start`.
     fn index(&self, offset: Offset) -> usize {
         (offset - self.start).max(0) as usize
     }
@@ -61,19 +146,62 @@ impl Deliveries {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use isrlab_protocol::share::RecordState;
+    use crate::event::reader::RELEASE;
+    use isrlab_protocol::share::AcknowledgeBatch;
+
+    /// Returns a write that gives one record this state.
+    fn write(offset: Offset, state: RecordState) -> [StateBatch; 1] {
+        [StateBatch {
+            range: OffsetRange::new(offset, offset),
+            state,
+            delivery_count: 3,
+        }]
+    }
 
     #[test]
     fn a_count_continues_from_the_saved_one_until_the_start_offset_passes_it() {
-        let saved = StateBatch {
-            range: OffsetRange::new(11, 11),
-            state: RecordState::Available,
-            delivery_count: 3,
-        };
-        let mut deliveries = Deliveries::loaded(10, &[saved]);
-        assert_eq!(deliveries.add(OffsetRange::new(10, 12), 1), 4);
+        let mut deliveries = Deliveries::loaded(10, &write(11, RecordState::Available));
+        assert_eq!(deliveries.add(OffsetRange::new(10, 12), 1, Some(1)), 4);
 
         deliveries.advance(12);
-        assert_eq!(deliveries.add(OffsetRange::new(11, 13), 1), 2);
+        assert_eq!(deliveries.add(OffsetRange::new(11, 13), 1, Some(1)), 2);
+    }
+
+    #[test]
+    fn a_member_holds_a_record_until_its_lock_expires() {
+        let mut deliveries = Deliveries::default();
+        deliveries.add(OffsetRange::new(0, 0), 1, Some(1));
+        let request = [AcknowledgeBatch::all(0, 0, RELEASE)];
+        let by = |member| Handback::Acknowledged(member, &request);
+        let released = write(0, RecordState::Available);
+
+        assert_eq!(deliveries.only_holder_acts(by(1), &released), None);
+        assert_eq!(deliveries.only_holder_acts(by(2), &[]), Some(true));
+        assert_eq!(deliveries.only_holder_acts(by(2), &released), Some(false));
+        assert_eq!(
+            deliveries.only_holder_acts(Handback::Disconnected(2), &released),
+            Some(false)
+        );
+
+        deliveries.take_back(Handback::LockExpired, &released);
+        assert_eq!(deliveries.only_holder_acts(by(1), &released), Some(false));
+    }
+
+    #[test]
+    fn a_record_may_be_archived_at_the_limit_or_after_its_rejection() {
+        let mut deliveries = Deliveries::default();
+        deliveries.add(OffsetRange::new(0, 1), 2, Some(1));
+        let archived = |offset| write(offset, RecordState::Archived);
+        assert_eq!(deliveries.may_archive(&archived(0), 2), Some(true));
+        assert_eq!(deliveries.may_archive(&archived(0), 3), Some(false));
+
+        let request = [AcknowledgeBatch::all(0, 0, REJECT)];
+        deliveries.take_back(Handback::Acknowledged(1, &request), &archived(0));
+        assert_eq!(deliveries.may_archive(&archived(0), 3), Some(true));
+        assert_eq!(deliveries.may_archive(&archived(1), 3), Some(false));
+
+        // The record was deleted.
+        deliveries.advance(2);
+        assert_eq!(deliveries.may_archive(&archived(1), 3), None);
     }
 }

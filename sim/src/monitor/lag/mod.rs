@@ -28,7 +28,7 @@ use self::share::ShareRecord;
 use super::{Judge, Monitor, Reporter, View};
 use crate::engine::{SimDuration, SimTime};
 use crate::event::reader::{
-    MirrorEvent, MirrorView, ReaderPartition, SharePartitionEvent, ShareView,
+    Handback, MirrorEvent, MirrorView, ReaderPartition, SharePartitionEvent, ShareView,
 };
 use crate::event::{Event, LagSample, Observer};
 use crate::spec::ClusterSpec;
@@ -36,7 +36,7 @@ use crate::summary::FormulaViolation;
 use isrlab_protocol::controller::PartitionIndex;
 use isrlab_protocol::formula::{Formula, ReaderKind};
 use isrlab_protocol::node::{Consumer, NodeEvent};
-use isrlab_protocol::share::{OffsetRange, SharePartition, ShareState};
+use isrlab_protocol::share::{MemberId, OffsetRange, SharePartition, ShareState, StateBatch};
 
 /// Read access to the consumers and share groups.
 pub(crate) struct Readers<'a, 'b> {
@@ -280,12 +280,27 @@ impl Monitor {
         &mut self,
         id: ReaderPartition,
         leader: &SharePartition,
+        member: MemberId,
         records: OffsetRange,
         out: &mut Reporter<'_>,
     ) {
         let record = &mut self.lags.share_groups[id.reader].records[id.index];
         let mut judge = out.judge(&mut self.reported, record.partition);
-        record.on_delivery(leader, records, &mut judge);
+        record.on_delivery(leader, member, records, &mut judge);
+    }
+
+    /// Handles the end of an acquisition, or a member's attempt to end one. `changed` has the records' new states.
+    pub(crate) fn on_share_handback(
+        &mut self,
+        id: ReaderPartition,
+        leader: &SharePartition,
+        handback: Handback<'_>,
+        changed: &[StateBatch],
+        out: &mut Reporter<'_>,
+    ) {
+        let record = &mut self.lags.share_groups[id.reader].records[id.index];
+        let mut judge = out.judge(&mut self.reported, record.partition);
+        record.on_handback(leader, handback, changed, &mut judge);
     }
 
     /// Whether [`Self::measure_lags`] has work to do.

@@ -13,7 +13,7 @@ use super::reports::{Reports, Round};
 use super::share_excuses::Excuses;
 use super::unprocessed::Unprocessed;
 use crate::engine::SimTime;
-use crate::event::reader::{SharePartitionEvent, ShareView};
+use crate::event::reader::{Handback, SharePartitionEvent, ShareView};
 use crate::event::{Cause, Evaluation, LagParts, LagSample};
 use crate::spec::ShareGroupSpec;
 use crate::view::View;
@@ -24,7 +24,8 @@ use isrlab_protocol::profile::Defect;
 use isrlab_protocol::properties::Property::*;
 use isrlab_protocol::properties::lag::{LagReport, ReaderProgress};
 use isrlab_protocol::share::{
-    OffsetRange, RecordState, ShareOffset, SharePartition, ShareSettings, ShareState, StateSummary,
+    MemberId, OffsetRange, RecordState, ShareOffset, SharePartition, ShareSettings, ShareState,
+    StateBatch, StateSummary,
 };
 
 const DELETED_IN_FLIGHT: Cause = Cause::Defect(Defect::DeletedInFlight);
@@ -233,13 +234,34 @@ impl ShareRecord {
     pub(super) fn on_delivery(
         &mut self,
         leader: &SharePartition,
+        member: MemberId,
         records: OffsetRange,
         judge: &mut Judge<'_>,
     ) {
         self.deliveries.advance(leader.start_offset());
-        let count = self.deliveries.add(records, 1);
+        let count = self.deliveries.add(records, 1, Some(member));
         let holds = count <= self.settings.delivery_count_limit;
         judge.record(WithinDeliveryLimit, holds.into());
+    }
+
+    /// Checks `only-holder-acknowledges` and `archived-for-a-reason`.
+    pub(super) fn on_handback(
+        &mut self,
+        leader: &SharePartition,
+        handback: Handback<'_>,
+        changed: &[StateBatch],
+        judge: &mut Judge<'_>,
+    ) {
+        self.deliveries.advance(leader.start_offset());
+        if let Some(holds) = self.deliveries.only_holder_acts(handback, changed) {
+            judge.record(OnlyHolderAcknowledges, holds.into());
+        }
+
+        self.deliveries.take_back(handback, changed);
+        let limit = self.settings.delivery_count_limit;
+        if let Some(holds) = self.deliveries.may_archive(changed, limit) {
+            judge.record(ArchivedForReason, holds.into());
+        }
     }
 
     /// Returns the true backlog, and the lag by the formula with this index. `actor` is the group's name.

@@ -24,6 +24,9 @@ const MAIN_TOPIC: &str = "a";
 const MIRROR_TOPIC: &str = "b";
 const SETUP_TIMEOUT: &str = "socket.connection.setup.timeout.ms";
 const ACQUIRE_MODE: &str = "share.acquire.mode";
+const LOCK_DURATION: &str = "group.share.record.lock.duration.ms";
+/// The shortest lock that a broker accepts by default (`group.share.min.record.lock.duration.ms`).
+const SHORT_LOCK_MS: u64 = 15_000;
 /// The one limit for timestamps in the past and in the future, up to Kafka 3.5. Up to 3.9 it is the default of both.
 const TIMESTAMP_DIFFERENCE: &str = "log.message.timestamp.difference.max.ms";
 /// The brokers' defaults for a topic's `retention.ms`.
@@ -222,10 +225,17 @@ pub(crate) fn keep_own_values(file: &mut ScenarioFile, own: &ScenarioFile) {
             .max_message_bytes
             .take_if(|_| settings.has("message.max.bytes"));
     }
-    if settings.has(ACQUIRE_MODE) {
-        // The mode is the only setting that is drawn for a group.
-        for group in &mut file.share_groups {
-            group.settings = Settings::default();
+
+    // The limits of the lock's duration count too, because the drawn value may be outside them.
+    let has_lock = settings
+        .names()
+        .any(|name| name.ends_with("record.lock.duration.ms"));
+    for group in &mut file.share_groups {
+        if settings.has(ACQUIRE_MODE) {
+            group.settings.set(ACQUIRE_MODE, None::<&str>);
+        }
+        if has_lock {
+            group.settings.set(LOCK_DURATION, None::<u64>);
         }
     }
 }
@@ -262,6 +272,27 @@ pub(crate) fn draw_storage(file: &mut ScenarioFile, random: &mut Random) {
 
     for consumer in &mut file.consumers {
         consumer.start = random.maybe(2, &[Duration::from_millis(5_000)]);
+    }
+}
+
+/// Lets the first producer of a few clusters give up a record after 10 s. Few faults outlast the default of 2 minutes.
+pub(crate) fn draw_delivery_timeout(
+    file: &mut ScenarioFile,
+    profile: &Profile,
+    random: &mut Random,
+) {
+    let producer = &mut file.producers[0];
+    let client = producer
+        .client_version
+        .map_or(ClientProfile::of_brokers(profile), |version| {
+            version.profile
+        });
+
+    // The delivery timeout must cover one request, so it needs a short `request.timeout.ms`.
+    let is_possible =
+        client.producer.rules.delivery_timeout && producer.settings.has("request.timeout.ms");
+    if is_possible && random.one_in(8) {
+        producer.settings.set("delivery.timeout.ms", "10s");
     }
 }
 
@@ -637,7 +668,7 @@ pub(crate) fn add_share_group(file: &mut ScenarioFile, profile: &Profile, random
     let (alter_at, alter_to) = resets.unzip();
 
     let release_every = random.pick(&[None, Some(2), Some(3)]);
-    file.share_groups.push(ShareGroup {
+    let mut group = ShareGroup {
         settings: Settings::default().with(ACQUIRE_MODE, mode),
         name: "s".into(),
         topic: Some(MAIN_TOPIC.into()),
@@ -658,7 +689,16 @@ pub(crate) fn add_share_group(file: &mut ScenarioFile, profile: &Profile, random
         alter_at,
         alter_to,
         ..ShareGroup::default()
-    });
+    };
+
+    // The first member outlasts its lock, and acknowledges records while another member holds them.
+    if random.one_in(3) {
+        let members = *group.members.get_or_insert(2);
+        group.settings = group.settings.with(LOCK_DURATION, SHORT_LOCK_MS);
+        group.process_time = vec![Duration::from_millis(3_000); members as usize];
+        group.process_time[0] = Duration::from_millis(SHORT_LOCK_MS + 2_000);
+    }
+    file.share_groups.push(group);
 }
 
 /// Sets timestamp limits, and adds a producer whose batches can have records on both sides of one.

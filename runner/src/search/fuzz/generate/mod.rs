@@ -345,6 +345,9 @@ impl Generator {
             &self.profile,
             &mut stream("throttles"),
         );
+        if self.draws_extras() {
+            cluster::draw_delivery_timeout(file, &self.profile, &mut stream("delivery"));
+        }
         // Slow followers need a fast link to keep up.
         let has_follower_link = self
             .template

@@ -7,17 +7,12 @@ use std::ops::Range;
 
 use super::{ClientContext, Partition, TracedRecords};
 use crate::engine::SimTime;
-use crate::event::reader::SharePartitionEvent;
+use crate::event::reader::{ACCEPT, Handback, REJECT, RELEASE, SharePartitionEvent};
 use crate::spec::{ShareGroupSpec, is_every_nth};
 use isrlab_protocol::Offset;
 use isrlab_protocol::controller::BrokerIndex;
 use isrlab_protocol::node::{ShareRecords, ShareResponse};
 use isrlab_protocol::share::{AcknowledgeBatch, MemberId, OffsetRange};
-
-// Kafka's ids of the acknowledgement types (KIP-932).
-const ACCEPT: i8 = 1;
-const RELEASE: i8 = 2;
-const REJECT: i8 = 3;
 
 impl Partition {
     /// Updates the leader and its start offset for a fetch at a broker. Returns the readable offsets, possibly none.
@@ -120,7 +115,7 @@ impl Partition {
 
         for locked in &acquired {
             cx.report(|monitor, out| {
-                monitor.on_share_delivery(self.id, &self.leader, locked.range, out)
+                monitor.on_share_delivery(self.id, &self.leader, member, locked.range, out)
             });
         }
         let traced = TracedRecords {
@@ -144,6 +139,7 @@ impl Partition {
         if self.refresh_leader(cx) == Some(broker)
             && let Some(write) = self.leader.release_member(member)
         {
+            self.report_handback(Handback::Disconnected(member), Some(&write), cx);
             self.send(write, cx);
             self.schedule_steps(cx);
         }
@@ -165,7 +161,9 @@ impl Partition {
         let batches = acknowledgement_batches(&self.spec, records);
 
         // The acknowledgement fails if the lock has expired or the leader has changed.
-        let Ok(Some(write)) = self.leader.acknowledge(member, &batches) else {
+        let write = self.leader.acknowledge(member, &batches).ok().flatten();
+        self.report_handback(Handback::Acknowledged(member, &batches), write.as_ref(), cx);
+        let Some(write) = write else {
             for batch in &batches {
                 self.counts.refused += batch.range.len() as u64;
             }

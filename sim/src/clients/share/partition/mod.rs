@@ -17,7 +17,7 @@ use crate::clients::RETRY_BACKOFF;
 use crate::clients::timer_queue::TimerQueue;
 use crate::engine::SimTime;
 use crate::event::Event;
-use crate::event::reader::{ReaderPartition, SharePartitionEvent, ShareView};
+use crate::event::reader::{Handback, ReaderPartition, SharePartitionEvent, ShareView};
 use crate::hardware::scheduled::{Scheduled, ShareEvent};
 use crate::spec::{ShareGroupSpec, WriteFault};
 use crate::summary::ShareCounts;
@@ -257,6 +257,19 @@ impl Partition {
 
     fn emit(&self, event: SharePartitionEvent, cx: &mut ClientContext<'_>) {
         cx.report(|monitor, out| monitor.on_share_event(self.id, event, self.view(), out));
+    }
+
+    /// Reports the states that the leader has given to acquired records. Without a `write` it has changed none.
+    fn report_handback(
+        &self,
+        handback: Handback<'_>,
+        write: Option<&StateWrite>,
+        cx: &mut ClientContext<'_>,
+    ) {
+        let changed = write.map_or(&[][..], |write| &write.batches);
+        cx.report(|monitor, out| {
+            monitor.on_share_handback(self.id, &self.leader, handback, changed, out)
+        });
     }
 
     fn trace(
@@ -600,6 +613,7 @@ impl Partition {
         let now = cx.now;
         self.lock_check_at = None;
         while let Some(write) = self.leader.expire_lock(now.into()) {
+            self.report_handback(Handback::LockExpired, Some(&write), cx);
             self.send(write, cx);
         }
         self.schedule_lock_check(now);
