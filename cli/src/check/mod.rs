@@ -239,7 +239,7 @@ fn trial_command(values: &Values) -> Option<String> {
     for argument in values.arguments("set").filter(is_parameter) {
         command += &option_text("set", argument);
     }
-    Some(command + " --strict")
+    Some(command + &version_options(values) + " --strict")
 }
 
 /// Returns the command that fuzzes the user's ISR rules with the same options; `None` without such a rule.
@@ -255,23 +255,28 @@ fn fuzz_command(values: &Values, results: &Results) -> Option<String> {
         }
     }
 
-    // Only Kafka versions are passed on, because a bare ISR rule has no modern controller.
-    let profiles = values.names("profile").into_iter();
-    let bases = profiles.filter_map(|name| name.split('+').next());
-    for base in bases.unique() {
-        if Profile::VERSIONS
-            .iter()
-            .any(|version| version.name() == base)
-        {
-            command += &format!(" --profile {base}");
-        }
-    }
+    command += &version_options(values);
 
     // A simulation has no `--gap`. In it, a follower keeps up if it fetches twice in the lag time.
     if results.has_short_gap {
         command += " --allow stays-in-isr --allow new-leader-keeps-isr";
     }
     Some(command)
+}
+
+/// Returns a `--profile` for each selected Kafka version. A bare ISR rule is left out, because it has no modern controller.
+fn version_options(values: &Values) -> String {
+    let profiles = values.names("profile").into_iter();
+    let bases = profiles.filter_map(|name| name.split('+').next());
+    let is_version = |base: &&str| {
+        Profile::VERSIONS
+            .iter()
+            .any(|version| version.name() == *base)
+    };
+    let versions = bases.unique().filter(is_version);
+    versions
+        .map(|version| format!(" --profile {version}"))
+        .join("")
 }
 
 /// Formats an option for a shell, with a leading space.

@@ -65,9 +65,9 @@ fn a_passed_check_names_the_trial_with_the_parameters_of_the_rule() {
     lab.write("mine.toml", format!("{rule}\nparameters.periods = 2"));
 
     let options = "--set rule.periods=1 --set replica.lag.time.max.ms=20s --lag 2 --followers 1";
-    lab.run_line(&format!("{CHECK} --rule mine.toml {options}"))
+    lab.run_line(&format!("{CHECK} --rule mine.toml --profile kafka-3.9 {options}"))
         .code(0)
-        .out_has("isrlab sweep rule-trial --rule mine.toml --set rule.periods=1 --strict");
+        .out_has("isrlab sweep rule-trial --rule mine.toml --set rule.periods=1 --profile kafka-3.9 --strict");
 }
 
 #[test]
@@ -84,11 +84,10 @@ fn a_rule_that_does_not_fit_one_default_lag_time_is_checked_at_the_other() {
 fn the_check_says_how_to_accept_a_rule_that_counts_records() {
     let lab = lab();
     lab.write("mine.toml", "joins = 'base && (lag <= 2 || caught_up)'");
-    let line = format!("{CHECK} --rule mine.toml --lag 2 --followers 1 --strict");
+    let line = format!("{CHECK} --rule mine.toml --lag 2 --followers 1");
 
-    lab.run_line(&line)
+    lab.run_line(&format!("{line} --strict"))
         .code(3)
-        .out_has("add --allow commits-resume");
-    lab.run_line(&format!("{line} --allow commits-resume"))
-        .code(0);
+        .out_has("run without --strict");
+    lab.run_line(&line).code(0).out_has("sweep rule-trial");
 }

@@ -57,8 +57,9 @@ pub fn document(check: &Results, checks: &[CheckTotal], view: &CheckView) -> Doc
     let outcome = Outcome::of(checks);
     let (summary, later_lines) = summary(check, outcome);
     let later_lines = later_lines.into_iter().map(Block::note);
-    let trial_command = view.trial_command.as_ref().filter(|_| outcome.is_pass());
-    let fuzz_command = view.fuzz_command.as_ref().filter(|_| outcome.is_pass());
+    let has_passed = !outcome.fails_command();
+    let trial_command = view.trial_command.as_ref().filter(|_| has_passed);
+    let fuzz_command = view.fuzz_command.as_ref().filter(|_| has_passed);
 
     let mut sections = vec![
         Section::new("properties", "Properties", overview(check, view)).without_title_in_text(),

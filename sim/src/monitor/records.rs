@@ -161,7 +161,7 @@ impl Monitor {
     pub(super) fn on_acknowledged_by_few(&mut self, leader: &Replica, out: &mut Reporter<'_>) {
         let state = leader.state();
         let is_capped = leader.settings(out.config).min_isr_capped_by_replicas;
-        let holds = is_capped && state.maximal_isr().len() >= state.replicas().len();
+        let holds = is_capped && awaited_members(leader) >= state.replicas().len();
         self.record(
             leader.partition(),
             Property::AcknowledgedIsCommitted,
@@ -189,7 +189,15 @@ impl Monitor {
 /// waits for them (KIP-497).
 #[inline(always)]
 pub(super) fn has_few_members(leader: &Replica) -> bool {
-    leader.state().maximal_isr().len() < leader.min_insync_replicas() as usize
+    awaited_members(leader) < leader.min_insync_replicas() as usize
+}
+
+/// Counts the members of a leader's ISR and of its proposal. It avoids the leader's own `maximal_isr`, which it judges.
+#[inline(always)]
+fn awaited_members(leader: &Replica) -> usize {
+    let state = leader.state();
+    let proposed = state.proposed_isr().unwrap_or(state.isr());
+    state.isr().union(proposed).len()
 }
 
 /// Identifies the records of a batch for the history checker.

@@ -139,7 +139,7 @@ fn unconfirmed(results: &Results) -> impl Iterator<Item = String> {
         if is_about(COMMITS_RESUME) && cell.unit.is_some() {
             return format!(
                 "Not confirmed: {} may violate {property}. The rule counts records, so its bound needs a minimum \
-                 rate of appends. But a stalled producer stops appending. To accept that risk, add --allow {property}.",
+                 rate of appends. But a stalled producer stops appending. To accept that risk, run without --strict.",
                 cell.profile,
                 property = cell.property
             );

@@ -72,8 +72,8 @@ impl Deliveries {
         highest
     }
 
-    /// Whether the leader has `changed` only records that the acting member holds. Returns `None` if that member
-    /// asked for nothing else, and got nothing else.
+    /// Whether the leader has `changed` only records that the acting member holds. Returns `None` if the request and
+    /// its effects involve only that member's own records.
     pub(super) fn only_holder_acts(
         &mut self,
         handback: Handback<'_>,
