@@ -164,10 +164,7 @@ pub(crate) fn reproduce(args: &ReproduceArgs) -> Result<ExitCode, Error> {
         .hashes
         .iter()
         .map(|(path, hash)| format!("{hash}  {}\n", path.display()));
-    folder.write(
-        "jars.sha256",
-        lines.into_iter().collect::<String>().as_bytes(),
-    )?;
+    folder.write("jars.sha256", lines.collect::<String>().as_bytes())?;
 
     let (results, worst) = repeat(args, &plan, &mut folder, &mut reproduction, |path| {
         let mut run = real::record(&kafka, &real_plan, path)?;

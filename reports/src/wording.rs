@@ -351,7 +351,10 @@ fn occurrence(check: &Check, violation: &Violation, format_time: human::Format) 
     if violation.records > 0 {
         text += &format!("{} in ", human::counted(violation.records, "record"));
     }
-    text += &violation.partition;
+    match violation.broker {
+        Some(id) => text += &format!("the shutdown of broker {id}"),
+        None => text += &violation.partition,
+    }
 
     let invariant = violation.invariant.as_ref();
     if let Some(id) = invariant.and_then(|facts| facts.follower) {

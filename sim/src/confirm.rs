@@ -17,9 +17,9 @@ use isrlab_protocol::properties::Property;
 /// The result of a failed check in a repetition of its run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Retest {
-    /// The check held. For the cause of a violation, a fix may also have prevented the premise of any guarantee but
+    /// The failure is gone. Either the check held, or a bug's fix prevented the premise of a guarantee other than
     /// `recovers`.
-    Held,
+    Gone,
     /// The check was not tested, and a longer run may test it.
     TooShort,
     /// The check was not tested, and a longer run would not test it either.
@@ -207,7 +207,7 @@ impl<E, F: FnMut(&Profile, SimDuration) -> Result<Option<Findings>, E>> Repetiti
         } else if is_too_short {
             Ok(Retest::TooShort)
         } else {
-            Ok(Retest::Held)
+            Ok(Retest::Gone)
         }
     }
 
@@ -226,7 +226,7 @@ impl<E, F: FnMut(&Profile, SimDuration) -> Result<Option<Findings>, E>> Repetiti
             retest_and_lengthen(original.duration, original.quiet_time, |duration| {
                 self.retest(violation, suspects, &fixed, duration, &mut further)
             })?;
-        Ok((retest == Retest::Held).then_some(further))
+        Ok((retest == Retest::Gone).then_some(further))
     }
 
     /// Returns the bugs without whose fixes a violation among the `first` results stays; none if no fix removes it.
@@ -329,6 +329,7 @@ mod tests {
     fn violations(run: Run<'_>) -> Vec<Violation> {
         run.iter()
             .map(|&(cause, partition, records)| Violation {
+                broker: None,
                 property: Property::AcknowledgedIsKept,
                 cause,
                 allowed_by: None,
@@ -346,7 +347,7 @@ mod tests {
         findings: &mut Findings,
         mut repeat: impl FnMut(&[Cause], SimDuration) -> Result<Findings, E>,
     ) -> Result<(), E> {
-        let profile = Profile::latest(None, None);
+        let profile = Profile::LATEST.clone();
         let original = Original {
             profile: &profile,
             duration: DURATION,

@@ -21,6 +21,7 @@
 //! | `monitor` | turns the events of nodes into public events and statistics |
 //! | [`summary`] | the totals of a run, and its metrics |
 //! | [`history`] | checks a run from its events: which records survive, and how long clients waited |
+//! | `suspects` | the table that maps the facts of a run to the bugs of Kafka that can explain them |
 //! | `view` | read access to the true state of all brokers |
 //! | `hardware` | the network and the machines |
 //! | [`event`] | the public events and their observers |
@@ -44,6 +45,7 @@ mod monitor;
 mod simulation;
 pub mod spec;
 pub mod summary;
+mod suspects;
 mod timestamps;
 mod view;
 mod world;

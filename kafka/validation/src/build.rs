@@ -86,7 +86,7 @@ impl Version {
         let release = KafkaVersion::parse(name.split('-').next().unwrap_or(name));
         let known = release.and_then(|release| Profile::covering(release, None));
         let Some(profile) = given.or(known.clone()) else {
-            let latest = Profile::latest(None, None).base_name();
+            let latest = Profile::LATEST.base_name();
             return invalid(format!(
                 "unknown Kafka version {name}; say how to configure it, such as --profile {latest}"
             ));

@@ -71,8 +71,8 @@ impl Plan {
             self.spec.producers.len(),
             self.spec.consumers.len(),
             self.spec.topics[0].name,
-            stored.into_iter().collect::<String>(),
-            settings.into_iter().collect::<String>()
+            stored.collect::<String>(),
+            settings.collect::<String>()
         )
     }
 

@@ -8,7 +8,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use isrlab_protocol::properties::Property;
+use isrlab_protocol::properties::{Observability, Property};
 use isrlab_runner::{Cell, Check, CheckKind, Fact, RunError, RunRecord, Status, simulate};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{Cause, Change, Event, Observer, PartitionIndex};
@@ -437,25 +437,9 @@ fn count_changes(summary: &mut RunSummary, run: &RealRun, steps: &Steps) {
 }
 
 /// Returns the simulated violations that a real run must be able to show.
-///
-/// A real run cannot judge `stays-in-isr`, because the logs lack the fetches. But it counts the removals, and compares
-/// them with the simulation. The same applies to `new-leader-keeps-isr`. A violation of `candidates-complete`
-/// shows only if a loss follows. A real run has no check of the other guarantees in this list.
 fn predicted(simulated: &RunSummary) -> impl Iterator<Item = &Violation> {
     let violations = simulated.history.forbidden();
-    let unchecked = [
-        Property::StaysInIsr,
-        Property::NewLeaderKeepsIsr,
-        Property::ReassignedToTarget,
-        Property::ControllerActs,
-        Property::CandidatesComplete,
-        Property::AcknowledgedIsCommitted,
-        Property::FencedAfterSession,
-        Property::OutcomeInTime,
-        Property::ArchivedForReason,
-        Property::OnlyHolderAcknowledges,
-    ];
-    violations.filter(move |violation| !unchecked.contains(&violation.property))
+    violations.filter(|violation| violation.property.observability() != Observability::ByEffects)
 }
 
 /// Returns each change after the warm-up, as its partition and the states before and after.

@@ -136,6 +136,7 @@ impl Effects for Recorder<'_> {
             NodeEvent::Process(id, BrokerChangeKind::Halted) => Effect::Halted(id),
             NodeEvent::Held(_, properties) => Effect::Held(properties),
             NodeEvent::Violated { property, .. } => Effect::Violated(property),
+            NodeEvent::ShutdownMissed(_) => Effect::Violated(Property::ControllerActs),
             _ => return,
         });
     }

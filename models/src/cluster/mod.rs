@@ -32,7 +32,6 @@ use std::sync::Arc;
 
 use isrlab_checker::{StopReason, Verdict};
 use isrlab_protocol::Profile;
-use isrlab_protocol::controller::ControllerKind;
 use isrlab_protocol::profile::{Defect, Fix};
 use itertools::Itertools;
 
@@ -169,17 +168,12 @@ fn models(values: &Values) -> Result<Vec<StateSpace>, CheckError> {
         .unique_by(|profile| profile.base_name())
         .collect_vec();
     if profiles.is_empty() {
-        profiles.push(latest());
+        profiles.push(Profile::LATEST.clone());
     }
     profiles
         .into_iter()
         .map(|profile| state_space(profile.base_name(), Some(profile), values, values))
         .collect()
-}
-
-/// Returns the latest Kafka version with a KRaft controller.
-fn latest() -> Profile {
-    Profile::latest(None, Some(ControllerKind::Kraft))
 }
 
 /// Returns the profiles that `--profile` names, in the order of the arguments.
@@ -198,7 +192,8 @@ fn state_space(
     values: &Values,
     given: &Values,
 ) -> Result<StateSpace, CheckError> {
-    let mut model = Cluster::new(Bounds::new(profile.unwrap_or_else(latest), values)?);
+    let profile = profile.unwrap_or_else(|| Profile::LATEST.clone());
+    let mut model = Cluster::new(Bounds::new(profile, values)?);
     let bounds = &model.bounds;
     if given.is_given("late") && bounds.budget.forbids_delays() {
         return Err(CheckError::Invalid(

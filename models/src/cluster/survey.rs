@@ -2,7 +2,15 @@
 //!
 //! A search whose name ends in `-fixed` is a control. It has the same bounds, and violates nothing.
 
+use std::sync::LazyLock;
+
+use isrlab_protocol::Profile;
+
 use crate::parameter::Values;
+
+/// The option that selects the latest Kafka version.
+static LATEST_PROFILE: LazyLock<String> =
+    LazyLock::new(|| format!("--profile {}", Profile::LATEST.name()));
 
 /// A built-in search, defined by the options that a user would type.
 #[derive(Clone, Copy)]
@@ -20,18 +28,18 @@ impl Search {
         matches!(self.name, "stale-fetch-offset-fixed" | "KAFKA-14139-fixed")
     }
 
-    /// Returns the search's options, followed by the user's. Later ones win, so `kafka-4.4` is only the default.
+    /// Returns the search's options, followed by the user's. Later ones win, so the latest version is only the default.
     pub(crate) fn values(&self, given: &Values) -> Values {
         given
             .after(self.version)
             .after(self.bounds)
-            .after("--profile kafka-4.4")
+            .after(&LATEST_PROFILE)
     }
 }
 
 /// Lists searches from rows of `name: bounds, profile with the defect => profile without it;`.
 ///
-/// The part from `=>` on is optional, and adds the control. An empty profile is Kafka 4.4 as it is.
+/// The part from `=>` on is optional, and adds the control. An empty profile is the latest version as it is.
 macro_rules! pairs {
     ($($name:literal: $bounds:literal, $with:tt $(=> $without:literal)?;)*) => {
         &[$(

@@ -98,7 +98,7 @@ proptest! {
     /// With every order, a step is one handler and the heartbeats that follow.
     #[test]
     fn normalising_a_state_changes_no_behaviour(
-        profile in prop_oneof![Just(latest()), select(Profile::all().collect_vec())],
+        profile in prop_oneof![Just(Profile::LATEST.clone()), select(Profile::all().collect_vec())],
         walk in prop::collection::vec(any::<(Index, Index, u8)>(), 80),
     ) {
         let options = "--brokers 3 --records 3 --faults 7 --disk-losses 1 --proposal-timeouts 2 --every-order";
@@ -135,7 +135,10 @@ proptest! {
 fn an_idle_fetch_after_a_lag_timeout_counts_with_and_without_normalisation() {
     let steps = "lag-timeout-1-3 respond-1-3 fetch-response-1-3 fetch-3-1";
     let [(normal, normal_caught_up), (plain, plain_caught_up)] = [true, false].map(|normalises| {
-        let mut model = model(latest(), "--brokers 3 --lag-timeouts 1 --every-order");
+        let mut model = model(
+            Profile::LATEST.clone(),
+            "--brokers 3 --lag-timeouts 1 --every-order",
+        );
         model.handlers.normalises = normalises;
         let model = model.following(steps.split(' ')).unwrap();
         let fetch = model.script.as_ref().unwrap().last().unwrap();
@@ -153,7 +156,7 @@ fn an_idle_fetch_after_a_lag_timeout_counts_with_and_without_normalisation() {
 #[test]
 fn a_violation_that_a_node_reports_counts_even_without_its_own_row() {
     let mut model = model(
-        latest(),
+        Profile::LATEST.clone(),
         "--defect no-high-watermark-check --min-isr 1 --lag-timeouts 1 --records 2 --delays 2",
     );
     let verdicts = |model: &Cluster| {
@@ -179,13 +182,19 @@ fn a_defect_that_cannot_be_searched_is_refused() {
         "--defect KAFKA-13173",
         "--defect cleared-elr --fixed cleared-elr",
     ] {
-        assert!(Bounds::new(latest(), &Values::new(CHECK.parameters).after(options)).is_err());
+        assert!(
+            Bounds::new(
+                Profile::LATEST.clone(),
+                &Values::new(CHECK.parameters).after(options)
+            )
+            .is_err()
+        );
     }
 }
 
 #[test]
 fn without_eligible_leader_replicas_a_fencing_breaks_the_recovery_quorum() {
-    let with_quorum = model(latest(), "--fencings 1").guarantees;
+    let with_quorum = model(Profile::LATEST.clone(), "--fencings 1").guarantees;
     let bounds = model("kafka-3.5".parse().unwrap(), "--fencings 1").bounds;
     let model = Cluster::checking(with_quorum, bounds);
     let report = isrlab_checker::check(&model, &Default::default(), &mut |_| ());
@@ -197,7 +206,7 @@ fn without_eligible_leader_replicas_a_fencing_breaks_the_recovery_quorum() {
 
 #[test]
 fn two_leaders_in_one_epoch_are_reported() {
-    let model = model(latest(), "--faults 0");
+    let model = model(Profile::LATEST.clone(), "--faults 0");
     let mut state = model.initial_state();
     state.nodes.brokers[1] = state.nodes.brokers[0].clone();
     state.check(&model.guarantees, model.momentary_bits);

@@ -303,6 +303,7 @@ pub(crate) fn short_run(observer: &mut (impl Observer + ?Sized)) -> RunSummary {
 pub(crate) fn violating(property: Property) -> RunSummary {
     let (mut summary, at) = (summary(), SimTime::from_millis(1_500));
     summary.history.violations.push(Violation {
+        broker: None,
         property,
         cause: Cause::Unknown,
         allowed_by: None,

@@ -184,6 +184,7 @@ fn violation_check(cell: &Cell, summary: &RunSummary, found: &history::Violation
             allowed_by: found.allowed_by.map(|setting| setting.to_string()),
             at_ns: found.at.as_nanos(),
             partition: cell.layout.partitions[found.partition].to_string(),
+            broker: found.broker,
             partitions: 1,
             records: found.records,
             invariant: None,
@@ -309,6 +310,7 @@ fn invariant_status(
 fn invariant(cell: &Cell, summary: &RunSummary, result: &InvariantResult) -> Check {
     let (status, evidence) = invariant_status(cell, summary, result);
     let violation = result.violation.clone().map(|first| Violation {
+        broker: None,
         allowed_by: None,
         at_ns: first.at.as_nanos(),
         partition: cell.layout.partitions[first.partition].to_string(),

@@ -4,7 +4,7 @@
 //! the build did too well. To find those expectations, each is also evaluated on an *ideal* run, which has no harm.
 //! For example, `records_lost >= 1` fails on the ideal run too, so its failure on real brokers is skipped.
 
-use isrlab_protocol::properties::Property::{self, *};
+use isrlab_protocol::properties::Property;
 use isrlab_scenarios::{Expectation, ExpectationObserver};
 use isrlab_sim::event::Cause;
 use isrlab_sim::history::Violation;
@@ -20,16 +20,12 @@ use crate::{
 /// The reason why a real run has not tested a check.
 const NOT_OBSERVED: &str = "not observed on real brokers";
 
-/// The properties that clients, the controller's log and the final logs decide.
-const PROPERTIES: [Property; 7] = [
-    AcknowledgedIsKept,
-    ReadIsKept,
-    NoDuplicates,
-    NoReordering,
-    LogsAgree,
-    Recovers,
-    NoControllerFault,
-];
+/// Whether a real run checks the property of this check.
+fn is_checked(check: &Check) -> bool {
+    Property::ALL
+        .iter()
+        .any(|&property| check.is(property) && property.observability().is_checked())
+}
 
 /// The facts about runs on real brokers that [`Results`] lacks.
 #[derive(Debug, Default, Serialize)]
@@ -216,9 +212,7 @@ fn keep_observed(check: &mut Check) -> bool {
         }
         // This also fails a violation that the scenario expects.
         CheckKind::Guarantee if check.violation.is_some() => check.status = Status::Violated,
-        CheckKind::Guarantee if !PROPERTIES.iter().any(|&property| check.is(property)) => {
-            check.skip(NOT_OBSERVED)
-        }
+        CheckKind::Guarantee if !is_checked(check) => check.skip(NOT_OBSERVED),
         _ => {}
     }
     true

@@ -206,6 +206,9 @@ pub struct Violation {
     pub at_ns: u64,
     /// The name of the partition of the first occurrence, such as `orders-0`.
     pub partition: String,
+    /// The `broker.id`, if the first occurrence is a missed shutdown. `partition` then has no meaning.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub broker: Option<i32>,
     /// The number of affected partitions.
     pub partitions: u64,
     /// The number of affected records; 0 if the property is not about records.

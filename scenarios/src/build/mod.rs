@@ -308,9 +308,8 @@ impl Blueprint {
             );
         }
 
-        let [.., latest] = Profile::VERSIONS;
         Ok(if profiles.is_empty() {
-            vec![latest]
+            vec![Profile::LATEST.clone()]
         } else {
             profiles
         })

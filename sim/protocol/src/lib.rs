@@ -35,6 +35,7 @@ mod replica_set;
 mod serialize;
 pub mod settings;
 pub mod share;
+mod symptom;
 pub mod time;
 pub mod timestamp;
 pub mod truncation;

@@ -6,8 +6,7 @@ use serde::Serialize;
 
 use crate::controller::BrokerIndex;
 use crate::controller::kraft::ControllerError;
-use crate::node::{IsrAuthor, Removal};
-use crate::profile::Defect;
+use crate::node::IsrAuthor;
 
 /// A number that is serialised with the name of its variant as the key.
 #[derive(Serialize)]
@@ -22,12 +21,5 @@ serialize_as! {
     IsrAuthor: |author| match *author {
         IsrAuthor::Leader => "leader",
         IsrAuthor::Controller(operation) => operation.name(),
-    };
-    Removal: |removal| match removal {
-        Removal::Truncation(defect) => defect.map_or("follows-leader", Defect::name),
-        Removal::Reassignment => "reassignment",
-        Removal::LastIsrMember => "last-isr-member",
-        Removal::PowerLoss => "power-loss",
-        Removal::DiskLoss => "disk-loss",
     };
 }

@@ -12,7 +12,7 @@ use serde::Serialize;
 use super::{Allowance, PartitionIndex, Scope};
 use crate::engine::SimTime;
 use isrlab_protocol::controller::kraft::ControllerError;
-use isrlab_protocol::node::{BrokerChangeKind, IsrAuthor, Removal};
+use isrlab_protocol::node::{BrokerChangeKind, IsrAuthor};
 use isrlab_protocol::profile::Defect;
 use isrlab_protocol::{Offset, TimeMs};
 
@@ -266,6 +266,33 @@ pub struct Truncation {
     /// What removed the records.
     #[schemars(with = "String")]
     pub reason: Removal,
+}
+
+/// Why a log lost records.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Removal {
+    /// The replica truncated to follow a leader. The defect is the suspect if that truncation was wrong.
+    Truncation(Option<Defect>),
+    /// A reassignment removed the replica.
+    Reassignment,
+    /// A reassignment removed the replica, although it was the whole ISR (KAFKA-14424).
+    LastIsrMember,
+    /// The records were not flushed when the machine stopped.
+    PowerLoss,
+    /// The broker got an empty disk.
+    DiskLoss,
+}
+
+impl Serialize for Removal {
+    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_str(match self {
+            Removal::Truncation(defect) => defect.map_or("follows-leader", Defect::name),
+            Removal::Reassignment => "reassignment",
+            Removal::LastIsrMember => "last-isr-member",
+            Removal::PowerLoss => "power-loss",
+            Removal::DiskLoss => "disk-loss",
+        })
+    }
 }
 
 /// The direction of an ISR change. One that removes and adds members is a shrink.

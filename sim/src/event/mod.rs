@@ -22,13 +22,13 @@ mod state;
 pub use cause::{Allowance, Cause};
 pub use change::{
     BrokerChange, BrokerIds, Change, IsrCause, IsrChange, IsrChangeKind, IsrChangeReplica,
-    LeaderChange, LocalRoleChange, QuorumState, Truncation, Unavailability, Unavailable,
+    LeaderChange, LocalRoleChange, QuorumState, Removal, Truncation, Unavailability, Unavailable,
 };
 pub use evaluation::{Evaluation, Evaluations};
 pub use lag::{Drained, ExcessRises, LagParts, LagSample, TaskState};
 pub(crate) use log::Log;
 pub use log::Span;
-pub use record::{Batch, Candidates, Evidence, RecordEvent, Removal, Replica, Status};
+pub use record::{Batch, Candidates, Evidence, RecordEvent, Replica, Status};
 pub(crate) use resource::Meter;
 pub use resource::{FULL, Resource, ResourceUsage, Utilisation};
 pub use scope::Scope;

@@ -9,7 +9,6 @@ use serde::Serialize;
 use super::{Cause, Evaluation, LeaderChange, PartitionIndex, Span};
 use crate::spec::Stream;
 use isrlab_protocol::client::Shortage;
-pub use isrlab_protocol::node::Removal;
 use isrlab_protocol::profile::Defect;
 use isrlab_protocol::properties::Property;
 use isrlab_protocol::{Offset, ProduceError, ReplicaSet};
@@ -281,6 +280,11 @@ pub enum Evidence {
         property: Property,
         /// The result of this check.
         evaluation: Evaluation,
+    },
+    /// The controller did not let a broker shut down, although it could. That violates `controller-acts`.
+    ShutdownMissed {
+        /// The `broker.id`.
+        broker: i32,
     },
     /// A fault stopped a broker, or began its shutdown.
     StoppedByFault {

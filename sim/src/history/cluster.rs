@@ -4,11 +4,15 @@
 //! or to name the cause of a violation. This file passes each event to the part of the checker that stores it.
 
 use super::HistoryChecker;
+use super::Violation;
 use super::gauges::Obstacles;
 use super::records::PartitionHistory;
 use crate::engine::SimTime;
-use crate::event::{BrokerChangeKind, Change, Evidence, PartitionIndex, Removal, Status, Stream};
+use crate::event::{
+    BrokerChangeKind, Cause, Change, Evidence, PartitionIndex, Removal, Status, Stream,
+};
 use isrlab_protocol::Offset;
+use isrlab_protocol::properties::Property;
 
 impl HistoryChecker {
     #[inline(never)]
@@ -147,6 +151,15 @@ impl HistoryChecker {
                 property,
                 evaluation,
             } => self.record(property, evaluation, partition),
+            Evidence::ShutdownMissed { broker } => self.findings.add(Violation {
+                broker: Some(broker),
+                ..Violation::new(
+                    Property::ControllerActs,
+                    Cause::Unknown,
+                    now,
+                    PartitionIndex(0),
+                )
+            }),
 
             Evidence::StoppedByFault { broker } => self.recovery.broker_stopped(now, broker),
             Evidence::LogsLoaded { broker } => self.recovery.broker_restarted(now, broker),

@@ -20,7 +20,8 @@
 use super::loss::{Loss, allowance};
 use super::replicas::{Affected, Removed, Step, Tenure};
 use crate::event::{Cause, Removal};
-use isrlab_protocol::profile::Defect;
+use crate::suspects::{Clue, suspect};
+use isrlab_protocol::profile::{Defect, Defects};
 use isrlab_protocol::{Acks, Offset, TermId};
 
 /// The first rule that applies names the cause. Direct evidence comes first.
@@ -43,10 +44,11 @@ const RULES: &[fn(&Loss) -> Option<Cause>] = &[
 pub(super) fn cause_of_loss(loss: &Loss) -> Cause {
     match RULES.iter().find_map(|rule| rule(loss)) {
         Some(cause) if is_fault(cause) && lacked_spare_copy(loss) => {
-            Cause::Defect(Defect::ReassignedBelowMinIsr)
+            suspected_cause(Clue::CompletedBelowMinIsr)
         }
-        cause => cause.unwrap_or(Cause::Unknown),
+        cause => cause,
     }
+    .unwrap_or(Cause::Unknown)
 }
 
 /// Chooses between the cause for which one log's records were `lost`, and that for which a follower `kept` them.
@@ -294,7 +296,7 @@ fn blame(loss: &Loss, removed: &Removed) -> Option<Cause> {
     match removed.reason {
         Removal::Truncation(defect) => defect.map(Cause::Defect),
         Removal::Reassignment => None,
-        Removal::LastIsrMember => Some(Cause::Defect(Defect::Kafka14424)),
+        Removal::LastIsrMember => suspected_cause(Clue::LastMemberDeletedLog),
         Removal::PowerLoss | Removal::DiskLoss if had_intact && !is_risk_chosen(loss) => None,
         Removal::PowerLoss | Removal::DiskLoss if led_as_last_member(loss, removed) => {
             Some(Cause::LastReplicaStanding)
@@ -376,4 +378,10 @@ fn deleted_late(loss: &Loss, election: &Tenure) -> bool {
                 && removed.reason == Removal::Reassignment
                 && steps.contains(&removed.step)
         })
+}
+
+/// Returns the bug that `clue` points to. The history checker does not know the version, so it assumes every bug.
+fn suspected_cause(clue: Clue) -> Option<Cause> {
+    let every_bug = Defects::default().with(&Defect::ALL);
+    suspect(clue, every_bug).map(Cause::Defect)
 }

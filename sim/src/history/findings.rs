@@ -100,6 +100,8 @@ pub struct Violation {
     pub at: SimTime,
     /// Where the property was violated.
     pub partition: PartitionIndex,
+    /// The `broker.id`, if the violation is about a broker. `partition` then has no meaning, and is the first partition.
+    pub broker: Option<i32>,
     /// The number of affected records; 0 if the property is not about records.
     pub records: u64,
 }
@@ -118,6 +120,7 @@ impl Violation {
             allowed_by: None,
             at,
             partition,
+            broker: None,
             records: 0,
         }
     }
@@ -413,6 +416,7 @@ impl Findings {
         let key = |violation: &Violation| {
             (
                 violation.partition,
+                violation.broker,
                 violation.property,
                 violation.cause,
                 violation.allowed_by,

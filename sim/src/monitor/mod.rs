@@ -40,15 +40,14 @@ use suspects::Suspects;
 use crate::engine::{SimDuration, SimTime};
 use crate::event::{
     self, BrokerIds, Cause, Change, Evaluation, Evaluations, Event, Evidence, Interest,
-    LeaderChange, Observer, RecordEvent, Span,
+    LeaderChange, Observer, RecordEvent,
 };
 use crate::hardware::network::{Envelope, Network, Peer};
 use crate::spec::ClusterSpec;
 use crate::summary::{ConsumerStats, RunSummary};
 use crate::view::View;
 use isrlab_protocol::controller::{BrokerIndex, PartitionIndex};
-use isrlab_protocol::node::{Body, Broker, Config, Consumer, NodeEvent, Replica};
-use isrlab_protocol::profile::Defect;
+use isrlab_protocol::node::{Body, Broker, Config, Consumer, NodeEvent, Replica, Symptom};
 use isrlab_protocol::properties::Property;
 use isrlab_protocol::{LogOffsets, Offset, ReplicaSet, ReplicaSlot};
 
@@ -413,7 +412,7 @@ impl Monitor {
                 replica,
                 before,
                 reason,
-            } => self.on_truncated(id(replica), replica, before, reason, out),
+            } => self.on_truncated(id(replica), replica, before, out.removal(reason), out),
             NodeEvent::Expired(partition, span) => {
                 out.emit(RecordEvent::Expired { partition, span })
             }
@@ -421,16 +420,20 @@ impl Monitor {
                 replica,
                 reason,
                 is_change,
-            } => self.on_deleted(id(replica), replica, reason, is_change, out),
+            } => self.on_deleted(id(replica), replica, out.removal(reason), is_change, out),
             NodeEvent::Reconciled {
                 replica,
                 leader,
-                rule,
-            } => out.emit(Evidence::Reconciled {
-                replica: id(replica),
-                leader: self.ids[leader],
-                rule,
-            }),
+                symptom,
+            } => {
+                if let Some(rule) = out.suspect(symptom) {
+                    out.emit(Evidence::Reconciled {
+                        replica: id(replica),
+                        leader: self.ids[leader],
+                        rule,
+                    });
+                }
+            }
             NodeEvent::BecameLeader(replica) | NodeEvent::Resigned(replica) => {
                 self.on_role_changed(replica, broker, out)
             }
@@ -442,16 +445,8 @@ impl Monitor {
                 slot,
                 from,
                 to,
-                known_cause,
-            } => out.emit(Evidence::AssumedReplicated {
-                replica: self.id_of(out.config, replica.partition(), slot),
-                span: Span {
-                    term: replica.term(),
-                    start: from,
-                    end: to,
-                },
-                cause: Cause::Defect(known_cause),
-            }),
+                symptom,
+            } => self.report_assumption(replica, slot, from..to, symptom.into(), out),
             NodeEvent::PartitionChanged {
                 partition,
                 state,
@@ -498,15 +493,15 @@ impl Monitor {
                 partition,
                 span,
             }),
-            NodeEvent::Stalled(partition, defect) => out.emit(Evidence::Stalled {
-                partition,
-                cause: Cause::Defect(defect),
-            }),
+            NodeEvent::Stalled(partition, symptom) => out.stalled(partition, symptom),
             NodeEvent::Violated {
                 partition,
                 property,
-                known_cause,
-            } => self.on_violated(partition, property, known_cause, out),
+                symptoms,
+            } => self.on_violated(partition, property, symptoms, out),
+            NodeEvent::ShutdownMissed(broker) => out.emit(Evidence::ShutdownMissed {
+                broker: self.ids[broker],
+            }),
             NodeEvent::Held(partition, properties) => {
                 for property in properties.iter() {
                     self.record(partition, property, Evaluation::Held, out);
@@ -550,10 +545,11 @@ impl Monitor {
         &mut self,
         partition: PartitionIndex,
         property: Property,
-        known_cause: Option<Defect>,
+        symptoms: &[Symptom],
         out: &mut Reporter<'_>,
     ) {
-        let cause = known_cause.map_or(Cause::Unknown, Cause::Defect);
+        let suspect = symptoms.iter().find_map(|&symptom| out.suspect(symptom));
+        let cause = suspect.map_or(Cause::Unknown, Cause::Defect);
         self.partitions[partition]
             .membership
             .on_violation(property, cause);

@@ -1,8 +1,8 @@
-//! Watches for the known defects of Kafka, and emits the evidence with which the history checker names a cause.
+//! Finds the [`Clue`]s that no single node can see, and emits the suspects of all clues as evidence.
 //!
-//! Most of these defects concern the ELR: the eligible leader replicas (KIP-966), which can be elected although
+//! Most of these clues concern the ELR: the eligible leader replicas (KIP-966), which can be elected although
 //! they have left the ISR. For example, a change of `min.insync.replicas` clears the ELR. [`Suspects`] keeps its
-//! former members. If an unclean election then passes over one of them, [`Defect::ClearedElr`] is the suspect.
+//! former members. If an unclean election then passes over one of them, that is [`Clue::ElrCleared`].
 //!
 //! Two more sets of suspects are in the leader itself: [`Replica::forgotten`] and [`Replica::timed_out_joins`].
 //! Its own checks read them, and those also run in models, which have no monitor.
@@ -11,10 +11,11 @@ use std::ops::Range;
 
 use super::partition::{PartitionRecord, Transition};
 use super::{Monitor, Reporter};
-use crate::event::{Cause, Evidence, Span};
+use crate::event::{Cause, Evidence, Removal, Span};
+use crate::suspects::{Clue, suspect};
 use isrlab_protocol::controller::kraft::{PartitionState, RestartRule};
 use isrlab_protocol::controller::{BrokerIndex, ControllerRules, PartitionIndex};
-use isrlab_protocol::node::{REPLICAS_MAX, Replica};
+use isrlab_protocol::node::{LogShortening, REPLICAS_MAX, Replica, Symptom};
 use isrlab_protocol::profile::Defect;
 use isrlab_protocol::{Offset, ReplicaSet, ReplicaSlot};
 
@@ -59,17 +60,17 @@ impl Suspects {
         }
     }
 
-    /// Returns the defect without which the replica in `slot` would not have been elected in `change`.
-    fn defect_of_election(&self, slot: ReplicaSlot, change: &Transition) -> Option<Defect> {
+    /// Returns the fact without which the replica in `slot` would not have been elected in `change`.
+    fn clue_of_election(&self, slot: ReplicaSlot, change: &Transition) -> Option<Clue> {
         let passes_over = |former_elr: ReplicaSet| {
             change.is_unclean && !former_elr.is_subset_of(ReplicaSet::only(slot))
         };
         if self.removed_elr.contains(slot) {
-            Some(Defect::RemovedReplicaElected)
+            Some(Clue::ElectedRemovedReplica)
         } else if passes_over(self.cleared_elr) {
-            Some(Defect::ClearedElr)
+            Some(Clue::ElrCleared)
         } else if passes_over(self.capped_elr) {
-            Some(Defect::MinIsrOfPartition0)
+            Some(Clue::ElrCappedByPartition0)
         } else {
             None
         }
@@ -88,7 +89,57 @@ impl PartitionRecord {
     }
 }
 
+impl Reporter<'_> {
+    /// Returns the bug that can explain `clue` in the simulated version.
+    pub(super) fn suspect(&self, clue: impl Into<Clue>) -> Option<Defect> {
+        suspect(clue, self.config.profile.defects)
+    }
+
+    /// Reports the bug that can keep a partition from recovering, if `clue` points to a bug.
+    pub(super) fn stalled(&mut self, partition: PartitionIndex, clue: impl Into<Clue>) {
+        if let Some(defect) = self.suspect(clue) {
+            let cause = Cause::Defect(defect);
+            self.emit(Evidence::Stalled { partition, cause });
+        }
+    }
+
+    /// Adds the suspect to a node's reason for shortening a log.
+    pub(super) fn removal(&self, reason: LogShortening) -> Removal {
+        match reason {
+            LogShortening::Truncation(symptom) => {
+                Removal::Truncation(symptom.and_then(|symptom| self.suspect(symptom)))
+            }
+            LogShortening::Reassignment => Removal::Reassignment,
+            LogShortening::LastIsrMember => Removal::LastIsrMember,
+            LogShortening::PowerLoss => Removal::PowerLoss,
+            LogShortening::DiskLoss => Removal::DiskLoss,
+        }
+    }
+}
+
 impl Monitor {
+    /// Reports that `leader` assumes the follower in `slot` to have these `offsets`. `clue` says why that can be wrong.
+    pub(super) fn report_assumption(
+        &self,
+        leader: &Replica,
+        slot: ReplicaSlot,
+        offsets: Range<Offset>,
+        clue: Clue,
+        out: &mut Reporter<'_>,
+    ) {
+        if let Some(defect) = out.suspect(clue) {
+            out.emit(Evidence::AssumedReplicated {
+                replica: self.id_of(out.config, leader.partition(), slot),
+                span: Span {
+                    term: leader.term(),
+                    start: offsets.start,
+                    end: offsets.end,
+                },
+                cause: Cause::Defect(defect),
+            });
+        }
+    }
+
     /// Handles the controller's new `state`, before the partition's record has it. Returns the defect
     /// without which the new leader would not have been elected.
     pub(super) fn suspect_change(
@@ -112,8 +163,7 @@ impl Monitor {
         let Transition {
             isr, elr, replicas, ..
         } = *change;
-        let defects = config.profile.defects;
-        if defects.contains(Defect::ReassignedBelowMinIsr)
+        if out.suspect(Clue::CompletedBelowMinIsr).is_some()
             && record.completes_below_min_isr(replicas, isr.union(elr))
         {
             out.emit(Evidence::ReassignedBelowMinIsr { partition });
@@ -125,14 +175,14 @@ impl Monitor {
             .adding
             .iter()
             .any(|added| state.removing.contains(added));
-        if defects.contains(Defect::StuckReassignment) && is_contradictory && !was_contradictory {
-            let cause = Cause::Defect(Defect::StuckReassignment);
-            out.emit(Evidence::Stalled { partition, cause });
+        if is_contradictory && !was_contradictory {
+            out.stalled(partition, Symptom::ReplicaAddedAndRemoved);
         }
 
         let defect = change
             .elected
-            .and_then(|slot| suspects.defect_of_election(slot, change));
+            .and_then(|slot| suspects.clue_of_election(slot, change))
+            .and_then(|clue| out.suspect(clue));
 
         // A correct ELR would be empty now, so no member is missing from it.
         if change.is_unclean || isr.len() as u32 >= min_isr {
@@ -168,8 +218,7 @@ impl Monitor {
             suspects.cleared_elr = suspects.cleared_elr.union(record.elr);
             suspects.intact = suspects.intact.intersection(record.isr);
             if record.isr.is_empty() {
-                let cause = Cause::Defect(Defect::ClearedElr);
-                out.emit(Evidence::Stalled { partition, cause });
+                out.stalled(partition, Clue::ElrCleared);
             }
         }
         self.update_intact(partition, record.isr, out);
@@ -185,34 +234,25 @@ impl Monitor {
     ) {
         let config = out.config;
         let state = leader.state();
-        let span = Span {
-            term: leader.term(),
-            start: from,
-            end: state.high_watermark(),
-        };
-        if state.isr() == state.replicas() || span.start >= span.end {
+        let committed = from..state.high_watermark();
+        if state.isr() == state.replicas() || committed.is_empty() {
             return;
         }
 
-        let mut report = |slot, defect| {
-            out.emit(Evidence::AssumedReplicated {
-                replica: self.id_of(config, leader.partition(), slot),
-                span,
-                cause: Cause::Defect(defect),
-            });
-        };
+        let mut report =
+            |slot, clue| self.report_assumption(leader, slot, committed.clone(), clue, out);
         let suspects = &self.suspects[leader.partition()];
         let settings = leader.settings(config);
 
         // The leader did not wait for these replicas, although the controller's ISR has them or can get them.
         for slot in state.isr().without(state.awaited_members(&settings)).iter() {
-            report(slot, Defect::UnassignedIsrMember);
+            report(slot, Clue::CommittedWithoutMember);
         }
         for slot in leader.forgotten().without(state.maximal_isr()).iter() {
-            report(slot, Defect::ForgottenProposal);
+            report(slot, Symptom::DroppedOpenProposal.into());
         }
         for slot in leader.timed_out_joins().without(state.maximal_isr()).iter() {
-            report(slot, Defect::LateProposal);
+            report(slot, Symptom::ProposalTimedOut.into());
         }
 
         // The controller saw an ISR below a raised `min.insync.replicas`, and the leader did not.
@@ -222,7 +262,7 @@ impl Monitor {
         {
             for slot in state.replicas().without(state.isr()).iter() {
                 if suspects.elr_epochs[slot].contains(&leader.partition_epoch()) {
-                    report(slot, Defect::StaleMinIsr);
+                    report(slot, Clue::CommittedWithOldMinIsr);
                 }
             }
         }
@@ -233,8 +273,13 @@ impl Monitor {
     pub(super) fn suspect_wait(&mut self, partition: PartitionIndex, id: i32, out: &Reporter<'_>) {
         let isr = self.ids_of(out.config, partition, self.partitions[partition].isr);
         if !isr.contains(&id) {
-            let bugs = &mut self.stats.reported_bugs;
-            *bugs = bugs.with(&[Defect::Kafka15021, Defect::ProduceStall]);
+            let clues = [
+                Clue::WaitsForIneligibleFollower,
+                Clue::WaitsForRemovedFollower,
+            ];
+            for bug in clues.into_iter().filter_map(|clue| out.suspect(clue)) {
+                self.stats.reported_bugs = self.stats.reported_bugs.with(&[bug]);
+            }
         }
     }
 

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use isrlab_protocol::Acks;
-use isrlab_protocol::properties::Property;
+use isrlab_protocol::properties::{Observability, Property};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::history::{Findings, Timelines};
 use isrlab_sim::spec::ClusterSpec;
@@ -17,15 +17,6 @@ use super::{list, to_values};
 use crate::limits::{has_wide_reader, stored_records_to_read};
 use crate::recording::Values;
 
-/// The properties whose violation a real run always shows. Any other one gets a row only if the real run violates it.
-const OBSERVABLE: [Property; 6] = [
-    Property::AcknowledgedIsKept,
-    Property::ReadIsKept,
-    Property::NoDuplicates,
-    Property::NoReordering,
-    Property::Recovers,
-    Property::NoControllerFault,
-];
 /// The throughput during an incident counts until this time. In the total, a backlog that is acknowledged later
 /// would hide it.
 const EARLY_MS: i64 = 30_000;
@@ -87,8 +78,9 @@ impl Measurements {
         let forbidden = findings.forbidden().map(|violation| violation.property);
         // A risk has no effect that a real run could agree or disagree with.
         let forbidden = forbidden.filter(|&property| property != Property::CandidatesComplete);
+        // A property that real runs may miss gets a row only if the real run violates it.
         let (observable, unobservable): (Vec<_>, _) =
-            forbidden.partition(|property| OBSERVABLE.contains(property));
+            forbidden.partition(|property| property.observability() == Observability::Always);
         let has_loss = findings.losses.iter().any(|loss| loss.acks == Acks::All);
 
         // If no callback was late, the outages only waited for commits, and left no gap.

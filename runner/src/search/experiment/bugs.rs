@@ -30,7 +30,7 @@ impl Experiment<'_, '_> {
             let needed = needed_fixes(&suspects, |bugs| {
                 let variant = self.fixing(bugs);
                 let (retest, _) = self.retest(variant, &check.id, run)?;
-                Ok(retest == Retest::Held)
+                Ok(retest == Retest::Gone)
             })?;
 
             if !needed.is_empty() {

@@ -199,7 +199,7 @@ impl<'a, 'b> Experiment<'a, 'b> {
 
         Ok(match status_of(id) {
             Some(Status::Held) if is_newly_cut_short => Retest::TooShort,
-            Some(Status::Held) => Retest::Held,
+            Some(Status::Held) => Retest::Gone,
             Some(Status::NotTested) if can_time_help => Retest::TooShort,
             Some(Status::NotTested) => Retest::Untested,
             Some(Status::Allowed | Status::Violated) | None => Retest::Failed,
@@ -281,7 +281,7 @@ impl<'a, 'b> Experiment<'a, 'b> {
         let mut remedy = self.remedy(variant);
         for run in runs {
             match self.retest(variant, id, run)? {
-                (Retest::Held, repetition) => self.add_evidence(&mut remedy, repetition, run),
+                (Retest::Gone, repetition) => self.add_evidence(&mut remedy, repetition, run),
                 _ => remedy.unconfirmed_by = Some(run.seed),
             }
         }

@@ -203,7 +203,7 @@ impl Experiment<'_, '_> {
                 // If a seed that passed no longer tests the check, `add_evidence` reports that.
                 let (retest, repetition) = self.retest(variant, id, run)?;
                 let works =
-                    retest == Retest::Held || (retest != Retest::Failed && !run.violates(id));
+                    retest == Retest::Gone || (retest != Retest::Failed && !run.violates(id));
                 if !works {
                     return Ok(None);
                 }

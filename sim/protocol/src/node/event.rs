@@ -4,12 +4,11 @@
 //! Kafka's request handler threads (`num.io.threads`).
 
 use super::replica::Replica;
-use super::{ProduceBatch, ProduceRequest, REPLICAS_MAX};
+use super::{ProduceBatch, ProduceRequest, REPLICAS_MAX, Symptom};
 use crate::client::SizeLimit;
 use crate::controller::kraft::{ControllerError, PartitionState};
 use crate::controller::{BrokerIndex, ControllerOperation, PartitionIndex};
 use crate::log::{History, Span};
-use crate::profile::Defect;
 use crate::properties::{ObservedFollower, Property, PropertySet};
 use crate::time::SimTime;
 use crate::{FollowerState, LogOffsets, Offset, PartitionLeader, ReplicaSet, ReplicaSlot};
@@ -112,7 +111,7 @@ pub enum NodeEvent<'a> {
         /// The offset after the last one in doubt.
         to: Offset,
         /// Why the assumption can be wrong.
-        known_cause: Defect,
+        symptom: Symptom,
     },
 
     /// A broker begins the first read for a follower's fetch.
@@ -161,7 +160,7 @@ pub enum NodeEvent<'a> {
         /// The replica's offsets before the truncation.
         before: LogOffsets,
         /// The step of the protocol, or the fault of the disk, that removed the records.
-        reason: Removal,
+        reason: LogShortening,
     },
     /// A leader deletes these records because of its retention settings.
     Expired(PartitionIndex, Span),
@@ -184,19 +183,18 @@ pub enum NodeEvent<'a> {
         /// The replica with the empty log.
         replica: &'a Replica,
         /// A reassignment, or a leader whose log starts after this one's end.
-        reason: Removal,
+        reason: LogShortening,
         /// False if an unassigned replica was already empty: each change of its partition deletes it again.
         is_change: bool,
     },
-    /// A follower assumes that its log is a prefix of its leader's. `rule` is the defect of the
-    /// truncation rule that can make this assumption wrong.
+    /// A follower assumes that its log is a prefix of its leader's log, for a reason that can be wrong.
     Reconciled {
         /// The follower.
         replica: &'a Replica,
         /// The broker that it follows.
         leader: BrokerIndex,
-        /// The defect that explains it if the logs differ.
-        rule: Defect,
+        /// Why the assumption can be wrong.
+        symptom: Symptom,
     },
 
     /// The active controller, or ZooKeeper, has accepted a heartbeat of this broker.
@@ -239,29 +237,31 @@ pub enum NodeEvent<'a> {
         is_rewind: bool,
     },
 
-    /// A defect keeps a partition from recovering.
-    Stalled(PartitionIndex, Defect),
+    /// Something has happened that can keep a partition from recovering.
+    Stalled(PartitionIndex, Symptom),
     /// The checks of these properties have passed, with true premises.
     Held(PartitionIndex, PropertySet),
-    /// A property check has failed. `known_cause` is `None` if no known defect explains it.
+    /// A property check has failed.
     Violated {
         /// The partition whose state is wrong.
         partition: PartitionIndex,
         /// The guarantee or self-check that failed.
         property: Property,
-        /// The explanation, if the node has one.
-        known_cause: Option<Defect>,
+        /// The facts that can explain the violation, the most specific first.
+        symptoms: &'a [Symptom],
     },
+    /// The controller has not let this broker shut down, although it could. That violates `controller-acts`.
+    ShutdownMissed(BrokerIndex),
 }
 
 /// Why a log lost records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Removal {
-    /// The replica truncated to follow a leader, by a rule that has this defect, if any.
-    Truncation(Option<Defect>),
+pub enum LogShortening {
+    /// The replica truncated to follow a leader, and the symptom says why that can be wrong.
+    Truncation(Option<Symptom>),
     /// A reassignment removed the replica.
     Reassignment,
-    /// A reassignment removed the replica, although it was the whole ISR (KAFKA-14424).
+    /// A reassignment removed the replica, although it was the whole ISR.
     LastIsrMember,
     /// The records were not flushed when the machine stopped.
     PowerLoss,

@@ -474,7 +474,7 @@ mod tests {
             time: TimeMs(60_000),
             ..Retention::DEFAULT
         };
-        let profile = Profile::latest(None, None);
+        let profile = Profile::LATEST.clone();
         let mut segments = PartitionSegments::new(limits, record(stored, 0), &profile, false);
         for (offset, seconds) in [(1, 10), (2, 30), (3, 20)] {
             let batch = DatedBatch {

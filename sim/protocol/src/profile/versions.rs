@@ -311,6 +311,12 @@ impl Profile {
         }
     };
 
+    /// The latest Kafka version. Scenarios, searches and models use it unless they name another version.
+    pub const LATEST: &Profile = {
+        const VERSIONS: &[Profile] = &Profile::VERSIONS;
+        &VERSIONS[VERSIONS.len() - 1]
+    };
+
     /// The ZooKeeper variants of the versions that support both modes.
     pub const ZOOKEEPER_VERSIONS: [Profile; 7] = [
         with_zookeeper("kafka-3.3-zk", 3),

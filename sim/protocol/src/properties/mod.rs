@@ -58,6 +58,27 @@ pub struct Subject {
     pub has_timestamps: bool,
 }
 
+/// How a run on real brokers can observe a violation of a [`Property`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Observability {
+    /// The clients or the controller's log show each violation.
+    Always,
+    /// The brokers' logs at the end of the run show a violation, unless a truncation has repaired it.
+    InFinalLogs,
+    /// A real run does not check the property. But it compares the effects of a violation with the simulation, such as
+    /// the number of removals from the ISR.
+    ByEffects,
+    /// A real run does not check the property. So it cannot confirm a simulation that violates only this property.
+    Never,
+}
+
+impl Observability {
+    /// Whether a real run has a check of the property.
+    pub fn is_checked(self) -> bool {
+        matches!(self, Self::Always | Self::InFinalLogs)
+    }
+}
+
 /// The first word of a row in the table of properties.
 enum Kind {
     /// Kafka promises the property.
@@ -74,6 +95,7 @@ macro_rules! properties {
         violation: $violation:literal,
         premise: $premise:literal,
         concerns_records: $concerns_records:literal,
+        observability: $observability:ident,
         applies: $applies:expr,
     })*) => {
         /// A guarantee of Kafka, or a self-check of isrlab. A model that checks the same uses the same name.
@@ -113,6 +135,11 @@ macro_rules! properties {
                 match self { $(Property::$variant => $concerns_records,)* }
             }
 
+            /// Returns how a run on real brokers can observe a violation.
+            pub const fn observability(self) -> Observability {
+                match self { $(Property::$variant => Observability::$observability,)* }
+            }
+
             /// Whether the cluster promises it. Results list it as "not tested" only in that case.
             #[inline(always)]
             pub fn applies(self, subject: &Subject) -> bool {
@@ -136,6 +163,7 @@ properties! {
         violation: "acknowledged records were lost",
         premise: "a record is acknowledged",
         concerns_records: true,
+        observability: Always,
         applies: |_| true,
     }
     Guarantee ReadIsKept {
@@ -144,6 +172,7 @@ properties! {
         violation: "records that a consumer had read were lost",
         premise: "a record is read",
         concerns_records: true,
+        observability: Always,
         applies: |_| true,
     }
     Guarantee NoDuplicates {
@@ -152,6 +181,7 @@ properties! {
         violation: "records of an idempotent producer were written twice",
         premise: "an idempotent producer writes",
         concerns_records: true,
+        observability: Always,
         applies: |_| true,
     }
     Guarantee NoReordering {
@@ -160,6 +190,7 @@ properties! {
         violation: "records of an idempotent producer were appended out of order",
         premise: "an idempotent producer writes",
         concerns_records: true,
+        observability: Always,
         applies: |_| true,
     }
     Guarantee LogsAgree {
@@ -168,6 +199,7 @@ properties! {
         violation: "two replicas had different committed records",
         premise: "two replicas have committed records",
         concerns_records: true,
+        observability: InFinalLogs,
         applies: |_| true,
     }
     Guarantee Recovers {
@@ -176,6 +208,7 @@ properties! {
         violation: "a partition did not recover after the last fault",
         premise: "a fault has ended",
         concerns_records: true,
+        observability: Always,
         applies: |_| true,
     }
     Guarantee NoControllerFault {
@@ -184,6 +217,7 @@ properties! {
         violation: "the controller failed to handle an event",
         premise: "the controller tries to change a partition",
         concerns_records: true,
+        observability: Always,
         applies: |subject| !subject.has_zookeeper,
     }
     Guarantee CandidatesComplete {
@@ -192,6 +226,7 @@ properties! {
         violation: "a broker that could be elected lacked committed records",
         premise: "a record with acks=all is committed",
         concerns_records: true,
+        observability: ByEffects,
         applies: |_| true,
     }
     Guarantee HighWatermarkMonotonic {
@@ -200,6 +235,7 @@ properties! {
         violation: "the high watermark fell under one leader",
         premise: "a leader has committed a record",
         concerns_records: true,
+        observability: Never,
         applies: |_| true,
     }
     Guarantee HighWatermarkWithinIsr {
@@ -208,6 +244,7 @@ properties! {
         violation: "an ISR member was below the high watermark",
         premise: "the high watermark rises, or a replica joins the ISR",
         concerns_records: true,
+        observability: Never,
         applies: |_| true,
     }
     Guarantee HighWatermarkAdvances {
@@ -216,6 +253,7 @@ properties! {
         violation: "the high watermark stayed lower than it had to",
         premise: "a leader with enough members appends or is elected, or a follower advances",
         concerns_records: true,
+        observability: Never,
         // A custom rule decides which followers the high watermark waits for.
         applies: |subject| !subject.has_custom_rule,
     }
@@ -225,6 +263,7 @@ properties! {
         violation: "a follower truncated records that it shared with its leader",
         premise: "a follower truncates its log",
         concerns_records: true,
+        observability: Never,
         // Before KIP-320 a follower can fall back to its own high watermark.
         applies: |subject| subject.has_fenced_truncation,
     }
@@ -234,6 +273,7 @@ properties! {
         violation: "the controller accepted an ISR change at another partition epoch",
         premise: "a leader changes its ISR",
         concerns_records: false,
+        observability: Never,
         applies: |_| true,
     }
     Guarantee LogEndMonotonic {
@@ -242,6 +282,7 @@ properties! {
         violation: "the log end offset fell under one leader",
         premise: "a leader has a record",
         concerns_records: true,
+        observability: Never,
         applies: |_| true,
     }
     Guarantee AcknowledgedIsCommitted {
@@ -250,6 +291,7 @@ properties! {
         violation: "a record with acks=all was acknowledged before it was committed, or below min.insync.replicas",
         premise: "a record is acknowledged with acks=all",
         concerns_records: true,
+        observability: Never,
         applies: |_| true,
     }
     Guarantee AppendNeedsMinIsr {
@@ -258,6 +300,7 @@ properties! {
         violation: "a leader appended records with acks=all below min.insync.replicas",
         premise: "a leader appends with acks=all",
         concerns_records: true,
+        observability: Never,
         applies: |_| true,
     }
     Guarantee RetentionKeepsUncommitted {
@@ -266,6 +309,7 @@ properties! {
         violation: "retention deleted records above the high watermark",
         premise: "retention deletes records of a leader",
         concerns_records: true,
+        observability: Never,
         applies: |subject| subject.has_retention && subject.retention_keeps_uncommitted,
     }
     Guarantee RetentionKeepsRecent {
@@ -274,6 +318,7 @@ properties! {
         violation: "retention deleted records that were younger than retention.ms",
         premise: "retention deletes a record that retention.bytes would keep",
         concerns_records: true,
+        observability: Never,
         applies: |subject| subject.has_retention,
     }
     Guarantee FollowsLogStart {
@@ -282,6 +327,7 @@ properties! {
         violation: "a follower did not follow its leader's log start offset",
         premise: "a follower fetches from a leader that has deleted records",
         concerns_records: true,
+        observability: Never,
         applies: |subject| subject.sends_log_start && (subject.has_retention || subject.has_delete_records),
     }
     Guarantee IsrContainsLeader {
@@ -290,6 +336,7 @@ properties! {
         violation: "the leader was not in the ISR",
         premise: "the partition has a leader",
         concerns_records: false,
+        observability: Never,
         applies: |_| true,
     }
     Guarantee IsrWithinReplicas {
@@ -298,6 +345,7 @@ properties! {
         violation: "a broker without a replica joined the ISR",
         premise: "a leader or the controller sets the ISR",
         concerns_records: false,
+        observability: Never,
         applies: |_| true,
     }
     Guarantee OneLeaderPerEpoch {
@@ -306,6 +354,7 @@ properties! {
         violation: "two brokers led a partition in the same leader epoch",
         premise: "a broker begins a leader epoch",
         concerns_records: false,
+        observability: Never,
         applies: |_| true,
     }
     Guarantee FencedNotInIsr {
@@ -314,6 +363,7 @@ properties! {
         violation: "a fenced broker was in the ISR",
         premise: "the controller changes a partition",
         concerns_records: false,
+        observability: Never,
         applies: |subject| !subject.has_zookeeper,
     }
     Guarantee IsrAndElrDisjoint {
@@ -322,6 +372,7 @@ properties! {
         violation: "a broker was both in the ISR and among the eligible leader replicas",
         premise: "a partition has eligible leader replicas",
         concerns_records: false,
+        observability: Never,
         applies: |subject| subject.has_elr,
     }
     Guarantee StaysInIsr {
@@ -330,6 +381,7 @@ properties! {
         violation: "a leader removed followers that kept up",
         premise: "the leader looks for slow followers while one keeps up",
         concerns_records: false,
+        observability: ByEffects,
         // Before KIP-16 a burst of records removes a follower on purpose.
         applies: |subject| !subject.limits_lag_in_messages || subject.has_custom_rule,
     }
@@ -339,6 +391,7 @@ properties! {
         violation: "a new leader removed followers that kept up",
         premise: "the leader looks for slow followers while a member has kept up since the election",
         concerns_records: false,
+        observability: ByEffects,
         applies: |subject| subject.new_leader_trusts_isr,
     }
     Guarantee G1 {
@@ -347,6 +400,7 @@ properties! {
         violation: "an ISR member lacked committed records for longer than replica.lag.time.max.ms",
         premise: "a follower is in the ISR, and a record is committed",
         concerns_records: true,
+        observability: Never,
         applies: |_| true,
     }
     Guarantee LeavesInTime {
@@ -355,6 +409,7 @@ properties! {
         violation: "a leader kept a follower that lagged for longer than replica.lag.time.max.ms",
         premise: "an ISR member lacks a record for longer than replica.lag.time.max.ms",
         concerns_records: false,
+        observability: Never,
         // Other rules, and KIP-501, keep such a follower on purpose.
         applies: |subject| !subject.has_custom_rule && subject.removes_late_followers,
     }
@@ -364,6 +419,7 @@ properties! {
         violation: "a silent broker kept its session for too long",
         premise: "a broker sends no heartbeat for its session timeout, and is then fenced or overdue",
         concerns_records: false,
+        observability: Never,
         applies: |_| true,
     }
     Guarantee FencedAfterSession {
@@ -372,6 +428,7 @@ properties! {
         violation: "a broker was fenced before its session had expired",
         premise: "a broker is fenced without asking for it",
         concerns_records: false,
+        observability: Never,
         applies: |subject| !subject.has_zookeeper,
     }
     Guarantee IsrNotThrottled {
@@ -380,6 +437,7 @@ properties! {
         violation: "a leader throttled an ISR member",
         premise: "an ISR member fetches records of a throttled replica while the leader's quota is exceeded",
         concerns_records: false,
+        observability: Never,
         applies: |subject| subject.has_leader_throttle,
     }
     Guarantee ReassignedInSync {
@@ -388,6 +446,7 @@ properties! {
         violation: "a reassignment completed before its added replicas were in the ISR",
         premise: "a reassignment adds a replica and completes",
         concerns_records: false,
+        observability: Never,
         applies: |subject| subject.has_reassignment,
     }
     Guarantee ReassignedToTarget {
@@ -396,6 +455,7 @@ properties! {
         violation: "a reassignment ended with the wrong replicas",
         premise: "a reassignment completes or is cancelled",
         concerns_records: false,
+        observability: ByEffects,
         applies: |subject| subject.has_reassignment,
     }
     Guarantee ControllerActs {
@@ -404,6 +464,7 @@ properties! {
         violation: "the controller missed an election, the end of a reassignment or a shutdown",
         premise: "a partition needs a leader and has a candidate, a reassignment can complete, or a broker may stop",
         concerns_records: false,
+        observability: ByEffects,
         applies: |subject| !subject.has_zookeeper,
     }
     Guarantee RetryIsRecognised {
@@ -412,6 +473,7 @@ properties! {
         violation: "a leader did not recognise a retried batch",
         premise: "a leader gets a batch that it already has",
         concerns_records: true,
+        observability: Never,
         applies: |subject| subject.keeps_five_batches,
     }
     Guarantee OutcomeInTime {
@@ -420,6 +482,7 @@ properties! {
         violation: "a record had no outcome after delivery.timeout.ms",
         premise: "a record waits for delivery.timeout.ms",
         concerns_records: true,
+        observability: Never,
         applies: |subject| subject.has_delivery_timeout,
     }
 
@@ -430,6 +493,7 @@ properties! {
         violation: "the reported lag was too low",
         premise: "a lag is reported",
         concerns_records: false,
+        observability: Never,
         applies: |subject| subject.has_mirror || subject.has_share_group,
     }
     Guarantee LagNeverOverstated {
@@ -438,6 +502,7 @@ properties! {
         violation: "the reported lag was too high",
         premise: "a lag is reported",
         concerns_records: false,
+        observability: Never,
         applies: |subject| subject.has_mirror,
     }
     Guarantee LagNeverNegative {
@@ -446,6 +511,7 @@ properties! {
         violation: "the reported lag was negative",
         premise: "a lag is reported",
         concerns_records: false,
+        observability: Never,
         applies: |subject| subject.has_mirror || subject.has_share_group,
     }
     Guarantee LagMonotone {
@@ -454,6 +520,7 @@ properties! {
         violation: "the reported lag rose by more than the new records",
         premise: "there is an earlier lag to compare with",
         concerns_records: false,
+        observability: Never,
         applies: |subject| subject.has_mirror || subject.has_share_group,
     }
     Guarantee LagRiseIsReal {
@@ -462,6 +529,7 @@ properties! {
         violation: "the reported lag rose by more than the new records, but the backlog did not",
         premise: "there is an earlier lag to compare with",
         concerns_records: false,
+        observability: Never,
         applies: |subject| subject.has_mirror || subject.has_share_group,
     }
     Guarantee LagReachesZero {
@@ -470,6 +538,7 @@ properties! {
         violation: "the reported lag did not become 0 when the backlog was gone",
         premise: "the backlog is gone",
         concerns_records: false,
+        observability: Never,
         applies: |subject| subject.has_mirror || subject.has_share_group,
     }
     Guarantee CommitsAcknowledged {
@@ -478,6 +547,7 @@ properties! {
         violation: "a mirror saved an offset before the target had acknowledged its records",
         premise: "a task has an offset to commit",
         concerns_records: true,
+        observability: Never,
         applies: |subject| subject.has_mirror,
     }
     Guarantee LagExact {
@@ -486,6 +556,7 @@ properties! {
         violation: "a share group's reported lag differed from its backlog",
         premise: "a lag is reported with no write in flight",
         concerns_records: false,
+        observability: Never,
         applies: |subject| subject.has_share_group,
     }
     Guarantee StartOffsetNeverBack {
@@ -494,6 +565,7 @@ properties! {
         violation: "the start offset of a share group fell without a reset",
         premise: "the start offset moves",
         concerns_records: false,
+        observability: Never,
         applies: |subject| subject.has_share_group,
     }
     Guarantee NoRecordSkipped {
@@ -502,6 +574,7 @@ properties! {
         violation: "a share group skipped unfinished records",
         premise: "a record is in flight",
         concerns_records: true,
+        observability: Never,
         applies: |subject| subject.has_share_group,
     }
     Guarantee AcquiredUntilExpiry {
@@ -510,6 +583,7 @@ properties! {
         violation: "an acquired record of a share group had no running lock",
         premise: "a record is acquired",
         concerns_records: true,
+        observability: Never,
         applies: |subject| subject.has_share_group,
     }
     Guarantee WithinDeliveryLimit {
@@ -518,6 +592,7 @@ properties! {
         violation: "a record of a share group was delivered more often than the limit",
         premise: "a record is delivered",
         concerns_records: true,
+        observability: Never,
         applies: |subject| subject.has_share_group,
     }
     Guarantee ArchivedForReason {
@@ -526,6 +601,7 @@ properties! {
         violation: "a share group archived a record that it had to deliver again",
         premise: "a record is archived",
         concerns_records: true,
+        observability: Never,
         applies: |subject| subject.has_share_group,
     }
     Guarantee OnlyHolderAcknowledges {
@@ -534,6 +610,7 @@ properties! {
         violation: "a member acknowledged or released a record that it did not hold",
         premise: "a member acknowledges a record that it does not hold",
         concerns_records: true,
+        observability: Never,
         applies: |subject| subject.has_share_group,
     }
     Guarantee SkipsDeleted {
@@ -542,6 +619,7 @@ properties! {
         violation: "a share group waited for deleted records",
         premise: "records were deleted",
         concerns_records: true,
+        observability: Never,
         applies: |subject| subject.has_share_group,
     }
 
@@ -552,6 +630,7 @@ properties! {
         violation: "a CreateTime outside the limits was stored",
         premise: "a CreateTime is stored",
         concerns_records: true,
+        observability: Never,
         applies: |subject| subject.has_timestamps,
     }
     Guarantee ValidIsAccepted {
@@ -560,6 +639,7 @@ properties! {
         violation: "a batch with valid timestamps was rejected",
         premise: "a batch has only valid timestamps",
         concerns_records: true,
+        observability: Never,
         applies: |subject| subject.has_timestamps,
     }
     Guarantee RejectedLeavesLog {
@@ -568,6 +648,7 @@ properties! {
         violation: "a rejected batch changed the log",
         premise: "a batch is rejected for its timestamps",
         concerns_records: true,
+        observability: Never,
         applies: |subject| subject.has_timestamps,
     }
     Guarantee WholeBatch {
@@ -576,6 +657,7 @@ properties! {
         violation: "a batch was stored in part or out of order",
         premise: "a batch's timestamps are accepted",
         concerns_records: true,
+        observability: Never,
         applies: |subject| subject.has_timestamps,
     }
     Guarantee RecordTime {
@@ -584,6 +666,7 @@ properties! {
         violation: "a record was stored with the wrong timestamp",
         premise: "a batch's timestamps are accepted",
         concerns_records: true,
+        observability: Never,
         applies: |subject| subject.has_timestamps,
     }
     Guarantee BatchTime {
@@ -592,6 +675,7 @@ properties! {
         violation: "a batch was stored with the wrong timestamp",
         premise: "a batch's timestamps are accepted",
         concerns_records: true,
+        observability: Never,
         applies: |subject| subject.has_timestamps,
     }
     Guarantee LogAppendTimeMonotonic {
@@ -600,6 +684,7 @@ properties! {
         violation: "LogAppendTime fell under one leader",
         premise: "one leader stores two LogAppendTimes",
         concerns_records: true,
+        observability: Never,
         applies: |subject| subject.has_timestamps,
     }
 
@@ -609,6 +694,7 @@ properties! {
         violation: "isrlab handled events out of order",
         premise: "an event happens",
         concerns_records: true,
+        observability: Never,
         applies: |_| true,
     }
     SelfCheck HistoryIsConsistent {
@@ -617,6 +703,7 @@ properties! {
         violation: "isrlab's counts of records do not add up",
         premise: "the run ends",
         concerns_records: true,
+        observability: Never,
         applies: |_| true,
     }
 }

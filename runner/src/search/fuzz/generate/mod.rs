@@ -51,9 +51,12 @@ const RESTART_TIME: SimDuration = SimDuration::from_secs(7);
 
 /// Returns the scenario that `isrlab fuzz` uses without a file.
 pub fn random_cluster() -> Scenario {
-    let text = "title = \"Random clusters\"\nduration = \"300s\"\ncompare = \"kafka-4.4\"\nbrokers = 3\n\n\
-                [[topic]]\nname = \"a\"\nreplication.factor = 3\n\n[fuzz]\nrandom.cluster = true\n";
-    Scenario::parse(text, "random").expect("the text is a valid scenario")
+    let text = format!(
+        "title = \"Random clusters\"\nduration = \"300s\"\ncompare = \"{}\"\nbrokers = 3\n\n\
+                [[topic]]\nname = \"a\"\nreplication.factor = 3\n\n[fuzz]\nrandom.cluster = true\n",
+        Profile::LATEST.name()
+    );
+    Scenario::parse(&text, "random").expect("the text is a valid scenario")
 }
 
 /// Returns the scenario with `fixed = "all"`, if it runs a user's ISR rule and does not set `fixed`; otherwise `None`.

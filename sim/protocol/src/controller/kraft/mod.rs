@@ -9,6 +9,7 @@
 
 mod alter_partition;
 mod broker;
+mod checks;
 mod election;
 mod error;
 mod index;
@@ -35,7 +36,7 @@ use index::Index;
 pub use partition::{BrokerList, LastKnownLeader, LeaderRecovery, PartitionState};
 use partition::{Election, PartitionChangeBuilder};
 pub(super) use partition::{contains_all, without};
-pub(crate) use progress::Occasion;
+pub(crate) use progress::{Duty, Occasion};
 pub(crate) use record::label;
 pub use record::{MetadataChange, MetadataRecord, TopicSetting};
 pub(super) use requested::RequestedReplicas;
@@ -47,7 +48,6 @@ pub use topic::TopicSettings;
 
 use super::{BrokerIndex, PartitionIndex, TopicIndex};
 use crate::Offset;
-use crate::properties::{Checked, Property};
 
 /// The active controller and its metadata.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -72,7 +72,7 @@ pub struct KraftController {
     /// The results of `reassigned-in-sync` that the node has not reported yet. Empty between two handlers.
     pub(super) completed: Vec<(PartitionIndex, bool)>,
     /// The results of `controller-acts` that the node has not reported yet. Empty between two handlers.
-    acted: Vec<(PartitionIndex, bool)>,
+    duties: Vec<(Duty, bool)>,
     /// The partition of each fault that the node has not reported yet. Empty between two handlers.
     pub(super) faults: Vec<PartitionIndex>,
     /// The state of the check of `reassigned-to-target`.
@@ -135,7 +135,7 @@ impl KraftController {
             next_offset: 1,
             records: Vec::new(),
             completed: Vec::new(),
-            acted: Vec::new(),
+            duties: Vec::new(),
             faults: Vec::new(),
             requested: RequestedReplicas::default(),
         }
@@ -156,11 +156,6 @@ impl KraftController {
         self.records.drain(..)
     }
 
-    /// Returns the results of `controller-acts` for the changes of partitions since the last call.
-    pub(crate) fn take_acted(&mut self) -> Vec<(PartitionIndex, bool)> {
-        std::mem::take(&mut self.acted)
-    }
-
     /// Returns the state of a broker; `None` if it is not registered.
     pub fn broker(&self, broker: BrokerIndex) -> Option<&BrokerState> {
         self.brokers.get(broker.index())?.as_ref()
@@ -171,38 +166,6 @@ impl KraftController {
         let entry = self.partitions.get(partition.index())?;
         let is_deleted = self.topic(entry.topic).partitions.is_empty();
         if is_deleted { None } else { Some(&entry.state) }
-    }
-
-    /// Checks the properties of a partition's state.
-    ///
-    /// # Panics
-    /// If the partition was never created.
-    pub(crate) fn check(&self, partition: PartitionIndex) -> Checked {
-        let entry = &self.partitions[partition];
-        let state = &entry.state;
-        let is_fenced =
-            |member: &BrokerIndex| self.broker(*member).is_none_or(|broker| broker.fenced);
-
-        // Without ELR the last member stays in the ISR of a leaderless partition, even if fenced.
-        // With ELR it must leave, unless a cancellation has put it there (`PartitionReassignmentRevert`).
-        let may_stay = !self.rules.eligible_leader_replicas || entry.has_forced_member;
-        let is_last_member = may_stay && state.isr.len() == 1 && state.leader.is_none();
-
-        let mut checked = Checked::of(
-            Property::IsrWithinReplicas,
-            contains_all(&state.replicas, &state.isr),
-        );
-        if let Some(leader) = state.leader {
-            checked.record(Property::IsrContainsLeader, state.isr.contains(&leader));
-        }
-        if !state.elr.is_empty() {
-            let overlap = state.isr.iter().any(|member| state.elr.contains(member));
-            checked.record(Property::IsrAndElrDisjoint, !overlap);
-        }
-        if !is_last_member {
-            checked.record(Property::FencedNotInIsr, !state.isr.iter().any(is_fenced));
-        }
-        checked
     }
 
     /// Returns the partitions of a topic in order; empty if the topic is deleted.
@@ -295,12 +258,7 @@ impl KraftController {
 
     /// Stores the new state of a partition, updates the indexes, and logs the change.
     fn write(&mut self, partition: PartitionIndex, new: PartitionState) {
-        // One result shows that the guarantee was tested. After it, only violations add anything.
-        if let Some(has_acted) = self.judge_change(partition, &new)
-            && (!has_acted || self.acted.is_empty())
-        {
-            self.acted.push((partition, has_acted));
-        }
+        self.judge_change(partition, &new);
 
         let entry = &mut self.partitions[partition];
         entry.has_forced_member &= new.leader.is_none() && new.isr == entry.state.isr;

@@ -2,10 +2,13 @@
 //!
 //! It elects a leader for an offline partition, completes a reassignment, and lets a broker stop. The conditions here
 //! restate Kafka's documents. They read the metadata, and use neither the controller's decisions nor its indexes.
+//!
+//! Each `judge` method stores its result in the same list, which the node reports after the event.
 
 use super::partition::{BrokerList, LastKnownLeader, PartitionState};
 use super::rules::ReassignmentRule;
-use super::{BrokerHeartbeat, KraftController};
+use super::{BrokerHeartbeat, ControllerError, HeartbeatResponse, KraftController};
+use crate::TimeMs;
 use crate::controller::{BrokerIndex, PartitionIndex};
 
 /// The event after which an offline partition is judged.
@@ -17,12 +20,60 @@ pub(crate) enum Occasion {
     Other,
 }
 
+/// Something that the controller must do as soon as it can.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) enum Duty {
+    /// Elect a leader for this partition, or complete its reassignment.
+    Change(PartitionIndex),
+    /// Let this broker shut down.
+    Shutdown(BrokerIndex),
+}
+
 impl KraftController {
+    /// Returns the duties that were due since the last call, and for each whether the controller did it.
+    pub(crate) fn take_duties(&mut self) -> Vec<(Duty, bool)> {
+        std::mem::take(&mut self.duties)
+    }
+
+    fn record_duty(&mut self, duty: Duty, was_done: bool) {
+        // The first result shows that the guarantee was tested. After that, only violations add information.
+        if !was_done || self.duties.is_empty() {
+            self.duties.push((duty, was_done));
+        }
+    }
+
     /// Judges a change of a partition to the state `new`, before it is stored.
-    ///
-    /// Returns `Some(false)` if it leaves a reassignment open that could complete. Returns `Some(true)` if it
-    /// completes one that adds a replica, or elects a leader that was needed.
-    pub(super) fn judge_change(
+    pub(super) fn judge_change(&mut self, partition: PartitionIndex, new: &PartitionState) {
+        if let Some(was_done) = self.does_duty(partition, new) {
+            self.record_duty(Duty::Change(partition), was_done);
+        }
+    }
+
+    /// Judges whether a partition may still be offline after an event.
+    pub(crate) fn judge_election(&mut self, partition: PartitionIndex, occasion: Occasion) {
+        if self.misses_election(partition, occasion) {
+            self.record_duty(Duty::Change(partition), false);
+        }
+    }
+
+    /// Handles a heartbeat, and judges the response to a request to shut down.
+    pub(crate) fn judged_heartbeat(
+        &mut self,
+        now_ms: TimeMs,
+        heartbeat: &BrokerHeartbeat,
+    ) -> Result<HeartbeatResponse, ControllerError> {
+        let is_due = self.must_allow_shutdown(heartbeat);
+        let response = self.heartbeat(now_ms, heartbeat);
+        if is_due {
+            let is_allowed = response.is_ok_and(|response| response.should_shut_down);
+            self.record_duty(Duty::Shutdown(heartbeat.broker), is_allowed);
+        }
+        response
+    }
+
+    /// Returns `Some(false)` if the state `new` leaves a reassignment open that could complete. Returns `Some(true)` if
+    /// it completes a reassignment that adds a replica, or elects a leader that was needed.
+    pub(super) fn does_duty(
         &self,
         partition: PartitionIndex,
         new: &PartitionState,

@@ -8,6 +8,7 @@ use proptest::prelude::*;
 use proptest::sample::select;
 
 use super::*;
+use crate::properties::Property;
 
 const BROKERS: u16 = 5;
 
@@ -313,7 +314,10 @@ proptest! {
             let next_offset = cluster.controller.next_offset();
             cluster.apply(op);
             cluster.check();
-            for (partition, has_acted) in cluster.controller.take_acted() {
+            for (duty, has_acted) in cluster.controller.take_duties() {
+                let Duty::Change(partition) = duty else {
+                    unreachable!("only a node judges heartbeats");
+                };
                 // Every release has the defect `stuck-reassignment`.
                 let state = cluster.controller.partition(partition).unwrap();
                 let is_stuck = state.adding.iter().any(|added| state.removing.contains(added));
@@ -840,7 +844,7 @@ fn an_open_reassignment_that_meets_the_condition_of_its_version_is_reported() {
             removing: brokers(&[2]),
             ..PartitionState::default()
         };
-        cluster.controller.judge_change(PartitionIndex(0), &open)
+        cluster.controller.does_duty(PartitionIndex(0), &open)
     };
 
     for version in [(3, 5), (3, 9), (4, 3)] {

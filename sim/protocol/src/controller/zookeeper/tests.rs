@@ -9,6 +9,7 @@ use super::*;
 use crate::UNKNOWN_OFFSET;
 use crate::controller::Controller::ZooKeeper;
 use crate::controller::kraft::{IsrMember, LeaderRecovery};
+use crate::properties::Property;
 
 const FIRST: PartitionIndex = PartitionIndex(0);
 

@@ -7,13 +7,12 @@
 //! are deleted early or kept late.
 
 use super::{Broker, BrokerTimer, Replica};
+use crate::Offset;
 use crate::log::Span;
 use crate::node::{Context, LargestTimestamp, NodeEvent, ProduceBatch, clock_ms};
 use crate::properties::retention::DatedBatch;
-use crate::properties::{Checked, Property};
 use crate::time::{SimDuration, SimTime};
 use crate::timestamp::NO_TIMESTAMP;
-use crate::{Offset, TimeMs};
 
 /// The time from loading the logs to the first check (`log.initial.task.delay.ms`).
 pub(super) const FIRST_CHECK_DELAY: SimDuration = SimDuration::from_secs(30);
@@ -72,52 +71,7 @@ impl Broker {
     }
 }
 
-/// Checks `follows-log-start` for a follower that has applied a response with the log start offset `leader_start`.
-fn check_log_start(log_start: Offset, high_watermark: Offset, leader_start: Offset) -> Checked {
-    let holds = log_start >= leader_start || log_start >= high_watermark;
-    Checked::of(Property::FollowsLogStart, holds)
-}
-
 impl Replica {
-    /// Checks `retention-keeps-recent` before retention moves the log start offset to `new_start`.
-    fn verify_recent_kept(&self, new_start: Offset, clock: TimeMs, cx: &mut Context<'_>) {
-        let segments = &cx.arena.segments[&self.partition];
-        let records = &cx.arena.records;
-
-        // Records that a leader has deleted were judged by that leader's clock.
-        let old_start = self.log_start.max(segments.actual.start(self, records));
-        if new_start <= old_start {
-            return;
-        }
-
-        let end = self.state.log_end_offset();
-        if let Some(holds) =
-            segments.keeps_recent(self.term, end, old_start..new_start, clock, records)
-        {
-            let checked = Checked::of(Property::RetentionKeepsRecent, holds);
-            cx.report(self.partition, checked, |_| None);
-        }
-    }
-
-    /// Checks `follows-log-start` after a follower has applied a response with the log start offset `leader_start`.
-    #[inline]
-    pub(super) fn verify_log_start(&self, leader_start: Offset, cx: &mut Context<'_>) {
-        if leader_start > 0 && cx.config.profile.sends_log_start {
-            let checked =
-                check_log_start(self.log_start, self.state.high_watermark(), leader_start);
-            cx.report(self.partition, checked, |_| None);
-        }
-    }
-
-    /// Checks `retention-keeps-uncommitted` after retention has moved the log start offset (KAFKA-5634).
-    fn verify_retention(&self, cx: &mut Context<'_>) {
-        if self.state.is_leading() && cx.config.profile.retention_keeps_uncommitted {
-            let holds = self.log_start <= self.state.high_watermark();
-            let checked = Checked::of(Property::RetentionKeepsUncommitted, holds);
-            cx.report(self.partition, checked, |_| None);
-        }
-    }
-
     /// Moves a follower's log start offset to its leader's, but not past its own high watermark.
     #[inline]
     pub(super) fn follow_log_start(&mut self, start: Offset) {
@@ -225,26 +179,6 @@ impl Replica {
             for span in records.history.spans(self.term, deleted) {
                 cx.emit(NodeEvent::Expired(partition, span));
             }
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_its_high_watermark_may_keep_a_follower_below_the_log_start_of_its_leader() {
-        let leader_start = 10;
-        for (log_start, high_watermark, holds) in [
-            (10, 20, true),
-            (15, 20, true),
-            (5, 5, true),
-            (9, 20, false),
-            (0, 5, false),
-        ] {
-            let checked = check_log_start(log_start, high_watermark, leader_start);
-            assert_eq!(checked, Checked::of(Property::FollowsLogStart, holds));
         }
     }
 }

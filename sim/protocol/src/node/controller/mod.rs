@@ -7,26 +7,28 @@
 //! During an *outage* no controller is active. A paused controller keeps requests in its *inbox*, and a
 //! dead one refuses them.
 
+mod checks;
+
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use smallvec::SmallVec;
 
+use self::checks::Changes;
 use super::{
     AlteredPartition, Body, BrokerChangeKind, BrokerUpdate, Config, ConnectionId, Context,
     Generation, IsrAuthor, Message, MetadataUpdate, MinIsrUpdate, NodeEvent, PartitionUpdate,
-    Proposal, REPLICAS_MAX, Socket, Timer,
+    Proposal, REPLICAS_MAX, Socket, Symptom, Timer,
 };
 use crate::client::{Leader, NONE};
 use crate::controller::kraft::{
     BrokerEpoch, BrokerHeartbeat, BrokerRegistration, ControllerError, HeartbeatResponse,
-    IsrChange, IsrMember, LastKnownLeader, LeaderRecovery, MetadataChange, MetadataRecord,
-    Occasion, SessionRule, TopicSetting,
+    IsrChange, IsrMember, LeaderRecovery, MetadataChange, MetadataRecord, SessionRule,
+    TopicSetting,
 };
 use crate::controller::{
     BrokerIndex, Controller, ControllerOperation, ControllerRules, PartitionIndex,
 };
-use crate::profile::{Defect, Defects};
-use crate::properties::{Checked, Property};
+use crate::profile::Defect;
 use crate::time::{SimDuration, SimTime};
 use crate::{Offset, ReplicaSlot, TimeMs};
 
@@ -144,19 +146,6 @@ enum Delivery {
     Fetched,
     /// The update is unsolicited, and has only the last change of each partition.
     Pushed,
-}
-
-/// What the checks need to know about the records that are published together.
-#[derive(Default)]
-struct Changes {
-    /// The partition of each partition record, with its recovery state in that record.
-    partitions: Vec<(PartitionIndex, LeaderRecovery)>,
-    /// The number of records that fence a broker.
-    fenced_brokers: usize,
-    /// A record unfences a broker.
-    has_unfenced: bool,
-    /// The partition of each record without a leader, with the kind of event that wrote it.
-    offline: Vec<(PartitionIndex, Occasion)>,
 }
 
 impl ControllerNode {
@@ -354,22 +343,11 @@ impl ControllerNode {
         });
 
         available?;
-        let must_allow_shutdown = match &self.state {
-            Controller::Kraft(controller) => controller.must_allow_shutdown(&heartbeat),
-            Controller::ZooKeeper(_) => false,
-        };
-        let response = self.state.heartbeat(TimeMs::from(cx.now), &heartbeat);
-
-        if must_allow_shutdown {
-            // Each result needs a partition, so this takes the broker's first.
-            let hosted = PartitionIndex::enumerate(&cx.config.partitions)
-                .find(|(_, layout)| layout.slot_of(heartbeat.broker).is_some());
-            let partition = hosted.map_or(PartitionIndex(0), |(partition, _)| partition);
-            let is_allowed = response.is_ok_and(|response| response.should_shut_down);
-            let checked = Checked::of(Property::ControllerActs, is_allowed);
-            cx.report(partition, checked, |_| None);
+        let now = TimeMs::from(cx.now);
+        match &mut self.state {
+            Controller::Kraft(controller) => controller.judged_heartbeat(now, &heartbeat),
+            zookeeper => zookeeper.heartbeat(now, &heartbeat),
         }
-        response
     }
 
     /// Lets a broker's `process` wait for the records after `offset`, or for a snapshot. Sends them if it can.
@@ -470,13 +448,7 @@ impl ControllerNode {
     ) -> Result<AlteredPartition, ControllerError> {
         let before = self.state.partition(proposal.partition).cloned();
         let result = Self::alter(&mut self.state, sender, sender_epoch, proposal, cx.config);
-        if let Some(before) = before
-            && self.state.partition(proposal.partition) != Some(&before)
-        {
-            let was_current = proposal.partition_epoch == before.partition_epoch;
-            let checked = Checked::of(Property::CurrentPartitionEpoch, was_current);
-            cx.report(proposal.partition, checked, |_| None);
-        }
+        checks::verify_proposal(&self.state, proposal, before, cx);
         result
     }
 
@@ -732,7 +704,10 @@ impl ControllerNode {
         self.state.finish_after_replacement();
         for partition in (0..cx.config.partitions.len() as u32).map(PartitionIndex) {
             if self.state.partition(partition) != before.partition(partition) {
-                cx.emit(NodeEvent::Stalled(partition, Defect::Kafka2729));
+                cx.emit(NodeEvent::Stalled(
+                    partition,
+                    Symptom::ChangedByReplacedController,
+                ));
             }
         }
     }
@@ -802,16 +777,7 @@ impl ControllerNode {
     /// Emits events for the new records, and sends them to the brokers that wait for metadata.
     fn publish(&mut self, cx: &mut Context<'_>) {
         let changes = self.log_new_records(cx);
-
-        for &(partition, _) in &changes.partitions {
-            self.state.judge_reassignment(partition);
-        }
-        self.report_reassignments(cx);
-        self.verify_partitions(&changes, cx);
-        self.report_faults(&changes, cx);
-        if changes.has_unfenced || !changes.partitions.is_empty() {
-            self.verify_progress(&changes, cx);
-        }
+        checks::verify(&mut self.state, &changes, cx);
 
         self.prune();
         self.answer_metadata_fetches(cx);
@@ -827,17 +793,7 @@ impl ControllerNode {
                 .map_or(self.author, IsrAuthor::Controller);
             announce(&record, author, cx);
 
-            match record.change {
-                MetadataChange::PartitionChanged(partition, ref state) => {
-                    changes.partitions.push((partition, state.recovery));
-                    if state.leader.is_none() {
-                        changes.offline.push((partition, occasion_of(author)));
-                    }
-                }
-                MetadataChange::BrokerUnfenced(_) => changes.has_unfenced = true,
-                MetadataChange::BrokerFenced(_) => changes.fenced_brokers += 1,
-                _ => {}
-            }
+            changes.add(&record.change, author);
             if let Some(MinIsrUpdate {
                 partition, value, ..
             }) = min_isr_change(&record)
@@ -848,100 +804,6 @@ impl ControllerNode {
             self.log.push_back(record);
         }
         changes
-    }
-
-    /// Checks the controller's properties of each changed partition, and names the defect behind a violation.
-    fn verify_partitions(&self, changes: &Changes, cx: &mut Context<'_>) {
-        for &(partition, recovery) in &changes.partitions {
-            if cx.has(Defect::Kafka14424) && self.has_removed_leader(partition) {
-                cx.emit(NodeEvent::Stalled(partition, Defect::Kafka14424));
-            }
-
-            let is_unclean = recovery == LeaderRecovery::Recovering;
-            let defects = cx.config.profile.defects;
-            cx.report(partition, self.state.check(partition), |property| {
-                let is_fenced = property == Property::FencedNotInIsr;
-                let is_unassigned =
-                    property == Property::IsrWithinReplicas && defects.contains(Defect::Kafka19522);
-                let suspects = [
-                    (is_fenced && is_unclean, Defect::Kafka19522),
-                    (is_fenced && changes.fenced_brokers > 1, Defect::Kafka13173),
-                    (self.has_removed_leader(partition), Defect::Kafka14424),
-                    // With KAFKA-19522, a removed last known leader is elected while it is fenced.
-                    (is_unassigned && is_unclean, Defect::RemovedLastLeader),
-                ];
-                likeliest(suspects, defects)
-            });
-        }
-    }
-
-    /// Checks `no-controller-fault` for the events that have changed a partition, or have failed to.
-    fn report_faults(&mut self, changes: &Changes, cx: &mut Context<'_>) {
-        if let Some(&(partition, _)) = changes.partitions.first()
-            && !cx.has_zookeeper()
-        {
-            let checked = Checked::of(Property::NoControllerFault, true);
-            cx.report(partition, checked, |_| None);
-        }
-
-        for partition in self.state.take_faults() {
-            let defect = Defect::RemovedLastLeader;
-            let suspect = cx.has(defect).then_some(defect);
-            let checked = Checked::of(Property::NoControllerFault, false);
-            cx.report(partition, checked, |_| suspect);
-
-            // A broker that cannot return can keep any partition from recovering.
-            if let Some(defect) = suspect {
-                for other in (0..cx.config.partitions.len() as u32).map(PartitionIndex) {
-                    cx.emit(NodeEvent::Stalled(other, defect));
-                }
-            }
-        }
-    }
-
-    /// Checks `controller-acts` for elections and reassignments, and names the defect behind a violation.
-    fn verify_progress(&mut self, changes: &Changes, cx: &mut Context<'_>) {
-        let Controller::Kraft(controller) = &mut self.state else {
-            return;
-        };
-
-        let mut results = controller.take_acted();
-        let mut judge_election = |partition, occasion| {
-            if controller.misses_election(partition, occasion) {
-                results.push((partition, false));
-            }
-        };
-        if changes.has_unfenced {
-            // A partition that the controller has overlooked has no record.
-            for (partition, _) in PartitionIndex::enumerate(&cx.config.partitions) {
-                judge_election(partition, Occasion::BrokerChange);
-            }
-        } else {
-            for &(partition, occasion) in &changes.offline {
-                judge_election(partition, occasion);
-            }
-        }
-
-        let defects = cx.config.profile.defects;
-        for (partition, has_acted) in results {
-            let checked = Checked::of(Property::ControllerActs, has_acted);
-            cx.report(partition, checked, |_| {
-                let state = controller.partition(partition)?;
-                let is_in_both_lists = |added| state.removing.contains(added);
-                let suspects = [
-                    // With KAFKA-19522, the controller "elects" the stored −1, and tries no unclean election.
-                    (
-                        state.last_known_leader == LastKnownLeader::Nobody,
-                        Defect::Kafka19522,
-                    ),
-                    (
-                        state.adding.iter().any(is_in_both_lists),
-                        Defect::StuckReassignment,
-                    ),
-                ];
-                likeliest(suspects, defects)
-            });
-        }
     }
 
     /// Sends an update to each broker that waits for metadata, if there is any that it may get.
@@ -957,34 +819,6 @@ impl ControllerNode {
                 respond(broker, generation, body, cx);
             }
         }
-    }
-
-    /// Reports the checks of the reassignments that have ended.
-    fn report_reassignments(&mut self, cx: &mut Context<'_>) {
-        for (partition, is_in_sync) in self.state.take_completed() {
-            let checked = Checked::of(Property::ReassignedInSync, is_in_sync);
-            cx.report(partition, checked, |_| None);
-        }
-
-        for ended in self.state.requested().take_ended() {
-            let checked = Checked::of(Property::ReassignedToTarget, ended.has_target);
-            let is_suspect = ended.was_replaced && cx.has(Defect::StuckReassignment);
-            cx.report(ended.partition, checked, |_| {
-                is_suspect.then_some(Defect::StuckReassignment)
-            });
-        }
-    }
-
-    /// Whether a reassignment has removed the whole ISR, or only the leader and now waits for
-    /// replicas that have nobody to fetch from (KAFKA-14424).
-    fn has_removed_leader(&self, partition: PartitionIndex) -> bool {
-        self.state.partition(partition).is_some_and(|state| {
-            let is_active = |&member: &BrokerIndex| self.state.active_epoch(member).is_some();
-            state.has_removed_last_member()
-                || (state.leader.is_none()
-                    && state.is_reassigning()
-                    && state.isr.iter().any(is_active))
-        })
     }
 
     /// Drops the records that all brokers have, if the log has reached `prune_at`.
@@ -1148,26 +982,6 @@ impl ControllerNode {
     }
 }
 
-/// Returns the first of the `defects` whose sign is present. Each suspect comes with whether its sign is.
-fn likeliest(
-    suspects: impl IntoIterator<Item = (bool, Defect)>,
-    defects: Defects,
-) -> Option<Defect> {
-    suspects
-        .into_iter()
-        .find(|&(applies, defect)| applies && defects.contains(defect))
-        .map(|(_, defect)| defect)
-}
-
-/// Returns the kind of event in which `author` has changed a partition.
-fn occasion_of(author: IsrAuthor) -> Occasion {
-    use ControllerOperation::{Fence, Register, Shutdown, Unfence};
-    match author {
-        IsrAuthor::Controller(Fence | Register | Shutdown | Unfence) => Occasion::BrokerChange,
-        _ => Occasion::Other,
-    }
-}
-
 /// Emits the events for a record about a partition or a broker, and stores it in the metadata for clients.
 fn announce(record: &MetadataRecord, author: IsrAuthor, cx: &mut Context<'_>) {
     let version = record.offset as u32;
@@ -1186,7 +1000,10 @@ fn announce(record: &MetadataRecord, author: IsrAuthor, cx: &mut Context<'_>) {
                 offset: record.offset,
             });
             if state.is_blocked_by_removed_replicas() {
-                cx.emit(NodeEvent::Stalled(partition, Defect::RemovedReplicaElected));
+                cx.emit(NodeEvent::Stalled(
+                    partition,
+                    Symptom::ElrHasRemovedReplicas,
+                ));
             }
         }
         MetadataChange::BrokerFenced(broker) => {
