@@ -76,6 +76,7 @@ mod sweep_differences;
 mod sweep_output;
 mod timers;
 mod timestamps;
+mod tour;
 mod trace;
 mod users_file;
 mod verdicts;

@@ -1,21 +1,21 @@
-//! The guarantees of KAFKA-4485 in a run: `stays-in-isr` and `g1`, with the premises of `isrlab check isr`.
+//! Checks the guarantees of KAFKA-4485 in a simulated run. `isrlab check isr` checks them in a model.
 //!
 //! - `stays-in-isr`: an established leader does not remove a follower that keeps up.
-//! - `g1`: no ISR member stays below the high watermark for longer than the lag time.
+//! - `g1`: no ISR member stays below the high watermark for longer than the lag time (`replica.lag.time.max.ms`).
 //! - `new-leader-keeps-isr`: a leader does not remove a member that has kept up since the election (KAFKA-4441).
-//!   For the other followers, the model has the probe `new-leader`.
 //!
-//! Roughly, a follower *keeps up* while it often reads to the log end, and the leader is *established* once it has
-//! seen enough of this *streak*. [`super::streak`] has the exact rules and a timeline. The *lag time* is
-//! `replica.lag.time.max.ms`. `observed` has the earlier fetches of a follower.
+//! A follower keeps up if it fetches at least twice per lag time, and each fetch reads to the log end. Such a series
+//! of fetches is a [`Streak`]. A new leader has not seen these fetches yet, so `stays-in-isr` exempts it at first.
+//! The leader is established once the streak has lasted one lag time, or a fetch has started at the log end.
+//! [`super::streak`] has the exact rules and a timeline.
 //!
 //! # Life cycle
 //!
 //! 1. Each leader epoch gets a new [`Membership`]. An election begins a streak for each ISR member, but a re-elected
-//!    leader's members keep what they had. At time 0, the scenario decides: see [`Start`].
-//! 2. Each fetch continues, restarts or ends its follower's streak. A timeout that a fault forces also ends it.
-//! 3. Before an ISR check, the streaks decide which members [`MustStay`].
-//! 4. After the check, each of them that the leader removes is a violation.
+//!    leader's members keep their streaks. At time 0, the scenario decides who has a streak: see [`Start`].
+//! 2. Each fetch continues, restarts or ends its follower's streak. A fault that forces a lag timeout also ends it.
+//! 3. Before the leader's periodic ISR check, the streaks decide which members [`MustStay`].
+//! 4. If the ISR check removes one of those members, the guarantee is violated.
 //!
 //! `g1` needs no streak. If a member is at offset 3, and the high watermark moves from 3 to 7 at time 20, then with
 //! a lag time of 10 the member violates `g1` if it is still there at time 31.
@@ -105,7 +105,8 @@ impl Follower {
         })
     }
 
-    /// The premise of `stays-in-isr`.
+    /// Whether `stays-in-isr` protects this follower: the leader is established, and the next fetch is not overdue.
+    /// `observed` has the follower's earlier fetches.
     fn keeps_up_with_established_leader(
         &self,
         observed: &ObservedFollower,
@@ -324,7 +325,7 @@ impl Monitor {
         }
     }
 
-    /// Before an ISR check: checks `g1`, and notes the members that must stay.
+    /// Runs before the leader's ISR check. Checks `g1`, and notes the members that keep up and so must stay.
     #[inline(never)]
     fn check_members(&mut self, replica: &Replica, out: &mut Reporter<'_>) {
         let partition = replica.partition();
@@ -333,6 +334,7 @@ impl Monitor {
             self.check_g1(partition, slot, leader.high_watermark(), out);
         }
 
+        // A guarantee applies only to the Kafka versions that promise it.
         let subject = Subject::of(&out.config.profile);
         let now = clock_ms(out.now);
         let lag_time = out.config.leader.lag.time_max;
@@ -354,7 +356,8 @@ impl Monitor {
         }
     }
 
-    /// After an ISR check: checks `stays-in-isr` and `new-leader-keeps-isr`.
+    /// Runs after the leader's ISR check. Reports a violation for each member that had to stay, but that the leader
+    /// has removed or has asked the controller to remove.
     #[inline(never)]
     fn check_removals(&mut self, replica: &Replica, out: &mut Reporter<'_>) {
         let partition = replica.partition();
@@ -365,8 +368,8 @@ impl Monitor {
             return;
         };
 
-        // None of these members can time out in the leader's first lag time. So keeping one then proves nothing,
-        // and only removals count.
+        // These members cannot time out until the broker has led for `replica.lag.time.max.ms`. Until then, keeping
+        // a member does not test the rule, so record only the removals.
         let is_first_lag_time =
             clock_ms(out.now) - membership.leading_since <= out.config.leader.lag.time_max;
         let judged = if is_first_lag_time {

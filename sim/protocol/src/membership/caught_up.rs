@@ -23,9 +23,9 @@ pub enum CaughtUpRule {
     /// A fetch at or above both the high watermark and the leader's log end offset of the
     /// follower's previous fetch: caught up now (the text of KAFKA-4485).
     Proposed4485,
-    /// A fetch at the leader's log end offset: caught up now. A fetch at the log end offset of the
-    /// previous fetch: caught up at that time (`Replica.updateLogReadResult`, KAFKA-4485 as
-    /// merged).
+    /// A fetch at the leader's log end offset: caught up now. A fetch that reaches the leader's log end
+    /// offset at the previous fetch: caught up at the time of that previous fetch
+    /// (`Replica.updateLogReadResult`, KAFKA-4485 as merged).
     AtPreviousLogEnd,
 }
 
@@ -68,7 +68,8 @@ impl CaughtUpRule {
         }
     }
 
-    /// Stores the result, and what the next test needs. Returns whether the follower is or was caught up.
+    /// Updates the follower's last caught-up time (`lastCaughtUpTimeMs`), and stores this fetch for the next test.
+    /// Returns whether the fetch met the rule.
     #[inline]
     pub(crate) fn record(
         self,

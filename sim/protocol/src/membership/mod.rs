@@ -54,7 +54,7 @@ impl IsrRules<'_> {
     }
 }
 
-/// The rules that make up an ISR profile.
+/// The rules that make up an ISR profile: how the leaders of one Kafka version manage the ISR.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct IsrRules<'a> {
     /// How a fetch updates a follower's last caught-up time.
@@ -65,13 +65,15 @@ pub struct IsrRules<'a> {
     pub join: JoinRule,
     /// Which followers the high watermark waits for.
     pub high_watermark: HighWatermarkRule,
-    /// The check period is `replica.lag.time.max.ms` divided by this.
+    /// The time between two ISR checks is `replica.lag.time.max.ms` divided by this.
     pub check_period_divisor: i64,
-    /// A rule that gets each decision of the others, and may change it.
+    /// A user's own rule, which can override each decision of the rules above.
     pub custom: Option<&'a dyn IsrRule>,
 }
 
 // One constant for each ISR profile. Each later one lists only its changes to the profile that it builds on.
+
+/// Kafka up to 0.8.2: any fetch resets the lag time, and `replica.lag.max.messages` limits the lag in records.
 const MAX_MESSAGES: IsrRules = IsrRules {
     caught_up: CaughtUpRule::AnyFetch,
     out_of_sync: OutOfSyncRule::StuckOrSlow,
@@ -81,12 +83,16 @@ const MAX_MESSAGES: IsrRules = IsrRules {
     custom: None,
 };
 
+/// The old rule, with the bug: a follower leaves the ISR if no fetch has started at the leader's log end offset
+/// for `replica.lag.time.max.ms`.
 const PRE_4485: IsrRules = IsrRules {
     caught_up: CaughtUpRule::AtLogEnd,
     out_of_sync: OutOfSyncRule::NotCaughtUp,
     ..MAX_MESSAGES
 };
 
+/// The fix that the ticket proposed: a follower needs the high watermark and the leader's log end offset at its
+/// previous fetch, both to stay in the ISR and to join it.
 const PROPOSED_4485: IsrRules = IsrRules {
     caught_up: CaughtUpRule::Proposed4485,
     join: JoinRule::CaughtUp,
@@ -94,6 +100,8 @@ const PROPOSED_4485: IsrRules = IsrRules {
     ..PRE_4485
 };
 
+/// The merged fix: a follower stays if it reaches the leader's log end offset at its previous fetch. The high
+/// watermark also waits for a caught-up follower outside the ISR, so that the follower can reach it and rejoin.
 const POST_4485: IsrRules = IsrRules {
     caught_up: CaughtUpRule::AtPreviousLogEnd,
     high_watermark: HighWatermarkRule::IsrAndCaughtUp,
