@@ -1,12 +1,7 @@
-//! Loading a scenario, and applying overrides to it.
+//! Loads a [`Scenario`], and applies overrides such as `--set KEY=VALUE` to it.
 //!
-//! An *override* replaces one value of the file, like `--set KEY=VALUE`.
-//! A *cell* of a sweep is one value of each varied key.
-//! *Recorded files* are CSV files with the times at which a producer sends, and reassignment plans.
-//!
-//! A [`Scenario`] keeps the texts of its *layers*, which are its files and overrides. To add a layer, it loads all
-//! of them again. The expectations of a built-in scenario describe its original runs, so it *drops* them if an
-//! override changes those runs.
+//! A scenario keeps the text of each [`Layer`], which is a file or an override. To add a layer, it loads all layers
+//! again.
 
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
@@ -40,16 +35,16 @@ use crate::source::Sources;
 use crate::suggest::{nearest, quoted_list};
 use crate::sweep::{Axis, SweepSpec};
 
-/// Keys that select or judge the runs of a built-in scenario, and do not change them.
+/// Keys that only select, sample or judge runs. Overriding them keeps the expectations of a built-in scenario.
 const RUN_KEYS: [&str; 4] = ["allow", "seed", "sample.every", "compare"];
 
-/// The most scenarios that an error suggests, so that it stays short.
+/// The maximum number of scenario names that an error suggests, so that the message stays short.
 const SUGGESTIONS_MAX: usize = 3;
 
-/// A shorter text is a part of too many names to suggest them.
+/// The minimum length of an unknown name for suggesting the scenarios that contain it. Shorter names match too many.
 const NAME_PART_BYTES_MIN: usize = 3;
 
-/// The top-level keys whose values `fuzz.random.cluster` replaces.
+/// The top-level keys that the fuzzer replaces with random values if `fuzz.random.cluster` is set.
 const DRAWN_KEYS: [&str; 7] = [
     "brokers",
     "broker",
@@ -60,14 +55,15 @@ const DRAWN_KEYS: [&str; 7] = [
     "share-group",
 ];
 
-/// Whether new layers count as a change of the runs. A changed built-in scenario drops its expectations.
+/// Whether new layers change what is simulated. If so, a [demonstration](Scenario::is_demonstration) drops its
+/// expectations.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Runs {
     Changed,
     Unchanged,
 }
 
-/// The profiles that will run. Overrides are checked only under these.
+/// The profiles (simulated Kafka versions) that will run. Overrides are validated only under these profiles.
 #[derive(Clone, Debug)]
 pub enum Selection {
     /// The first of the [profiles](Scenario::profiles) of the scenario.
@@ -89,25 +85,26 @@ impl Selection {
     }
 }
 
-/// A checked scenario. Its cluster can be simulated under each of its [profiles](Scenario::profiles),
-/// unless it has a [`Selection`] of other profiles.
+/// A validated scenario: a cluster, its load, its faults and the expected outcome. It can be simulated under each of
+/// its [profiles](Scenario::profiles), unless a [`Selection`] names other profiles.
 ///
-/// It consists of [layers](Scenario::layers). Each method that adds one returns a new scenario.
-/// Layers apply in the order of their [`LayerKind`], and within one kind in the order of the calls.
+/// A scenario consists of [layers](Scenario::layers), which are files and overrides. Each method that adds a layer
+/// returns a new scenario. Layers apply in the order of their [`LayerKind`], and within one kind in the order in which
+/// they were added.
 #[derive(Clone, Debug)]
 pub struct Scenario {
     pub(crate) input: Input,
     /// The warnings that arose while the layers were merged.
     pub(crate) load_notes: Vec<String>,
-    /// The overrides that a more specific value of the file hides.
+    /// The overrides that have no effect, because the file has a more specific value that takes precedence.
     pub(crate) hidden: Vec<UnusedSetting>,
-    /// The columns and rows of recorded arrivals that its runs do not use.
+    /// The columns and rows that the runs ignore in CSV files with a producer's send times.
     pub(crate) unused_arrivals: Vec<UnusedSetting>,
     /// The validated file, from which the cluster for each profile is built.
     pub(crate) blueprint: Arc<Blueprint>,
-    /// The last cluster that loading has checked. Most runs need just this one.
+    /// The last cluster that was built during validation, with its profile. Most runs need no other cluster.
     cached_cluster: Option<Arc<(Profile, ClusterSpec)>>,
-    /// The profiles that the file compares, before overrides.
+    /// The profiles in the file's `compare` key, before any overrides.
     written_compare: Vec<Profile>,
 }
 
@@ -115,16 +112,16 @@ pub struct Scenario {
 #[derive(Clone, Debug)]
 pub(crate) struct Input {
     pub sources: Sources,
-    /// The only layer of a scenario from [`Scenario::with_file`], whose `sources` have no text.
-    /// The layer is written when it is first needed. `None` for other scenarios.
+    /// The only layer of a scenario from [`Scenario::with_file`], which has no text in `sources`. The layer's TOML is
+    /// generated when it is first needed. `None` for other scenarios.
     generated_layer: Option<OnceLock<[Layer; 1]>>,
     inputs: InputFiles,
     selection: Selection,
-    /// The files of `--properties`, for notes. Runs depend only on the layers.
+    /// The settings from `--properties`, kept for the notes to the user. Runs depend only on the layers.
     pub properties: Arc<Properties>,
 }
 
-/// Whether a scenario may read recorded files outside its folder.
+/// Whether a scenario may read [input files](Scenario::inputs) outside its own folder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OutsideFiles {
     /// A file outside the folder is an error.
@@ -134,7 +131,8 @@ pub enum OutsideFiles {
 }
 
 impl Scenario {
-    /// Reads a scenario from the library or from a file. A reference that exists or looks like a path is a file.
+    /// Reads a built-in scenario or a scenario file. `reference` is treated as a file if it is not a built-in name, and
+    /// either exists on disk or looks like a path.
     ///
     /// # Errors
     /// As for [`Scenario::from_library`] and [`Scenario::from_path`].
@@ -148,11 +146,10 @@ impl Scenario {
         }
     }
 
-    /// Reads a scenario of the library. Unlike a file, it drops its expectations if overrides
-    /// change its runs, and under profiles that it does not compare.
+    /// Reads a built-in scenario. See [`Scenario::is_demonstration`] for when its expectations apply.
     ///
     /// # Errors
-    /// If the library has no scenario of that name; the message suggests a similar one.
+    /// If no built-in scenario has that name. The message suggests similar names.
     pub fn from_library(name: &str) -> Result<Scenario, LoadError> {
         let Some(entry) = library().iter().find(|entry| entry.name == name) else {
             return Err(LoadError::in_file(
@@ -169,7 +166,7 @@ impl Scenario {
         load_layer(layer, InputFiles::default())
     }
 
-    /// Reads a scenario file. With [`OutsideFiles::Refuse`], recorded files must be in its folder.
+    /// Reads a scenario file. With [`OutsideFiles::Refuse`], its [input files](Scenario::inputs) must be in its folder.
     ///
     /// # Errors
     /// If the file cannot be read, is too large, is not UTF-8, or has mistakes.
@@ -178,7 +175,7 @@ impl Scenario {
         Scenario::from_path_in(path, path.parent().unwrap_or(path), outside)
     }
 
-    /// Reads a scenario file whose recorded files are in another `folder`. See [`Scenario::from_path`].
+    /// Like [`Scenario::from_path`], but looks for the [input files](Scenario::inputs) in `folder`.
     ///
     /// # Errors
     /// As for [`Scenario::from_path`].
@@ -199,8 +196,8 @@ impl Scenario {
             .map_err(|error| FileKind::Scenario.explain(path, error))
     }
 
-    /// Reads a scenario from a text. `origin` is its name in messages. If that is a path with a
-    /// folder, recorded files are looked up there.
+    /// Parses a scenario from TOML text. `origin` names the text in messages. If `origin` is a path with a folder,
+    /// [input files](Scenario::inputs) are looked up in that folder.
     ///
     /// # Errors
     /// If the text has a mistake.
@@ -235,7 +232,8 @@ impl Scenario {
             ..InputFiles::default()
         };
 
-        // Rules come first, because a profile may name one. Overrides come last, because the profiles check them.
+        // Load rules first, because a profile's name may refer to a rule. Apply overrides last, because they are
+        // validated under the selected profiles.
         let (rules, overrides): (Vec<_>, Vec<_>) = rest
             .iter()
             .cloned()
@@ -246,7 +244,7 @@ impl Scenario {
         scenario.select(selection).with_layers(overrides)
     }
 
-    /// Checks a scenario that a program has built. `name` stands for its file in messages.
+    /// Validates a scenario that was built in code. Messages use `name` as its file name.
     ///
     /// # Errors
     /// If it has a mistake. Positions refer to the text of [`ScenarioFile::to_toml`].
@@ -254,8 +252,8 @@ impl Scenario {
         Scenario::parse(&file.to_toml()?, name)
     }
 
-    /// Checks `file` like [`Scenario::from_values`], but neither writes nor parses a text.
-    /// The result has the name and the recorded files of this scenario.
+    /// Validates `file` like [`Scenario::from_values`], but without converting it to TOML and back. The new scenario
+    /// keeps this scenario's name and [input files](Scenario::inputs).
     ///
     /// # Errors
     /// If `file` has a mistake. The error has its key, but no position.
@@ -271,7 +269,7 @@ impl Scenario {
         input.build(document, Origin::File)
     }
 
-    /// Adds a rule, like `--rule`.
+    /// Adds a user-defined ISR rule or formula, like `--rule`.
     ///
     /// # Errors
     /// If the scenario has a rule or an invariant with the same name.
@@ -287,15 +285,15 @@ impl Scenario {
         self.with_layers([InvariantFile::load(path, &self.blueprint.faults)?.layer])
     }
 
-    /// Returns the formulas among its `[[rule]]` tables.
+    /// Returns the user-defined formulas in the scenario's `[[rule]]` tables. Mirrors and share groups compute them.
     pub fn formulas(&self) -> &[Arc<OwnFormula>] {
         &self.blueprint.lag.own_formulas
     }
 
-    /// Checks the formulas that its expectations name. Call it after the last [`Scenario::with_rule`].
+    /// Checks that every formula named in an expectation is computed. Call this after the last [`Scenario::with_rule`].
     ///
     /// # Errors
-    /// If no mirror or share group computes one of them. The error lists the accepted names.
+    /// If no mirror or share group computes a named formula. The error lists the accepted names.
     pub fn check_formula_names(&self) -> Result<(), LoadError> {
         check_formula_names(&self.blueprint).map_err(|problem| self.input.resolve(problem))
     }
@@ -316,17 +314,18 @@ impl Scenario {
             .collect()
     }
 
-    /// Returns the ISR rules among its `[[rule]]` tables.
+    /// Returns the user-defined ISR rules in the scenario's `[[rule]]` tables.
     pub fn rules(&self) -> &[OwnRule] {
         &self.blueprint.rules
     }
 
-    /// Returns the invariants that the runs under a profile check.
+    /// Returns the invariants that are checked in runs under `profile`.
     pub fn invariants_under(&self, profile: &Profile) -> Vec<Invariant> {
         self.blueprint.invariants_under(profile)
     }
 
-    /// Resolves the name of a built-in profile, of one of its [rules](Scenario::rules), or `PROFILE+RULE`.
+    /// Returns the profile for `name`, which is a built-in profile, one of the scenario's [rules](Scenario::rules), or
+    /// `PROFILE+RULE`.
     ///
     /// # Errors
     /// If the profile or the rule does not exist.
@@ -341,18 +340,19 @@ impl Scenario {
         self
     }
 
-    /// Returns the profiles of its [`Selection`]; at least one.
+    /// Returns the profiles that the scenario's [`Selection`] chooses. The list is never empty.
     pub fn selected(&self) -> &[Profile] {
         self.input.selection.among(self.profiles())
     }
 
-    /// Overrides the settings of brokers and clients with those in files of Java properties or `KAFKA_*` variables,
-    /// in logs, or in the output of `kafka-configs --describe`. A profile ignores the settings that it lacks.
-    /// [`Scenario::notes`] lists those that are not used.
+    /// Overrides the settings of brokers and clients with values from `files`. A file can hold Java properties,
+    /// `KAFKA_*` variables, a log, or the output of `kafka-configs --describe`.
+    ///
+    /// A profile ignores the settings that its Kafka version lacks. [`Scenario::notes`] lists the unused settings.
     ///
     /// # Errors
-    /// If a file cannot be read, has another format, or has no setting that is used. Also if two files have different
-    /// values, or if a value is wrong.
+    /// If a file cannot be read, has another format, or has no setting that is used. Also if two files give different
+    /// values for the same setting, or if a value is invalid.
     pub fn with_properties(&self, files: &[PathBuf]) -> Result<Scenario, LoadError> {
         let mut properties = Properties::clone(&self.input.properties);
         let check_kind = |path: &Path| FileKind::Settings.check(path);
@@ -368,9 +368,10 @@ impl Scenario {
         Ok(scenario)
     }
 
-    /// Leaves out the overrides for the defaults in a dump that do not change the simulated clusters.
+    /// Drops the overrides that come from Kafka's defaults in a config dump, unless they change a simulated cluster.
     ///
-    /// A dump has hundreds of defaults. As overrides, they would get notes, and experiments would try to undo them.
+    /// A config dump, such as the `KafkaConfig values:` block of a log, lists hundreds of defaults. As overrides they
+    /// would cause notes, and the experiments that explain a result would try to undo them.
     fn drop_idle_defaults(&self, properties: &mut Properties) -> Result<(), LoadError> {
         let mut defaults = properties.default_layers();
         let entries = self.entries();
@@ -385,7 +386,7 @@ impl Scenario {
         let mut layers = self.layers_with(properties.layers(self.file()));
         let with_all = self.reload(layers.clone(), Runs::Changed)?;
 
-        // Few defaults matter, so this tries to drop many at a time, and halves a group that has one of the few.
+        // Few defaults change a cluster, so bisect: try to drop a whole group, and split it if a cluster changes.
         let mut groups = vec![&defaults[..]];
         while let Some(group) = groups.pop() {
             let mut others = layers.clone();
@@ -405,7 +406,7 @@ impl Scenario {
         Ok(())
     }
 
-    /// Returns the paths of the files of [`Scenario::with_properties`].
+    /// Returns the paths that were passed to [`Scenario::with_properties`].
     pub fn settings_files(&self) -> &[String] {
         &self.input.properties.files
     }
@@ -424,10 +425,11 @@ impl Scenario {
         self.with_layers(overrides.iter().map(layer))
     }
 
-    /// Checks the overrides for a search of random clusters, which draws its own brokers, topics and clients.
+    /// Checks the overrides for fuzzing with `fuzz.random.cluster`, which generates its own brokers, topics and
+    /// clients.
     ///
     /// # Errors
-    /// If an override changes one of those, and so would have no effect.
+    /// If an override changes a broker, a topic or a client, because the fuzzer would discard that change.
     pub fn refuse_overrides_of_drawn_tables(&self) -> Result<(), LoadError> {
         let root = &self.blueprint.root;
         let drawn = DRAWN_KEYS.into_iter().filter(|key| root.has(key));
@@ -445,16 +447,18 @@ impl Scenario {
         Err(self.input.resolve(problem))
     }
 
-    /// Whether other layers produce the same runs and have the same `allow`.
+    /// Whether a scenario made of `layers` would have the same runs as this scenario, and allow the same violations.
     pub(crate) fn runs_like(&self, layers: Vec<Layer>) -> bool {
-        // Expectations are not compared. With `Changed`, a built-in scenario loads even if its own no longer fit.
+        // Expectations are not compared. `Runs::Changed` drops a built-in scenario's expectations, so it loads even if
+        // they no longer fit the new layers.
         let Ok(other) = &self.reload(layers, Runs::Changed) else {
             return false;
         };
         let file = self.file();
         let other_file = other.file();
 
-        // In a random cluster, even a default value replaces a random one.
+        // If the fuzzer generates the cluster, even setting a key to its default is a change, because the key would
+        // otherwise get a random value.
         let is_random = file
             .fuzz
             .as_ref()
@@ -463,7 +467,8 @@ impl Scenario {
             && file.links == other_file.links
             && file.sample_every == other_file.sample_every
             && file.partition_packets == other_file.partition_packets;
-        // With an ISR rule, even `fixed = "none"` replaces the fuzzer's default.
+        // With a user-defined ISR rule, the fuzzer has its own default for `fixed`. So even `fixed = "none"` is a
+        // change.
         let has_rule = !self.rules().is_empty();
         self.seed() == other.seed()
             && self.sample_every() == other.sample_every()
@@ -476,7 +481,7 @@ impl Scenario {
             && self.has_clusters_of(other)
     }
 
-    /// Whether its clusters already have the values of these layers, as written or by default.
+    /// Whether the `added` layers would leave the clusters unchanged, because they only repeat a value or a default.
     pub(crate) fn has_values(&self, added: Vec<Layer>) -> bool {
         let other = self.reload(self.layers_with(added), Runs::Changed);
         other.is_ok_and(|other| self.has_clusters_of(&other))
@@ -489,8 +494,8 @@ impl Scenario {
             .all(|profile| self.cluster_spec(profile) == other.cluster_spec(profile))
     }
 
-    /// Returns the scenario for one cell of a sweep. `point` has each axis with the index of its
-    /// value. Earlier overrides stay.
+    /// Returns the scenario for one cell of a sweep, which is one value for each varied key. `point` pairs each
+    /// [`Axis`] with the index of its value. Earlier overrides stay.
     ///
     /// # Errors
     /// If a key cannot be set, or if the scenario has mistakes with the values.
@@ -524,12 +529,16 @@ impl Scenario {
         self.input.sources.own_file().kind == LayerKind::BuiltIn
     }
 
-    /// Whether its expectations describe only its own runs.
+    /// Whether this is a demonstration: a built-in scenario whose expectations describe only its original runs.
+    ///
+    /// All built-in scenarios except `rule-trial` are demonstrations. A demonstration drops (does not check) its
+    /// expectations if an override changes its runs, and under profiles that it does not compare.
     pub fn is_demonstration(&self) -> bool {
         is_demonstration(self.input.sources.own_file())
     }
 
-    /// Whether this is a demonstration that overrides or `axes` change. Its own `[sweep]` is no change.
+    /// Whether this is a [demonstration](Scenario::is_demonstration) that drops its expectations, because of its
+    /// overrides or a sweep over `axes`. The axes of the scenario's own `[sweep]` table keep the expectations.
     pub fn drops_expectations<'a>(&self, axes: impl IntoIterator<Item = &'a Axis>) -> bool {
         let is_own = |axis| self.sweep().is_some_and(|sweep| sweep.axes.contains(axis));
         self.has_dropped_expectations()
@@ -570,7 +579,7 @@ impl Scenario {
         self.reload(layers, Runs::Unchanged)
     }
 
-    /// Replaces its layers. It keeps the expectations that it has now.
+    /// Replaces all layers. Dropped expectations stay dropped, and active expectations stay active.
     pub(crate) fn with_other_layers(&self, layers: Vec<Layer>) -> Result<Scenario, LoadError> {
         let runs = if self.has_dropped_expectations() {
             Runs::Changed
@@ -580,7 +589,7 @@ impl Scenario {
         self.reload(layers, runs)
     }
 
-    /// Loads other layers with the recorded files and the selection of this scenario.
+    /// Loads a scenario from `layers`, and reuses this scenario's input files and selected profiles.
     fn reload(&self, layers: Vec<Layer>, runs: Runs) -> Result<Scenario, LoadError> {
         let origin = if self.is_demonstration() {
             Origin::BuiltIn {
@@ -614,7 +623,7 @@ impl Scenario {
         &self.input.sources.own_file().file
     }
 
-    /// Returns its files and overrides, in the order in which they apply. The first is its own file.
+    /// Returns the scenario's files and overrides, in the order in which they apply. The scenario file comes first.
     pub fn layers(&self) -> &[Layer] {
         match &self.input.generated_layer {
             Some(layer) => layer.get_or_init(|| {
@@ -625,18 +634,18 @@ impl Scenario {
         }
     }
 
-    /// Returns the text of its own file, without the other layers.
+    /// Returns the text of the scenario file, without the other layers.
     pub fn source_text(&self) -> &str {
         &self.layers()[0].text
     }
 
-    /// Returns the recorded files that it reads. Each is read once, so that all cells of a sweep get the
-    /// same content.
+    /// Returns the scenario's input files: CSV files with the times at which a producer sends, and reassignment plans.
+    /// Each file is read once, so that all runs of a sweep get the same content.
     pub fn inputs(&self) -> &[InputFile] {
         &self.input.inputs.files
     }
 
-    /// Whether [`Scenario::load`] has allowed recorded files outside its folder.
+    /// Whether the scenario was loaded with permission to read [input files](Scenario::inputs) outside its folder.
     pub fn allows_outside_files(&self) -> bool {
         self.input.inputs.allow_outside
     }
@@ -657,8 +666,8 @@ impl Scenario {
 
     /// Merges its layers into one TOML text that has the same runs under the selected profiles.
     ///
-    /// The text compares only those profiles, and has only the expectations that apply.
-    /// It allows the violations that dropped ones expected.
+    /// The text lists only the selected profiles in `compare`, and keeps only the expectations that apply. If
+    /// expectations were dropped, the violations that they expected are added to `allow`.
     ///
     /// # Errors
     /// If only some of the profiles have a setting of `--properties`. A file cannot express that.
@@ -675,7 +684,8 @@ impl Scenario {
 
         self.retain_applying_expectations(&mut file);
 
-        // Profiles may keep different settings. Look for one whose settings reproduce the clusters of all.
+        // Each profile ignores the `--properties` settings that its version lacks. Look for a profile whose remaining
+        // settings reproduce the cluster of every selected profile.
         let has_same_cluster = |merged: &Scenario, name: &str| {
             merged
                 .profile(name)
@@ -700,8 +710,8 @@ impl Scenario {
         ))
     }
 
-    /// Limits the `[[expect]]` tables in a copy of its file to the selected profiles, and removes those that
-    /// apply to none.
+    /// Restricts each `[[expect]]` table in `file`, a copy of the scenario's file, to the selected profiles. Removes
+    /// the tables that apply to no selected profile.
     fn retain_applying_expectations(&self, file: &mut ScenarioFile) {
         let tables = std::mem::take(&mut file.expectations);
         for (mut table, expectation) in tables.into_iter().zip(self.expectations()) {
@@ -722,8 +732,8 @@ impl Scenario {
         }
     }
 
-    /// Returns the key `allow` for a copy without expectations. It adds the violations that they
-    /// expect under the selected profiles.
+    /// Returns the value of `allow` for a copy of the scenario that has no expectations: the current value, plus the
+    /// violations that the expectations predict under the selected profiles.
     pub fn allowed_without_expectations(&self) -> Vec<String> {
         let names = CheckNames::of_scenario(self.file());
         let expected = self
@@ -765,7 +775,7 @@ impl Scenario {
         self.blueprint.sample_every
     }
 
-    /// Returns the profiles that it compares; at least one.
+    /// Returns the profiles that the scenario compares (its `compare` key). The list is never empty.
     pub fn profiles(&self) -> &[Profile] {
         &self.blueprint.compare
     }
@@ -775,7 +785,8 @@ impl Scenario {
         &self.blueprint.expectations
     }
 
-    /// Returns `file:line` of one of its expectations; after [`Scenario::with_file`], a key such as `expect.1`.
+    /// Returns where an expectation is defined, as `file:line`. A scenario from [`Scenario::with_file`] has no lines,
+    /// so the result is then a key such as `expect.1`.
     pub fn location_of(&self, expectation: &Expectation) -> String {
         if self.input.is_from_values() {
             return format!("expect.{}", expectation.index() + 1);
@@ -791,8 +802,8 @@ impl Scenario {
     /// Returns the cluster under a profile, with all defaults.
     ///
     /// # Errors
-    /// If the scenario's settings contradict the defaults of the profile. Never for one of
-    /// [`Scenario::profiles`], unless other profiles are selected.
+    /// If the scenario's settings contradict the defaults of `profile`. This cannot happen for a
+    /// [selected](Scenario::selected) profile that was validated when the scenario was loaded.
     pub fn cluster_spec(&self, profile: &Profile) -> Result<ClusterSpec, LoadError> {
         if let Some((checked_profile, spec)) = self.cached_cluster.as_deref()
             && checked_profile == profile
@@ -804,12 +815,14 @@ impl Scenario {
             .map_err(|problem| self.input.resolve(problem))
     }
 
-    /// Whether the scenario expects a violation of this run under `profile`. An expectation counts even if
-    /// a built-in scenario has dropped it.
+    /// Whether the scenario expects `violation`, which occurred in the run that `summary` describes. An expectation
+    /// counts even if a [demonstration](Scenario::is_demonstration) has dropped it.
     ///
-    /// One defect often violates several properties. So a violation also counts as expected if an
-    /// expected violation has the same known cause. The exception: the settings allow the expected
-    /// violation (`allowed_by`), but not this one. An expected risk (`candidates-complete`) implies no harm.
+    /// One Kafka bug often violates several properties. So `violation` also counts as expected if the run has an
+    /// expected violation with the same known cause. There are two exceptions:
+    ///
+    /// - A violation that a setting such as `acks=1` allows (`allowed_by`) does not excuse a broken guarantee.
+    /// - A violation of `candidates-complete` only shows a risk of data loss, so it excuses no other violation.
     pub fn expects(&self, profile: &Profile, violation: &Violation, summary: &RunSummary) -> bool {
         let is_expected = |violation: &Violation| {
             self.in_force(profile, summary)
@@ -834,7 +847,7 @@ impl Scenario {
             .any(|other| implies(other) && is_expected(other))
     }
 
-    /// Whether the settings allow a violation, and expectations require a loss of the records that it affects.
+    /// Whether a setting such as `acks=1` allows `violation`, and the scenario expects to lose the affected records.
     fn expects_loss(&self, profile: &Profile, violation: &Violation, summary: &RunSummary) -> bool {
         if violation.allowed_by.is_none() {
             return false;
@@ -844,11 +857,11 @@ impl Scenario {
             .in_force(profile, summary)
             .filter(|expectation| expectation.expects_loss());
         let subsets: Option<Vec<&Subset>> = expecting.map(Expectation::subset).collect();
-        // An expectation without a subject is about all records.
+        // An expectation that names no subset of the records covers all records.
         subsets.is_none_or(|subsets| Subset::own_loss(&subsets, violation, &summary.history))
     }
 
-    /// Returns the expectations under this profile whose `given` certainly holds in the run.
+    /// Returns the expectations for `profile` whose preconditions (the `given` key) are all proven by the run.
     fn in_force(
         &self,
         profile: &Profile,
@@ -878,8 +891,8 @@ impl Scenario {
             })
     }
 
-    /// Returns a metric that meets a limit only because it was read at the end of the load, while it was still
-    /// rising.
+    /// Returns a metric that meets an expectation's limit only because it was read when the load ended, although it
+    /// kept rising afterwards.
     pub fn rising_metric(&self, profile: &Profile, summary: &RunSummary) -> Option<MetricId> {
         self.in_force(profile, summary)
             .filter(|expectation| expectation.applies_to(profile))
@@ -920,7 +933,7 @@ impl ExpectationObserver {
     }
 }
 
-/// Whether a scenario's own file is a built-in one, other than [`RULE_TRIAL`].
+/// Whether `own_file` is a built-in scenario other than [`RULE_TRIAL`]. See [`Scenario::is_demonstration`].
 fn is_demonstration(own_file: &Layer) -> bool {
     let name = Path::new(&own_file.file).file_stem();
     own_file.kind == LayerKind::BuiltIn && name != Some(RULE_TRIAL.as_ref())
@@ -955,7 +968,7 @@ impl Input {
         self.generated_layer.is_some()
     }
 
-    /// Converts a problem to an error. Values that a program has built have no position to show.
+    /// Converts a problem to an error with its position in the file. A scenario built in code has no position to show.
     fn resolve(&self, problem: Problem) -> LoadError {
         let mut error = problem.resolve(&self.sources);
         if self.is_from_values() {
@@ -1008,7 +1021,8 @@ impl Input {
     }
 }
 
-/// Suggests a file with this stem, a similar name, and names that contain it.
+/// Returns the hint for an unknown scenario name. It suggests the file `NAME.toml` if that exists, and the built-in
+/// names that contain `name`, or else the most similar built-in name.
 fn suggest_library_name(name: &str) -> Option<String> {
     let file = format!("{name}.toml");
     let names = || library().iter().map(|entry| entry.name);

@@ -1,16 +1,16 @@
 //! Rebuilds the ISR changes and elections of each partition from the events in the logs.
 //!
 //! Several nodes log the same state at different times, and any line may be missing. Kafka's epochs show which lines
-//! are new. The *partition epoch* rises with every change of a partition, and the *leader epoch* with every election.
+//! are new: the partition epoch rises with every change of a partition, and the leader epoch with every election.
 //!
-//! A *proposal* is a leader's line that it begins to change the ISR. It is *open* until a line shows the outcome.
 //! For example, these three lines give one [`IsrChange`]:
 //!
-//! 1. The leader logs "Shrinking ISR from 1,2,3 to 1,2". This is an open proposal.
+//! 1. The leader logs "Shrinking ISR from 1,2,3 to 1,2". This is a proposal whose outcome is still open.
 //! 2. The controller logs the ISR 1,2 with partition epoch 7. The epoch is new, so this is a change.
-//! 3. The leader logs "ISR updated to 1,2" with epoch 7. The epoch is not new, so the line only joins the first two.
+//! 3. The leader logs "ISR updated to 1,2" with epoch 7. The epoch is known, so this only links lines 1 and 2.
 //!
-//! If a later line changes the ISR from 1 to 1,3, then the removal of broker 2 is missing. That change is *implied*.
+//! If a later line changes the ISR from 1 to 1,3, then the line about the removal of broker 2 is missing. That removal
+//! is still recorded, and marked with [`IsrChange::is_implied`].
 //!
 //! Unknown epochs and times are `None`, which compares below every known value.
 //!
@@ -29,7 +29,7 @@ use super::scan::{Ids, Name};
 
 /// Two nodes are assumed to log the same event within this many milliseconds.
 const SAME_EVENT_MS: i64 = 60_000;
-/// A leader logs its own change at most this many changes after another node has.
+/// The number of recent ISR changes that are searched when a leader logs a change that another node logged first.
 const LEADER_LAG_MAX: usize = 8;
 
 /// The outcome of an ISR change, as far as the logs show it.
@@ -62,12 +62,14 @@ pub enum Direction {
     Joined,
 }
 
-/// A change of one ISR, or a proposal for it.
+/// A change of one partition's ISR, or a proposal for such a change.
+///
+/// A proposal is a leader's line "Shrinking ISR" or "Expanding ISR". It is open until a line shows the outcome.
 #[derive(Clone, Debug)]
 pub struct IsrChange {
     /// The time of the confirmation, or else of the proposal; `None` if the line has no time.
     pub time_ms: Option<i64>,
-    /// The time of the leader's proposal; `None` if no line with a time shows one.
+    /// The time of the leader's proposal; `None` if the logs lack the proposal, or its line has no time.
     pub proposed_ms: Option<i64>,
     /// An index into [`History::partitions`].
     pub partition: usize,
@@ -75,30 +77,31 @@ pub struct IsrChange {
     pub leader: Option<i32>,
     /// The members before the change.
     pub old_isr: Ids,
-    /// The members after the change, or the proposed ones.
+    /// The members after the change, or the proposed members.
     pub new_isr: Ids,
     /// The node that made or proposed the change.
     pub author: Author,
-    /// Whether it took effect.
+    /// Whether the change took effect.
     pub status: Status,
     /// Empty unless the line of the proposal has offsets.
     pub offsets: Offsets,
-    /// Whether the line about it is missing. It then happened at some time before `time_ms`.
+    /// Whether the change was inferred from a later line, because its own line is missing. The change then happened at
+    /// some time before `time_ms`.
     pub is_implied: bool,
     /// The partition epoch after the change.
     epoch: Option<i32>,
 }
 
 impl IsrChange {
-    /// Returns `time_ms`, unless the change is implied.
+    /// Returns the time of the change; `None` if the change is [implied](Self::is_implied) or its line has no time.
     pub(crate) fn exact_time(&self) -> Option<i64> {
         if self.is_implied { None } else { self.time_ms }
     }
 
     /// Returns the node that moved replicas in this direction.
     ///
-    /// A leader never proposes both. If its expansion completes a reassignment, the controller removes the old replicas
-    /// in the same change (`PartitionChangeBuilder`).
+    /// A leader never proposes to add and remove replicas in one change. But if its expansion completes a reassignment,
+    /// the controller removes the old replicas in the same change (`PartitionChangeBuilder`).
     pub fn author_of(&self, direction: Direction) -> Author {
         let mut directions = self.replicas().map(|(_, direction)| direction);
         match self.author {
@@ -163,7 +166,7 @@ impl Election {
 /// A change in the life cycle of a broker. With ZooKeeper, a broker is fenced while it has no session.
 #[derive(Clone, Copy, Debug)]
 pub struct BrokerChange {
-    /// The time of the first line about it; `None` if that has no time.
+    /// The time of the first line about the change; `None` if that line has no time.
     pub time_ms: Option<i64>,
     /// The id of the affected broker, which need not be the writer of the line.
     pub broker: i32,
@@ -174,7 +177,7 @@ pub struct BrokerChange {
 /// The last known state of a partition. A field is `None` if no line shows it.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct Partition {
-    /// The topic and the number. Several partitions have this name if the topic was created again.
+    /// The topic name and the partition number. Several partitions share a name if the topic was deleted and recreated.
     pub name: Name,
     /// A broker id, or [`NO_LEADER`].
     pub leader: Option<i32>,
@@ -184,7 +187,7 @@ pub struct Partition {
     pub isr: Option<Ids>,
     /// The time of the line that last changed or confirmed `isr`.
     pub isr_time_ms: Option<i64>,
-    /// The broker and the ISR of a proposal that is still open.
+    /// The proposing leader and the proposed ISR, if no line shows the outcome of the last proposal.
     pub proposal: Option<(i32, Ids)>,
     /// The last logged replicas, and every broker that was in the ISR since.
     pub replicas: BTreeSet<i32>,
@@ -199,14 +202,14 @@ pub struct Partition {
     /// The first known ISR, with its time.
     #[serde(skip)]
     pub first_isr: Option<(i64, Ids)>,
-    /// Each value of `leader`, with its time.
+    /// The successive values of `leader`, each with the time from which it applies.
     #[serde(skip)]
     pub leaders: Vec<(i64, Option<i32>)>,
     #[serde(skip)]
     cursor: Cursor,
 }
 
-/// The state that is only needed while lines are applied.
+/// The working state of one partition while its lines are applied. It is not part of the result.
 #[derive(Clone, Debug, Default)]
 struct Cursor {
     topic_id: Option<String>,
@@ -220,7 +223,7 @@ struct Cursor {
     changed_ms: i64,
     /// The last leader that a line named, unless it has become a follower.
     last_leader: Option<i32>,
-    /// The brokers that became followers of an unknown leader.
+    /// The brokers that logged becoming a follower without naming the leader, since a line last named a leader.
     followers: BTreeSet<i32>,
     /// The index of the open proposal in [`History::changes`].
     open_proposal: Option<usize>,
@@ -230,7 +233,8 @@ struct Cursor {
     last_election: Option<usize>,
 }
 
-/// The facts that earlier lines gave about the leadership, when a line names a leader.
+/// The leadership of a partition according to earlier lines. [`History::elect`] compares it with a line that names a
+/// leader, to decide whether there was an election.
 #[derive(Clone, Copy, Default)]
 struct PreviousRoles {
     /// The leader before this line.
@@ -246,19 +250,20 @@ pub struct History {
     pub partitions: Vec<Partition>,
     /// The ISR changes, including open and refused proposals.
     pub changes: Vec<IsrChange>,
-    /// The changes of leader, including those to no leader.
+    /// The changes of leader, including the changes that left a partition without a leader.
     pub elections: Vec<Election>,
-    /// An event that both the controller and the broker logged is listed once.
+    /// The life cycle events of brokers. An event that both the controller and the broker logged is listed once.
     pub brokers: Vec<BrokerChange>,
     /// The versions that nodes logged when they started.
     pub versions: BTreeSet<String>,
-    /// The times in which a voter knew no active controller.
+    /// The periods in which a KRaft voter knew no active controller.
     pub controller_gaps: Vec<ControllerGap>,
-    /// The controller's counts of changed partitions. `changes` and `elections` may have the same changes.
+    /// The controller's lines that give only the number of partitions that an operation changed. The same changes may
+    /// also be listed in `changes` and `elections`.
     pub bulk_changes: Vec<BulkChange>,
     /// The topics that the controller deleted, or began to.
     pub deleted_topics: BTreeSet<String>,
-    /// The partitions that had each name. The last one is the current one.
+    /// For each name, the indexes into `partitions`. A recreated topic has several, and the last index is current.
     by_name: BTreeMap<Name, Vec<usize>>,
 }
 
@@ -272,27 +277,27 @@ struct FirstLine {
     proposal: Option<usize>,
 }
 
-/// The lines of one partition that [`late_lines`] has passed.
+/// The lines of one partition that [`late_lines`] has scanned so far.
 #[derive(Default)]
 struct Seen<'a> {
     topic_id: Option<&'a String>,
     /// The index of the last proposal, unless it is in `first_lines` already.
     proposal: Option<usize>,
-    /// The first line of each partition epoch. The epochs rise.
+    /// The first line of each partition epoch, in ascending order of epoch.
     first_lines: Vec<FirstLine>,
 }
 
-/// A line about an ISR change that comes after another node's line about the result.
+/// A controller's line about an ISR change that, because of clock skew, sorts after a broker's line about the result.
 struct LateLine {
     /// The index of the line's entry.
     index: usize,
-    /// The index of the entry before which it belongs.
+    /// The index of the entry before which the line must be moved.
     target: usize,
     /// The partition epoch after the change.
     epoch: i32,
 }
 
-/// Gives a topic its name in the lines that have only its id, if another line has both.
+/// Replaces the topic id with the topic name in lines that have only the id, if another line shows both.
 pub(super) fn name_topics(entries: &mut [Entry]) {
     let mut names = HashMap::new();
     for entry in entries.iter() {
@@ -314,16 +319,19 @@ pub(super) fn name_topics(entries: &mut [Entry]) {
     }
 }
 
-/// Moves each line with an old and a new ISR before the first line that shows its partition epoch or a later one.
+/// Corrects the order of the lines if the controller's clock is ahead of a broker's clock.
 ///
-/// The clock of its writer is ahead, so it gets the time of that line. `entries` are and stay in order of time.
+/// The controller changes an ISR before any broker sees the new partition epoch. So the controller's line moves before
+/// the first line that shows this epoch or a later epoch, and takes the time of the line that it now precedes.
+/// `entries` must be sorted by time, and stay sorted.
 pub(super) fn correct_skew(entries: &mut Vec<Entry>) {
     let moves = late_lines(entries);
     if moves.is_empty() {
         return;
     }
 
-    // A key is a position and an epoch. The lines with one target sort by their epochs, and the target comes last.
+    // Sort by position and then by epoch. A moved line takes the position of its target. Lines that do not move have
+    // the epoch `i32::MAX`, so the target comes after the lines that move before it.
     let mut keys: Vec<_> = (0..entries.len()).map(|index| (index, i32::MAX)).collect();
     for late in moves {
         entries[late.index].time_ms = entries[late.target].time_ms;
@@ -374,7 +382,8 @@ fn late_lines(entries: &[Entry]) -> Vec<LateLine> {
             continue;
         }
 
-        // The proposal for a later epoch also comes after this change.
+        // If the first line shows a later epoch, the proposal for that epoch also happened after this change. So move
+        // this line before that proposal.
         let is_recent = |other: usize| entry.time_ms - entries[other].time_ms <= SAME_EVENT_MS;
         let proposes_this = |other: usize| match &entries[other].event {
             LogEvent::Proposal(_, proposal) => Some(&proposal.to) == state.isr.as_ref(),
@@ -389,7 +398,8 @@ fn late_lines(entries: &[Entry]) -> Vec<LateLine> {
             _ => first.index,
         };
 
-        // Only a controller logs the old ISR. It logs some changes twice, and its own lines are in order.
+        // Only a controller logs the old ISR. If the first line is also the controller's, there is no clock skew: the
+        // controller just logs some changes twice.
         let is_same_writer = match &entries[first.index].event {
             LogEvent::State(_, first_state) => first_state.old_isr.is_some(),
             _ => false,
@@ -425,13 +435,14 @@ fn silent_leaders(entries: &[Entry]) -> HashSet<i32> {
     direct
 }
 
-/// Returns the outcome of each proposal that its leader's next line decides, by the index of its entry.
+/// Returns the outcomes that follow from a leader's own lines: a refusal, a next proposal that builds on the proposed
+/// ISR, or a ZooKeeper write without a logged failure. The key is the index of the proposal in `entries`.
 fn outcomes(entries: &[Entry]) -> HashMap<usize, Status> {
     let silent = silent_leaders(entries);
     let mut outcomes = HashMap::new();
     // The index and the ISR of the open proposal, for each partition and leader.
     let mut open = HashMap::new();
-    // The ISR that each leader has failed to write. It usually fails again.
+    // The ISR that each leader last failed to write. A retry with the same ISR usually fails again.
     let mut refused = HashMap::new();
 
     for (index, entry) in entries.iter().enumerate() {
@@ -445,7 +456,7 @@ fn outcomes(entries: &[Entry]) -> HashMap<usize, Status> {
                     }
                 }
 
-                // A proposal that starts from the ISR of the previous one shows that the previous one succeeded.
+                // If this proposal starts from the ISR that the previous proposal asked for, that request succeeded.
                 let previous = open.insert(key, (index, &proposal.to));
                 if let Some((earlier, proposed)) = previous
                     && proposed == &proposal.from
@@ -468,7 +479,8 @@ fn outcomes(entries: &[Entry]) -> HashMap<usize, Status> {
                     ..
                 },
             ) => {
-                // If this line shows the outcome, no later line may decide it. `History::apply_isr` records it.
+                // If this line shows the outcome of the open proposal, close the proposal so that no later line decides
+                // it. `History::apply_isr` records that outcome.
                 let key = (name, *leader);
                 let is_result = open.get(&key).is_some_and(|(_, proposed)| *proposed == isr);
                 if *author == Author::Leader || (*author == Author::Unknown && is_result) {
@@ -481,7 +493,7 @@ fn outcomes(entries: &[Entry]) -> HashMap<usize, Status> {
     outcomes
 }
 
-/// Whether a line has an epoch, and that is below the known one.
+/// Whether a line has an epoch that is lower than the known epoch.
 fn is_older(line_epoch: Option<i32>, known_epoch: Option<i32>) -> bool {
     line_epoch.is_some() && line_epoch < known_epoch
 }
@@ -496,7 +508,7 @@ struct BrokerLines<'a> {
 }
 
 impl<'a> BrokerLines<'a> {
-    /// Stores a line. Returns its change, unless the previous line about the broker has reported it.
+    /// Records a line about a broker. Returns the change, or `None` if the line only repeats the previous line's event.
     fn add(
         &mut self,
         broker: i32,
@@ -529,7 +541,7 @@ impl<'a> BrokerLines<'a> {
 
 // In the methods below, the argument `index` is the position of a partition in `History::partitions`.
 impl History {
-    /// Applies all `entries`, which are in order of time.
+    /// Builds the history from `entries`, which must be sorted by time.
     pub(super) fn of(entries: &[Entry]) -> Self {
         let outcomes = outcomes(entries);
         let mut history = History {
@@ -548,7 +560,7 @@ impl History {
                     let partition = history.find_or_add_partition(name, &State::default(), entry);
                     history.propose(partition, proposal, status, entry);
                 }
-                // `TopicDeletionManager` takes each replica offline before it deletes it.
+                // `TopicDeletionManager` takes each replica offline before deleting it. Ignore those state changes.
                 LogEvent::State(name, state)
                     if deleting.contains(&name.topic) && !state.is_created => {}
                 LogEvent::State(name, state) => {
@@ -614,7 +626,8 @@ impl History {
             .retain(|change| change.old_isr != change.new_isr);
     }
 
-    /// Marks the partitions of a topic as deleted. A restarted controller replays old deletions, so ids must match.
+    /// Marks the partitions of a topic as deleted. A restarted controller replays old deletions, so a partition is
+    /// skipped if its topic id differs from `topic_id`.
     fn delete(&mut self, topic: &str, topic_id: Option<&String>) {
         self.deleted_topics.insert(topic.to_owned());
 
@@ -642,10 +655,10 @@ impl History {
 
         if let Some(&index) = indexes.last() {
             let old = &mut self.partitions[index];
-            // An equal id would have been found above.
+            // A partition with the same topic id would have been found above, so two known ids must differ.
             let has_other_id = state.topic_id.is_some() && old.cursor.topic_id.is_some();
             let is_created_again = state.is_created && old.isr.is_some();
-            // An empty log in epoch 0, long after a later epoch, is too late to belong to the old partition.
+            // An empty log in leader epoch 0, long after a higher epoch was seen, means that the topic was recreated.
             let is_empty =
                 state.leader_epoch == Some(0) && state.role.is_some_and(|role| role.leo == 0);
             let has_moved_on =
@@ -676,7 +689,8 @@ impl History {
             ..
         } = proposal;
 
-        // A replaced leader can still propose. So its view only counts if it succeeds, or if there is no other.
+        // A deposed leader can still propose ISR changes. So take the leader and the old ISR from a proposal only if it
+        // succeeded, or if no other line contradicts it.
         let partition = &self.partitions[index];
         let may_lead = partition.leader.is_none_or(|known| known == *leader);
         let is_only_view = partition.leader_epoch.is_none() && may_lead;
@@ -714,7 +728,8 @@ impl History {
         let cursor = &mut partition.cursor;
         cursor.topic_id = cursor.topic_id.take().or(state.topic_id.clone());
 
-        // A leader does not commit an old epoch that late. The topic was created again, and those lines are missing.
+        // A leader that logs an older partition epoch this long after the last change is not merely late. The topic was
+        // recreated and the lines about that are missing, so forget the known epochs.
         if state.author == Author::Leader
             && is_older(state.partition_epoch, cursor.partition_epoch)
             && entry.time_ms - cursor.changed_ms > SAME_EVENT_MS
@@ -725,7 +740,7 @@ impl History {
             partition.leader_epoch = None;
         }
 
-        // These compare the line with the earlier state, so they come before any update.
+        // These tests compare the line with the earlier state, so they must come before the updates below.
         let is_recent = entry.time_ms - cursor.changed_ms <= SAME_EVENT_MS;
         let is_stale = is_older(state.partition_epoch, cursor.partition_epoch)
             || is_older(state.leader_epoch, partition.leader_epoch);
@@ -738,12 +753,12 @@ impl History {
         }
 
         if is_stale {
-            // A node whose clock is ahead can still have the only line about an election.
+            // A line can look stale because its writer's clock is ahead, and still be the only line about an election.
             if let Some(leader) = state.leader
                 && is_recent
                 && state.leader_epoch >= self.partitions[index].leader_epoch
             {
-                // The known roles are newer than this line, so they say nothing about its election.
+                // The known leader and followers are newer than this line, so do not compare the line with them.
                 self.elect(index, leader, PreviousRoles::default(), state, entry);
             }
             return;
@@ -792,9 +807,11 @@ impl History {
         }
     }
 
-    /// Applies a line in which a follower begins to fetch from `leader`. It only corrects another known leader.
+    /// Applies a line in which a follower begins to fetch from `leader`. The line only has an effect if a different
+    /// broker is recorded as the leader.
     ///
-    /// The line has no epoch, and may be late. So it does not count soon after a line that has one.
+    /// The line has no leader epoch, so it may be outdated. It is therefore ignored within [`SAME_EVENT_MS`] of the
+    /// last change, if other lines show the partition's leader epoch.
     fn fetch_from(&mut self, name: &Name, leader: i32, entry: &Entry) {
         let Some(&index) = self.by_name.get(name).and_then(|indexes| indexes.last()) else {
             return;
@@ -811,7 +828,8 @@ impl History {
 
     /// Applies a line in which a broker learns that a partition has no leader.
     ///
-    /// The line has no leader epoch, and may be late. So it does not count soon after an election has ended an outage.
+    /// The line has no leader epoch, so it may be outdated. It is therefore ignored within [`SAME_EVENT_MS`] of an
+    /// election that brought the partition back online.
     fn lose_leader(&mut self, name: &Name, entry: &Entry) {
         let state = State::default();
         let index = self.find_or_add_partition(name, &state, entry);
@@ -865,12 +883,13 @@ impl History {
         let is_unexplained =
             is_different && confirmed_proposal.is_none() && state.old_isr.is_none();
         if progress == EpochProgress::Skipped && is_known_isr_old && is_unexplained {
-            // Any of the missing updates may have made the change.
+            // The lines for some partition epochs are missing, and the ISR may have changed in any of those epochs.
             self.imply_isr(index, isr, entry);
             return;
         }
 
-        // Kafka 3 logs an accepted proposal without its epoch, and then the same change with it.
+        // Kafka 3 logs an accepted proposal without its partition epoch, and then the same change with the epoch. Add
+        // the epoch to the recorded change.
         if let Some(&last) = partition.cursor.changes.last() {
             let last = &mut self.changes[last];
             let lacks_epoch = last.epoch.is_none() && last.author == Author::Leader;
@@ -902,7 +921,8 @@ impl History {
 
     /// Returns the index of the recorded change to `isr` that a line repeats.
     ///
-    /// The partition epochs must be equal. A change without one also matches a line whose epoch is not new.
+    /// The change and the line must have the same partition epoch. A change without an epoch also matches if the line's
+    /// epoch is not new.
     fn recent_change_to(
         &self,
         index: usize,
@@ -924,7 +944,7 @@ impl History {
             })
     }
 
-    /// Records that the leader has made the ISR `isr`.
+    /// Records that the leader, and not the controller, initiated the change to `isr`.
     ///
     /// `change` is the recorded change to that ISR, and `confirmed_proposal` the proposal for it. Both are indexes into
     /// [`Self::changes`], or `None` if the logs lack them.
@@ -941,8 +961,8 @@ impl History {
                 self.changes[change].author = Author::Leader;
                 self.changes[change].leader = state.leader;
                 if let Some(open) = confirmed_proposal {
-                    // The change replaces its proposal. Removing that now would shift the stored indexes. So its two
-                    // ISRs are made equal, and `finish` drops it.
+                    // The change replaces its proposal. Removing the proposal now would shift the stored indexes. So
+                    // make its old and new ISR equal, which tells `finish` to drop it.
                     self.changes[change].offsets = std::mem::take(&mut self.changes[open].offsets);
                     self.changes[change].proposed_ms = self.changes[open].proposed_ms;
                     self.changes[open].old_isr.clone_from(isr);
@@ -958,9 +978,9 @@ impl History {
         self.set_isr(index, isr, None, entry);
     }
 
-    /// Sets the ISR. If another one was known, records the change and returns its index.
+    /// Sets the ISR. If a different ISR was known, records the change and returns its index in [`Self::changes`].
     ///
-    /// `state` is `None` if the change is only implied.
+    /// `state` is `None` if the line about the change is missing ([`IsrChange::is_implied`]).
     fn set_isr(
         &mut self,
         index: usize,
@@ -994,7 +1014,7 @@ impl History {
         Some(self.changes.len() - 1)
     }
 
-    /// Sets the leader, and records an election if the lines show that it is another one.
+    /// Sets the leader, and records an election if the lines show that the leader has changed.
     fn set_leader(&mut self, index: usize, leader: i32, state: &State, entry: &Entry) {
         let partition = &mut self.partitions[index];
         let cursor = &mut partition.cursor;
@@ -1013,7 +1033,8 @@ impl History {
         self.elect(index, leader, previous, state, entry);
     }
 
-    /// Records an election of `leader` if the lines show one, or completes the last election if it is the same.
+    /// Records an election of `leader` if the lines show that the leader has changed. If the line is about the last
+    /// recorded election, fills in that election's missing fields instead.
     fn elect(
         &mut self,
         index: usize,
@@ -1065,19 +1086,19 @@ impl History {
     }
 }
 
-/// How the epochs of a line compare with those of the known ISR.
+/// How the epochs of a line compare with the epochs of the known ISR.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum EpochProgress {
-    /// The line has the known epoch, or an earlier one.
+    /// The line's epoch is at most the known epoch.
     Known,
-    /// The line has a later epoch, or none that can be compared.
+    /// The line's epoch is higher than the known epoch, or one of the two epochs is missing.
     New,
     /// The partition epoch has risen by more than one, so lines are missing.
     Skipped,
 }
 
 impl Cursor {
-    /// Raises the epochs of the known ISR to those of a line. Returns how they compared before.
+    /// Raises the epochs of the known ISR to the line's epochs. Returns how the epochs compared before this update.
     fn advance_isr_epochs(&mut self, state: &State) -> EpochProgress {
         let partition_epochs = state.partition_epoch.zip(self.isr_partition_epoch);
         let leader_epochs = state.leader_epoch.zip(self.isr_leader_epoch);
@@ -1097,7 +1118,7 @@ impl Cursor {
 impl Partition {
     /// Whether a ZooKeeper controller elects a broker that was not in the ISR of the previous partition epoch.
     ///
-    /// The election is then unclean. Kafka 1.1 to 3.1 do not log that.
+    /// Such an election is unclean, but Kafka 1.1 to 3.1 do not say so in the log.
     fn is_failover_outside_isr(&self, state: &State) -> bool {
         let is_next_epoch = state
             .partition_epoch

@@ -2,14 +2,9 @@
 //!
 //! The input is rarely a clean `server.log`, so the reader takes three steps:
 //!
-//! 1. It splits a *paste*, which is text that has lost its line breaks, into its lines.
-//! 2. It makes a [`Record`] of each line with an event or a warning. The stack trace that follows is part of it.
-//! 3. It drops *copies*. The same line may be in several files, and in another *layout*: plain, after the prefix of
-//!    a log collector (`kafka-1 | `), or inside a JSON object.
-//!
-//! A [`Key`] reveals a copy. For example, `a.log` has one warning twice in a millisecond, so these are its occurrences
-//! 1 and 2. If `b.log` has the same two lines, they get the same keys, and are dropped. But if other lines show that
-//! another broker wrote `b.log`, they become the occurrences 3 and 4, and are kept.
+//! 1. It splits pasted text that has lost its line breaks into lines ([`split_joined`]).
+//! 2. It makes a [`Record`] of each line with an event or a warning, including the stack trace that follows.
+//! 3. It drops a line that another file already had. [`Key`] explains how such copies are recognised.
 
 use std::borrow::Cow;
 use std::collections::{BTreeSet, HashMap};
@@ -25,23 +20,24 @@ use super::source::{log_files, open};
 
 /// Longer lines are truncated. No relevant line has this many bytes.
 const LINE_MAX: usize = 64 * 1024;
-/// A longer paste without line breaks is refused.
+/// The maximum size in bytes of pasted log lines that have lost their line breaks. A longer paste is refused.
 const JOINED_MAX: usize = 8 * 1024 * 1024;
 /// A file with a longer line is refused. Rotation by `copytruncate` can leave a long run of zeros in a real log.
 const SKIPPED_BYTES_MAX: u64 = 1024 * 1024 * 1024;
-/// The number of entries in all files together. It bounds the memory.
+/// The maximum number of events in all files together. It bounds the memory use.
 const ENTRIES_MAX: usize = 2_000_000;
-/// A warning is compared with copies of it until this many lines are remembered. It bounds the memory.
+/// The maximum number of lines that are remembered to detect copies, which bounds the memory use. Beyond it, only lines
+/// with events are remembered, so a copied warning may count twice.
 const SEEN_MAX: usize = 10_000_000;
-/// This many possible copies wait for later lines to name the broker of their file. It bounds the memory.
+/// The maximum length of [`Reader::deferred`]. It bounds the memory use.
 const DEFERRED_MAX: usize = 1_000;
-/// The time in Kafka's default layout.
+/// The shape of a timestamp in Kafka's default log4j layout. Each `d` stands for a digit.
 const TIME_SHAPE: &[u8] = b"[dddd-dd-dd dd:dd:dd,ddd] ";
 
 /// An event in a log line.
 #[derive(Clone, Debug)]
 pub(super) struct Entry {
-    /// The time of the line. Without one, it is the last time before it, or 0.
+    /// The time of the line. A line without a timestamp gets the last earlier timestamp in its file, or 0.
     pub time_ms: i64,
     /// Whether `time_ms` is the line's own time.
     is_dated: bool,
@@ -72,14 +68,14 @@ pub struct EventLine {
     pub number: u64,
 }
 
-/// The lines of all files. A line that is in several files of one broker gives one event or message.
+/// The events and warnings of all log files. A line that is in several files of the same broker counts once.
 #[derive(Debug, Default)]
 pub struct Input {
     /// The files, in the order in which they were read. Folders are replaced by their logs.
     pub files: Vec<PathBuf>,
     /// The number of lines that are not empty.
     pub lines: u64,
-    /// The number of lines that concern other things: they are neither an event nor part of a message.
+    /// The number of lines that are neither an event nor part of a [`Message`].
     pub lines_unrelated: u64,
     /// The number of lines that look like an event, but cannot be parsed.
     pub lines_not_understood: u64,
@@ -91,7 +87,7 @@ pub struct Input {
     pub messages: Vec<Message>,
     /// The events of all files, in order of time.
     pub(super) entries: Vec<Entry>,
-    /// For each file, the brokers that lines name as their writer.
+    /// For each file, the ids of the brokers that wrote it, according to prefixes such as `[Broker id=1]`.
     writers: Vec<BTreeSet<i32>>,
 }
 
@@ -125,7 +121,7 @@ impl Input {
         })
     }
 
-    /// Returns the broker that wrote a file, if its lines name exactly one.
+    /// Returns the broker that wrote a file; `None` unless the file's lines name exactly one broker as their writer.
     pub(super) fn only_writer(&self, file: usize) -> Option<i32> {
         let writers = &self.writers[file];
         if writers.len() == 1 {
@@ -136,7 +132,7 @@ impl Input {
     }
 }
 
-/// Reads the first [`JOINED_MAX`] bytes of a line, and skips the others. Returns `false` at the end of the file.
+/// Reads the first [`JOINED_MAX`] bytes of a line, and skips the rest. Returns `false` at the end of the file.
 fn read_line(file: &mut dyn BufRead, line: &mut Vec<u8>) -> io::Result<bool> {
     line.clear();
     file.take(JOINED_MAX as u64).read_until(b'\n', line)?;
@@ -159,16 +155,16 @@ fn read_line(file: &mut dyn BufRead, line: &mut Vec<u8>) -> io::Result<bool> {
     Ok(!line.is_empty())
 }
 
-/// Splits a paste that has lost its line breaks. Each part has one time in Kafka's default layout.
+/// Splits a paste, which is log text that has lost its line breaks, at each timestamp in Kafka's default layout.
 fn split_joined(line: &[u8]) -> impl Iterator<Item = &[u8]> {
     let starts = memchr::memchr_iter(b'[', line).filter(|&at| has_shape(&line[at..], TIME_SHAPE));
     let ends = starts.enumerate().filter_map(|(index, at)| {
         let before = &line[..at];
-        // The text before the first time is a prefix, unless the paste starts within a line. That text then ends
-        // with a logger, as in `(kafka.Log) `, or has an event.
+        // The text before the first timestamp is usually a log collector's prefix, so do not split there. But it is the
+        // rest of an earlier line if it ends with a logger name, as in `(kafka.Log) `, or has an event.
         let is_end = index > 0
             || (at > 0 && (before.ends_with(b") ") || Matches::of(before).pattern.is_some()));
-        // A JSON record can have its line in two fields.
+        // A JSON record can repeat the log line in a second field, so do not split after a quote.
         (is_end && !before.ends_with(b"\"")).then_some(at)
     });
 
@@ -180,7 +176,7 @@ fn split_joined(line: &[u8]) -> impl Iterator<Item = &[u8]> {
     })
 }
 
-/// Splits off an exception that follows the name of the logger in a paste, and its root cause.
+/// Splits a line whose stack trace has lost its line breaks into the log line, the exception, and its root cause.
 ///
 /// For example, `WARN No (k.Logger)a.BError Caused by: a.CError` is split after the `)` and before `Caused by`.
 /// A missing part is empty.
@@ -224,7 +220,7 @@ fn json_message(line: &[u8]) -> Option<&[u8]> {
     }
     let value = value.get(..end).unwrap_or(value);
 
-    // JSON after a level is part of the message.
+    // If a log level precedes the `{`, this is a plain line whose message merely contains JSON.
     if Matches::of(prefix).level.is_some() {
         return None;
     }
@@ -236,7 +232,7 @@ fn message(line: &[u8], level: Option<usize>) -> String {
     let text = unescaped(json_message(line).unwrap_or(line));
     let after_level = level.and_then(|level| {
         let (before, rest) = text.split_once(LEVELS[level])?;
-        // `UNKNOWN_SERVER_ERROR` is no level.
+        // The `ERROR` in a name such as `UNKNOWN_SERVER_ERROR` is not a log level.
         let is_in_name = before.ends_with(|last: char| last == '_' || last.is_ascii_uppercase());
         if is_in_name {
             None
@@ -247,7 +243,7 @@ fn message(line: &[u8], level: Option<usize>) -> String {
     after_level.unwrap_or(&text).trim().to_owned()
 }
 
-/// Returns the root cause that a JSON record has outside its message.
+/// Returns the root cause of the exception in a JSON record, unless `message` already contains it.
 fn json_exception(text: &str, message: &str) -> Option<String> {
     let cause = from_exception(text.rsplit("Caused by: ").next()?)?;
     let cause = between(between(cause, "", "\"")?, "", "\\n")?;
@@ -270,7 +266,7 @@ fn is_exception(line: &str) -> bool {
     from_exception(line).is_some()
 }
 
-/// Returns the line from the first class of a Java exception on.
+/// Returns the rest of the line, starting at the first class name of a Java exception.
 fn from_exception(line: &str) -> Option<&str> {
     let is_class = |word: &&str| {
         word.contains('.') && (word.ends_with("Exception") || word.ends_with("Error"))
@@ -284,7 +280,7 @@ fn is_stack_frame(line: &str) -> bool {
     line.starts_with("at ") || marks.iter().any(|mark| line.contains(mark))
 }
 
-/// Returns the text that a log collector put before Kafka's time, without spaces. An example is `kafka-1|`.
+/// Returns the text that a log collector put before Kafka's timestamp, without spaces. An example is `kafka-1|`.
 fn collector_prefix(line: &str) -> Option<String> {
     let bytes = line.as_bytes();
     let end = memchr::memchr_iter(b'[', bytes).find(|&at| has_shape(&bytes[at..], TIME_SHAPE))?;
@@ -292,7 +288,7 @@ fn collector_prefix(line: &str) -> Option<String> {
         return None;
     }
 
-    // The collector's own date and time name no broker.
+    // Drop the collector's own date and time, because they do not identify a broker.
     let words = line[..end].split_whitespace();
     let names = words.filter(|word| !word.starts_with(|first: char| first.is_ascii_digit()));
     let prefix: String = names.into_iter().collect();
@@ -303,12 +299,12 @@ fn collector_prefix(line: &str) -> Option<String> {
     }
 }
 
-/// A line with an event or a message. Later lines without a level can continue it.
+/// A log line with an event or a [`Message`], together with the lines that continue it, such as a stack trace.
 struct Record {
     matches: Matches,
     /// The whole first line.
     text: String,
-    /// The part of `text` that is the same in every layout.
+    /// The text after the log level. It does not depend on a log collector's prefix or on JSON wrapping.
     message: String,
     /// The number of its first line.
     line: u64,
@@ -327,9 +323,9 @@ impl Record {
         self.events.is_none()
     }
 
-    /// Adds line `number` if it continues the record, and returns whether it does.
+    /// Adds a line to the record if it continues the record, and returns whether it does. `number` is its line number.
     fn extend(&mut self, line: &[u8], text: &str, number: u64) -> bool {
-        // The parts of a paste have the same number.
+        // Lines that `split_joined` has separated share one line number, so this also accepts an equal number.
         let is_next = number <= self.line + 1;
         if self.is_malformed() && is_next && parse_time(text, 0).is_none() {
             // A paste may have broken the line in two.
@@ -352,16 +348,22 @@ impl Record {
     }
 }
 
-/// Identifies a record, so that a copy in another file is recognised.
+/// Identifies a [`Record`], so that a copy of the line in another file is recognised. The copy may have another layout:
+/// plain, after the prefix of a log collector (`kafka-1 | `), or inside a JSON object.
+///
+/// For example, `a.log` has the same warning twice in a millisecond, as occurrences 1 and 2. If `b.log` has the same
+/// two lines, they get the same keys and are dropped. But if other lines show that another broker wrote `b.log`, they
+/// become occurrences 3 and 4, and are kept.
 #[derive(Clone, Copy, Hash)]
 struct Key {
     /// A hash of the time and the content. It is the same in any layout.
     content: u64,
-    /// Counts the records with this content, from 1, or is [`UNCOUNTED`].
+    /// The number of this record among the records with the same `content`, from 1; or [`UNCOUNTED`].
     occurrence: u64,
 }
 
-/// The occurrence of a record that cannot repeat, or that is no longer remembered.
+/// The [`Key::occurrence`] of a record whose repetitions are not numbered: a leader's ISR proposal, or a warning after
+/// [`SEEN_MAX`] is reached.
 const UNCOUNTED: u64 = 0;
 
 /// Builds an [`Input`] from one file after another. The current file is the last of [`Input::files`].
@@ -371,17 +373,19 @@ struct Reader {
     entries_max: usize,
     input: Input,
     groups: Groups,
-    /// The first file that has the record with this hash of a [`Key`]. A copy of a file adds nothing.
+    /// For the hash of each [`Key`], the index of the first file that has the record.
     file_by_key: HashMap<u64, usize>,
-    /// The records of the current file that an earlier file has too, with their keys.
+    /// The records of the current file that an earlier file also has, with their keys. They wait here, because a later
+    /// line may show that another broker wrote this file, and then they are not copies.
     deferred: Vec<(Key, Record)>,
-    /// The last occurrence that the current file has used, for the records that other brokers have too.
+    /// For each [`Key::content`] that another broker also logged, the last occurrence number given to the current file.
     last_shifted_occurrence: HashMap<u64, u64>,
     /// For each file, up to two different texts that a log collector put before the time.
     prefixes: Vec<BTreeSet<String>>,
     /// The last time that was parsed in the current file.
     time: Option<i64>,
-    /// How often each text has occurred at that time. A broker can log the same warning twice in a millisecond.
+    /// How often each hash of a line or of its content has occurred at `time`. A broker can log the same warning twice
+    /// in a millisecond.
     occurrences: HashMap<u64, u64>,
 }
 
@@ -404,7 +408,7 @@ impl Reader {
         let mut number = 0;
         // The last record stays open, because the next line may continue it.
         let mut open: Option<Record> = None;
-        // The last line, if it was skipped. Its time is only parsed if it is needed.
+        // The last skipped line with a log level since the last record. Its time is only parsed when needed.
         let mut last_skipped = Vec::new();
         while read_line(file, &mut file_line)? {
             number += 1;
@@ -459,7 +463,8 @@ impl Reader {
             writers.extend(writer(&unescaped(line)));
         }
 
-        // The file's first time starts its period. A later time is only parsed when it is needed.
+        // Parse the file's first timestamp, because the covered period starts there. After that, only keep the line,
+        // and parse its timestamp when needed.
         if self.time.is_none() {
             self.record_time(&unescaped(line), matches.position);
         } else if matches.level.is_some() {
@@ -478,7 +483,8 @@ impl Reader {
     ) -> Record {
         let text = unescaped(line.trim_ascii_end()).into_owned();
         let mut time = self.record_time(&text, matches.position);
-        // An exception, or a record in a dump, belongs to a line before it.
+        // An exception, or a metadata record such as `PARTITION_CHANGE_RECORD`, has no timestamp of its own. It takes
+        // the time of the preceding line.
         if time.is_none()
             && matches.level.is_none()
             && (is_exception(&text) || text.contains("\"PARTITION_"))
@@ -522,7 +528,8 @@ impl Reader {
         self.file_by_key.len() >= SEEN_MAX && record.events.as_ref().is_none_or(Vec::is_empty)
     }
 
-    /// Returns the key of a record, and counts its occurrence. Returns `None` if this file repeats the line.
+    /// Returns the key of a record, and counts its occurrence. Returns `None` for an event line that this file already
+    /// had with the same timestamp and text.
     fn key(&mut self, record: &Record) -> Option<Key> {
         let mut key = Key {
             content: self.content_hash(record),
@@ -532,8 +539,8 @@ impl Reader {
             return Some(key);
         }
 
-        // This compares the whole line. In one file, another prefix can mean another broker, as in the output of
-        // `docker compose logs`.
+        // Compare the whole line, including a log collector's prefix. Within one file, another prefix can mean another
+        // broker, as in the output of `docker compose logs`.
         let may_repeat = record.matches.is_message || !record.is_dated;
         if !may_repeat {
             let earlier = self.occurrences.insert(hash(&record.text), 1);
@@ -542,7 +549,8 @@ impl Reader {
             }
         }
 
-        // Equal proposals at the same time are always copies, so they stay `UNCOUNTED` and share one key.
+        // Equal ISR proposals ("Shrinking ISR", "Expanding ISR") with the same timestamp are always copies. So they
+        // stay `UNCOUNTED` and share one key.
         let is_proposal = matches!(record.events.as_deref(), Some([LogEvent::Proposal(..)]));
         if may_repeat || !is_proposal {
             let occurrences = self.occurrences.entry(key.content).or_default();
@@ -554,7 +562,8 @@ impl Reader {
 
     /// Hashes the time, and the parts of a record that do not depend on the layout.
     fn content_hash(&self, record: &Record) -> u64 {
-        // Unlike a state, a proposal has no epoch that would reveal a copy.
+        // An ISR proposal has no partition epoch by which a copy could be recognised later. So hash its parsed fields,
+        // which match even if the text of the copy differs.
         if let Some([LogEvent::Proposal(name, proposal)]) = record.events.as_deref() {
             return hash((
                 self.time,
@@ -572,7 +581,8 @@ impl Reader {
             None => from_exception(text).unwrap_or(text),
         };
 
-        // Only the exception in a JSON record counts. A copy may lack one on the next line.
+        // Hash the exception only if it is on the same line, as in a JSON record. A copy may lack the stack trace that
+        // follows on later lines.
         let exception = record
             .exception
             .as_ref()
@@ -580,7 +590,8 @@ impl Reader {
         hash((self.time, level, text, exception))
     }
 
-    /// Whether the lines of two files, or else their prefixes, name different brokers.
+    /// Whether different brokers wrote two files. The broker ids in the lines decide. If either file has no ids, the
+    /// log collector's prefixes decide.
     fn are_different_brokers(&self, file: usize, other: usize) -> bool {
         let writers = &self.input.writers;
         if !writers[file].is_empty() && !writers[other].is_empty() {
@@ -595,7 +606,8 @@ impl Reader {
     fn add_deferred(&mut self) -> io::Result<()> {
         let file = self.current_file();
         for (original, record) in std::mem::take(&mut self.deferred) {
-            // Skip the occurrences that this record cannot be a copy of: those of this file, and of other brokers.
+            // Raise the occurrence number past the records that this record cannot be a copy of: the records from this
+            // file, and the records from other brokers.
             let mut key = original;
             if let Some(&last) = self.last_shifted_occurrence.get(&key.content) {
                 key.occurrence = key.occurrence.max(last + 1);
@@ -626,7 +638,7 @@ impl Reader {
         if record.is_malformed() {
             self.input.lines_not_understood += 1;
         }
-        // A second prefix already shows that the prefixes do not identify one broker.
+        // Keep at most two prefixes, which is enough to show that the file has no single prefix.
         if self.prefixes[file].len() < 2 {
             self.prefixes[file].extend(collector_prefix(&record.text));
         }
@@ -644,7 +656,7 @@ impl Reader {
         Ok(())
     }
 
-    /// Adds the message and the events of a record that is no copy. Fails if there are too many events.
+    /// Stores the message and the events of a record that is not a copy. Fails if there are too many events.
     fn store(&mut self, key: Key, record: Record) -> io::Result<()> {
         let file = self.current_file();
         if !self.is_forgotten(&record) {

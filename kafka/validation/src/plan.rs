@@ -1,10 +1,11 @@
 //! Translates a scenario for a real cluster, and rejects the features that cannot be applied there.
 //!
-//! The harness follows a fixed schedule. So [`Plan::new`] simulates the scenario once, and takes from that run when
-//! each record is sent and each fault starts. It also renders the settings of the brokers, topics and clients.
+//! The harness, which starts real brokers and injects the faults, follows a fixed schedule. So [`Plan::new`] simulates
+//! the scenario once, and takes from that run when each record is sent and each fault starts. It also renders the
+//! settings of the brokers, topics and clients.
 //!
-//! Most of this file is checks. Each passes a table to [`reject`]. A row has the words for a feature in the error, and
-//! whether the scenario uses it. A key that real brokers merely ignore gets a *note* in place of an error.
+//! Most of this file consists of checks, which pass a list of unsupported features to [`reject`]. A scenario key that
+//! real brokers merely ignore causes a note ([`Plan::notes`]) instead of an error.
 
 use std::collections::BTreeMap;
 
@@ -32,16 +33,17 @@ use crate::network::{adapt_to_harness, custom_links, needs_proxies, obstacle_to_
 use crate::recording::FaultStart;
 use crate::{Error, Result, Version};
 
-/// This key of `[settings]` is a feature level, which Kafka takes when the controller is formatted.
+/// This key of the scenario's `[settings]` is not a broker setting, but a feature level for `kafka-storage format`.
 const ELR_FEATURE: &str = "eligible.leader.replicas.version";
-/// The most that all topics together may store at the start. The harness writes and checks every record.
+/// The maximum initial size of all topics together. The harness has to write and check every record.
 const STORED_BYTES_MAX: u128 = 1_000_000_000;
 const STORED_RECORDS_MAX: u128 = 1_000_000;
-/// The most brokers in a real cluster. Each is a JVM on this machine.
+/// The maximum number of brokers in a real cluster. Each broker is a JVM on this machine.
 const BROKERS_MAX: usize = 20;
-/// The fewest voters of which a majority remains while one is paused.
+/// The smallest KRaft quorum that keeps a majority while one voter is paused.
 const VOTERS_MIN: usize = 3;
-/// Up to these times, a scenario describes an ordinary broker. Longer ones would have to be staged.
+/// The longest `service.time` and `first.fetch` that an ordinary broker can stand in for. `STARTUP_MAX` is the same
+/// limit for `startup.time`. The harness does not slow a broker down, so longer times are rejected.
 const DELAY_MAX: SimDuration = SimDuration::from_millis(10);
 const STARTUP_MAX: SimDuration = SimDuration::from_secs(8);
 
@@ -49,9 +51,10 @@ const STARTUP_MAX: SimDuration = SimDuration::from_secs(8);
 pub struct Plan {
     /// The name of the scenario.
     pub(crate) name: String,
-    /// The id of the controller, or of the ZooKeeper server. With combined nodes, that of the first active one.
+    /// The node id of the controller or of the ZooKeeper server. In KRaft's combined mode, this is the id of the
+    /// controller that is active first.
     pub controller: i32,
-    /// The brokers that are also controllers. It is empty if the controller is a node of its own.
+    /// The brokers with `process.roles=broker,controller`. Empty if the controller is a dedicated node.
     pub(crate) combined: Vec<i32>,
     /// The node id of the Connect worker that runs the mirror.
     pub(crate) mirror: Option<i32>,
@@ -59,11 +62,12 @@ pub struct Plan {
     pub(crate) spec: ClusterSpec,
     /// The name in the scenario and the time of each fault in `spec`.
     pub(crate) fault_starts: Vec<FaultStart>,
-    /// The longest simulated wait of a record before the first fault.
+    /// The result of [`early_wait_ms`] for the simulated run.
     pub(crate) early_wait_ms: u64,
-    /// The faults as the scenario has them.
+    /// The faults as written in the scenario, before their repetitions and triggers were resolved to fixed times.
     pub(crate) written_faults: Vec<FaultSpec>,
-    /// A sentence for each key that real brokers ignore, or that the simulation decides.
+    /// Notes for the user: keys that real brokers ignore, fault times that are taken from the simulation, and changes
+    /// that the harness makes to the scenario.
     pub notes: Vec<String>,
     /// The partitions of all topics. Elsewhere a partition is an index into this list.
     pub(crate) partitions: Vec<PartitionRef>,
@@ -81,7 +85,7 @@ pub struct Plan {
     pub(crate) client_properties: Vec<(String, String)>,
 }
 
-/// Records that an application passes to its producer.
+/// A group of records that the application passes to its producer's `send` at the same time.
 pub(crate) struct Arrival {
     pub at: SimTime,
     pub producer: usize,
@@ -90,7 +94,7 @@ pub(crate) struct Arrival {
     pub records: u32,
 }
 
-/// The arrivals and the faults of a simulated run.
+/// The times at which a simulated run sent records and started faults.
 #[derive(Default)]
 struct Schedule {
     arrivals: Vec<Arrival>,
@@ -101,7 +105,7 @@ struct Schedule {
 }
 
 impl Schedule {
-    /// Returns each start of one of the `faults`, in order of time.
+    /// Returns every start of a fault, in order of time. A repeating fault appears once for each repetition.
     fn fault_starts(&self, faults: &[FaultSpec]) -> Vec<FaultStart> {
         let starts = self.faults.iter().map(|&(index, at)| {
             let fault = &faults[index];
@@ -151,9 +155,11 @@ impl Observer for Schedule {
 impl Plan {
     /// Translates `scenario` for a real cluster of this Kafka version.
     ///
-    /// A simulation with the scenario's seed decides when records are sent, and when faults with `spread` or `after`
-    /// start, and which broker is the `subject` of such an event. It also decides the partition of each record: the
-    /// real producer repeats the choices of the simulated partitioner.
+    /// One simulated run with the scenario's seed decides everything that the scenario leaves open:
+    ///
+    /// - when each record is sent, and to which partition, so the real producer repeats the simulated partitioner;
+    /// - when a fault starts if it has a random offset (`spread`) or waits for an event (`after`);
+    /// - which broker a fault hits if it targets the broker that the event is about (`subject`).
     ///
     /// # Errors
     /// [`Error::Invalid`] names the first feature that cannot be applied to a real cluster.
@@ -165,11 +171,11 @@ impl Plan {
         check_capacity(scenario, &spec)?;
         let combined = combined_nodes(&spec)?;
 
-        // The real brokers and clients start just before the run.
+        // The real brokers and clients start just before the run, so do not randomise the phases of periodic timers.
         spec.timer_phases = TimerPhases::Fixed;
-        // The simulation is built first, because it needs the clients of the mirror.
+        // Build the simulation now, because it needs the mirror's clients, which are removed from `spec` below.
         let mut simulation = Simulation::new(&spec, scenario.seed())?;
-        // MirrorMaker 2 has its own clients. They are the last ones.
+        // The real MirrorMaker 2 creates its own producer and consumer. Remove them from the ends of these lists.
         if let Some(mirror) = spec.lag.mirrors.first() {
             spec.producers.truncate(mirror.producer as usize);
             spec.consumers.truncate(mirror.consumer as usize);
@@ -254,7 +260,7 @@ impl Plan {
         }
     }
 
-    /// Returns `controller`, `mirror`, or `broker` and the id.
+    /// Returns a node's name for messages: `controller`, `mirror`, or for example `broker 1`.
     pub(crate) fn node_name(&self, id: i32) -> String {
         if Some(id) == self.dedicated_controller() {
             "controller".to_owned()
@@ -311,7 +317,8 @@ fn all_partitions(spec: &ClusterSpec) -> Vec<PartitionRef> {
     partitions
 }
 
-/// Returns the longest wait of a delayed record before the first fault.
+/// Returns the longest time that a late record waited for its acknowledgement and commit before the first fault; 0 if
+/// no record was late. A record is late if its wait exceeds the outage threshold.
 pub(crate) fn early_wait_ms(findings: &Findings, faults: &[FaultStart]) -> u64 {
     let end_ms = faults.first().map_or(u64::MAX, |fault| fault.at_ms);
     let waits = findings.outages.observed.iter().map(|(_, outage)| {
@@ -321,7 +328,8 @@ pub(crate) fn early_wait_ms(findings: &Findings, faults: &[FaultStart]) -> u64 {
     waits.max().unwrap_or(0)
 }
 
-/// Fails with the first feature that is marked as used. The error names it with `prefix` in front.
+/// Fails if the scenario uses any of the `features`. Each is a description, paired with whether the scenario uses the
+/// feature. The error shows `prefix` and the description of the first used feature.
 fn reject(prefix: &str, features: &[(&str, bool)]) -> Result<()> {
     match features.iter().find(|(_, is_used)| *is_used) {
         Some((feature, _)) => unsupported(format!("{prefix}{feature}")),
@@ -358,7 +366,10 @@ fn adaptations(spec: &ClusterSpec) -> Vec<String> {
     notes
 }
 
-/// Returns the ids of the voters. Their controllers have no proxy and no process of their own.
+/// Returns the ids of the brokers that are also KRaft voters (combined mode); empty for a dedicated controller.
+///
+/// Such a controller shares the broker's process and has no network proxy. So this rejects the features that need to
+/// delay or stop the controller separately.
 fn combined_nodes(spec: &ClusterSpec) -> Result<Vec<i32>> {
     let voters = &spec.quorum.voters;
     let ids: Vec<_> = voters
@@ -447,7 +458,7 @@ fn notes(scenario: &Scenario, spec: &ClusterSpec) -> Vec<String> {
         }
     }
 
-    // A proxy accepts every connection.
+    // The harness's proxies accept every connection, so `socket.connection.setup.timeout.ms` never expires.
     let setup = kafka_settings(scenario).find(|(key, _)| key.contains("connection.setup"));
     if let Some((key, _)) = setup
         && needs_proxies(spec)
@@ -488,7 +499,8 @@ fn kafka_settings(scenario: &Scenario) -> impl Iterator<Item = (String, String)>
 
 /// Rejects the unsupported features of the whole cluster, then of each broker, and then of each topic.
 fn check_cluster(scenario: &Scenario, spec: &ClusterSpec, version: &Version) -> Result<()> {
-    // The records consist of zeros, and the final logs are read without a codec.
+    // Compression is unsupported: the test records consist of zeros, so they would shrink unrealistically, and the
+    // harness cannot decompress the final log segments.
     let is_compressed = |(key, codec): (String, String)| {
         key == "compression.type" && !["none", "producer", "uncompressed"].contains(&&*codec)
     };
@@ -529,7 +541,7 @@ fn check_cluster(scenario: &Scenario, spec: &ClusterSpec, version: &Version) -> 
     Ok(())
 }
 
-/// Rejects the times and the hardware that the harness cannot give to a broker.
+/// Rejects the timing and hardware settings that the harness cannot impose on a real broker.
 fn check_broker(broker: &BrokerSpec) -> Result<()> {
     let usual = BrokerSpec::new(broker.id);
     reject(
@@ -621,7 +633,7 @@ fn check_clients(scenario: &Scenario, spec: &ClusterSpec) -> Result<()> {
                     "records.per.request with several partitions",
                     producer.settings.arrival_is_request && has_several_partitions,
                 ),
-                // The application would have to wait for each request.
+                // To keep these requests separate during a fault, the application would have to wait for each response.
                 (
                     "records.per.request above 1 with faults",
                     producer.settings.arrival_is_request
@@ -724,7 +736,8 @@ fn check_fault(fault: &FaultSpec, spec: &ClusterSpec) -> Result<()> {
     )
 }
 
-/// Checks what limits the throughput: cards, racks, socket buffers, throttles and stored records.
+/// Rejects the unsupported uses of features that limit throughput: bandwidth limits of network cards, links between
+/// racks, socket buffers, replication throttles, and the initial size of topics.
 fn check_capacity(scenario: &Scenario, spec: &ClusterSpec) -> Result<()> {
     let sets_buffer =
         kafka_settings(scenario).any(|(key, size)| key.ends_with(".buffer.bytes") && size != "-1");
@@ -768,7 +781,8 @@ fn topic_settings(scenario: &Scenario, spec: &ClusterSpec, topic: usize) -> Stri
         .file()
         .properties_of("topic", &spec.topics[topic].name);
     let lines = settings.split_inclusive('\n');
-    // The written lists of throttled replicas give way to those that include the implied ones.
+    // Replace the scenario's `*.replication.throttled.replicas` with the complete lists, which also include the
+    // replicas that the scenario throttles implicitly.
     lines
         .filter(|line| !line.contains(".throttled.replicas="))
         .collect::<String>()
@@ -783,8 +797,8 @@ fn server_settings(scenario: &Scenario, version: &Version) -> Result<(String, Op
         _ => None,
     };
 
-    // `server_properties` turns each key that is no broker setting into a comment which says so. Only the feature
-    // level may be one. Any other comment becomes the start of the error.
+    // `server_properties` writes a comment for each key that is not a broker setting. The ELR feature level is the only
+    // such key that can be applied. For any other key, the comment becomes the start of the error message.
     let properties = scenario.file().server_properties();
     let first_comment = properties
         .lines()
@@ -796,7 +810,7 @@ fn server_settings(scenario: &Scenario, version: &Version) -> Result<(String, Op
     }
 }
 
-/// Rejects the properties of links that the proxies cannot apply.
+/// Rejects the settings of network links that the harness's proxies cannot apply.
 fn check_links(spec: &ClusterSpec) -> Result<()> {
     custom_links(spec).into_iter().try_for_each(|(name, link)| {
         reject(
@@ -817,7 +831,7 @@ fn check_links(spec: &ClusterSpec) -> Result<()> {
 struct ShareProperties {
     /// The lines for `ShareClients.java`.
     load: String,
-    /// The settings `group.*`, which the brokers take.
+    /// The `group.*` settings, which go into the brokers' `server.properties`.
     brokers: String,
     /// The settings of the group's consumers.
     members: String,
@@ -836,7 +850,8 @@ fn share_group(
     };
 
     let table = &scenario.file().share_groups[0];
-    // Brokers and members both have settings such as `fetch.max.bytes`.
+    // Take only `share.*` from the common settings. A name such as `fetch.max.bytes` there is meant for the brokers,
+    // although share consumers have the same setting.
     let common = scenario.file().server_properties();
     let common_lines = common.split_inclusive('\n');
     let settings = common_lines
@@ -844,7 +859,7 @@ fn share_group(
         .collect::<String>()
         + &scenario.file().properties_of("share-group", &group.name);
 
-    // The harness does not change the configuration of a group.
+    // The harness does not set group configs. `share.acquire.mode` is allowed because it is a consumer setting.
     let is_group_setting =
         |line: &&str| line.starts_with("share.") && !line.starts_with("share.acquire.mode=");
     if let Some(line) = settings.lines().find(is_group_setting) {
@@ -934,7 +949,7 @@ fn mirror_task(
         &format!("mirror.{name}"),
         &[
             (" before Kafka 2.4", !version.is_at_least(2, 4)),
-            // The proxies need the client ids of KAFKA-14838.
+            // The proxies recognise MirrorMaker 2's clients by the client ids that KAFKA-14838 added.
             (
                 " with a latency before Kafka 3.5",
                 needs_proxies(spec) && !version.is_at_least(3, 5),
@@ -943,7 +958,8 @@ fn mirror_task(
                 " together with a [[share-group]]",
                 !spec.lag.share_groups.is_empty(),
             ),
-            // The real lag is a difference of end offsets, which duplicates would change.
+            // The real lag is measured as the difference of the two topics' end offsets. A fault can cause duplicates,
+            // which would distort that difference.
             (
                 " with several partitions and a fault",
                 partition_count > 1 && !spec.faults.is_empty(),
@@ -967,9 +983,10 @@ fn mirror_task(
         format!("name={name}\ntopics={source}\ntransforms.rename.replacement={target}\n");
     for (key, value) in Settings::of(&scenario.file().mirrors[0]).to_properties() {
         match key.split('.').collect::<Vec<_>>()[..] {
-            // These keys describe the scenario, and are no settings of Kafka.
+            // These keys describe the scenario, and are not Kafka settings.
             ["name" | "source" | "target"] | [_, "latency"] => {}
-            // The mirror must copy the warm-up, and the records consist of zeros.
+            // `auto.offset.reset` is rejected because the mirror must also copy the warm-up records. Compression is
+            // rejected because the test records consist of zeros.
             ["consumer" | "producer" | "tasks" | "offset", ..]
                 if !key.ends_with(".offset.reset") && !key.contains(".compression.") =>
             {

@@ -1,11 +1,13 @@
-//! Runs stateright's breadth-first search, and makes its report the same on any number of threads.
+//! Runs the breadth-first search of the stateright model checker, and makes its report the same on any number of
+//! threads.
 //!
-//! An *attempt* is one run of stateright, on a model that [`Instrumented`] wraps. It runs in the background. The calling
-//! thread checks the [`Limits`] and reports progress.
+//! A search consists of one or more [`Attempt`]s:
 //!
-//! The first attempt has one thread, and most searches end there. Threads cannot join a running attempt, so a large
-//! search starts again once it may use more. A complete attempt has the same counts in any order. But its paths, and the
-//! point at which it stops itself, depend on a race. A last attempt on one thread repeats those.
+//! - The first attempt uses one thread. Most searches end there.
+//! - A large search starts again when more threads are available, because stateright cannot add threads to a running
+//!   search. If a parallel attempt visits all states, its counts do not depend on the order of the visits.
+//! - The counterexamples of a parallel attempt, and the state at which it stops early, depend on a race between its
+//!   threads. If the report needs either, a last attempt on one thread finds them again.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::Relaxed;
@@ -21,14 +23,16 @@ use crate::report::{Counts, Report};
 use crate::trace::PathStep;
 use crate::{Describe, PropertyInfo, PropertyKind, counterexample, release_memory};
 
-/// A search with fewer states ends too soon for a restart to save time.
+/// The number of states that an attempt must visit before it may restart with more threads. A smaller search ends too
+/// soon for a restart to save time.
 const LARGE_STATES: u64 = 20_000;
 
-/// A queue counts as growing while it has at least this share of its largest length, in percent.
-/// The length varies a little within each level of the search.
+/// The queue of unvisited states counts as growing while its length is at least this percentage of its peak so far. The
+/// tolerance is needed because the length varies a little within each level of the breadth-first search.
 const GROWING_PERCENT: u64 = 90;
 
-/// Receives the number of distinct states visited so far, on the thread that started the search. It never falls.
+/// A callback that receives the number of distinct states visited so far. It runs on the thread that started the
+/// search. The number never decreases, even if the search restarts.
 pub type OnProgress<'a> = &'a mut dyn FnMut(u64);
 
 /// Visits every reachable state of a model, unless one of the `limits` stops it.
@@ -43,7 +47,7 @@ pub fn check<M: Describe>(model: &M, limits: &Limits, progress: OnProgress<'_>) 
 /// The states and actions of each counterexample, by the index of its property.
 pub type Paths<M> = BTreeMap<usize, Vec<PathStep<<M as Model>::State, <M as Model>::Action>>>;
 
-/// As [`check`], and also returns the counterexamples in the model's own types.
+/// Checks a model like [`check`], and also returns the counterexamples as the model's own states and actions.
 ///
 /// # Panics
 /// If the model panics.
@@ -69,29 +73,32 @@ pub fn check_with_paths<M: Describe>(
     (report, attempt.paths)
 }
 
-/// The result of one run of stateright, or of several together.
+/// The result of an attempt, which is one run of stateright's search from the initial states. [`Attempt::add`] merges
+/// the results of several attempts.
 struct Attempt<M: Model> {
     counts: Counts,
     paths: Paths<M>,
     /// See [`Report::depth`].
     depth: Option<u32>,
-    /// `None` if the attempt is complete, or if it has ended for `more_threads`.
+    /// Why the attempt stopped early. `None` if it visited all states, or if it ended to restart with `more_threads`.
     stopped: Option<StopReason>,
     /// The number of threads with which the search should start again.
     more_threads: Option<usize>,
 }
 
 impl<M: Model> Attempt<M> {
-    /// Returns the violated properties, as bits.
+    /// Returns the violated properties as a bit set, in which bit N stands for the property at index N.
     fn violated(&self) -> u32 {
         self.paths.keys().map(|index| 1 << index).sum()
     }
 
+    /// Whether a timeout, the memory limit or an interrupt stopped the attempt.
     fn is_cut_off(&self) -> bool {
         self.stopped.is_some_and(StopReason::depends_on_machine)
     }
 
-    /// Adds what another attempt has seen. Its paths are only used for the properties that have none.
+    /// Merges the counts and counterexamples of another attempt. If both attempts have a counterexample for a property,
+    /// the counterexample in `self` stays.
     fn add(&mut self, other: Self) {
         self.counts.raise_to(&other.counts);
         for (index, path) in other.paths {
@@ -107,7 +114,7 @@ enum Restart {
     Never,
 }
 
-/// All attempts at one model.
+/// The state that all [`Attempt`]s to check one model share.
 struct Search<'a, 'p, M: Describe> {
     model: &'a M,
     limits: &'a Limits,
@@ -119,7 +126,8 @@ struct Search<'a, 'p, M: Describe> {
 
 impl<M: Describe> Search<'_, '_, M> {
     fn run(&mut self) -> Attempt<M> {
-        // A search that is meant to stop early would have to be repeated on one thread.
+        // Stay on one thread if the caller wants to stop at a violation or after `max_states`. A parallel attempt would
+        // stop at a random state, and would have to be repeated on one thread anyway.
         let rule = stop_rule(self.model, self.limits);
         let restart = if rule.wanted.is_some() || self.limits.max_states.is_some() {
             Restart::Never
@@ -131,7 +139,7 @@ impl<M: Describe> Search<'_, '_, M> {
             return result;
         }
 
-        // The paths in `result` stay the shortest ones, because `add` replaces none.
+        // The first attempt ran on one thread, so its counterexamples are the shortest. `add` never replaces them.
         let with_shortest_path = result.violated();
         let parallel_rule = StopRule {
             max_states_if_violated: 0,
@@ -148,7 +156,8 @@ impl<M: Describe> Search<'_, '_, M> {
             return result;
         }
 
-        // The model's own limit applies now, and only one thread reaches it in the same state each time.
+        // A guarantee is violated, so the model's `MAX_STATES_IF_VIOLATED` applies. Repeat the search on one thread,
+        // because only a single thread reaches that limit at the same state every time.
         if rule.has_failed(result.violated()) {
             let mut repeated = self.attempt(rule, 1, Restart::Never);
             repeated.depth = None;
@@ -171,7 +180,8 @@ impl<M: Describe> Search<'_, '_, M> {
         result
     }
 
-    /// Runs stateright once.
+    /// Runs stateright's search once, on background threads. Meanwhile, the calling thread checks the [`Limits`],
+    /// reports progress, and decides whether to restart with more threads.
     fn attempt(&mut self, rule: StopRule, threads: usize, restart: Restart) -> Attempt<M> {
         if self.most_states > 0 {
             release_memory();
@@ -203,10 +213,12 @@ impl<M: Describe> Search<'_, '_, M> {
                 self.report_progress(states);
             }
 
-            // While the queue grows, more than half of the work is usually left. Twice the threads then repay a restart.
+            // While the queue of unvisited states grows, more than half of the work is usually left. A restart with at
+            // least twice the threads then saves more time than it loses.
             let available = self.limits.available_threads();
             if restart == Restart::Allowed && attempt.more_threads.is_none() {
-                // In this order, a pause between the two readings cannot make the queue look longer.
+                // Read the known states before the visited states. If this thread is descheduled between the two reads,
+                // the queue then looks shorter, and cannot set a false peak.
                 let known_states = checker.unique_state_count() as u64;
                 let queue = known_states.saturating_sub(instrumented.states());
                 longest_queue = longest_queue.max(queue);
@@ -226,7 +238,8 @@ impl<M: Describe> Search<'_, '_, M> {
         attempt.depth = u32::try_from(checker.max_depth()).ok();
         self.report_progress(attempt.counts.states);
 
-        // The search also stops itself: when it has the wanted violations, or too many states.
+        // The search threads also set `stop` themselves, when they have found the violations that the caller wants, or
+        // have reached the limit on states.
         let has_stopped = instrumented.stop.load(Relaxed);
         if has_stopped && rule.has_found_wanted(instrumented.violated.load(Relaxed)) {
             attempt.stopped = Some(StopReason::Found);
@@ -250,7 +263,7 @@ impl<M: Describe> Search<'_, '_, M> {
     }
 }
 
-/// Returns the limits that a search checks in each state.
+/// Returns the stop conditions that the search threads check at each state.
 fn stop_rule<M: Describe>(model: &M, limits: &Limits) -> StopRule {
     let properties = model.property_info();
     let bits = |selects: &dyn Fn(&PropertyInfo) -> bool| -> u32 {
@@ -258,11 +271,12 @@ fn stop_rule<M: Describe>(model: &M, limits: &Limits) -> StopRule {
         selected.map(|index| 1 << index).sum()
     };
 
-    // A limit from the caller replaces the model's own, `MAX_STATES_IF_VIOLATED`.
+    // If the caller sets `max_states` or a timeout, the model's own limit `MAX_STATES_IF_VIOLATED` does not apply.
     let has_limit = limits.max_states.is_some() || limits.timeout.is_some();
     let has_own_limit = !has_limit && M::MAX_STATES_IF_VIOLATED < u64::MAX;
 
-    // A property that the model lacks is never violated, so one unknown name cannot stop the search.
+    // The search stops once all properties in `until_violated` are violated. If the model lacks any of these
+    // properties, that can never happen, so the condition is dropped.
     let names = &limits.until_violated;
     let is_known = |name: &String| properties.iter().any(|property| property.name == name);
     let wanted = bits(&|property| names.iter().any(|name| name == property.name));

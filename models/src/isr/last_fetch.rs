@@ -1,7 +1,9 @@
-//! Finds out how a built-in rule uses the log end that it stores at each fetch.
+//! Tests whether a built-in ISR rule depends on Kafka's `lastFetchLeaderLogEndOffset` and `lastFetchTimeMs`. The leader
+//! stores these two values at each fetch of a follower.
 //!
-//! A state drops what the rule ignores. If the model assumed that, it would hide each bug that breaks the assumption.
-//! So this module runs the rule's code on small leaders, and compares the results for different stored values.
+//! To have fewer states, the ISR model drops these values wherever the rule ignores them. If the model only assumed
+//! that the rule ignores them, it would hide any bug in which the rule reads them. So this module runs the rule's real
+//! code on small test leaders that differ only in these values, and compares the results.
 
 use std::sync::LazyLock;
 
@@ -17,22 +19,26 @@ type Leader = PartitionLeader<2>;
 
 /// The position of the follower among the replicas.
 const FOLLOWER_SLOT: usize = 1;
-/// The log end offset of the test leaders. It has room for each order of the four offsets below it.
+/// The log end offset of the test leaders. It is large enough to try every ordering of four other offsets: the high
+/// watermark, the follower's log end offset, its next fetch offset, and `lastFetchLeaderLogEndOffset`.
 const LOG_END: Offset = 4;
-/// The clock of the test leaders. It exceeds every age.
+/// The current time of the test leaders. It exceeds `replica.lag.time.max.ms`, so no tested timestamp is negative.
 const NOW: TimeMs = TimeMs(1_000_000);
 
-/// When a rule depends on the time and the log end offset of a follower's last fetch.
+/// Says when an ISR rule depends on a follower's `lastFetchTimeMs` and `lastFetchLeaderLogEndOffset`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum LastFetchUse {
+    /// The two values never affect the rule's decisions.
     Never,
-    /// Only if that fetch has read the whole log. The next fetch then replaces both values in any case.
+    /// The values matter only if the last fetch read the whole log, so that the next fetch offset is at least
+    /// `lastFetchLeaderLogEndOffset`. After a partial read, the next fetch overwrites the values without using them.
     AfterFullRead,
+    /// The values can matter even if the last fetch read only a part of the log.
     Always,
 }
 
 impl LastFetchUse {
-    /// Returns the result for a built-in rule.
+    /// Returns when a built-in rule depends on the last fetch. All rules are tested once, at the first call.
     pub(super) fn of(isr_profile: IsrProfile) -> Self {
         static USES: LazyLock<[LastFetchUse; IsrProfile::ALL.len()]> =
             LazyLock::new(|| IsrProfile::ALL.map(LastFetchUse::test));
@@ -80,7 +86,7 @@ impl LastFetchUse {
     }
 }
 
-/// Returns a leader with one follower.
+/// Returns a test leader with one follower, which is in the ISR if `is_member` is true.
 fn leader_with(follower: FollowerState, high_watermark: Offset, is_member: bool) -> Leader {
     let log = LogOffsets {
         log_end_offset: LOG_END,
@@ -92,12 +98,13 @@ fn leader_with(follower: FollowerState, high_watermark: Offset, is_member: bool)
     leader
 }
 
-/// The results of a leader's three kinds of step, each from the same state.
+/// The results of a follower's fetch, an append and an ISR check, each applied to a copy of the same leader.
 #[derive(PartialEq)]
 struct Results {
-    /// The leader after a fetch, an append and an ISR check, without the values of the last fetch.
+    /// The leader after the fetch, after the append, and after the ISR check. `lastFetchTimeMs` and
+    /// `lastFetchLeaderLogEndOffset` are cleared, so that a comparison sees only their effects.
     leaders: [Leader; 3],
-    /// The log end offset that the fetch leaves in the follower's state.
+    /// The follower's `lastFetchLeaderLogEndOffset` after the fetch.
     stored_log_end: Offset,
 }
 

@@ -1,10 +1,7 @@
-//! The document of `isrlab logs`: the facts in the logs of real brokers. It names no cause, and has no mark.
+//! Builds the report of `isrlab logs`, which shows the replication events in the log files of real brokers. The report
+//! names no cause, and gives no verdict of pass or fail.
 //!
-//! `isrlab_logs` reads the facts, and this file only presents them. The terms are:
-//!
-//! - A *controller gap* is a time in which a voter of the controller quorum knew no active controller.
-//! - A *bulk change* is one step of the controller, for which it logged the number of changed partitions.
-//! - An *unmatched update* is a new ISR from a leader whose previous ISR is not in the logs.
+//! The crate `isrlab_logs` parses the log files, and this file only presents its [`History`] and [`Summary`].
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -21,9 +18,9 @@ use super::{Block, Cell, Document, Item, Mark, Section, TableBuilder, non_empty}
 use crate::figure::observed;
 use crate::human::{count, counted, duration, listed, plural};
 
-/// The number of rows in a table of the terminal text.
+/// The maximum number of rows in a table in the terminal.
 const ROWS_MAX: usize = 10;
-/// The number of rows in a table of the HTML page.
+/// The maximum number of rows in a table on the HTML page.
 const PAGE_ROWS_MAX: usize = 1_000;
 const UNKNOWN: &str = "unknown";
 const NEXT: &str =
@@ -54,7 +51,7 @@ pub fn logs_files(logs: &Logs) -> Vec<(String, Vec<u8>)> {
     files
 }
 
-/// Builds the document for one kind of output. The terminal and the page differ in the length of their tables.
+/// Builds the document for the terminal or for the HTML page, which differ in the length of their tables.
 struct View<'a> {
     logs: &'a Logs,
     summary: Summary,
@@ -101,7 +98,7 @@ impl<'a> View<'a> {
         parts.join(", ")
     }
 
-    /// Returns the sections that have content. Without `--verbose`, the terminal shows only the first.
+    /// Returns the sections that have content. Without `--verbose`, the terminal shows only the first section.
     fn sections(&self) -> Vec<Section> {
         let messages = Block::items(
             self.logs
@@ -222,7 +219,7 @@ impl<'a> View<'a> {
         }
     }
 
-    /// Returns the sentences that qualify the headline.
+    /// Returns the sentences below the headline: notable events, and what the logs leave uncertain.
     fn remarks(&self) -> Vec<String> {
         let Logs { input, history, .. } = self.logs;
         let mut remarks: Vec<_> = self.removal_remark().into_iter().collect();
@@ -256,8 +253,8 @@ impl<'a> View<'a> {
         remarks
     }
 
-    /// Says who removed replicas, how far behind they were, and how often the most frequent one left.
-    /// Returns `None` if the logs show none of that.
+    /// Summarises the removals from the ISR: which replica was removed most often, how many removals leaders and the
+    /// controller made, and how far behind the followers were. Returns `None` if the logs show none of these facts.
     fn removal_remark(&self) -> Option<String> {
         let summary = &self.summary;
         let mut sentences = Vec::new();
@@ -319,7 +316,8 @@ impl<'a> View<'a> {
         ))
     }
 
-    /// Counts the events that can mean lost records or an outage.
+    /// Returns sentences that count the events that can mean lost records or an outage: truncations below the high
+    /// watermark, unclean elections, and partitions without a leader.
     fn harm_remarks(&self) -> Vec<String> {
         let elections = &self.logs.history.elections;
         let below_high_watermark = self
@@ -356,7 +354,7 @@ impl<'a> View<'a> {
         remarks.into_iter().flatten().collect()
     }
 
-    /// Counts the places where the logs are incomplete or ambiguous.
+    /// Returns sentences that count the places where the logs are incomplete or ambiguous.
     fn uncertainty_remarks(&self) -> Vec<String> {
         let History {
             partitions,
@@ -425,7 +423,8 @@ impl<'a> View<'a> {
         remarks.into_iter().flatten().collect()
     }
 
-    /// Describes the longest controller gap, the largest bulk change and the deleted topics.
+    /// Describes the longest [`ControllerGap`](isrlab_logs::ControllerGap) (a time in which a KRaft voter knew no
+    /// active controller), the controller operation that changed the most partitions, and the deleted topics.
     fn controller_remarks(&self) -> Vec<String> {
         let history = &self.logs.history;
         let mut remarks = Vec::new();
@@ -494,7 +493,8 @@ impl<'a> View<'a> {
         })
     }
 
-    /// Formats a time. It has no date if the logs are of one day.
+    /// Formats a time, given in milliseconds since the Unix epoch. Omits the date if all log lines are from the same
+    /// day.
     fn time(&self, at: Option<i64>) -> String {
         const DAY_MS: i64 = 86_400_000;
         let Period { first_ms, last_ms } = self.logs.input.period.unwrap_or_default();
@@ -518,7 +518,8 @@ impl<'a> View<'a> {
         }
     }
 
-    /// Builds a section with a table of the first rows. `columns` adds the columns.
+    /// Builds a section with a table of the first `rows_max` rows, and a note that counts the omitted rows. The closure
+    /// `columns` adds the columns.
     fn table<R>(
         &self,
         id: &'static str,
@@ -553,7 +554,8 @@ impl<'a> View<'a> {
                         Author::Controller => "the controller",
                         Author::Unknown => "not logged",
                     });
-                // Without values, the column "slowest return" is left out. The table of followers has it.
+                // Clear the values of the column "slowest return", which hides it. The table by follower already shows
+                // it.
                 add_counts(table, |row| Counts {
                     absence_ms_max: None,
                     ..row.counts
@@ -574,7 +576,7 @@ impl<'a> View<'a> {
         )
     }
 
-    /// Tabulates the bursts of ISR changes.
+    /// Tabulates each [`Burst`]: a series of ISR removals, or of ISR additions, that are at most a second apart.
     fn together(&self) -> Section {
         let title = "ISR changes that came together (at most 1 s apart), the largest first";
 
@@ -643,7 +645,8 @@ impl<'a> View<'a> {
         )
     }
 
-    /// Tabulates the truncations: first those below the high watermark, and then the largest.
+    /// Tabulates the truncations. Truncations below the high watermark come first, and each group is sorted by size,
+    /// largest first.
     fn truncations(&self) -> Section {
         let rows = self.logs.truncations.iter().sorted_by_key(|truncation| {
             Reverse((is_below_high_watermark(truncation), truncation.records))
@@ -703,7 +706,7 @@ impl<'a> View<'a> {
         let earlier = counts
             .iter()
             .map(|(kind, times)| format!("{kind} {times}× earlier"));
-        // The no-break space keeps an event on the line of its time.
+        // The no-break space keeps an event and its time on the same line.
         let latest = latest
             .iter()
             .map(|change| format!("{}\u{a0}{}", change.kind, self.time(change.time_ms)));
@@ -720,7 +723,7 @@ impl<'a> View<'a> {
             .filter(|partition| !partition.is_replaced && !partition.is_deleted);
         let by_state = current.into_group_map_by(|&partition| LastState::of(partition));
 
-        // States without a leader come first, then those with a note, and then those with a small ISR.
+        // Sort partitions without a leader first, then partitions with a note, and then by ISR size, smallest first.
         let rows = by_state.into_iter().sorted_by_key(|(state, partitions)| {
             (
                 state.leader != Some(NO_LEADER),
@@ -781,7 +784,8 @@ impl<'a> View<'a> {
 struct LastState<'a> {
     leader: Option<i32>,
     isr: Option<&'a Ids>,
-    /// The replicas outside the ISR, an open proposal, and the members that went down later. May be empty.
+    /// The text of the column "note": the replicas outside the ISR, a proposed ISR whose outcome is not logged, and the
+    /// ISR members that were later fenced or shut down. May be empty.
     notes: String,
 }
 
@@ -826,13 +830,15 @@ fn span((low, high): (i64, i64), format: fn(i64) -> String) -> String {
     [low, high].map(format).into_iter().dedup().join(" to ")
 }
 
-/// Formats milliseconds. From 1 s on it rounds to 100 ms, so that a regular interval looks regular.
+/// Formats a duration in milliseconds. From 1 s on, it is rounded to 100 ms, so that nearly equal intervals are shown
+/// as one value.
 fn rounded_duration(ms: i64) -> String {
     let step_ms = if ms < 1_000 { 1.0 } else { 100.0 };
     duration((ms as f64 / step_ms).round() * step_ms)
 }
 
-/// Whether a truncation went below the high watermark. Only then does it have that offset.
+/// Whether a truncation went below the high watermark. The field `high_watermark` is set only if Kafka logged a warning
+/// about that.
 fn is_below_high_watermark(truncation: &Truncation) -> bool {
     truncation.high_watermark.is_some()
 }
@@ -851,7 +857,8 @@ fn kind_of_burst(burst: &Burst) -> String {
     }
 }
 
-/// Adds a column for each count of ISR changes that is not 0 in all rows.
+/// Adds the columns with the counts of ISR changes, and the longest time until a removed replica rejoined. Omits a
+/// column that is 0 in every row.
 fn add_counts<R>(table: &mut TableBuilder<R>, counts: impl Fn(&R) -> Counts) {
     let help =
         "The longest time from a removal to the return. Replicas that did not return do not count.";
@@ -871,7 +878,7 @@ fn or_unknown(value: Option<impl Display>) -> String {
     value.map_or(UNKNOWN.to_owned(), |value| value.to_string())
 }
 
-/// Formats a broker id. A missing leader is `none`, and an id that the logs lack is `unknown`.
+/// Formats a broker id. Returns "none" for [`NO_LEADER`], and "unknown" if the logs do not give the id.
 fn broker(id: Option<i32>) -> String {
     match id {
         Some(NO_LEADER) => "none".to_owned(),
@@ -879,7 +886,7 @@ fn broker(id: Option<i32>) -> String {
     }
 }
 
-/// Lists up to two partitions. Of more, it names the first and counts the others.
+/// Lists up to two partitions by name. With three or more, it names the first partition and counts the rest.
 fn names<'a>(names: impl IntoIterator<Item = &'a Name>) -> String {
     match names.into_iter().sorted().as_slice() {
         [first, rest @ ..] if rest.len() > 1 => format!("{first} and {} more", count(rest.len())),

@@ -1,9 +1,9 @@
 //! Draws a [`Figure`] as SVG. This is the only file that uses the plotting library kuva.
 //!
-//! A `Sheet` is filled from top to bottom: the title, the legend, the panels and the caption. kuva draws the axes
-//! and the data of each row, and this file places all other text. A *strip* is a compact figure without a title.
+//! A `Sheet` is filled from top to bottom: the title, the legend, the panels and the caption. kuva draws the axes and
+//! the data of each [`Row`], and this file places all other text.
 //!
-//! Lengths are pixels (1/96 inch), and y grows downwards. No font is measured: widths of text are estimates.
+//! Lengths are in pixels (1/96 inch), and y grows downwards. Text widths are estimates, because no font is measured.
 
 use std::sync::Arc;
 
@@ -26,26 +26,26 @@ use super::reduce::{BandPoint, clipped, envelope};
 use super::scale::Scale;
 use crate::human;
 
-/// 180 mm, the text width of a printed page.
+/// The default width of a figure: 180 mm, the text width of a printed page.
 pub(crate) const WIDTH: f64 = 680.0;
-/// The narrowest and the widest drawing, whatever a caller asks for.
+/// The minimum and the maximum width of a drawing. A requested width is clamped to this range.
 const WIDTH_MIN: f64 = 320.0;
 const WIDTH_MAX: f64 = 4_000.0;
-/// A shorter range of x counts as empty. On a time axis it is a microsecond.
+/// A range of the x axis that is shorter than this counts as empty. On a time axis, this is a microsecond.
 const X_RANGE_MIN: f64 = 1e-3;
 /// Each margin takes at most this share of a panel's width, so that long labels leave room for the plot.
 const MARGIN_SHARE_MAX: f64 = 0.35;
-/// A narrower figure has its panels below each other, and no legends beside them.
+/// A figure narrower than this stacks its panels in one column, and has no legends beside its plots.
 const COLUMNS_WIDTH_MIN: f64 = 480.0;
 const PADDING: f64 = 10.0;
 const FONT_SIZE: u32 = 10;
 const TITLE_FONT_SIZE: u32 = 13;
-/// The mean width of a character, in font sizes. It is generous for Helvetica.
+/// The mean width of a character, as a fraction of the font size. This is a high estimate for Helvetica.
 const CHARACTER_WIDTH: f64 = 0.53;
-/// Text at the edge of a figure gets this much more room, because the reader may only have a wide font,
-/// such as DejaVu Sans.
+/// The factor of extra room for text at the edge of a figure, because the reader may only have a wide font, such as
+/// DejaVu Sans.
 const WIDE_FONT: f64 = 1.1;
-/// Bold text is this much wider.
+/// The factor by which bold text is wider than normal text.
 const BOLD: f64 = 1.1;
 const LINE_HEIGHT: f64 = 14.0;
 /// The width of the symbol in front of a legend's text.
@@ -53,21 +53,23 @@ const SYMBOL_WIDTH: f64 = 25.0;
 const FAULT_COLOUR: &str = "#e6e8eb";
 const FAULT_START_COLOUR: &str = "#b9c0c7";
 const GRID_COLOUR: &str = "#d5d9dd";
-/// With more periods of faults, no lines mark their starts, because the lines would merge.
+/// The maximum number of fault periods whose starts are marked with vertical lines. More lines would merge, so a panel
+/// with more periods gets no such lines.
 const FAULT_STARTS_MAX: usize = 30;
 /// The least distance between the ticks of a numeric x axis, which leaves room for their labels.
 const X_TICK_DISTANCE_MIN: f64 = 55.0;
 /// The free space between the labels of two ticks.
 const LABEL_GAP: f64 = 7.0;
-/// A series with more markers gets smaller ones, so that they overlap less.
+/// A series with more markers than this gets smaller markers, so that they overlap less.
 const LARGE_MARKERS_MAX: usize = 50;
-/// A legend shows a bar as a line if the bar fills less than this share of its lane.
+/// A legend shows a bar as a line if the bar fills less than this share of the height of its lane. A lane is the
+/// horizontal band of one name on a named y axis.
 const THIN_BAR: f64 = 0.5;
-/// The maximum number of lines for the names of faults.
+/// The maximum number of text lines for the names of the injected faults above a panel.
 const FAULT_LINES_MAX: usize = 8;
 const LIMIT_DASH: &str = "4 3";
 
-/// An SVG document, and the place of its x axis.
+/// An SVG document, with the position and the range of its x axis.
 #[derive(Serialize)]
 pub struct Drawing {
     pub(crate) svg: String,
@@ -87,7 +89,7 @@ pub(crate) fn heat(fraction: f64) -> String {
 }
 
 impl Figure {
-    /// Returns the name and the content of its SVG file.
+    /// Returns the name and the content of the figure's SVG file.
     pub fn svg_file(&self) -> (String, String) {
         (format!("{}.svg", self.name), self.draw(WIDTH, ALL).svg)
     }
@@ -96,16 +98,16 @@ impl Figure {
         self.title.is_empty()
     }
 
-    /// Draws the part within a range of x, or the whole figure if that part is empty.
+    /// Draws the part of the figure whose x is within `range`, or the whole figure if that part is empty.
     ///
     /// `width` is in pixels, and is clamped to the range from 320 to 4,000.
     pub fn draw(&self, width: f64, range: Span) -> Drawing {
         self.draw_in_columns(self.columns, width, range)
     }
 
-    /// Draws the whole figure for a wide screen. Panels over time also stand side by side, to save height.
+    /// Draws the whole figure for a wide screen. To save height, even panels with a time axis are placed side by side.
     pub(crate) fn draw_wide(&self, width: f64) -> Drawing {
-        // A third column is narrow, so it is only used if it saves the second line of panels.
+        // Three columns are narrow, so use them only for exactly three panels, which then fit side by side.
         let columns = if self.panels.len() == 3 { 3 } else { 2 };
         self.draw_in_columns(self.columns.max(columns), width, ALL)
     }
@@ -122,7 +124,7 @@ impl Figure {
         sheet.choose_margins(panel_width);
         sheet.header();
 
-        // All headings of a line of panels come first, so that the panels start at the same height.
+        // Draw all headings of adjacent panels first, so that the panels start at the same height.
         sheet.width = panel_width;
         for panels in self.panels.chunks(columns) {
             sheet.side_by_side(panels, Sheet::heading);
@@ -167,7 +169,7 @@ impl Figure {
         };
         let svg = SvgBackend::new().with_pretty(true).render_scene(&scene);
 
-        // These attributes have no effect.
+        // Remove attributes that have no effect, to shorten the file.
         let svg = escape(&svg)
             .replace(r#" stroke="none" stroke-width="0""#, "")
             .replace(r#" fill-opacity="1""#, "");
@@ -187,13 +189,15 @@ fn text_width(text: &str) -> f64 {
     textwrap::core::display_width(text) as f64 * CHARACTER_WIDTH * f64::from(FONT_SIZE)
 }
 
-/// Returns the width of the widest text; 0 without any.
+/// Returns the width of the widest text, or 0 if there are no texts.
 fn widest(texts: impl IntoIterator<Item: AsRef<str>>) -> f64 {
     let (_, widest) = extent(texts.into_iter().map(|text| text_width(text.as_ref())));
     widest
 }
 
-/// Breaks a text into lines. XML allows no control characters, and kuva reads `$` as the start of a formula.
+/// Breaks a text into lines that fit into `width` at the font size `size`.
+///
+/// Replaces control characters, which XML forbids, and escapes `$`, which starts a formula in kuva.
 fn wrapped(text: &str, width: f64, size: u32) -> Vec<String> {
     let text = text.replace(char::is_control, " ");
     let lines = textwrap::wrap(
@@ -207,7 +211,7 @@ fn wrapped(text: &str, width: f64, size: u32) -> Vec<String> {
         .collect()
 }
 
-/// Whether a row labels its x axis. Only the last row of a panel does.
+/// Whether a row shows the labels of the x axis. Only the last row of a panel shows them.
 #[derive(Clone, Copy, PartialEq)]
 enum XLabels {
     Shown,
@@ -233,7 +237,8 @@ struct Sheet<'a> {
     margin_right: f64,
     /// The top of the free space.
     cursor_y: f64,
-    /// Whether some line was too dense, and was drawn with a shaded band. The caption then explains that.
+    /// Whether a line had too many points to draw, so that a shaded band shows their range. The caption then explains
+    /// the band.
     has_envelope: bool,
     /// See [`Drawing::plots`].
     plots: Vec<[f64; 4]>,
@@ -258,7 +263,8 @@ impl<'a> Sheet<'a> {
         }
     }
 
-    /// Makes room for the labels of the y axes and the names of lines. All rows get the same margins, to stay aligned.
+    /// Sets the left margin to fit the labels of the y axes, and the right margin to fit the names of the lines. All
+    /// rows get the same margins, so that they stay aligned.
     fn choose_margins(&mut self, panel_width: f64) {
         let figure = self.figure;
         let margin_max = MARGIN_SHARE_MAX * panel_width;
@@ -289,7 +295,7 @@ impl<'a> Sheet<'a> {
             self.colour_bar(bar);
         }
 
-        // A legend reads only the name, the colour and the kind of a series, so this one needs no data.
+        // This series is only the legend entry for the shading of faults, so it needs no data.
         let fault = Series::new("fault", FAULT_COLOUR, Data::Spans(ALL, Vec::new()));
         let named = figure.series().filter(|series| !series.name.is_empty());
         let (lines, mut entries): (Vec<&Series>, Vec<&Series>) =
@@ -315,7 +321,7 @@ impl<'a> Sheet<'a> {
 }
 
 impl Sheet<'_> {
-    /// Whether the legend at the top also names the lines. Otherwise each row names its own, on its right.
+    /// Whether the legend at the top also names the lines. Otherwise each row has a legend of its lines on its right.
     fn has_one_legend(&self) -> bool {
         let has_narrow_panels = self.columns > 1 || self.scene.width < COLUMNS_WIDTH_MIN;
         has_narrow_panels || self.figure.is_strip() || !self.figure.legend_title.is_empty()
@@ -325,13 +331,13 @@ impl Sheet<'_> {
         self.width - self.margin_left - self.margin_right
     }
 
-    /// Returns the distance of a value from the left edge of the panel.
+    /// Converts an x in data units to pixels from the left edge of the panel.
     fn x_of(&self, x: f64) -> f64 {
         let (from, to) = self.x_range;
         self.margin_left + self.plot_width() * (x - from) / (to - from)
     }
 
-    /// Returns the visible parts of ranges of x, each at least a pixel wide. Parts that touch are merged.
+    /// Clips `spans` to the visible range of x, and widens each span to at least a pixel. Spans that touch are merged.
     fn visible(&self, spans: &[Span]) -> Vec<Span> {
         let (from, to) = self.x_range;
         let pixel = (to - from) / self.plot_width();
@@ -425,13 +431,14 @@ impl Sheet<'_> {
         }
     }
 
-    /// Draws one row of ticks, given in pixels. It wraps labels at `label_width`, and skips those that have no room.
+    /// Draws the ticks of a horizontal axis, each given as its x in pixels and its label. Wraps labels at
+    /// `label_width`, and skips a tick if its label has no room.
     fn ticks<'a>(&mut self, ticks: impl Iterator<Item = (f64, &'a String)>, label_width: f64) {
         let top = self.cursor_y;
         let ticks: Vec<_> = ticks
             .map(|(x, label)| (x, wrapped(label, label_width, FONT_SIZE)))
             .collect();
-        // Each label gets the room of the widest, so that even ticks are skipped evenly.
+        // Reserve the width of the widest label for every label, so that evenly spaced ticks are skipped regularly.
         let room = widest(ticks.iter().flat_map(|(_, lines)| lines)) + LABEL_GAP;
 
         let mut free_from = 0.0;
@@ -462,7 +469,7 @@ impl Sheet<'_> {
         self.paragraph(&bar.title, FONT_SIZE);
         self.cursor_y += 5.0;
 
-        // Each step reaches the right end, so that no seams show between them.
+        // Each colour is painted up to the right end of the bar, over the previous colour, so that no gaps show.
         for step in 0..STEPS {
             let x = BAR_WIDTH * f64::from(step) / f64::from(STEPS);
             let colour = heat(f64::from(step) / f64::from(STEPS - 1));
@@ -482,8 +489,8 @@ impl Sheet<'_> {
         self.ticks(ticks, self.width);
     }
 
-    /// Draws the numbers and the frame of a heat map. It shows numbers only if those of all panels fit.
-    /// `height` is that of one cell.
+    /// Writes the values into the cells of a heat map, and frames the cell that has the scenario's original settings.
+    /// The values are written only if they fit into their cells in all panels. `height` is the height of one cell.
     fn cell_marks(&mut self, row: &Row, height: f64) {
         let width = self.x_of(1.0) - self.x_of(0.0);
         let is_too_long = |series: &Series| match &series.data {
@@ -533,7 +540,8 @@ impl Sheet<'_> {
         }
     }
 
-    /// Writes each label of a lane after its range of x, or else before it. `height` is that of one lane.
+    /// Writes each [`Data::Label`] of a row to the right of the range of x that it describes, or else to the left. A
+    /// label that fits on neither side is omitted. `height` is the height of one lane (one name on the y axis).
     fn lane_labels(&mut self, row: &Row, height: f64) {
         for series in &row.series {
             let Data::Label { beside, lane, text } = &series.data else {
@@ -564,7 +572,7 @@ impl Sheet<'_> {
         }
     }
 
-    /// Draws an entry for each name from left to right, on as many lines as they need.
+    /// Draws a legend entry for each distinct series name, from left to right, on as many lines as needed.
     fn legend<'a>(&mut self, series: impl Iterator<Item = &'a Series>) {
         let title = &self.figure.legend_title;
         if !title.is_empty() {
@@ -572,12 +580,12 @@ impl Sheet<'_> {
             self.paragraph(&format!("{title}:"), FONT_SIZE);
         }
 
-        // The place for another entry on the current line; `None` before the first line.
+        // The x of the next entry on the current line; `None` before the first line.
         let mut next_x: Option<f64> = None;
         for series in series.unique_by(|series| &series.name) {
             let width = SYMBOL_WIDTH + text_width(&series.name) + 4.0;
             let at = match next_x {
-                // A strip has room for only one line.
+                // A compact figure without a title has room for only one line of entries.
                 Some(x) if x + width < self.width || self.figure.is_strip() => x,
                 _ => {
                     self.cursor_y += LINE_HEIGHT + 3.0;
@@ -632,7 +640,7 @@ impl Sheet<'_> {
         LINE_HEIGHT * entries.len() as f64
     }
 
-    /// Calls `draw` for each panel in its own column, and continues below the tallest.
+    /// Calls `draw` for each panel in its own column, and then moves the cursor below the tallest panel.
     fn side_by_side(&mut self, panels: &[Panel], draw: fn(&mut Self, &Panel)) {
         let top = self.cursor_y;
         let mut bottom = top;
@@ -645,7 +653,7 @@ impl Sheet<'_> {
         self.cursor_y = bottom;
     }
 
-    /// Writes the title of a panel. The summary stands on its right if it fits, or else below it.
+    /// Writes the title of a panel. The panel's summary goes to the right of the title if it fits, or else below it.
     fn heading(&mut self, panel: &Panel) {
         if panel.title.is_empty() {
             return;
@@ -669,7 +677,8 @@ impl Sheet<'_> {
         }
     }
 
-    /// Writes the name of each fault above bars for its periods. Faults that overlap get separate lines.
+    /// Draws a bar for each period in which an injected fault was active, with the fault's name above. Faults that
+    /// overlap get separate lines.
     fn fault_names(&mut self, panel: &Panel) {
         let mut faults: Vec<_> = panel
             .faults
@@ -679,7 +688,7 @@ impl Sheet<'_> {
         faults.retain(|(_, spans)| !spans.is_empty());
         faults.sort_by(|(_, one), (_, other)| by_start(&one[0], &other[0]));
 
-        // The x from which each line is free.
+        // For each line of names, the x at which its free space begins.
         let mut free = [0.0; FAULT_LINES_MAX];
         let mut omitted = 0_usize;
         let top = self.cursor_y;
@@ -732,7 +741,7 @@ impl Sheet<'_> {
             self.row(row, &faults, x_labels);
         }
 
-        // Panels in one column share the title of the x axis, below the last.
+        // In a figure with a single column, only the last panel shows the title of the x axis.
         let is_last = figure
             .panels
             .last()
@@ -806,7 +815,7 @@ impl Sheet<'_> {
         self.cursor_y += 5.0;
     }
 
-    /// Lets kuva draw a row, from back to front: faults, grid lines and data. `range` is that of the y axis.
+    /// Lets kuva draw a row, from back to front: faults, grid lines and data. `range` is the range of the y axis.
     fn axes_and_data(&mut self, row: &Row, faults: &[Series], range: Span, x_labels: XLabels) {
         let (from, to) = self.x_range;
         let y_ends = y_axis_ends(row, range);
@@ -834,15 +843,15 @@ impl Sheet<'_> {
         layout.suppress_x_ticks =
             x_labels == XLabels::Hidden || matches!(self.figure.x, Scale::Named(_));
 
-        // The ids of clip paths come from a global counter, so they would differ between runs.
-        // The data is already clipped.
+        // Drop kuva's clip paths: their ids come from a global counter, so the SVG would differ between runs. They are
+        // not needed, because the data is already clipped.
         let mut elements = render_multiple(plots, layout).elements;
         elements
             .retain(|element| !matches!(element, Primitive::ClipStart { .. } | Primitive::ClipEnd));
         self.scene.elements.extend(elements);
     }
 
-    /// Returns kuva's settings for a row. Their margins move the plot to the current place on the sheet.
+    /// Returns kuva's layout for a row. The layout's margins move the plot to the current position on the sheet.
     fn layout(&self, row: &Row, (low, high): Span, y_labels: &[String]) -> Layout {
         let top = self.cursor_y;
         let (from, to) = self.x_range;
@@ -875,7 +884,8 @@ impl Sheet<'_> {
             })
     }
 
-    /// Draws the ticks of a named x axis. kuva has drawn those of a numeric one, so they only need room.
+    /// Draws the ticks of a [`Scale::Named`] x axis. kuva has already drawn the ticks of a numeric axis, so in that
+    /// case this only moves the cursor below them.
     fn label_x_axis(&mut self) {
         let figure = self.figure;
         let Scale::Named(values) = &figure.x else {
@@ -919,7 +929,8 @@ impl Sheet<'_> {
         self.text((x, y - 5.0), text, FONT_SIZE, TextAnchor::Middle, INK);
     }
 
-    /// Converts the visible part of a series. `low` and `high` are the positions of the ends of the y axis.
+    /// Converts the visible part of a series to kuva plots. `low` and `high` are the positions of the ends of the y
+    /// axis.
     fn series_plots(
         &mut self,
         Series { colour, data, .. }: &Series,
@@ -969,8 +980,8 @@ impl Sheet<'_> {
                         low: bottom,
                         high: top,
                     } = *bar;
-                    // An end that is cut off has no cap.
-                    // The whole bar is one line, which goes left, right and back to the middle at each end.
+                    // Each end of an error bar has a short horizontal cap, unless the top of the axis cuts that end
+                    // off. The whole bar is one line, which draws a cap by going left, right and back to the middle.
                     let cap = |end: f64| {
                         let half = if end > high { 0.0 } else { 3.0 * pixel_width };
                         [x, x - half, x + half, x].map(|x| (x, y(end)))
@@ -1009,11 +1020,11 @@ fn y_axis_ends(row: &Row, (min, max): Span) -> Span {
     let low = row.y.position(min);
     let high = row.y.position(max);
     if matches!(row.y, Scale::Named(_)) {
-        // Lanes count from the top.
+        // A named axis lists its names from top to bottom.
         return (high, low);
     }
 
-    // Three pixels keep a line at 0 off the axis.
+    // Pad by three pixels, so that a line at y = 0 does not coincide with the x axis.
     let padding = 3.0 * (high - low) / row.height;
     (low - padding, high + padding)
 }
@@ -1044,7 +1055,8 @@ fn band(points: &[BandPoint], colour: &str, opacity: f64) -> Plot {
         .into()
 }
 
-/// Draws markers, at most one in each area of 2 × 1 pixels. The size of a pixel is in the units of the points.
+/// Draws markers, at most one in each area of 2 × 1 pixels. `pixel_width` and `pixel_height` are the size of a pixel in
+/// the units of the points.
 fn scatter(
     points: impl Iterator<Item = Point>,
     marker: Marker,

@@ -1,10 +1,11 @@
-//! The figures of a sweep: a heat map over the last two varied keys, and lines over the last numeric one.
-//! With several profiles, the lines are the profiles and their differences from the first.
+//! Builds the figures of a sweep, which runs a scenario with every combination of the values of some settings (keys).
 //!
-//! A *cell* is one profile with one value of each varied key, over all seeds.
-//! Its *point* lists the index of each key's value: `[0, 2]` is the first value of one key and the third of the next.
-//! The *own point* has the values that the scenario sets without a sweep. An *estimate* is the value of a metric
-//! in one cell, with its confidence interval.
+//! A heat map shows a metric over the last two varied keys, and a line chart shows it over the last numeric key. If the
+//! sweep compares several profiles (such as Kafka versions), the line chart has a line for each profile, and also shows
+//! each profile's difference from the first profile.
+//!
+//! The figures show one [`Estimate`] for each cell of the sweep ([`CellResult`]). [`ByPoint`] indexes the cells of a
+//! profile by the values of their keys.
 
 use isrlab_runner::{CellResult, CheckId, Results, Statistic};
 use isrlab_sim::summary::metric::Unit;
@@ -20,13 +21,15 @@ use crate::grid::{ByPoint, Estimate, Grid, Quantity, Region};
 use crate::group::grouped;
 use crate::{human, wording};
 
-/// The maximum number of panels in a figure. The caption counts the others.
+/// The maximum number of panels in a figure. The caption says how many more panels were omitted.
 const PANELS_MAX: usize = 12;
-/// The maximum number of panels or lines that are built. It exceeds [`PANELS_MAX`], because equal ones are merged.
+/// The maximum number of combinations of key values for which a panel or a line is built. It exceeds [`PANELS_MAX`],
+/// because equal panels and equal lines are merged afterwards.
 const COMBINATIONS_MAX: usize = 10 * PANELS_MAX;
-/// The number of panels in a row.
+/// The maximum number of panels side by side.
 const COLUMNS: usize = 3;
-/// The regions in the order of the legend. A map holds only numbers, so it stores a region as its index here.
+/// Each [`Region`], in the order of the legend. A heat map holds only numbers, so it stores a region as its index in
+/// this array.
 const REGIONS: [Region; 3] = [Region::Stays, Region::Flaps, Region::StaysOut];
 const BEYOND_LIMIT: Swatch = Swatch::new("fails the expected limit", VERMILION);
 const NO_VALUE: Swatch = Swatch::new("no value", "#c9b99b");
@@ -34,21 +37,25 @@ const NO_VALUE: Swatch = Swatch::new("no value", "#c9b99b");
 const VALUE_STEPS: f64 = 6.0;
 /// Above this fraction of the colour bar, a cell is dark enough for white text.
 const DARK_FRACTION: f64 = 0.55;
-/// The preferred height of a heat map, and the bounds for that of one cell, in pixels.
+/// The preferred height of a heat map, and the minimum and maximum height of one cell, in pixels.
 const MAP_HEIGHT: f64 = 260.0;
 const CELL_HEIGHT_MIN: f64 = 5.0;
 const CELL_HEIGHT_MAX: f64 = 30.0;
 /// Neighbouring steps between the values of a key count as equal if they differ by less than this fraction.
 const STEP_TOLERANCE: f64 = 0.1;
-/// A limit above this multiple of the highest value is not drawn, because it would flatten the lines.
+/// An expected limit above this multiple of the highest value is not drawn, because it would flatten the lines.
 const LIMIT_MULTIPLE_MAX: f64 = 4.0;
-/// The wide intervals of a few seeds would also flatten them, so they are cut off at this multiple.
+/// Error bars are cut off at this multiple of the highest value. With few seeds they are long, and would flatten the
+/// lines.
 const INTERVAL_MULTIPLE_MAX: f64 = 2.0;
-/// Values that span a larger factor get a logarithmic x axis, so that the small ones stay apart.
+/// The x axis is logarithmic if its largest value exceeds this multiple of its smallest value, so that the small values
+/// stay apart.
 const LINEAR_FACTOR_MAX: f64 = 20.0;
-/// The curves of one category stand side by side in this share of its width.
+/// On an x axis of categories (values that are not numbers), the curves are placed side by side within this share of
+/// each category's width.
 const CATEGORY_SHARE: f64 = 0.6;
-/// The level line of a category reaches this share of its curve's room to each side. Below 0.5, neighbours stay apart.
+/// In a category, each curve is a short horizontal line. This is half of that line's length, as a share of the width
+/// available to the curve. It is below 0.5, so that neighbouring lines do not touch.
 const LEVEL_HALF_WIDTH: f64 = 0.4;
 
 /// A colour of a heat map that the legend explains.
@@ -63,7 +70,7 @@ impl Swatch {
         Swatch { name, colour }
     }
 
-    /// Returns the name and the colour of a region. Worse ones are darker, for printing in grey.
+    /// Returns the name and the colour of a region. Worse regions are darker, so that they also differ in greyscale.
     fn of_region(region: Region) -> Self {
         match region {
             Region::Stays => Swatch::new("stay in the ISR", PALE_BLUE),
@@ -87,13 +94,14 @@ struct Fill {
 /// How the values of a cell's seeds are combined.
 #[derive(Clone, Copy)]
 enum Aggregate {
-    /// The maximum or the mean, whichever the metric is usually shown by.
+    /// The maximum over the seeds if the metric is itself a maximum, and otherwise the mean.
     Usual,
     /// The mean, whatever the metric.
     Mean,
 }
 
-/// Whether an expectation limits a metric. The variants are in the order of their figures.
+/// Whether the scenario expects a metric to stay within a limit, and whether the cells do. Figures are sorted in the
+/// order of these variants.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Limit {
     Exceeded,
@@ -101,9 +109,9 @@ enum Limit {
     Absent,
 }
 
-/// Builds the heat maps and the line charts of a sweep. A metric that is equal in all cells gets none.
+/// Builds the heat maps and the line charts of a sweep. A metric that is equal in all cells gets no figure.
 ///
-/// The metrics with a [`Limit`] come first. The differences between profiles follow all other figures.
+/// The metrics with an expected limit come first (see [`Limit`]). The figures that compare profiles come last.
 pub(super) fn figures(grid: &Grid<'_>) -> Vec<Figure> {
     let own_point = if grid.keys.len() > 1 {
         grid.own_point()
@@ -112,7 +120,7 @@ pub(super) fn figures(grid: &Grid<'_>) -> Vec<Figure> {
     };
     let own_point = own_point.as_deref();
 
-    // If followers behave differently across the map, only an exceeded limit matters more.
+    // The map of ISR behaviour comes first, except for the figures of metrics that exceed their limit.
     let mut ranked = vec![(Limit::Kept, regions(grid, own_point))];
     let mut differences = Vec::new();
     for metric in grid.metrics() {
@@ -137,7 +145,7 @@ pub(super) fn figures(grid: &Grid<'_>) -> Vec<Figure> {
         .collect()
 }
 
-/// Returns the number that stands for a cell's region in a map; see [`REGIONS`].
+/// Returns the index of a cell's region in [`REGIONS`], as the value for a heat map.
 fn region_number(cell: &CellResult) -> Option<f64> {
     let region = Region::of(cell)?;
     let index = REGIONS.iter().position(|&listed| listed == region)?;
@@ -149,7 +157,8 @@ fn region_swatch(number: f64) -> Swatch {
     Swatch::of_region(REGIONS[number as usize])
 }
 
-/// Builds a map of where followers stay in the ISR, flap, or stay out. Returns `None` with fewer than two varied keys.
+/// Builds a heat map of the settings under which followers stay in the ISR, flap, or stay out. Returns `None` if fewer
+/// than two keys vary, or if [`Grid::has_regions`] is false.
 fn regions(grid: &Grid<'_>, own_point: Option<&[usize]>) -> Option<Figure> {
     if !grid.has_regions() {
         return None;
@@ -160,7 +169,8 @@ fn regions(grid: &Grid<'_>, own_point: Option<&[usize]>) -> Option<Figure> {
         interval: None,
     };
     let format = |number: f64| format!("followers {}", region_swatch(number).name);
-    // A region is no metric. `FLAPPED` only gives the figure a name and a title, which are replaced below.
+    // `MetricPlot` needs a metric, so `FLAPPED` is a placeholder. It only gives the figure a name and a title, which
+    // are replaced below.
     let plot = MetricPlot::new(grid, Statistic::FLAPPED, estimate, &format);
     let mut map = plot.map(own_point, |number| Fill {
         colour: region_swatch(number).colour.into(),
@@ -181,7 +191,8 @@ fn regions(grid: &Grid<'_>, own_point: Option<&[usize]>) -> Option<Figure> {
     })
 }
 
-/// Names a metric in words: the first clause of its description, without its precision.
+/// Returns a short title for a metric: the first clause of its documentation, without a remark such as ", within …" on
+/// its precision.
 fn description(metric: Statistic) -> String {
     let doc = wording::doc(metric);
     let ends = [". ", ": ", "; ", " (", ", within "]
@@ -191,7 +202,7 @@ fn description(metric: Statistic) -> String {
         .trim_end_matches('.')
         .to_owned();
 
-    // An abbreviation keeps its capital.
+    // Start in lower case, unless the first word is an abbreviation such as ISR.
     if let [b'A'..=b'Z', b'a'..=b'z', ..] = clause.as_bytes() {
         clause[..1].make_ascii_lowercase();
     }
@@ -201,12 +212,12 @@ fn description(metric: Statistic) -> String {
 /// Profiles whose results are equal in every cell.
 struct ProfileGroup<'a> {
     names: Vec<&'a str>,
-    /// The estimate of each cell, by its point.
+    /// The estimate of each cell, by the values of its keys.
     values: ByPoint<Estimate>,
 }
 
 impl ProfileGroup<'_> {
-    /// Whether all cells have the same value, or all have none.
+    /// Whether all cells have the same value, or no cell has a value.
     fn is_constant(&self) -> bool {
         self.values
             .values()
@@ -214,7 +225,7 @@ impl ProfileGroup<'_> {
             .all_equal()
     }
 
-    /// Returns the value of the first cell that has one.
+    /// Returns the first value among the cells, or `None` if no cell has a value.
     fn first_value(&self) -> Option<f64> {
         self.values.values().find_map(|estimate| estimate.value)
     }
@@ -231,7 +242,7 @@ struct MetricPlot<'a> {
     notes: Vec<String>,
     /// The range of the values, extended to include 0.
     range: Span,
-    /// The bounds that expectations set for the metric under all profiles.
+    /// The lower and upper bound of each of the scenario's expectations for this metric that was checked in every cell.
     limits: Vec<Span>,
 }
 
@@ -296,8 +307,8 @@ impl<'a> MetricPlot<'a> {
         self.groups.iter().any(|group| !group.is_constant())
     }
 
-    /// Returns the groups to draw. A constant one is drawn only for comparison with a group that varies,
-    /// and only if all fit into one row.
+    /// Returns the profile groups to draw. A group with the same value in all cells is drawn only for comparison: if
+    /// another group varies, and all groups fit side by side.
     fn drawn_groups(&self) -> Vec<&ProfileGroup<'a>> {
         let mut groups = self
             .groups
@@ -310,7 +321,8 @@ impl<'a> MetricPlot<'a> {
         groups
     }
 
-    /// States the value of each constant group in the caption, because the group may not be drawn.
+    /// Adds a sentence to the caption for each profile group that has the same value in all cells, because such a group
+    /// may not be drawn.
     fn note_constant_groups(&mut self) {
         for group in self.groups.iter().filter(|group| group.is_constant()) {
             self.notes.push(format!(
@@ -346,7 +358,7 @@ impl<'a> MetricPlot<'a> {
             .dedup()
     }
 
-    /// Returns the title of the y axis or the colour bar. The ticks have the unit.
+    /// Returns the title of the y axis or the colour bar. It omits the unit, which the tick labels show.
     fn value_title(&self, aggregate: Aggregate) -> String {
         let is_maximum = matches!(aggregate, Aggregate::Usual) && wording::is_maximum(self.metric);
         match self.metric {
@@ -364,7 +376,7 @@ impl<'a> MetricPlot<'a> {
                 .push(format!("{omitted} more panels are in cells.csv."));
         }
 
-        // The labels are in words, and a reader needs the names of the settings too.
+        // The axis labels describe the settings in words, so the caption gives their exact names.
         let reworded = self.grid.keys.iter().filter(|key| key.label != key.title);
         let keys = human::listed(reworded.map(|key| &key.title));
         if !keys.is_empty() {
@@ -380,11 +392,11 @@ impl<'a> MetricPlot<'a> {
         }
     }
 
-    /// Builds a map with a colour bar, which ends at round values.
+    /// Builds a heat map of the metric, with a colour bar that starts and ends at round values.
     fn heat_map(self, own_point: Option<&[usize]>) -> Option<Figure> {
         let (low, high) = self.scale_range();
         let (step, format) = self.scale().step((low, high), VALUE_STEPS);
-        // The ends of the bar, in steps from 0.
+        // The ends of the colour bar, as multiples of `step`.
         let first = (low / step).floor();
         let last = (high / step).ceil();
         let fraction = |value: f64| (value / step - first) / (last - first);
@@ -404,15 +416,16 @@ impl<'a> MetricPlot<'a> {
         })
     }
 
-    /// Builds a map over the last two keys; `None` with fewer keys. `paint` chooses the background for a value.
+    /// Builds a heat map over the last two varied keys, or returns `None` if fewer than two keys vary. `paint` chooses
+    /// the background for a value. The cell at `own_point`, which has the scenario's original settings, gets a frame.
     ///
-    /// Each profile group has a panel for each combination of the other keys. Equal panels are merged.
+    /// Each profile group has a panel for each combination of the other keys' values. Equal panels are merged.
     fn map(mut self, own_point: Option<&[usize]>, paint: impl Fn(f64) -> Fill) -> Option<Figure> {
         let (other_keys, [up, across]) = self.grid.keys.split_last_chunk()?;
         let (y_title, y_labels) = up.axis(up.has_equal_ratios());
         let (x_title, x_labels) = across.axis(across.has_equal_ratios());
 
-        // Rows count from the top, and values grow upwards.
+        // Rows are drawn from the top, so reverse them to make the key's values grow upwards.
         let rows = up.ascending().into_iter().rev().collect_vec();
         let y = Scale::categories(y_labels.into_iter().rev());
         let columns = across.ascending();
@@ -463,7 +476,8 @@ impl<'a> MetricPlot<'a> {
         Some(figure)
     }
 
-    /// Explains the mark of a violated limit, and warns of each axis whose equal cells stand for unequal steps.
+    /// Adds notes to the caption of a heat map: what the `*` on a value beyond its limit means, and which axes are not
+    /// to scale.
     fn add_map_notes(&mut self, across: &Quantity, up: &Quantity) {
         if !self.limits.is_empty() {
             let bounds = human::listed(self.bounds().map(self.format));
@@ -477,7 +491,7 @@ impl<'a> MetricPlot<'a> {
         }
     }
 
-    /// Builds one square of a map. `is_marked` says that it is at the own point.
+    /// Builds one cell of a heat map. `is_marked` means that the cell has the scenario's original settings.
     fn cell(
         &self,
         at: (f64, f64),
@@ -538,7 +552,8 @@ impl<'a> MetricPlot<'a> {
         }
     }
 
-    /// Draws the only profile, with a line for each combination of the keys that are not on the x axis.
+    /// Builds the line chart of a sweep with a single profile. It has a line for each combination of values of the keys
+    /// that are not on the x axis.
     fn lines(mut self) -> Option<Figure> {
         let axis = XAxis::of(self.grid);
         let group = *self.drawn_groups().first()?;
@@ -571,7 +586,8 @@ impl<'a> MetricPlot<'a> {
         Some(axis.finish(self.figure("lines", panels, 0), legend_title))
     }
 
-    /// Returns the mean of each cell, by profile. The profiles of one point have consecutive cell numbers.
+    /// Returns the mean of each cell, by profile. Cells that differ only in their profile have consecutive numbers, so
+    /// a cell's number modulo the number of profiles is the index of its profile.
     fn means(&self) -> Vec<ByPoint<Estimate>> {
         let results = self.grid.results;
         let profiles = &results.plan.profiles;
@@ -587,7 +603,8 @@ impl<'a> MetricPlot<'a> {
         values
     }
 
-    /// Returns the mean difference of each cell from the first profile's, by profile.
+    /// Returns, by profile, each cell's mean difference from the cell with the same settings under the first profile.
+    /// Runs with the same seed are compared.
     fn paired_differences(&self) -> Vec<ByPoint<Estimate>> {
         let results = self.grid.results;
         let profiles = &results.plan.profiles;
@@ -604,8 +621,9 @@ impl<'a> MetricPlot<'a> {
         differences
     }
 
-    /// Draws the means of each profile, and below them their paired differences from the first.
-    /// Each combination of the keys that are not on the x axis has a panel.
+    /// Builds the line chart that compares profiles. The upper plot has each profile's means, and the lower plot has
+    /// its differences from the first profile, paired by seed. Each combination of values of the keys that are not on
+    /// the x axis has a panel.
     fn differences(mut self) -> Option<Figure> {
         let results = self.grid.results;
         let profiles = &results.plan.profiles;
@@ -690,9 +708,9 @@ impl<'a> MetricPlot<'a> {
     }
 }
 
-/// The x axis of a line chart. Without varied keys it has one category, which has no name.
+/// The x axis of a line chart. If no key varies, the axis has a single unnamed category.
 struct XAxis<'a> {
-    /// The position among all keys of the key on the axis, and that key.
+    /// The key on the axis, with its index among all varied keys.
     key: Option<(usize, &'a Quantity)>,
     other_keys: Vec<&'a Quantity>,
     /// The x of each value, in ascending order.
@@ -702,7 +720,7 @@ struct XAxis<'a> {
 }
 
 impl<'a> XAxis<'a> {
-    /// Chooses the key for the axis. Prefers the last key that has several numbers.
+    /// Chooses the key for the axis. Prefers the last key that has several numeric values.
     fn of(grid: &'a Grid<'_>) -> Self {
         let mut other_keys = grid.keys.iter().collect_vec();
         let position = other_keys
@@ -719,7 +737,7 @@ impl<'a> XAxis<'a> {
         }
     }
 
-    /// Returns the estimates along the axis. `fixed` has the index of a value of each other key.
+    /// Returns the estimate for each value on the axis. `fixed` selects one value of each other key, by its index.
     fn estimates(&self, values: &ByPoint<Estimate>, fixed: &[usize]) -> Vec<Estimate> {
         let at = |point: &[usize]| estimate_at(values, point);
         let Some((position, key)) = self.key else {
@@ -732,7 +750,8 @@ impl<'a> XAxis<'a> {
             .collect()
     }
 
-    /// Returns the error bars, the line and the dots of the curve with this `index`, among `count` in its plot.
+    /// Returns the error bars, the line and the dots of one curve. The plot has `count` curves, and `index` says which
+    /// curve this is.
     fn curve(
         &self,
         name: String,
@@ -761,8 +780,8 @@ impl<'a> XAxis<'a> {
             dots.extend(estimate.value.map(|value| (x, value)));
 
             if self.has_categories {
-                // Categories have no values between them. So each gets a short level line, and then a point without
-                // a value, which breaks the line.
+                // A line must not connect categories. So each category gets a short horizontal line, and then a point
+                // without a value, which breaks the line.
                 let half = LEVEL_HALF_WIDTH * room;
                 line.push((x - half, estimate.value));
                 line.push((x + half, estimate.value));
@@ -780,7 +799,7 @@ impl<'a> XAxis<'a> {
         ]
     }
 
-    /// Adds the axis, the legend and the notes on lines to a figure.
+    /// Adds the x axis and the legend to a figure, and notes on overlapping lines and error bars to its caption.
     fn finish(self, mut figure: Figure, legend_title: String) -> Figure {
         let lines = figure.series().filter(|series| series.is_named_line());
         let legend = lines.unique_by(|line| &line.name).cloned().collect();
@@ -825,7 +844,8 @@ impl<'a> XAxis<'a> {
                 .map(|(value, label)| (position(value), label));
             x_ticks = Some(ticks.collect());
 
-            // The title has the unit of the ticks. The values under the pointer may have another, so they keep theirs.
+            // The axis title gives the unit of the ticks. The values shown on mouse hover may need a different unit, so
+            // each keeps its own unit.
             x_title = title;
             labels = key
                 .ascending()
@@ -856,12 +876,13 @@ impl<'a> XAxis<'a> {
     }
 }
 
-/// Returns the estimate at a point, or one without a value if the cell has no result.
+/// Returns the estimate of the cell at `point`, or an empty estimate if that cell has no result.
 fn estimate_at(values: &ByPoint<Estimate>, point: &[usize]) -> Estimate {
     values.get(point).copied().unwrap_or_default()
 }
 
-/// Whether an estimate or its interval differs from 0. Pairs can differ although their mean difference is 0.
+/// Whether the estimate of a difference, or its confidence interval, is not 0. The runs of two profiles can differ for
+/// single seeds although their mean difference is 0.
 fn is_not_zero(estimate: Estimate) -> bool {
     let has_width = estimate
         .interval
@@ -869,7 +890,8 @@ fn is_not_zero(estimate: Estimate) -> bool {
     has_width || estimate.value.is_some_and(|value| value != 0.0)
 }
 
-/// Whether evenly spaced cells show a key's values faithfully: they have equal ratios, or nearly equal steps.
+/// Whether an axis with evenly spaced cells is to scale for a key: its values have equal ratios (1, 2, 4), or nearly
+/// equal steps (10, 20, 30).
 fn is_to_scale(key: &Quantity) -> bool {
     key.has_equal_ratios()
         || key
@@ -883,7 +905,8 @@ fn is_to_scale(key: &Quantity) -> bool {
             .all(|ratio| (ratio - 1.0).abs() < STEP_TOLERANCE)
 }
 
-/// Explains the special colours and the frame of a map, if its cells have them.
+/// Adds legend entries for the special cells that a heat map has: cells beyond a limit, cells without a value, and the
+/// framed cell with the scenario's original settings.
 fn add_map_legend(figure: &mut Figure) {
     let mut entries = Vec::new();
     for swatch in [BEYOND_LIMIT, NO_VALUE] {
@@ -906,16 +929,17 @@ fn panel(title: String, row: Row) -> Panel {
     }
 }
 
-/// Returns a [`spread`] of the combinations of the keys' value indexes.
-/// Without keys there is one combination, which is empty.
+/// Returns up to [`COMBINATIONS_MAX`] combinations of the keys' values, chosen by [`spread`], and the number of omitted
+/// combinations. A combination has the index of one value of each key. Without keys there is a single, empty
+/// combination.
 fn combinations<'a>(keys: impl IntoIterator<Item = &'a Quantity>) -> (Vec<Vec<usize>>, usize) {
     let values = keys.into_iter().map(Quantity::ascending);
     spread(values.multi_cartesian_product().collect(), COMBINATIONS_MAX)
 }
 
-/// Returns up to `max` evenly spaced items, including both ends, and the number of the others.
+/// Returns up to `max` evenly spaced items, including the first and the last, and the number of omitted items.
 ///
-/// For example, 4 of 10 items are those at the indexes 0, 3, 6 and 9. `max` must be at least 2.
+/// For example, with `max` = 4, it keeps the indexes 0, 3, 6 and 9 of 10 items. `max` must be at least 2.
 fn spread<T>(items: Vec<T>, max: usize) -> (Vec<T>, usize) {
     let total = items.len();
     if total <= max {
@@ -932,8 +956,10 @@ fn spread<T>(items: Vec<T>, max: usize) -> (Vec<T>, usize) {
     (kept, total - max)
 }
 
-/// Returns the x of each value in ascending order, and whether it is a logarithm. It is if the values span
-/// more than [`LINEAR_FACTOR_MAX`], or have equal ratios. Values that are not numbers are evenly spaced.
+/// Returns the x of each of a key's values in ascending order, and whether the axis is logarithmic.
+///
+/// The axis is logarithmic if the values are positive, and either span a factor above [`LINEAR_FACTOR_MAX`] or have
+/// equal ratios. Values that are not numbers are evenly spaced.
 fn positions(key: &Quantity) -> (Vec<f64>, bool) {
     let Some(numbers) = key.numbers.as_ref().filter(|numbers| numbers.len() > 1) else {
         return (

@@ -1,13 +1,10 @@
-//! Writes the sentence for each kind of event, as the [`Draft`] of a step.
+//! Turns the events of a run into sentences, such as "broker 2 leaves the ISR". Each sentence is the [`Draft`] of one
+//! step in the explanation of the run. Its [`Weight`] decides whether a short explanation keeps the step.
 //!
-//! [`drafts`] makes one pass over each source: the changes of the cluster, notable writes, outages, produce errors,
-//! and the history checker's findings. To give a new [`Change`] a sentence, add an arm to `Narrator::change`.
+//! [`drafts`] makes one pass over each source: the changes of the cluster, notable writes, outages, produce errors, and
+//! the history checker's findings. To give a new [`Change`] a sentence, add an arm to `Narrator::change`.
 //!
-//! The *focus* is the one partition that a story is about. Without one, the steps cover the whole cluster in less
-//! detail. A *stall* is a defect that keeps a partition from recovering. Brokers are given by their `broker.id`.
-//!
-//! The [`Weight`] of a step decides which stories keep it: from `Background` through `Process`, `Minor` and `Major`
-//! up to `Key`, which shows a violation. The *ELR* has the replicas that left the ISR, but may still be elected.
+//! Brokers are given by their `broker.id`. The ELR is Kafka's set of eligible leader replicas (KIP-966).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -37,36 +34,39 @@ use crate::run_log::{
     describe_outage,
 };
 
-/// Shorter phases of an outage are omitted, because every leader change causes one.
+/// A phase of an outage that is shorter than this gets no step, because every leader change causes a brief outage.
 const PHASE_MIN_NS: u64 = 20_000_000;
-/// Similar errors or retries that are closer together are one step.
+/// Similar errors or retries are reported only once if they are at most this far apart.
 const REPEAT_GAP: SimDuration = SimDuration::from_secs(5);
-/// An ISR change that comes later than this after its proposal also has the time of the proposal.
+/// If an ISR change takes effect more than this long after the leader proposed it, its step also gives the time of the
+/// proposal.
 const PROPOSAL_DELAY: SimDuration = SimDuration::from_millis(100);
 
 /// Collects the drafts, and remembers what a later sentence needs from earlier events.
 struct Narrator<'a> {
     run: LoggedRun<'a>,
     causes: &'a Causes<'a>,
+    /// The one partition to explain. With `None`, the steps cover the whole cluster in less detail.
     focus: Option<PartitionIndex>,
     drafts: Vec<Draft<'a>>,
     /// The partition that new steps are about.
     partition: Option<PartitionIndex>,
     /// The appends of [`Write::First`] that are not deleted yet, by partition and broker.
     appends: BTreeMap<(PartitionIndex, i32), Vec<Append>>,
-    /// Whether each broker is fenced. A broker has an entry only from its first failure on.
+    /// Whether each broker is fenced. A broker has no entry until it has had a lifecycle step, such as a stop or a
+    /// fencing. Its initial start does not count.
     is_fenced: BTreeMap<i32, bool>,
-    /// The partitions and brokers of the elections that the broker has not acted on yet.
+    /// Each partition and broker where the broker was elected, but has not begun to lead yet.
     pending_elections: BTreeSet<(PartitionIndex, i32)>,
-    /// The differences between logs that have a step. Each new leader reports them again.
+    /// The log divergences that already have a step. Each new leader reports them again, and must not add a step.
     differences: BTreeSet<Difference>,
-    /// The latest time of each proposal that has not taken effect.
+    /// The latest time at which a leader proposed each ISR change that has not taken effect yet.
     proposals: BTreeMap<Proposal, SimTime>,
     /// The latest time of each kind of write in each partition.
     latest_writes: BTreeMap<(PartitionIndex, WriteKind), SimTime>,
 }
 
-/// Two logs of a partition have had different records at an offset since some time.
+/// A divergence: two replicas of `partition` have had different records at `offset` from the time `since` on.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Difference {
     partition: PartitionIndex,
@@ -82,10 +82,11 @@ struct Proposal {
     follower: i32,
 }
 
-/// The kinds of writes of which only the first in a series gets a step; see [`REPEAT_GAP`].
+/// The kinds of writes whose repetitions get no step. A write is a repetition if the previous write of its kind in its
+/// partition was at most [`REPEAT_GAP`] earlier.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 enum WriteKind {
-    /// A retried batch was appended at the time of a violation.
+    /// A retried batch was appended at the time of a violation, in a partition with duplicated or reordered records.
     ViolatingRetry,
     /// A retried batch was acknowledged before it was committed.
     EarlyAcknowledgement,
@@ -96,7 +97,7 @@ enum WriteKind {
     LeaderEpochFell,
 }
 
-/// The violations of one partition. They decide which of its writes deserve a step.
+/// The violated guarantees of one partition. They decide which of the partition's writes get a step.
 #[derive(Clone, Default)]
 struct Violations<'a>(Vec<&'a Violation>);
 
@@ -119,7 +120,8 @@ impl Violations<'_> {
     }
 }
 
-/// Returns the steps of one partition, or of all. The caller must sort them by time, with a stable sort.
+/// Returns the steps about the partition `focus`, or about the whole cluster if `focus` is `None`. The caller must sort
+/// the steps by time, with a stable sort.
 pub(super) fn drafts<'a>(causes: &'a Causes<'a>, focus: Option<PartitionIndex>) -> Vec<Draft<'a>> {
     let run = causes.run;
     let mut narrator = Narrator {
@@ -170,6 +172,7 @@ fn set(brokers: &[i32]) -> String {
     format!("{{{}}}", brokers.iter().sorted().join(","))
 }
 
+/// Describes how the bug `cause` keeps a partition from recovering.
 fn describe_stall(cause: Cause) -> &'static str {
     use Defect::*;
     match cause {
@@ -201,7 +204,8 @@ impl<'a> Narrator<'a> {
         self
     }
 
-    /// Whether the broker has a replica of the focus. Without a focus, every broker matters.
+    /// Whether the broker has a replica of the partition that is being explained. Always true when the steps cover the
+    /// whole cluster.
     fn concerns(&self, broker: i32) -> bool {
         self.focus.is_none_or(|focus| {
             self.run.log.layout.partitions[focus]
@@ -226,7 +230,8 @@ impl<'a> Narrator<'a> {
         }
     }
 
-    /// Adds a step if one of two brokers joins the other in the ISR while their logs still differ at `offset`.
+    /// Adds a step if a broker of `pair` joins an ISR that contains the other broker, while their logs still differ at
+    /// `offset`. The logs have differed from the time `since` on.
     fn missed_truncation(
         &mut self,
         since: SimTime,
@@ -266,7 +271,7 @@ impl<'a> Narrator<'a> {
         }
     }
 
-    /// Adds the steps for one change, if it deserves any.
+    /// Adds the steps that describe one change of the cluster. Some changes get no step.
     fn change(&mut self, at: SimTime, change: &'a Change) {
         self.partition = None;
 
@@ -285,7 +290,7 @@ impl<'a> Narrator<'a> {
                 let text = format!("the ELR becomes {}", set(new_elr));
                 self.about(partition).add(at, Major, text).by([Controller]);
             }
-            // Only the story of one partition has this much detail.
+            // ISR proposals and role changes get steps only when a single partition is explained.
             Change::IsrProposed { .. } | Change::Role(_) if self.focus.is_none() => {}
             Change::IsrProposed {
                 partition,
@@ -332,14 +337,14 @@ impl<'a> Narrator<'a> {
                 let text = format!("the lowest min.insync.replicas in use becomes {value}");
                 self.about(partition).add(at, Minor, text);
             }
-            // `outages` joins these periods.
+            // `Self::outages` adds the steps for these periods, after joining adjacent periods.
             Change::Unavailable(_) => {}
             #[allow(unreachable_patterns, reason = "a new change needs no sentence")]
             _ => self.list_fields(at, change),
         }
     }
 
-    /// Shows a change that has no sentence by its kind and its fields.
+    /// Adds a generic step for a change that has no sentence of its own. The step lists the change's kind and fields.
     fn list_fields(&mut self, at: SimTime, change: &Change) {
         let mut description = describe(change, &self.run.log.layout, Some(self.run.spec));
         description.fields.retain(|(name, _)| name != "partition");
@@ -353,7 +358,7 @@ impl<'a> Narrator<'a> {
         self.add(at, Minor, text);
     }
 
-    /// Says that the voters got or lost their active controller.
+    /// Adds a step when the KRaft quorum gets or loses its active controller.
     fn quorum(&mut self, at: SimTime, state: QuorumState, voter: &str) {
         let (text, tone) = match state {
             QuorumState::Active => (format!("{voter} is the active controller"), Tone::Neutral),
@@ -395,7 +400,7 @@ impl<'a> Narrator<'a> {
             .because(move || causes.of_election(at.as_nanos(), election));
     }
 
-    /// Adds a step for each replica that left or joined. The last one also shows the new ISR.
+    /// Adds a step for each replica that left or joined the ISR. The last step also shows the new ISR.
     fn isr_change(&mut self, at: SimTime, change: &'a IsrChange) {
         let causes = self.causes;
         let partition = change.partition;
@@ -403,7 +408,7 @@ impl<'a> Narrator<'a> {
             IsrChangeKind::Shrink => ("leaves", Tone::Bad),
             IsrChangeKind::Expand => ("joins", Tone::Good),
         };
-        // The leader may change at the same time, so take the one from just before.
+        // The leader may change together with the ISR, so look up the leader just before the change.
         let proposer = if change.by == IsrAuthor::Leader {
             causes.leader(at.as_nanos().saturating_sub(1), partition)
         } else {
@@ -472,7 +477,7 @@ impl<'a> Narrator<'a> {
         broker: i32,
         error: ControllerError,
     ) {
-        // The controller has made this change, and has moved the leadership with it.
+        // NEW_LEADER_ELECTED is not a refusal: the controller applied the ISR change, and also elected another leader.
         if matches!(error, ControllerError::NewLeaderElected) {
             return;
         }
@@ -494,7 +499,8 @@ impl<'a> Narrator<'a> {
             });
     }
 
-    /// Says that a broker starts or stops acting as the leader. Only the first start after an election is major.
+    /// Adds a step when a broker starts or stops acting as the leader. Only the first start after an election has the
+    /// weight `Major`.
     fn role(&mut self, at: SimTime, role: LocalRoleChange) {
         let (verb, weight) = if role.leads {
             let was_just_elected = self
@@ -538,7 +544,8 @@ impl<'a> Narrator<'a> {
         broker: i32,
         reason: Removal,
     ) {
-        // A follower that skips to its leader's log start offset reports this even if its log was empty.
+        // A follower that restarts its log at the leader's log start offset reports a deletion even if its log was
+        // empty. Add no step in that case.
         let appends = self.appends.entry((partition, broker)).or_default();
         let deleted = appends.extract_if(.., |append| append.at <= at).count();
         if deleted == 0 && matches!(reason, Removal::Truncation(_)) {
@@ -566,7 +573,8 @@ impl<'a> Narrator<'a> {
         offset: i64,
         values: String,
     ) {
-        // Logs are compared rarely. They have differed since the later one got this offset.
+        // The simulator compares logs only occasionally, so the divergence began before `at`: when the second of the
+        // two brokers appended this offset.
         let appends = [broker, leader]
             .into_iter()
             .filter_map(|id| self.appends.get(&(partition, id)));
@@ -595,7 +603,8 @@ impl<'a> Narrator<'a> {
         }
     }
 
-    /// Adds the end of a one-off fault with a length. The end of a pause has its own step: the broker continues.
+    /// Adds a step for the end of an injected fault that has a duration and does not repeat. A pause is skipped,
+    /// because its end already has the step "broker N continues".
     fn fault_ended(&mut self, at: SimTime, index: usize) {
         if let Some(fault) = self.run.faults.get(index)
             && fault.length.is_some()
@@ -606,10 +615,11 @@ impl<'a> Narrator<'a> {
         }
     }
 
-    /// Adds the start of the fault with this index. `broker` is the one that it affected.
+    /// Adds a step for the start of the injected fault with this index. `broker` is the broker that the fault affected.
     fn fault(&mut self, at: SimTime, index: usize, broker: Option<i32>) {
         use FaultKind::*;
-        // The partition supplies the topic of a fault that names none. Without a focus, it is the first.
+        // If the fault names no topic, its sentence uses the topic of the partition that is being explained, or else of
+        // the first partition.
         let partition = self
             .run
             .log
@@ -620,7 +630,7 @@ impl<'a> Narrator<'a> {
             return;
         };
 
-        // The steps of a whole cluster omit repeating faults, and those whose effect has a step.
+        // When the steps cover the whole cluster, omit repeating faults, and faults whose effect already has a step.
         let has_own_step = matches!(fault.kind, Crash | Election | Pause | Shutdown);
         if self.focus.is_none() && (has_own_step || fault.every.is_some()) {
             return;
@@ -644,12 +654,13 @@ impl<'a> Narrator<'a> {
             .tone(Tone::Fault);
     }
 
-    /// Adds a step in the lifecycle of a broker, unless it is a repetition or part of its first start.
+    /// Adds a step for an event in a broker's lifecycle, such as a stop or a fencing. Skips the broker's initial start,
+    /// and a repeated fencing or refused registration.
     fn broker(&mut self, at: SimTime, BrokerChange { broker, kind }: BrokerChange) {
         use BrokerChangeKind::*;
         let has_failed_before = self.is_fenced.contains_key(&broker);
         let was_fenced = self.is_fenced.get(&broker) == Some(&true);
-        // Look just before `at`, because the index of causes also has this change.
+        // Search only up to just before `at`, or the search would find the current refusal.
         let was_refused_since_start = || {
             let just_before = at.as_nanos().saturating_sub(1);
             let latest = self
@@ -689,8 +700,8 @@ impl<'a> Narrator<'a> {
         };
         self.is_fenced.insert(broker, is_fenced);
 
-        // The controller reports a fencing or unfencing after the elections that it causes.
-        // So the new step moves in front of those.
+        // The controller reports a fencing or unfencing after the elections that it causes. Move the new step in front
+        // of those elections, so that the cause precedes its effects.
         let is_effect = |draft: &&Draft<'_>| {
             matches!(kind, Fenced | Unfenced) && draft.step.at == at && draft.partition.is_some()
         };
@@ -704,7 +715,8 @@ impl<'a> Narrator<'a> {
         self.drafts[first_effect..].rotate_right(1);
     }
 
-    /// Adds the retries, and the writes that are evidence for a violation.
+    /// Adds steps for retried batches, for writes that are evidence for a violation, and for bugs that kept a partition
+    /// from recovering.
     fn writes(&mut self) {
         let LoggedRun { log, summary, .. } = self.run;
         let mut by_partition = vec![Violations::default(); log.layout.partitions.len()];
@@ -738,7 +750,8 @@ impl<'a> Narrator<'a> {
             }
         }
 
-        // A partition may have recovered from all stalls but its last.
+        // `stalls` has only the last time that a bug blocked each partition, because the partition may have recovered
+        // from the earlier times.
         for (partition, (at, cause)) in stalls {
             let explanation = cause.explanation();
             self.about(partition)
@@ -749,19 +762,20 @@ impl<'a> Narrator<'a> {
         }
     }
 
-    /// Records the time of a write. Returns whether none of its kind came within [`REPEAT_GAP`] before it.
+    /// Records the time of a write. Returns true unless the partition had a write of the same kind within
+    /// [`REPEAT_GAP`] before it.
     fn note_write(&mut self, at: SimTime, partition: PartitionIndex, kind: WriteKind) -> bool {
         let previous = self.latest_writes.insert((partition, kind), at);
         previous.is_none_or(|previous| at - previous > REPEAT_GAP)
     }
 
-    /// Names a batch after the number of its first record, and its producer.
+    /// Returns a name such as "batch 7 of P", where 7 is the number of the batch's first record and P is its producer.
     fn batch_name(&self, batch: Batch) -> String {
         let producer = &self.run.spec.producers[batch.stream.producer as usize];
         format!("batch {} of {}", batch.first, producer.name)
     }
 
-    /// Adds each append of a retried batch, and its acknowledgement at `at`.
+    /// Adds a step for each append of a retried batch, and a step for its acknowledgement at the time `at`.
     fn retry(
         &mut self,
         at: SimTime,
@@ -776,8 +790,9 @@ impl<'a> Narrator<'a> {
             ref high_watermarks,
         } = *retry;
 
-        // Guess which broker acknowledged. Prefer one that committed the batch, because it may have been replaced
-        // before its response arrived. Otherwise take the current leader, or without one the last that appended.
+        // Guess which broker acknowledged the batch. Prefer a broker whose high watermark covers the batch, because
+        // that broker may have lost the leadership before its response arrived. Otherwise take the current leader or,
+        // if there is no leader, the last broker that appended the batch.
         let committed = appends.iter().rfind(|append| {
             high_watermarks
                 .get(&append.broker)
@@ -801,7 +816,8 @@ impl<'a> Narrator<'a> {
         let is_violation = violations.has_disorder()
             && violations.any(|violation| appends.iter().any(|append| append.at == violation.at));
 
-        // The retry counts as the first of these kinds that applies, and that is not a repetition.
+        // Try the kinds from the most to the least important. The retry counts as the first kind that applies to it and
+        // has not occurred within `REPEAT_GAP`.
         let mut note = |kind| self.note_write(at, partition, kind);
         let is_key = (is_violation && note(WriteKind::ViolatingRetry))
             || (is_early && note(WriteKind::EarlyAcknowledgement));
@@ -832,7 +848,7 @@ impl<'a> Narrator<'a> {
         self.add(at, weight, text);
     }
 
-    /// Adds a key step for a write that can explain one of the partition's violations.
+    /// Adds a step of weight `Key` if a write can explain one of the partition's violations.
     fn evidence(
         &mut self,
         at: SimTime,
@@ -860,7 +876,8 @@ impl<'a> Narrator<'a> {
         self.about(partition).add(at, Key, text);
     }
 
-    /// Adds a key step for a write that can explain duplicated or reordered records, unless it is a repetition.
+    /// Adds a step of weight `Key` if a write can explain duplicated or reordered records. Skips a write that repeats a
+    /// recent write of the same [`WriteKind`].
     fn disorder(&mut self, at: SimTime, partition: PartitionIndex, write: &Write) {
         let (kind, text) = match *write {
             Write::Unrecognised(batch, Append { broker, .. }) => {
@@ -893,7 +910,7 @@ impl<'a> Narrator<'a> {
         }
     }
 
-    /// Adds the stale leaders, and the periods in which producers cannot write.
+    /// Adds steps for replaced leaders that still act as the leader, and for periods in which producers cannot write.
     fn outages(&mut self) {
         let causes = self.causes;
         for (partition, history) in PartitionIndex::enumerate(&causes.partitions) {
@@ -936,7 +953,8 @@ impl<'a> Narrator<'a> {
         }
     }
 
-    /// Adds the start of one phase of an outage, unless the phase is brief.
+    /// Adds a step for the start of one phase of an outage, unless the phase is brief. A phase is a period in which
+    /// writes fail for the same reason.
     fn outage_phase(&mut self, partition: PartitionIndex, phase: Outage) {
         let Outage {
             from_ns,
@@ -945,7 +963,8 @@ impl<'a> Narrator<'a> {
         } = phase;
         let length_min_ns = match reason {
             Some(_) => PHASE_MIN_NS,
-            // Producers always need a moment to notice that an obstacle has gone.
+            // The brokers' state no longer blocks writes, but producers always need some time to notice that. So report
+            // this phase only if it is as long as the scenario's threshold for an outage.
             None => self.run.spec.outage_threshold.as_nanos(),
         };
         if until_ns - from_ns < length_min_ns {
@@ -965,7 +984,8 @@ impl<'a> Narrator<'a> {
             .because(move || causes.of_outage(from_ns, partition, reason));
     }
 
-    /// Adds the produce errors. Bursts of one error within [`REPEAT_GAP`] are one step, even across partitions.
+    /// Adds steps for the errors that producers received. Bursts of the same error that are at most [`REPEAT_GAP`]
+    /// apart share a step, even across partitions.
     fn errors(&mut self) {
         let mut merged = Vec::<Burst>::new();
         for burst in &self.run.log.bursts {
@@ -1019,7 +1039,8 @@ impl<'a> Narrator<'a> {
                 _ => "lost".to_owned(),
             };
 
-            // Without a focus the step gets no partition, so that the losses of different ones are never merged.
+            // When the steps cover the whole cluster, leave the partition unset, so that the losses of different
+            // partitions are never merged into one step.
             self.partition = self.focus.and(Some(partition));
             self.add(
                 loss.at,
@@ -1035,7 +1056,8 @@ impl<'a> Narrator<'a> {
         }
     }
 
-    /// Adds the brokers whose election would lose records. A partition with a loss tells that story instead.
+    /// Adds a step for each broker that could have been elected although it lacked committed records. Skips a partition
+    /// that did lose records in violation of a guarantee, because the steps of that loss explain the problem.
     fn incomplete_candidates(&mut self) {
         let findings = &self.run.summary.history;
         let forbidden = findings

@@ -1,13 +1,10 @@
-//! Finds the reasons for an outage. Each function in [`RULES`] is one rule. Times are nanoseconds.
+//! Finds the reasons why producers could not write to a partition during an outage. Times are nanoseconds.
 //!
-//! - An *obstacle* is a state of the brokers that blocks commits, such as a stopped leader.
-//! - In a *stall*, a leader has uncommitted records, and its high watermark stands still.
-//! - The *threshold* is the scenario's `outage.threshold`.
+//! Each function in [`RULES`] looks for one kind of [`Reason`], and records in an [`Analysis`] how much of the outage
+//! that reason explains. For example, a leader is paused for 14 s, and the next election takes 0.5 s. The pause
+//! explains more than half of the outage, so it is the main reason.
 //!
-//! Each reason *covers* a part of the outage, and the *main reason* is the first that covers more than half.
-//! For example, a leader is paused for 14 s, and the next election takes 0.5 s. The pause is the main reason.
-//!
-//! The rules are heuristics. Their limits trade missed reasons against naming a coincidence.
+//! The rules are heuristics. Their limits are a compromise between missing a reason and blaming a coincidence.
 
 use isrlab_protocol::client::Shortage;
 use isrlab_protocol::{Acks, ProduceError};
@@ -27,20 +24,22 @@ use crate::human::{counted, listed};
 
 /// The maximum number of producers that a reason names.
 const NAMES_MAX: usize = 3;
-/// A reason is listed if it covers more than half the threshold, or more than the outage divided by this.
+/// A reason is listed if it explains more than the outage's length divided by this number, or more than half of
+/// `outage.threshold`.
 const NOTABLE_DIVISOR: u64 = 4;
 
-/// The rules run in this order. Each explains only time that no earlier one has taken.
+/// The rules, in the order in which they run. Once a rule has [taken](Analysis::take) a period of the outage, later
+/// rules do not explain that period again.
 const RULES: &[fn(&PartitionFacts<'_>, &mut Analysis)] = &[
     oversized_batches,
-    // Why an obstacle arose or lasted says more than the obstacle.
+    // Root causes come first: they say why a partition became or stayed unavailable.
     missing_controller,
     refused_removal,
     fenced_while_running,
-    // The obstacles.
+    // The broker states that block commits, such as a stopped leader, and the network faults behind them.
     link_faults,
     obstacles,
-    // The waits in a producer.
+    // The partition is available, but a producer does not get through to its leader.
     producer_cut_off,
     producer_timeouts,
     old_leader,
@@ -51,20 +50,26 @@ const RULES: &[fn(&PartitionFacts<'_>, &mut Analysis)] = &[
     other_partition,
     round_trips,
     slow_disk,
-    // A fault says least.
+    // As a last resort, name the injected faults that were active.
     faults,
 ];
 
-/// The state of the search for the reasons of one outage.
+/// Tracks which reason explains which part of one outage, while the [`RULES`] run.
+///
+/// A reason covers the time that it explains. The main reason is the first reason that covers more than half of the
+/// outage.
 struct Analysis {
-    /// The outage. Until the search ends, it has only the reasons that cover no time, such as a timeout.
+    /// The outage and its reported reasons. Rules add a reason here directly to report it regardless of its length,
+    /// such as a timeout. The reasons in `covered_ns` are added after the last rule.
     impact: Impact,
-    /// The obstacles, each with periods in which a record waited for it.
+    /// The obstacles, each with the periods in which it delayed a record. An obstacle is a state of the brokers that
+    /// blocks commits, such as a stopped leader.
     obstacles: Vec<(Unavailability, Periods)>,
-    /// The time that no rule has taken yet.
+    /// The unexplained parts of the outage, which no rule has [taken](Self::take) yet.
     rest: Periods,
     /// The time that each reason covers, in the order of the rules.
     covered_ns: Vec<(Reason, u64)>,
+    /// The scenario's `outage.threshold`. A record that waits longer counts as late.
     threshold_ns: u64,
 }
 
@@ -76,18 +81,21 @@ impl Analysis {
         }
     }
 
-    /// Lets a reason cover these periods, but leaves them to later rules too.
+    /// Attributes the unexplained parts of `periods` to `reason`. Later rules can still explain the same time.
     fn share(&mut self, reason: Reason, periods: &Periods) {
         self.add(reason, self.rest.intersection(periods).total_ns());
     }
 
-    /// Lets a reason cover these periods, and hides them from later rules.
+    /// Attributes the unexplained parts of `periods` to `reason`, and marks them as explained for later rules.
     fn take(&mut self, reason: Reason, periods: &Periods) {
         self.share(reason, periods);
         self.rest = self.rest.without(periods);
     }
 
-    /// Lists the faults and takes the periods. A single fault covers them. Of several, any might be a coincidence.
+    /// Reports the injected `faults` as reasons, and marks `periods` as explained.
+    ///
+    /// The time is attributed to a fault only if it is the only fault. With several faults, any of them might be a
+    /// coincidence.
     fn take_for_faults(&mut self, faults: Vec<Reason>, periods: &Periods) {
         if let [only] = &faults[..] {
             self.share(only.clone(), periods);
@@ -98,7 +106,8 @@ impl Analysis {
         }
     }
 
-    /// Returns the periods in which a record waited for an obstacle that `is_wanted`.
+    /// Returns the periods in which a record was delayed by any of the [obstacles](Self::obstacles) that `is_wanted`
+    /// selects.
     fn blocked_by(&self, is_wanted: impl Fn(Unavailability) -> bool) -> Periods {
         self.obstacles
             .iter()
@@ -115,7 +124,8 @@ impl Analysis {
         ns > self.threshold_ns / 2 || ns > self.impact.unavailable_ns / NOTABLE_DIVISOR
     }
 
-    /// Returns whether more time is left than a producer needs to notice that an obstacle has gone.
+    /// Returns whether the unexplained time exceeds `outage.threshold` or half of the outage. A shorter time needs no
+    /// reason, because a producer always takes a moment to notice that the partition is available again.
     fn has_long_rest(&self) -> bool {
         let rest_ns = self.rest.total_ns();
         rest_ns > self.threshold_ns || self.is_most(rest_ns)
@@ -165,7 +175,8 @@ impl PartitionFacts<'_> {
         analysis.impact
     }
 
-    /// Returns the fault that was active during most of an outage, if no other one affected the partition then.
+    /// Returns the injected fault that was active during more than half of the outage, if no other fault affected the
+    /// partition during the outage.
     fn only_fault(&self, analysis: &Analysis) -> Option<Reason> {
         let time = &analysis.impact.time;
         let is_relevant = |scope: &Scope| self.is_affected_by(scope);
@@ -183,7 +194,11 @@ impl PartitionFacts<'_> {
             .then_some(only)
     }
 
-    /// Returns the obstacle of a phase, and its periods. A follower counts only while the leader has records for it.
+    /// Returns the broker state that blocked commits in one `phase` of an outage, and the periods in which it delayed
+    /// records.
+    ///
+    /// A failed follower delays records only while the leader has uncommitted records and its high watermark stands
+    /// still. If the run had too many such stalls to record them all, the whole phase counts.
     fn awaited_obstacle(&self, phase: &Phase) -> Option<(Unavailability, Periods)> {
         let obstacle = phase.reason?;
         let time = phase.from_ns..phase.until_ns;
@@ -194,7 +209,9 @@ impl PartitionFacts<'_> {
         Some((obstacle, time.into()))
     }
 
-    /// Adds the reasons that concern a whole episode, whose outages already have theirs.
+    /// Adds the reasons that concern a whole [episode](super::episode), such as an unclean election. An episode is a
+    /// period in which the partition affected clients or changed its leader. [`Self::explain_outage`] has already
+    /// explained each outage within it.
     pub(super) fn explain_episode(&self, impact: &mut Impact) {
         if !impact.lost.is_empty() && impact.unavailable_ns == 0 {
             let is_wanted = |scope: &Scope| self.is_affected_by(scope);
@@ -214,7 +231,7 @@ impl PartitionFacts<'_> {
         impact.sort_reasons();
     }
 
-    /// Names the faults that can have kept records from a consumer.
+    /// Adds the injected faults that may have delayed a consumer of this partition as reasons.
     pub(super) fn explain_consumer_wait(&self, impact: &mut Impact) {
         let is_other = |node: &Node| matches!(node, Node::Broker(_)) && self.is_unrelated(node);
         let faults = self.run.faults_during(&impact.time, |scope| {
@@ -237,8 +254,10 @@ fn is_follower(obstacle: Unavailability) -> bool {
     matches!(obstacle, WaitsForFollower(_) | FollowerRetransmits(_))
 }
 
-/// Before Kafka 4.2, a producer that splits a refused batch gets the same batch again (KAFKA-8350).
-/// A batch of one record fails immediately, and does not wait.
+/// Blames the time in which a producer resent a batch that the leader refused with MESSAGE_TOO_LARGE.
+///
+/// Before Kafka 4.2, splitting such a batch can produce the same batch again (KAFKA-8350). A batch with a single record
+/// is not split: it fails immediately, so it causes no wait.
 fn oversized_batches(facts: &PartitionFacts<'_>, analysis: &mut Analysis) {
     let resends = |producer: &ProducerSpec| {
         let rules = &producer.settings.rules;
@@ -257,7 +276,8 @@ fn oversized_batches(facts: &PartitionFacts<'_>, analysis: &mut Analysis) {
     analysis.take(Reason::BatchTooLarge, &refused);
 }
 
-/// Says why no controller could remove an obstacle.
+/// Blames a missing controller for the time in which the partition needed an election or an ISR change. The quorum had
+/// no majority or no active controller, or an injected fault affected the controller.
 fn missing_controller(facts: &PartitionFacts<'_>, analysis: &mut Analysis) {
     let blocked = analysis.blocked_by(|obstacle| obstacle != LeaderSlow);
     for &((from, until), state) in &facts.run.quorum_outages {
@@ -276,11 +296,12 @@ fn missing_controller(facts: &PartitionFacts<'_>, analysis: &mut Analysis) {
     }
 }
 
-/// A leader keeps waiting for a follower if a bug makes its requests to change the ISR fail.
+/// Blames a Kafka bug that makes the leader's requests to change the ISR fail. The leader then cannot remove a failed
+/// follower, so the high watermark keeps waiting for that follower.
 fn refused_removal(facts: &PartitionFacts<'_>, analysis: &mut Analysis) {
     let log = facts.run.log;
     let time = analysis.impact.time.clone();
-    // An election ends that state.
+    // An election clears a stuck ISR, so ignore reports from before the current leader was elected.
     let (elected_at, _) = facts.history.term_at(time.start);
     let report = log.stuck_isrs.iter().find(|(at, partition, _)| {
         *partition == facts.index && (elected_at..time.end).contains(&at.as_nanos())
@@ -300,21 +321,23 @@ fn refused_removal(facts: &PartitionFacts<'_>, analysis: &mut Analysis) {
     }
 }
 
-/// A partition lacks a leader or ISR members while the controller has fenced a broker that could serve it.
+/// Blames the fencing of a running broker that has a replica, for the time in which the partition had no working leader
+/// or was under `min.insync.replicas`.
 fn fenced_while_running(facts: &PartitionFacts<'_>, analysis: &mut Analysis) {
     let blocked =
         analysis.blocked_by(|obstacle| matches!(obstacle, NoLeader | LeaderNotReady | UnderMinIsr));
     let is_controller = |side: &Option<Vec<Node>>| side.as_deref() == Some(&[Node::Controller]);
 
     for (broker, fenced) in &facts.run.fencings {
-        // The broker needs a moment to rejoin the ISR.
+        // After it is unfenced, the broker needs a moment to rejoin the ISR. Allow `outage.threshold` for that.
         let absent = fenced.start..fenced.end.saturating_add(analysis.threshold_ns);
         let periods = blocked.within(&absent);
         if periods.total_ns() == 0 || !facts.brokers().contains(broker) {
             continue;
         }
 
-        // A broker that is also cut off from the other brokers would be missing anyway.
+        // Do not blame the fencing if a network fault also hit the broker's links to nodes other than the controller.
+        // The broker would then be missing even if it were not fenced.
         let cuts = facts.run.faults_during(&(fenced.start..fenced.start), |scope| {
             matches!(scope, Scope::Links { from, to, .. } if !is_controller(from) && !is_controller(to))
                 && scope.affects_broker(*broker)
@@ -325,8 +348,9 @@ fn fenced_while_running(facts: &PartitionFacts<'_>, analysis: &mut Analysis) {
     }
 }
 
-/// A leader also waits for a healthy follower if the network is at fault. This names such faults, and keeps only
-/// the followers that failed or that a fault was aimed at.
+/// Blames network faults for the time in which the leader waited for a healthy follower.
+///
+/// If a follower itself failed, or a fault targeted it, the wait is left for [`obstacles`], which names the follower.
 fn link_faults(facts: &PartitionFacts<'_>, analysis: &mut Analysis) {
     let time = &analysis.impact.time;
     let links = facts.run.faults_during(time, |scope| {
@@ -347,7 +371,7 @@ fn link_faults(facts: &PartitionFacts<'_>, analysis: &mut Analysis) {
         let has_failed = last.is_some_and(|event| {
             event.at_ns >= time.start || !matches!(event.kind, Unfenced | Resumed)
         });
-        // A fault on the links from all nodes singles out no follower.
+        // A fault on the links from all nodes (`from: None`) does not target any particular follower.
         let is_aimed_at = |scope: &Scope| {
             scope.affects_broker(id) && !matches!(scope, Scope::Links { from: None, .. })
         };
@@ -358,14 +382,16 @@ fn link_faults(facts: &PartitionFacts<'_>, analysis: &mut Analysis) {
     analysis.take_for_faults(links, &healthy);
 }
 
-/// Names each obstacle that a record waited for.
+/// Blames each broker state that blocked commits, such as a stopped leader, for the time in which it delayed records.
 fn obstacles(_: &PartitionFacts<'_>, analysis: &mut Analysis) {
     for (obstacle, periods) in analysis.obstacles.clone() {
         analysis.take(Reason::Obstacle(obstacle), &periods);
     }
 }
 
-/// A cut is no obstacle in the brokers' state while other producers reach the leader. This names its fault.
+/// Blames a network fault that cut a delayed producer off from the leader.
+///
+/// The rule [`obstacles`] misses this case, because `LeaderCutOff` applies only if no producer reaches the leader.
 fn producer_cut_off(facts: &PartitionFacts<'_>, analysis: &mut Analysis) {
     let run = facts.run;
     let time = analysis.impact.time.clone();
@@ -376,7 +402,8 @@ fn producer_cut_off(facts: &PartitionFacts<'_>, analysis: &mut Analysis) {
         }
 
         for cut in occurrences.iter().filter(|cut| touches(&time, cut.period)) {
-            // If an election has ended the separation, the producer waited for the old leader instead.
+            // Check the broker that led at the end of the cut. If a reachable broker had been elected by then, the
+            // producer was waiting for the old leader, which the rule `old_leader` explains.
             let period = cut.start_ns()..cut.end_ns().min(time.end);
             let (_, leader) = facts.history.term_at(period.end.saturating_sub(1));
             let is_cut_off = |(index, producer): (usize, &ProducerSpec)| {
@@ -390,13 +417,13 @@ fn producer_cut_off(facts: &PartitionFacts<'_>, analysis: &mut Analysis) {
     }
 }
 
-/// Returns whether `scope` has the messages between a producer and a broker, in either direction.
+/// Returns whether a fault with this `scope` affects the messages between `producer` and `broker`, in either direction.
 fn separates(scope: &Scope, producer: &str, broker: i32) -> bool {
     let Scope::Links { from, to, .. } = scope else {
         return false;
     };
 
-    // A side of `None` matches any node, except as the receiver of responses.
+    // `None` in `from` or `to` matches any node. But responses count as cut only if `to` names the producer.
     let has_producer = |side: &Vec<Node>| {
         side.iter()
             .any(|node| matches!(node, Node::Client(name) if name == producer))
@@ -409,7 +436,8 @@ fn separates(scope: &Scope, producer: &str, broker: i32) -> bool {
     cuts_requests || cuts_responses
 }
 
-/// Names the connections and timeouts that a producer waited for while it could have reached a working leader.
+/// Reports what a producer waited for in the unexplained time: a slow connection attempt, one of its timeouts, or
+/// sequence errors after an expired batch.
 fn producer_timeouts(facts: &PartitionFacts<'_>, analysis: &mut Analysis) {
     if !analysis.has_long_rest() {
         return;
@@ -427,13 +455,14 @@ fn producer_timeouts(facts: &PartitionFacts<'_>, analysis: &mut Analysis) {
         }
     }
 
-    // A leader refuses all batches that follow a gap in the sequence numbers.
+    // After a gap in the sequence numbers, the leader refuses every batch with OUT_OF_ORDER_SEQUENCE_NUMBER. So the gap
+    // explains all the time from the first to the last of these errors.
     if let [first, .., last] = missed_gaps[..] {
         analysis.take(Reason::MissedGap, &(first..last).into());
     }
 }
 
-/// A producer can keep waiting for a leader that has been replaced.
+/// Blames the time after an election in which a producer still waited for the old leader.
 fn old_leader(facts: &PartitionFacts<'_>, analysis: &mut Analysis) {
     if !analysis.has_long_rest() {
         return;
@@ -456,7 +485,8 @@ fn old_leader(facts: &PartitionFacts<'_>, analysis: &mut Analysis) {
             continue;
         };
 
-        // Whatever delayed the records before the election can also delay them afterwards.
+        // If a long delay before the election is unexplained, its unknown cause may also explain the delay after the
+        // election. So do not blame the old leader.
         if analysis.rest.within(&(0..elected_at)).total_ns() > analysis.threshold_ns {
             return;
         }
@@ -469,7 +499,8 @@ fn old_leader(facts: &PartitionFacts<'_>, analysis: &mut Analysis) {
             until = until.max(last_failure);
         }
 
-        // The wait began when that leader failed. That time counts, unless the failure is the main reason itself.
+        // The producer's wait began when the old leader failed. So also count the time from that failure to the
+        // election, unless that time is more than half of the outage, and the failure is itself the main reason.
         let failed = analysis
             .blocked_by(|obstacle| matches!(obstacle, LeaderStopped | LeaderPaused | LeaderCutOff));
         let failed_ns = failed.within(&(led_since..elected_at)).total_ns();
@@ -482,11 +513,15 @@ fn old_leader(facts: &PartitionFacts<'_>, analysis: &mut Analysis) {
     }
 }
 
-/// A follower applies its throttle until a response shows that it has caught up. So the throttle can hold back a
-/// replica that has just joined the ISR, or that has just got a new leader.
+/// Blames `follower.replication.throttled.rate` for the time in which the high watermark waited for a throttled
+/// follower.
+///
+/// A follower applies its throttle until a fetch response shows that it has caught up. So the throttle can delay an ISR
+/// member that has just joined the ISR, or whose leader has just changed.
 fn throttled_follower(facts: &PartitionFacts<'_>, analysis: &mut Analysis) {
     let history = facts.history;
-    // A quota forgets the bytes of the catch-up after this time.
+    // The bytes that a follower fetched to catch up count against its quota for `replication.quota.window.num` times
+    // `replication.quota.window.size.seconds`.
     let windows = facts.run.spec.replication.quota_windows();
     let memory_ns = u64::from(windows.count) * u64::from(windows.size_seconds) * 1_000_000_000;
 
@@ -505,7 +540,8 @@ fn throttled_follower(facts: &PartitionFacts<'_>, analysis: &mut Analysis) {
     }
 }
 
-/// Returns whether a broker's follower throttle applies to the topic, and has held back any replica.
+/// Returns whether the follower throttle of broker `id` applies to this topic, and has delayed the fetches of any
+/// replica on that broker during the run.
 fn is_throttled(facts: &PartitionFacts<'_>, id: i32) -> bool {
     let spec = facts.run.spec;
     let brokers = spec.brokers.iter().filter(|broker| broker.id == id);
@@ -523,13 +559,15 @@ fn is_throttled(facts: &PartitionFacts<'_>, id: i32) -> bool {
             })
 }
 
-/// Names the size limit or the full resource that most likely delayed the writes.
+/// Blames a record that is too large for followers to fetch, or else the resource that was full longest, such as a disk
+/// or a socket buffer. Applies only if more than half of the outage is unexplained.
 fn exhausted_limit(facts: &PartitionFacts<'_>, analysis: &mut Analysis) {
     if !analysis.is_most(analysis.rest.total_ns()) {
         return;
     }
 
-    // A blocked follower fills its connection with the same bytes again and again.
+    // Check the record size first. A follower that cannot fetch an oversized record requests the same bytes again and
+    // again, so a full connection is only a symptom.
     if facts.run.oversized_topics.contains(facts.topic()) {
         return analysis.add(Reason::RecordTooLarge, analysis.rest.total_ns());
     }
@@ -549,8 +587,8 @@ fn exhausted_limit(facts: &PartitionFacts<'_>, analysis: &mut Analysis) {
     }
 }
 
-/// Returns whether a full resource can delay the writes to this leader.
-/// A socket buffer delays only the writes that it carries to a leader, or from there to a follower.
+/// Returns whether a full `resource` can delay the writes to this `leader`. A socket buffer can delay them only if it
+/// is on a connection from a client to the leader, or from the leader to another broker.
 fn can_delay(resource: &Resource, leader: Option<i32>) -> bool {
     let Resource::SocketBuffer { from, to, .. } = resource else {
         return true;
@@ -563,8 +601,10 @@ fn can_delay(resource: &Resource, leader: Option<i32>) -> bool {
     }
 }
 
-/// A follower that fetches too slowly is no obstacle in the brokers' state. It shows when its leader removes it,
-/// in an outage that has had no other reason for longer than the threshold.
+/// Blames a follower that was running and reachable, but fetched too slowly.
+///
+/// No broker state shows such a follower. The evidence is that the leader removed it from the ISR, after the outage had
+/// been unexplained for at least `outage.threshold`.
 fn slow_followers(facts: &PartitionFacts<'_>, analysis: &mut Analysis) {
     for period in analysis.rest.clone().iter() {
         let late = period.start + analysis.threshold_ns..=period.end;
@@ -580,7 +620,9 @@ fn slow_followers(facts: &PartitionFacts<'_>, analysis: &mut Analysis) {
     }
 }
 
-/// A request with `acks=all` that waits for a stalled partition delays the later requests on its connection.
+/// Blames another partition of the same topic and leader, for the time in which only that partition's high watermark
+/// was stalled. A produce request with `acks=all` that waits for that partition delays the later requests on its
+/// connection.
 fn other_partition(facts: &PartitionFacts<'_>, analysis: &mut Analysis) {
     let waits_for_commits = |producer: &ProducerSpec| producer.settings.acks == Acks::All;
     if !analysis.has_long_rest() || !facts.producers().any(waits_for_commits) {
@@ -593,8 +635,10 @@ fn other_partition(facts: &PartitionFacts<'_>, analysis: &mut Analysis) {
     }
 }
 
-/// A broker handles the requests of a connection one by one. With `acks=all`, each takes a round trip to the farthest
-/// follower. So the batches queue if a producer fills them faster than that.
+/// Blames the round trip to the farthest follower, if a producer fills more than one batch per round trip.
+///
+/// A broker handles the requests of a connection one at a time. With `acks=all`, each request takes a round trip to the
+/// farthest follower, so the batches of a faster producer queue up.
 fn round_trips(facts: &PartitionFacts<'_>, analysis: &mut Analysis) {
     let spec = facts.run.spec;
     let (_, leader) = facts.history.term_at(analysis.impact.time.start);
@@ -620,7 +664,7 @@ fn round_trips(facts: &PartitionFacts<'_>, analysis: &mut Analysis) {
     }
 }
 
-/// Returns the batches per second that a producer needs if it fills each of them.
+/// Returns how many batches per second a producer must send to keep up with its load, if every batch is full.
 fn full_batches_per_s(producer: &ProducerSpec) -> f64 {
     let sends_per_s = producer.arrivals.rate();
     if producer.settings.arrival_is_request {
@@ -631,7 +675,8 @@ fn full_batches_per_s(producer: &ProducerSpec) -> f64 {
     sends_per_s * f64::from(producer.records_per_arrival) / f64::from(records_per_batch)
 }
 
-/// Names a disk of the partition whose delay alone makes a record late.
+/// Blames a replica's disk if a fault added a delay of at least `outage.threshold` to it, which alone makes a record
+/// late.
 fn slow_disk(facts: &PartitionFacts<'_>, analysis: &mut Analysis) {
     let (_, leader) = facts.history.term_at(analysis.impact.time.start);
     let slow_leader = analysis.blocked_by(|obstacle| obstacle == LeaderSlow);
@@ -666,14 +711,16 @@ fn slow_disk(facts: &PartitionFacts<'_>, analysis: &mut Analysis) {
     }
 }
 
-/// Names the faults if most of the outage is left, and that is more than the threshold.
+/// As a last resort, blames the injected faults that were active. Applies only if the unexplained time exceeds both
+/// half of the outage and `outage.threshold`.
 fn faults(facts: &PartitionFacts<'_>, analysis: &mut Analysis) {
     let rest_ns = analysis.rest.total_ns();
     if rest_ns <= analysis.threshold_ns || !analysis.is_most(rest_ns) {
         return;
     }
 
-    // A fault elsewhere can fill a resource or a buffer that partitions share.
+    // Partitions share resources and the producer's `buffer.memory`. If either was full, a fault on any other partition
+    // may be the cause.
     let is_full = |(reason, ns): &(Reason, u64)| matches!(reason, Reason::Full(_)) && *ns > 0;
     let is_shared = analysis.covered_ns.iter().any(is_full)
         || analysis.impact.reasons.contains(&Reason::BufferFull);
@@ -685,8 +732,8 @@ fn faults(facts: &PartitionFacts<'_>, analysis: &mut Analysis) {
     analysis.take_for_faults(faults, &periods_of(wanted));
 }
 
-/// Names the latest fault of a mirror that writes to the partition, if it overlaps the episode or precedes its
-/// duplicates.
+/// Blames the latest fault of a mirror that writes to this partition, if `impact` has no other reason. The fault must
+/// overlap the period of `impact`, or may be earlier if records were duplicated.
 fn mirror_fault(facts: &PartitionFacts<'_>, impact: &mut Impact) {
     if !impact.reasons.is_empty() {
         return;
@@ -706,7 +753,8 @@ fn mirror_fault(facts: &PartitionFacts<'_>, impact: &mut Impact) {
     }
 }
 
-/// Names the producers that waited at least half as long as the worst one, if the partition has others.
+/// Names the affected producers, if the partition also has producers that were not affected. A producer counts as
+/// affected if it waited at least half as long as the longest wait in `impact`.
 fn some_producers(facts: &PartitionFacts<'_>, impact: &mut Impact) {
     if impact.wait_ns == 0 {
         return;

@@ -1,11 +1,11 @@
-//! Decides between an overridden default and a more specific value, such as a topic's.
+//! Decides which value wins when the command line overrides a default, but a topic, broker or link has its own value.
 //!
-//! The specific values of a built-in scenario that is run by name yield to any override, and those
-//! of `--properties` to `--set` and `--vary`. All others stay, and hide the override.
+//! For example, `--set min.insync.replicas=2` changes the default in `[settings]`, and a topic has its own
+//! `min.insync.replicas = 1`. The result depends on where the topic's value comes from:
 //!
-//! For example, `--set min.insync.replicas=2` changes the *default* in `[settings]`, and a topic has its own
-//! `min.insync.replicas = 1`. If the topic's value *yields*, it is removed and the topic gets 2. Otherwise it
-//! *hides* the override: the topic keeps 1, and the user gets a note.
+//! - If it comes from a built-in scenario that is run by name, any override wins. The topic gets 2.
+//! - If it comes from `--properties`, an override from `--set` or `--vary` wins. The topic gets 2.
+//! - Otherwise the topic keeps 1, and a note tells the user that the override does not apply to this topic.
 
 use toml::Spanned;
 use toml::de::{DeString, DeTable, DeValue};
@@ -19,7 +19,8 @@ use crate::schema::SchemaNode;
 use crate::source::{Sources, Span};
 use crate::suggest::excerpt;
 
-/// The tables that hold defaults, each with the sections whose tables can have their own values.
+/// The TOML tables that hold defaults, each with the sections that inherit those defaults and can replace them. For
+/// example, a `[[topic]]` inherits from `[settings]`.
 const DEFAULTS: [(&str, &[&str]); 5] = [
     ("settings", &["settings", "broker", "topic", "share-group"]),
     ("machine", &["machine", "broker"]),
@@ -28,10 +29,11 @@ const DEFAULTS: [(&str, &[&str]); 5] = [
     ("link.rack", &["link"]),
 ];
 
-/// The sections whose tables are the only users of a default. In contrast, a broker or link can exist without a table.
+/// The sections that list everything that inherits a default. For example, every topic has a `[[topic]]` table. In
+/// contrast, a broker or a link can exist without a table.
 const COMPLETE_SECTIONS: [&str; 3] = ["settings", "topic", "share-group"];
 
-/// Whether the link `name` takes values from `defaults`.
+/// Whether the link with this `name` and `table` inherits from the table at the path `defaults`.
 fn inherits(name: &str, table: &DeTable<'_>, defaults: &str) -> bool {
     let has = |key: &str| table.contains_key(key);
     match defaults {
@@ -42,7 +44,8 @@ fn inherits(name: &str, table: &DeTable<'_>, defaults: &str) -> bool {
     }
 }
 
-/// Returns the position of the override that sets a value or a part of it, such as `latency.median`.
+/// Returns the source position of the override that set `value` or a nested key, such as `latency.median`. Returns
+/// `None` if the whole value comes from a file.
 fn override_in(value: &Spanned<DeValue<'_>>) -> Option<Span> {
     let span = Span::from(value.span());
     if span.is_override() {
@@ -51,7 +54,7 @@ fn override_in(value: &Spanned<DeValue<'_>>) -> Option<Span> {
     value.get_ref().as_table()?.values().find_map(override_in)
 }
 
-/// Returns the key for both directions, if `key` is for one.
+/// Maps a key for one direction of traffic to the key for both directions, such as `request.latency` to `latency`.
 fn two_way_key(key: &str) -> Option<&'static str> {
     match key {
         "request.latency" | "response.latency" => Some("latency"),
@@ -60,7 +63,8 @@ fn two_way_key(key: &str) -> Option<&'static str> {
     }
 }
 
-/// Returns the keys that take precedence over a default, in its table or in a more specific one.
+/// Returns the keys that take precedence over the default `key` if a table of `section` has them. For example,
+/// `log.roll.ms` and a topic's `segment.ms` both take precedence over `log.roll.hours`.
 fn stronger_keys<'k>(section: &str, key: &'k str) -> Vec<&'k str> {
     match key {
         _ if section == "mirror" && key.ends_with("latency") => {
@@ -73,7 +77,7 @@ fn stronger_keys<'k>(section: &str, key: &'k str) -> Vec<&'k str> {
         "message.max.bytes" => vec!["max.message.bytes"],
         "log.roll.ms" => vec!["segment.ms"],
         "log.retention.minutes" => vec!["log.retention.ms", "retention.ms"],
-        // Topics and share groups have the broker's name without its prefix.
+        // A topic or share group config is usually named like the broker config, without `log.` or `group.`.
         _ => [
             Some(key),
             key.strip_prefix("log."),
@@ -85,7 +89,7 @@ fn stronger_keys<'k>(section: &str, key: &'k str) -> Vec<&'k str> {
     }
 }
 
-/// A key of one of the [`DEFAULTS`] that an override has set.
+/// A default that the command line has overridden: one key and its value in one of the [`DEFAULTS`] tables.
 struct Overridden<'a> {
     key: Spanned<DeString<'a>>,
     value: Spanned<DeValue<'a>>,
@@ -109,8 +113,10 @@ impl<'a> Overridden<'a> {
         overridden.collect()
     }
 
-    /// Removes the values of `table` that yield to this one.
-    /// Returns the keys that hide it, each with the position of its value.
+    /// Makes this overridden default apply to `table`, by removing the table's own values that lose to the override.
+    ///
+    /// Returns the keys that still hide the override, each with the source position of its value. A key hides the
+    /// override if it takes precedence and has a different value.
     fn apply_to(
         &self,
         table: &mut DeTable<'a>,
@@ -120,7 +126,8 @@ impl<'a> Overridden<'a> {
         let value_at = |span| sources.text_of(span).trim_matches(['"', '\'']);
         let two_way = two_way_key(self.key.get_ref());
         let yields = |own_span| match sources.layer(own_span).kind {
-            // A mirror has no key for one direction, so it must keep its value for both.
+            // A mirror has no keys for a single direction. So an override of one direction cannot replace the mirror's
+            // latency, which applies to both directions.
             LayerKind::BuiltIn => section != "mirror" || two_way.is_none(),
             LayerKind::Property => sources.layer(self.span).kind.is_set_or_vary(),
             _ => false,
@@ -132,7 +139,7 @@ impl<'a> Overridden<'a> {
             .chain(two_way)
         {
             let is_two_way = Some(stronger) == two_way;
-            // The table's key for this direction already takes precedence over its key for both.
+            // The table has its own key for this direction, so its key for both directions is irrelevant here.
             if is_two_way && table.contains_key(&self.key) {
                 continue;
             }
@@ -147,7 +154,7 @@ impl<'a> Overridden<'a> {
             if !yields(own_span) {
                 hiding.push((stronger, own_span));
             } else if is_two_way {
-                // The other direction keeps its value.
+                // Override only this direction. The table's key for both directions stays for the other direction.
                 table.insert(self.key.clone(), self.value.clone());
             } else {
                 table.remove(stronger);
@@ -157,12 +164,15 @@ impl<'a> Overridden<'a> {
     }
 }
 
-/// Removes the specific values that yield. Adds a note for each hidden override, and returns those that count as
-/// unused.
+/// Applies each overridden default to the tables that inherit it. Adds a note for each table whose own value hides the
+/// override, and returns the overrides to report as unused settings.
 ///
-/// An override counts as unused if a value of an earlier kind of layer hides it. A value of the same or a later kind
-/// is a deliberate exception. Exceptions make a value of `--set` or `--vary` unused only if every table has one.
-/// A topic's value never makes a default of `--properties` unused, because real topics override their brokers too.
+/// An override is unused if the hiding value comes from an earlier [`LayerKind`], such as the scenario's file. A hiding
+/// value from the same or a later kind is a deliberate exception. Such exceptions make a `--set` or `--vary` unused
+/// only if they hide it in every table of one of the [`COMPLETE_SECTIONS`].
+///
+/// A topic's value never makes a broker config from `--properties` unused, because topic configs override broker
+/// configs in a real cluster too.
 pub(super) fn resolve(
     root: &mut DeTable<'_>,
     sources: &Sources,
@@ -207,13 +217,13 @@ pub(super) fn resolve(
     Ok(hidden)
 }
 
-/// Returns the tables of a section that take values from `defaults`, each with its path.
+/// Returns the tables of `section` that inherit from the table `defaults`, each with its path, such as `topic.orders`.
 fn inheriting_tables<'t, 'a>(
     root: &'t mut DeTable<'a>,
     section: &str,
     defaults: &str,
 ) -> Result<Vec<(String, &'t mut DeTable<'a>)>, Problem> {
-    // A stronger key can be in the same table, as `log.retention.ms` is for `log.retention.hours`.
+    // The table of defaults can itself hide an override: `log.retention.ms` wins over `log.retention.hours`.
     if section == defaults {
         let table = root.get_mut(section).and_then(as_table);
         return Ok(table

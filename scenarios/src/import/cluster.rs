@@ -239,7 +239,8 @@ impl StatedCluster {
         Some(UnusedSetting::new(FACTOR, place, reason))
     }
 
-    /// Reports the racks if other brokers share one in the files than among the `simulated`. Names do not matter.
+    /// Warns if the files group brokers into racks differently from the scenario, whose brokers are `simulated`. The
+    /// names of the racks do not matter.
     pub(crate) fn other_racks(&self, simulated: &[BrokerSpec]) -> Option<UnusedSetting> {
         let place = &self.brokers.first()?.place;
 

@@ -1,18 +1,14 @@
-//! The settings of real brokers and clients (`--properties`).
+//! Imports the settings of real brokers and clients into a scenario (`--properties`).
 //!
-//! [`Properties::read`] parses the files, and sorts each setting into one of four groups: simulated, not simulated,
-//! not applicable, or unknown. A simulated setting becomes overrides of the scenario ([`Properties::layers`]).
-//! A file has Java properties ([`java`]), or a [`dump`] that Kafka has printed.
+//! [`Properties::read`] parses the files, and sorts each setting into one of four groups: simulated, not simulated, not
+//! applicable, or unknown. A simulated setting overrides the scenario's value ([`Properties::layers`]). A setting that
+//! could change the result, but does not take effect, is reported as an [`UnusedSetting`].
 //!
-//! - An *entry* is a name and its value, and its *place* is `FILE:LINE`.
-//! - An *owner* reads a setting: `broker`, `producer` or `consumer`. A file has the settings of one broker or application.
-//! - An [`UnusedSetting`] could change the result, but does not take effect.
+//! A file contains either Java properties ([`java`]) or a [`dump`]: settings that Kafka has logged at startup, or that
+//! `kafka-configs --describe` has printed.
 //!
-//! The methods that add settings count those that they have *used*: applied, or compared with the simulation.
-//! The count only serves to refuse a file that contributes nothing.
-//!
-//! These files hold passwords. So no text of a file is kept or shown, except the name of a known
-//! setting, and the value of a simulated one if it is a number or an accepted word.
+//! These files contain passwords. So no text of a file is kept or shown, except the name of a known setting, and the
+//! value of a simulated setting if that value is a number or an accepted word.
 
 mod cluster;
 mod defaults;
@@ -54,16 +50,17 @@ const BROKER: &str = "broker";
 const TOPIC: &str = "topic";
 pub(crate) const CLIENTS: [&str; 2] = ["producer", "consumer"];
 
-/// Number of unknown names that get a suggestion. Finding one takes a comparison with every setting.
+/// The maximum number of unknown names that get a "did you mean" suggestion. Each suggestion requires a comparison with
+/// every known setting.
 const SUGGESTIONS_MAX: usize = 256;
 
-/// The most edits between a name and a typo of it. A higher limit would also match unrelated names.
+/// The maximum edit distance at which a name counts as a typo. A higher limit would also match unrelated names.
 const TYPO_EDITS_MAX: usize = 2;
 
-/// The rank of a [`Setting`] that is not a mirror's, and so has no competing prefixes.
+/// The [`Setting::rank`] of all settings except MirrorMaker 2's, which can appear under several prefixes.
 const DEFAULT_RANK: usize = 0;
 
-/// The beginnings of the names of the settings that decide about losses and outages.
+/// The name prefixes of the settings that affect data loss and availability.
 const REPLICATION_PREFIXES: [&str; 14] = [
     "acks",
     "broker.heartbeat.",
@@ -81,10 +78,11 @@ const REPLICATION_PREFIXES: [&str; 14] = [
     "zookeeper.session.",
 ];
 
-/// Plugins of brokers have their own clients and topics, whose settings end with Kafka's names.
+/// The name prefixes of broker plugins. A plugin has its own clients and topics, so its settings can end with the name
+/// of a Kafka setting without being meant for the broker.
 const PLUGIN_PREFIXES: [&str; 4] = ["confluent.", "cruise.control.", "rlmm.", "rsm."];
 
-/// Shows how to convert a file that [`is_yaml`].
+/// The help text that shows how to convert YAML or JSON to Java properties.
 pub(crate) const YAML_HELP: &str = "isrlab reads no YAML or JSON. Extract the settings of one broker or client, and pass \
     the result to --properties. For example, with Strimzi:\n    \
     yq -o props 'select(.kind == \"Kafka\") | .spec.kafka.config' kafka.yaml > server.properties";
@@ -105,20 +103,21 @@ const OTHER_NAME: &str = "the file has it under a name that Kafka lacks";
 const AMBIGUOUS_HELP: &str = "the file fits both a broker and a client, and only the brokers got it; \
     add `node.id` to a broker's file, or the prefix `producer.` or `consumer.` to a client's settings";
 
-/// Splits a name such as `producer.acks`.
+/// Splits a name such as `producer.acks` into the kind of client and the setting; `None` without a client prefix.
 fn split_client(name: &str) -> Option<(&str, &str)> {
     name.split_once('.')
         .filter(|(client, _)| CLIENTS.contains(client))
 }
 
-/// Whether a setting decides about losses and outages.
+/// Whether a setting affects data loss or availability.
 fn concerns_replication(name: &str) -> bool {
     REPLICATION_PREFIXES
         .iter()
         .any(|prefix| name.starts_with(prefix))
 }
 
-/// Whether a value equals a default in the format of `fixed_settings.txt`.
+/// Whether `value` matches `default`, which has the format of `fixed_settings.txt`: `|` separates equivalent values,
+/// and a final `*` matches any text.
 fn is_default(default: &str, value: &str) -> bool {
     default
         .split('|')
@@ -128,20 +127,22 @@ fn is_default(default: &str, value: &str) -> bool {
         })
 }
 
-/// A setting of the user that could change the result, and does not take effect. It holds no secret.
+/// A setting that the user gave and that could change the result, but that does not take effect in the simulation. It
+/// contains no secret, so it is safe to print.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UnusedSetting {
-    /// The name of the setting. For a misspelt name, this is the correct one.
+    /// The name of the setting. If the user misspelt the name, this is the correct spelling.
     pub name: String,
-    /// `FILE:LINE`; empty for a setting from the command line.
+    /// Where the setting was given, as `FILE:LINE`; empty for a setting from the command line.
     pub place: String,
-    /// A clause, such as "it is not simulated".
+    /// Why the setting does not take effect, as a clause such as "it is not simulated".
     pub reason: String,
 }
 
 impl UnusedSetting {
-    /// Returns the words that follow "the setting". A file can have both a wrong name and the
-    /// correct one, and then the correct one is used.
+    /// Returns the text that follows "the setting" in a message: the name, or "meant as NAME" for a wrong name.
+    ///
+    /// The distinction matters because a file can also contain the correct name, and that entry does take effect.
     pub fn label(&self) -> String {
         match self.reason.as_str() {
             MISSPELT | OTHER_NAME => format!("meant as {}", self.name),
@@ -158,10 +159,10 @@ impl UnusedSetting {
     }
 }
 
-/// A file with one of these names is a broker's, even if it has a name of Connect or librdkafka.
+/// A file with any of these settings belongs to a broker, even if it also has settings of Connect or librdkafka.
 const BROKER_MARKS: [&str; 4] = ["broker.id", "log.dirs", "node.id", "process.roles"];
 
-/// Refuses a file that is meant for another command. A log is one, unless it has a dump.
+/// A function that rejects a file which is meant for another isrlab command, such as a log without a [`dump`].
 type KindCheck = fn(&Path) -> Result<(), LoadError>;
 
 /// A simulated setting in a file.
@@ -169,15 +170,20 @@ type KindCheck = fn(&Path) -> Result<(), LoadError>;
 struct Setting {
     value: String,
     place: String,
-    /// A mirror gets a setting under several prefixes. The one with the highest rank counts.
+    /// The precedence of the setting's prefix. MirrorMaker 2 accepts the same setting under several prefixes, and the
+    /// value with the highest rank wins.
     rank: usize,
-    /// Whether only a dump has it, with Kafka's default.
+    /// Whether the value is just Kafka's default as listed in a [`dump`], and no file sets it explicitly.
     is_default: bool,
-    /// One override for each table that gets the value.
+    /// The overrides that apply the value: one for the brokers, or one for each `[[producer]]` or `[[consumer]]`.
     layers: Vec<Layer>,
 }
 
-/// The settings of some files, grouped by whether isrlab uses them.
+/// The settings from the files of `--properties`, grouped by whether isrlab uses them.
+///
+/// The owner of a setting is the component that reads it: `broker`, `producer` or `consumer`. The methods that add
+/// settings return how many they have used, which means applied to the simulation or compared with it. That count only
+/// serves to reject a file that contributes nothing.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Properties {
     /// The paths of the files, in the order of reading.
@@ -186,32 +192,34 @@ pub(crate) struct Properties {
     simulated: BTreeMap<String, Setting>,
     /// Settings of Kafka that are not simulated.
     not_simulated: BTreeSet<String>,
-    /// Settings that their reader ignores, such as `acks` in a broker's file, and settings of a kind
-    /// of client that the scenario lacks.
+    /// Settings that have no effect in their file, such as `acks` in a broker's file, and settings for a kind of client
+    /// that the scenario lacks.
     not_applicable: BTreeSet<String>,
     /// `FILE:LINE` of each name that Kafka does not have. The name itself might be a secret.
     unknown_places: Vec<String>,
     /// The number of names in dumps that only a vendor's build of Kafka has.
     foreign_count: usize,
-    /// A file that has each kind of controller. The key is whether that is ZooKeeper instead of KRaft.
+    /// For each kind of controller, a file that configures it. The key is `true` for ZooKeeper and `false` for KRaft.
     controller_files: BTreeMap<bool, String>,
     /// The settings that are unused under every profile, and that could change the result.
     unused: Vec<UnusedSetting>,
-    /// The settings that are in the file of a node that ignores them, each with the overrides that would give it to
-    /// its owners. For example, a broker's file has a setting of controllers or topics.
+    /// The settings that are in the wrong file, such as a controller or topic setting in a broker's file. Each comes
+    /// with the overrides that would apply it to the components that do read it.
     misplaced: Vec<(UnusedSetting, Vec<Layer>)>,
-    /// The release of the first broker whose dump shows one.
+    /// The Kafka release of the first broker whose dump shows its release.
     dumped_release: Option<KafkaVersion>,
-    /// The release of the Java client that has logged the settings of each kind of client, and the place of that line.
+    /// For `producer` and `consumer`, the release of the Java client that logged the settings, and the `FILE:LINE` that
+    /// shows the release.
     client_releases: BTreeMap<&'static str, (KafkaVersion, String)>,
     /// Warnings that hold under every profile.
     file_notes: Vec<String>,
-    /// How the files were understood, where they could mean something else.
+    /// Notes that tell the user how ambiguous parts of the files were interpreted.
     readings: Vec<String>,
     controllers: quorum::Controllers,
     /// A file whose producer settings have a name that only librdkafka has.
     librdkafka_file: Option<String>,
-    /// The settings whose default depends on the version, and so on the profile.
+    /// The settings that are not simulated, and whose default depends on the Kafka version. They are compared with the
+    /// default later, once the profile is known.
     versioned: Vec<VersionedSetting>,
     pub(crate) cluster: cluster::StatedCluster,
     /// `FILE:LINE` of each client setting without the prefix `producer.` or `consumer.`.
@@ -226,8 +234,9 @@ impl Properties {
             .any(|unused| unused.name == name && unused.reason == AMBIGUOUS_HELP)
     }
 
-    /// Returns the overrides that would give a setting to its other possible owner: the clients, the topics or the
-    /// controllers. `None` if its owner is not the reason why it is unused.
+    /// Returns the overrides that would apply an unused setting to the clients, topics or controllers for which the
+    /// user may have meant it. Returns `None` unless the setting was in the wrong file, or in a file that fits both a
+    /// broker and a client.
     pub(crate) fn other_owner_layers(
         &self,
         unused: &UnusedSetting,
@@ -254,7 +263,7 @@ impl Properties {
         Some(clients.flat_map(layers).collect())
     }
 
-    /// Lists the settings that are about other subjects, or for other clients; `None` if there are none.
+    /// Returns a note that lists the settings that are not simulated or not applicable; `None` if both lists are empty.
     pub(crate) fn other_settings_note(&self) -> Option<String> {
         let lists = [
             list("not simulated", &self.not_simulated),
@@ -264,7 +273,8 @@ impl Properties {
         (!text.is_empty()).then(|| format!("--properties: {text}"))
     }
 
-    /// Returns one note that counts the settings of the files, after one for each warning; none if there are no files.
+    /// Returns the notes for the user: each warning, and then a summary of how many settings are used. Returns an empty
+    /// list if no file was read.
     pub(crate) fn notes(
         &self,
         profiles: &[Profile],
@@ -319,7 +329,7 @@ impl Properties {
             .collect()
     }
 
-    /// Returns the settings that could change the result, and that have no layer.
+    /// Returns the settings that could change the result, but are not applied under these `profiles`.
     pub(crate) fn unused(&self, profiles: &[Profile]) -> impl Iterator<Item = UnusedSetting> {
         let is_simulated = |has_zookeeper| {
             profiles
@@ -337,7 +347,8 @@ impl Properties {
         unused.cloned().chain(controller).chain(versions)
     }
 
-    /// Reports the settings that differ from their default in the version of one of the `specs`.
+    /// Returns the settings that are not simulated, and differ from Kafka's default in the version of any of the
+    /// `specs`.
     pub(crate) fn other_defaults(
         &self,
         specs: impl Iterator<Item = ClusterSpec>,
@@ -360,7 +371,8 @@ impl Properties {
         self.controller_files.keys().copied().exactly_one().ok()
     }
 
-    /// Returns each report of [`Self::other_controller`], with whether its file has ZooKeeper.
+    /// Calls [`Self::other_controller`] for each kind of controller in the files. Returns each mismatch, paired with
+    /// `true` if its file configures ZooKeeper.
     fn other_controllers(
         &self,
         profiles: &[Profile],
@@ -375,8 +387,10 @@ impl Properties {
             })
     }
 
-    /// Reports the kind of controller in a `file` if one of the `profiles` has the other kind. It
-    /// suggests the profile of the brokers' version or protocol version, or else the newest.
+    /// Reports a mismatch if `file` configures ZooKeeper and any of the `profiles` simulates KRaft, or the reverse.
+    ///
+    /// The report suggests the profile for the brokers' release or `inter.broker.protocol.version`, or else the newest
+    /// profile with the file's kind of controller.
     fn other_controller(
         &self,
         has_zookeeper: bool,
@@ -411,14 +425,14 @@ impl Properties {
         Some(UnusedSetting::new(name, file, &reason))
     }
 
-    /// Returns the overrides that apply the settings to a scenario, first those of the brokers.
+    /// Returns the overrides that apply the settings to a scenario. Broker settings come before client settings.
     pub(crate) fn layers(&self, scenario: &ScenarioFile) -> Vec<Layer> {
         let mut layers: Vec<_> = self
             .simulated
             .values()
             .flat_map(|setting| setting.layers.clone())
             .collect();
-        // `false` sorts first.
+        // Broker settings get the sort key `false`, which sorts first.
         layers.sort_by_key(|layer| !layer.key().is_some_and(is_settings_key));
         for (client, (release, place)) in &self.client_releases {
             let key = format!("{client}.client.version");
@@ -456,9 +470,9 @@ impl Properties {
         self.file_notes.push(note);
     }
 
-    /// Adds the settings of some files to those of `scenario`, which will run under `profiles`.
+    /// Reads the files at `paths`, and adds their settings for `scenario`, which will run under `profiles`.
     ///
-    /// Fails if a file cannot be read or is a topic's, or if `scenario` uses nothing of a file.
+    /// Fails if a file cannot be read, contains a topic's settings, or has no setting that `scenario` uses.
     pub(crate) fn read(
         &mut self,
         paths: &[PathBuf],
@@ -466,7 +480,7 @@ impl Properties {
         scenario: &ScenarioFile,
         profiles: &[Profile],
     ) -> Result<(), LoadError> {
-        // A dynamic value takes precedence in whichever file it is, so all files are parsed first.
+        // A dynamic broker config (KIP-226) overrides a static value even in another file, so parse all files first.
         let mut sections_by_file: Vec<_> = paths
             .iter()
             .map(|path| read_sections(path, check_kind))
@@ -539,7 +553,8 @@ impl Properties {
             return Err(topic_error(file));
         }
 
-        // Without a heading, the user may have written these lines. So their names are checked as in a properties file.
+        // Without a heading such as `ProducerConfig values:`, the user may have written these lines by hand. So check
+        // their names for typos, as in a properties file.
         let Some(owner) = dump.owner else {
             let readers = readers(&section.entries);
             defaults::mark_defaults(section, readers[0], profiles);
@@ -547,7 +562,7 @@ impl Properties {
             return self.add_entries(section, &readers, file, scenario);
         };
 
-        // Kafka prints only names that it knows. So a name that we lack is a vendor's, and no typo.
+        // Kafka prints only settings that it knows. So an unknown name comes from a vendor's build, and is not a typo.
         let has_owner = owner == BROKER || !table_names(scenario, owner).is_empty();
         let is_read = |name: &str| {
             has_owner && (is_setting_of(owner, name) || (owner == BROKER && is_settings_key(name)))
@@ -592,13 +607,14 @@ impl Properties {
             }
         }
 
-        // A broker without dynamic settings has an empty section. That is an answer too, so it counts as used.
+        // `kafka-configs --describe` prints an empty section for a broker without dynamic configs. Count that section
+        // as used, so that the file is not rejected.
         let used = self.add_entries(section, &[owner], file, scenario)?;
         Ok(used + usize::from(dump.is_described && section.entries.is_empty()))
     }
 
-    /// Simulates the release of a client that has logged its settings. For a broker it only adds a note, because the
-    /// user may want to know how these settings work under another version.
+    /// Applies the Kafka release that a dump shows. A Java client is simulated in that release. A broker's release only
+    /// leads to a note, because the user may want to try the same settings under another version.
     fn add_release(
         &mut self,
         section: &Section,
@@ -644,7 +660,8 @@ impl Properties {
         }
     }
 
-    /// Converts the names of variables and of librdkafka to those of brokers and Java clients.
+    /// Converts environment variables such as `KAFKA_NODE_ID`, and librdkafka's names, to the setting names of brokers
+    /// and Java clients.
     fn translate_names(&mut self, entries: &mut [Entry], is_broker: bool, file: &str) {
         for entry in entries.iter_mut() {
             entry.name = setting_name(&entry.name);
@@ -662,7 +679,7 @@ impl Properties {
         }
     }
 
-    /// Returns the general advice for a file of which nothing is used.
+    /// Returns the help text for the error that a file has no setting that isrlab uses.
     fn help_for_unused_file(&self, entries: &[Entry]) -> &'static str {
         if self
             .unused
@@ -682,7 +699,8 @@ impl Properties {
         }
     }
 
-    /// Adds the settings of one broker or application, and returns how many of them are used. `readers` are their owners.
+    /// Adds the settings of one broker or application, and returns how many of them are used. `readers` says who reads
+    /// the file: the broker, the producer, the consumer, or both clients.
     fn add_entries(
         &mut self,
         section: &Section,
@@ -690,7 +708,7 @@ impl Properties {
         file: &str,
         scenario: &ScenarioFile,
     ) -> Result<usize, LoadError> {
-        // The last value counts, as in Kafka.
+        // If a name appears twice, the last value wins, as in Kafka.
         let entries = &section.entries;
         let last: BTreeMap<_, _> = entries
             .iter()
@@ -728,7 +746,8 @@ impl Properties {
         Ok(used)
     }
 
-    /// Gives a known setting to its owners, and returns how often it is used. `readers` are those of its file.
+    /// Applies a known setting to each component that reads it, and returns for how many components it is used.
+    /// `readers` says who reads the setting's file.
     fn add_known(
         &mut self,
         entry: &Entry,
@@ -773,8 +792,10 @@ impl Properties {
         Ok(used)
     }
 
-    /// Compares a setting that no reader of its file has with the topics and clients for which it may be meant.
-    /// Returns how many of those three kinds it was compared with.
+    /// Handles a setting that is in the wrong file, such as `acks` in a broker's file.
+    ///
+    /// The setting may be meant for the scenario's topics, producers or consumers, so it can be recorded as unused for
+    /// each of these three kinds. Returns for how many kinds the setting could change the result.
     fn add_misplaced(&mut self, entry: &Entry, place: &str, scenario: &ScenarioFile) -> usize {
         let [producer, consumer] = CLIENTS;
         let (sections, name) = match split_client(&entry.name) {
@@ -811,7 +832,7 @@ impl Properties {
             used += 1;
         }
 
-        // A mirror has clients too, and gets no setting from such a file.
+        // The setting may be meant for MirrorMaker 2's clients, which do not read this file. So still report it.
         if used == 0 && concerns_replication(name) {
             let reason = "no broker or client of the scenario reads it from this file";
             self.unused.push(UnusedSetting::new(name, place, reason));
@@ -819,7 +840,8 @@ impl Properties {
         used
     }
 
-    /// Returns [`fixed_default`] for a broker or client. That of a producer depends on its library.
+    /// Returns the [`fixed_default`] of a broker or client setting. A producer's default depends on whether it uses the
+    /// Java client or librdkafka.
     fn default_of(&self, owner: &str, name: &str, scenario: &ScenarioFile) -> Option<&'static str> {
         if owner == "producer"
             && self.is_librdkafka(scenario)
@@ -840,8 +862,10 @@ impl Properties {
                 .all(|library| library == Some(ClientLibrary::Librdkafka))
     }
 
-    /// Records a setting that is not simulated as unused, if it differs from its [`fixed_default`].
-    /// Returns 1 if it has one, because its file then matters to the result, and else 0.
+    /// Compares a setting that is not simulated with its [`fixed_default`], and records it as unused if they differ.
+    ///
+    /// Returns 1 if `default` is given, because only settings that could change the result have a listed default.
+    /// Otherwise returns 0.
     fn check_default(
         &mut self,
         owner: Owner,
@@ -881,7 +905,8 @@ impl Properties {
             .iter()
             .any(|prefix| name.starts_with(prefix));
 
-        // `meant` is a setting that the name abbreviates or contains. `near` may also be just similar.
+        // `meant` is a known setting that the name abbreviates or ends with. `near` is that setting, or else a setting
+        // with a similar spelling.
         let mut meant = None;
         let mut near = None;
         if !is_plugin && self.unknown_places.len() < SUGGESTIONS_MAX {
@@ -912,7 +937,8 @@ impl Properties {
             .push(format!("{place}{}", hint.unwrap_or_default()));
     }
 
-    /// Records a simulated setting. Fails if its value is invalid, or differs from one of the same rank.
+    /// Records a simulated setting. Fails if its value is invalid, or if the setting was already given with the same
+    /// [`Setting::rank`] and a different value.
     fn insert(
         &mut self,
         key: &str,
@@ -965,7 +991,7 @@ impl Properties {
         Ok(())
     }
 
-    /// Records the kind of controller that a file names. Returns whether it names one.
+    /// Records whether a file configures ZooKeeper or KRaft. Returns `false` if it configures neither.
     ///
     /// Follows `KafkaConfig.requiresZookeeper` in Kafka 3.9: a node with `process.roles` uses KRaft.
     fn record_controller(&mut self, entries: &BTreeMap<&str, &Entry>, file: &str) -> bool {
@@ -983,8 +1009,10 @@ impl Properties {
     }
 }
 
-/// Returns the owners in the scenario that read a known setting, and its name without a client's prefix.
-/// The owners are among the `readers` of its file, unless the name itself says otherwise.
+/// Returns the components of the scenario that read a known setting, and the setting's name without a client prefix.
+///
+/// The candidates are the `readers` of the file. But a name such as `producer.acks` selects that client, and a key that
+/// only the scenario's `[settings]` table has selects the broker.
 fn owners_and_name<'a>(
     entry: &'a Entry,
     readers: &[&'a str],
@@ -993,7 +1021,7 @@ fn owners_and_name<'a>(
     let (mut owners, name) = match split_client(&entry.name) {
         // Some settings of brokers only look prefixed, such as `producer.id.expiration.ms`.
         Some((client, name)) if !is_setting(&entry.name) => (vec![client], name),
-        // `[settings]` also has a setting of share consumers.
+        // The scenario's `[settings]` table also has keys that `server.properties` lacks, such as a share consumer's.
         _ if is_only_in_settings(&entry.name) => (vec![BROKER], entry.name.as_str()),
         _ => (readers.to_vec(), entry.name.as_str()),
     };
@@ -1004,7 +1032,7 @@ fn owners_and_name<'a>(
     (owners, name)
 }
 
-/// Suggests the correct name for the first of the settings that is unused because of its name.
+/// Returns a "did you mean" hint for the first of the `unused` settings that has a wrong name.
 fn spelling_help(unused: &[UnusedSetting]) -> Option<String> {
     let misnamed = unused
         .iter()
@@ -1024,7 +1052,7 @@ fn topic_error(file: &str) -> LoadError {
 /// Parses a file as a dump, or else as Java properties. Fails if it cannot be read, or has another format.
 fn read_sections(path: &Path, check_kind: KindCheck) -> Result<Vec<Section>, LoadError> {
     let file = path.display().to_string();
-    // Java reads Latin-1. Any text that matters here is ASCII, and so the same in UTF-8.
+    // Java reads properties files as Latin-1. All text that matters here is ASCII, so decoding it as UTF-8 is safe.
     let bytes = read_bytes(path, "a file with settings", |_| None).map_err(|mut error| {
         if path
             .metadata()
@@ -1100,7 +1128,7 @@ pub(crate) fn is_yaml(path: &Path, text: &str) -> bool {
     })
 }
 
-/// Returns the override of one key by the setting at `place`.
+/// Returns an override that sets `key` to `value`. `place` is the `FILE:LINE` of the setting.
 fn property_layer(key: &str, value: &str, place: &str) -> Layer {
     Layer {
         place: place.to_owned(),
@@ -1108,7 +1136,8 @@ fn property_layer(key: &str, value: &str, place: &str) -> Layer {
     }
 }
 
-/// Returns one override for each table of the scenario that gets a setting.
+/// Returns the overrides that apply a setting: one for a broker setting, or one for each `[[producer]]` or
+/// `[[consumer]]` of the scenario for a client setting.
 fn layers_for(name: &str, value: &str, place: &str, scenario: &ScenarioFile) -> Vec<Layer> {
     match split_client(name) {
         Some((client, name)) => table_names(scenario, client)
@@ -1119,9 +1148,9 @@ fn layers_for(name: &str, value: &str, place: &str, scenario: &ScenarioFile) -> 
     }
 }
 
-/// Lists names after a title; `None` if there are none.
+/// Formats names as `title: a, b, c`; `None` if `names` is empty.
 fn list(title: &str, names: impl IntoIterator<Item: std::fmt::Display>) -> Option<String> {
-    // Enough for a real file. It only keeps a wrong file from flooding the terminal.
+    // Real configurations have fewer names. The limit only keeps a wrong file from flooding the terminal.
     const NAMES_MAX: usize = 500;
     let mut names = names.into_iter();
     let shown = names.by_ref().take(NAMES_MAX).join(", ");
@@ -1131,7 +1160,7 @@ fn list(title: &str, names: impl IntoIterator<Item: std::fmt::Display>) -> Optio
     })
 }
 
-/// Lists the profiles that meet a condition; `None` if none does.
+/// Returns the comma-separated names of the profiles that meet `condition`; `None` if no profile does.
 pub(crate) fn profile_names(
     profiles: &[Profile],
     condition: impl Fn(&Profile) -> bool,
@@ -1149,8 +1178,9 @@ pub(crate) fn looks_like_settings(text: &str) -> bool {
     java::entries(text).iter().any(is_known_entry)
 }
 
-/// Returns the setting that an unknown name abbreviates, or has after a prefix
-/// such as `spring.kafka.producer.`. `None` if the setting cannot change the result.
+/// Returns the Kafka setting that an unknown name abbreviates (`min.isr`), or that follows a prefix such as
+/// `spring.kafka.producer.`. Returns `None` unless that setting affects replication, or is a simulated setting under a
+/// Spring prefix.
 fn setting_in(name: &str) -> Option<&'static str> {
     if name == "min.isr" {
         return Some("min.insync.replicas");
@@ -1160,7 +1190,7 @@ fn setting_in(name: &str) -> Option<&'static str> {
         .trim_end_matches(']')
         .to_lowercase()
         .replace(['-', '_', '['], ".");
-    // Other libraries also have names such as `retries`.
+    // Other libraries also have settings such as `retries`, so accept such names only under Spring's Kafka prefix.
     let is_spring =
         name.starts_with("spring.") && name.contains(".kafka.") && !name.contains(".admin.");
 
@@ -1190,7 +1220,8 @@ fn ambiguous_entries<'a>(entries: &'a [Entry], scenario: &ScenarioFile) -> Vec<&
     last.into_values().collect()
 }
 
-/// Whether topics have all the known settings of a file, and nobody else has one of them.
+/// Whether a file holds a topic's configuration: all its known settings are topic settings, and at least one of them
+/// exists for neither brokers nor clients.
 fn is_topic_file(entries: &[Entry]) -> bool {
     let known = || entries.iter().filter(|entry| is_known_entry(entry));
     let has_other_owner = |name: &str| {
@@ -1208,8 +1239,8 @@ fn is_typo_of(name: &str, known: &str) -> bool {
     has_few_edits || has_same_words(name, known)
 }
 
-/// Converts the name of a container's variable, and drops the prefix of one listener's setting.
-/// For example, `KAFKA_CFG_NODE_ID` becomes `node.id`.
+/// Converts a container's environment variable to a setting name, and drops a `listener.name.NAME.` prefix. For
+/// example, `KAFKA_CFG_NODE_ID` becomes `node.id`.
 fn setting_name(name: &str) -> String {
     let variable = name
         .strip_prefix("KAFKA_CFG_")
@@ -1225,17 +1256,18 @@ fn setting_name(name: &str) -> String {
     of_listener.unwrap_or(&name).to_owned()
 }
 
-/// Whether `[settings]` has a key of this name.
+/// Whether a scenario's `[settings]` table, which configures the brokers, accepts a key of this name.
 fn is_settings_key(name: &str) -> bool {
     SchemaNode::section("settings").key(name).is_some()
 }
 
-/// Whether an entry is a known setting in any spelling: Kafka's, a container's or librdkafka's.
+/// Whether an entry is a known setting under Kafka's name, librdkafka's name, or as a `KAFKA_*` environment variable.
 fn is_known_entry(entry: &Entry) -> bool {
     is_known(&setting_name(&entry.name)) || librdkafka::java_name(entry).is_some()
 }
 
-/// Whether Kafka or `[settings]` has this name. A client's setting may have its prefix.
+/// Whether `name` is a Kafka setting or a key of a scenario's `[settings]` table. A client setting may have the prefix
+/// `producer.` or `consumer.`.
 fn is_known(name: &str) -> bool {
     is_setting(name)
         || is_settings_key(name)
@@ -1246,13 +1278,15 @@ fn is_broker_setting(name: &str) -> bool {
     is_setting_of(BROKER, name) || is_setting_of("group", name)
 }
 
-/// Whether `[settings]` has this key, although `server.properties` does not.
+/// Whether a scenario's `[settings]` table accepts this key, although it is not a setting of `server.properties`.
 fn is_only_in_settings(name: &str) -> bool {
     is_settings_key(name) && !is_setting_of(BROKER, name)
 }
 
-/// Returns who reads a file with these entries: a broker, or one or both kinds of client. They share
-/// some names, such as `request.timeout.ms`, so the other names decide.
+/// Guesses who reads a file with these entries: a broker, a producer, a consumer, or both clients.
+///
+/// Brokers and clients share some settings, such as `request.timeout.ms`. So the file is a broker's unless a client
+/// knows more of its settings than a broker does.
 fn readers(entries: &[Entry]) -> Vec<&'static str> {
     let names = entries.iter().map(|entry| entry.name.as_str());
     let names = names.unique().collect_vec();
@@ -1307,8 +1341,9 @@ pub(crate) fn table_names<'a>(scenario: &'a ScenarioFile, section: &str) -> Vec<
     }
 }
 
-/// Returns a value as an override needs it; `None` unless it is an integer or an accepted word.
-/// Kafka takes no units (`ConfigDef.parseType`), so only our own keys may have one.
+/// Normalises a value for use in an override; `None` unless it is an integer or a word that the key accepts.
+///
+/// Kafka accepts no units (`ConfigDef.parseType`), so a unit is allowed only for isrlab's own keys.
 fn plain_value(key: &str, value: &str, schema: SchemaNode) -> Option<String> {
     let words: &[&str] = if schema.has_type("boolean") {
         &["true", "false"]
@@ -1326,7 +1361,7 @@ fn plain_value(key: &str, value: &str, schema: SchemaNode) -> Option<String> {
     number.or((has_unit && is_own_key(key)).then(|| value.to_owned()))
 }
 
-/// Whether this is a key of `[settings]` that Kafka lacks.
+/// Whether `key` is in the scenario's `[settings]` table, but is isrlab's own key and not a Kafka setting.
 fn is_own_key(key: &str) -> bool {
     key.strip_prefix("settings.")
         .is_some_and(|name| !is_setting(name))

@@ -1,21 +1,18 @@
-//! Names the likely cause of a loss or a divergence.
+//! Names the likely cause of lost records, or of replicas whose logs have diverged.
 //!
-//! Each *rule* looks for one pattern in the history of a [`Loss`], and returns its cause if it finds the pattern.
-//! The rules use these terms:
+//! Each function in [`RULES`] looks for one pattern in the history of a [`Loss`], and returns a cause if it finds that
+//! pattern. The history consists of elections and starts of leadership ([`Tenure`]), and of records that a broker
+//! truncated or lost ([`Removed`]). "The new leader" is always [`Loss::leader`], the broker that was elected without
+//! the lost records.
 //!
-//! - *The records* are the lost ones, and the *new leader* is the broker that was elected without them.
-//! - A *removal* takes records from one broker's log. A *fault* is a removal by a power loss or a lost disk.
-//! - A [`Tenure`] is an election, or the moment at which the elected broker begins to lead.
-//! - A *term* is the records that one leader appended without a break. A later term compares as greater.
-//! - A [`Step`] numbers the removals and tenures of a partition in their order.
+//! For example, broker 2 truncates committed records because of a Kafka bug, and is then elected. [`removed_by_leader`]
+//! finds that truncation, and [`blame`] returns the bug as a [`Defect`].
 //!
-//! For example, broker 2 truncates committed records because of a defect, and is then elected.
-//! [`removed_by_leader`] finds that removal, and [`blame`] returns its defect.
+//! A bug that a rule names is only a suspect: `confirm.rs` tests it by repeating the run with the bug fixed. That test
+//! cannot replace these rules. It cannot identify a power loss or a lost disk as the cause, and several unrelated fixes
+//! often prevent the same loss, because each fix changes the timing of the run.
 //!
-//! A defect that a rule names is only a suspect: `confirm.rs` repeats the run with its fix. That experiment cannot
-//! replace these rules. No fix names a fault, and a loss often goes away with several fixes, because each moves the timing.
-//!
-//! To recognise another bug of Kafka, add a function to [`RULES`].
+//! To recognise another Kafka bug, add a function to [`RULES`].
 
 use super::loss::{Loss, allowance};
 use super::replicas::{Affected, Removed, Step, Tenure};
@@ -24,7 +21,8 @@ use crate::suspects::{Clue, suspect};
 use isrlab_protocol::profile::{Defect, Defects};
 use isrlab_protocol::{Acks, Offset, TermId};
 
-/// The first rule that applies names the cause. Direct evidence comes first.
+/// The rules, in the order in which they are tried. The first match names the cause, so the rules with the most direct
+/// evidence come first.
 const RULES: &[fn(&Loss) -> Option<Cause>] = &[
     unclean_election,
     wrong_election,
@@ -40,7 +38,10 @@ const RULES: &[fn(&Loss) -> Option<Cause>] = &[
     earlier_leader_assumed_replicated,
 ];
 
-/// Returns the cause that the first matching rule names, or [`Cause::Unknown`] if no rule applies.
+/// Returns the cause that the first matching rule names, or [`Cause::Unknown`] if no rule matches.
+///
+/// If the rule names a power loss or a lost disk, but a reassignment had left too few replicas to survive it, the cause
+/// is the reassignment bug instead.
 pub(super) fn cause_of_loss(loss: &Loss) -> Cause {
     match RULES.iter().find_map(|rule| rule(loss)) {
         Some(cause) if is_fault(cause) && lacked_spare_copy(loss) => {
@@ -51,13 +52,15 @@ pub(super) fn cause_of_loss(loss: &Loss) -> Cause {
     .unwrap_or(Cause::Unknown)
 }
 
-/// Chooses between the cause for which one log's records were `lost`, and that for which a follower `kept` them.
+/// Returns the cause of a divergence, in which two replicas have different records at the same offset.
 ///
-/// A divergence `is_permanent` if no truncation will repair it.
+/// `lost` is the reason why the partition lost one of the two records. `kept` is the bug, if any, that made a follower
+/// keep a record that it should have truncated. `is_permanent` means that no truncation will repair the logs.
 pub(super) fn cause_of_divergence(lost: Cause, kept: Option<Cause>, is_permanent: bool) -> Cause {
     match kept {
         Some(kept @ Cause::Defect(Defect::Kafka1211 | Defect::Kafka15510)) => kept,
-        // A leader that lost its records can write others in the same epoch. No truncation rule detects that.
+        // A leader that lost records in a power loss or with its disk can write different records at the same offsets,
+        // in the same leader epoch. Followers cannot detect that, so their truncation is not to blame.
         _ if is_fault(lost) => lost,
         Some(kept) => kept,
         None if is_permanent => Cause::Unknown,
@@ -65,12 +68,13 @@ pub(super) fn cause_of_divergence(lost: Cause, kept: Option<Cause>, is_permanent
     }
 }
 
-/// The user allowed an unclean election, and it passed over a copy of the records.
+/// Matches if the user allowed an unclean election, and it chose a broker without the lost records while another
+/// replica still had them.
 fn unclean_election(loss: &Loss) -> Option<Cause> {
     loss.unclean_election().map(|_| Cause::UncleanElection)
 }
 
-/// Only a defect made a broker without the records eligible.
+/// Matches if a broker without the lost records was elected, and was eligible only because of a Kafka bug.
 fn wrong_election(loss: &Loss) -> Option<Cause> {
     let defect = loss
         .elections
@@ -79,7 +83,10 @@ fn wrong_election(loss: &Loss) -> Option<Cause> {
     defect.map(Cause::Defect)
 }
 
-/// The new leader truncated or lost the records. If it followed a leader that had lost them, that fault is the cause.
+/// Matches if the new leader once had the lost records, but truncated them or lost them from its disk.
+///
+/// If it truncated them to follow an earlier leader that had suffered a power loss or a lost disk, that failure is the
+/// cause.
 fn removed_by_leader(loss: &Loss) -> Option<Cause> {
     let is_by_leader =
         |removed: &&Removed| loss.leader().is_none_or(|leader| removed.broker == leader);
@@ -94,12 +101,12 @@ fn removed_by_leader(loss: &Loss) -> Option<Cause> {
         return blame(loss, origin);
     }
 
-    // Without a new leader, `removed` is only the last removal by any broker.
+    // If no leader was elected, `removed` is just the last removal on any broker, and need not be the cause.
     loss.leader()?;
     blame(loss, removed)
 }
 
-/// The producer did not wait until the new leader had the records.
+/// Matches if the producer used `acks=0` or `acks=1`, and so did not wait until the new leader had the records.
 fn acknowledged_early(loss: &Loss) -> Option<Cause> {
     let has_new_leader = loss.leader().is_some();
     if has_new_leader {
@@ -109,13 +116,14 @@ fn acknowledged_early(loss: &Loss) -> Option<Cause> {
     }
 }
 
-/// The new leader counted as a copy of the records, but had others or none at their offsets.
+/// Matches if the old leader believed that the new leader had the lost records, but the new leader's log was shorter or
+/// had diverged.
 fn assumed_replicated(loss: &Loss) -> Option<Cause> {
     counted_as_copy(loss, loss.leader()?)
 }
 
-/// An earlier leader wrongly counted as a copy of the records, and was elected after they were written.
-/// Its followers then truncated them.
+/// Like [`assumed_replicated`], but checks every broker that was elected between the write and the loss. If such a
+/// broker was wrongly believed to have the records, its followers truncated them when it became the leader.
 fn earlier_leader_assumed_replicated(loss: &Loss) -> Option<Cause> {
     let is_after_write = |tenure: &&Tenure| {
         tenure
@@ -131,11 +139,12 @@ fn earlier_leader_assumed_replicated(loss: &Loss) -> Option<Cause> {
         .find_map(|tenure| counted_as_copy(loss, tenure.broker))
 }
 
-/// Returns the defect by which `broker` counted as a copy of the records, although it lacked them.
+/// Returns the bug that made a leader believe that `broker` had the lost records, although its log was shorter or had
+/// diverged.
 fn counted_as_copy(loss: &Loss, broker: i32) -> Option<Cause> {
     let Loss { replicas, span, .. } = *loss;
     let applies = |affected: &&Affected| {
-        // A replaced leader can still commit after its successor began to lead.
+        // With these bugs, the old leader can still commit records after the new leader has begun to lead.
         let can_be_late = matches!(
             affected.cause,
             Cause::Defect(Defect::StaleMinIsr | Defect::ForgottenProposal | Defect::LateProposal)
@@ -145,7 +154,8 @@ fn counted_as_copy(loss: &Loss, broker: i32) -> Option<Cause> {
             && span.clip(affected.span.start, affected.span.end).is_some()
     };
 
-    // A member that is about to delete its log also deletes what it fetches in later terms.
+    // If a reassignment is about to delete an ISR member's log, the member also loses the records that it still fetches
+    // from later leaders. So an entry without an end offset also covers those later records.
     let removal = loss.final_removal(broker);
     let has_deleted = removal.is_some_and(|removed| removed.reason == Removal::Reassignment);
     let assumed = replicas.assumed_replicated.iter().filter(|assumed| {
@@ -156,7 +166,7 @@ fn counted_as_copy(loss: &Loss, broker: i32) -> Option<Cause> {
     Some(latest.cause)
 }
 
-/// A fault destroyed the last copy of the records.
+/// Matches if a power loss or a lost disk destroyed the last copy of the records.
 fn last_copy_destroyed(loss: &Loss) -> Option<Cause> {
     let last_fault = loss.faults().last()?;
     if loss.survived(last_fault.step) {
@@ -168,14 +178,15 @@ fn last_copy_destroyed(loss: &Loss) -> Option<Cause> {
     blame(loss, last_fault)
 }
 
-/// The last member of the ISR deleted its log (KAFKA-14424).
+/// Matches if the last member of the ISR deleted its log (KAFKA-14424).
 fn last_isr_member_removed(loss: &Loss) -> Option<Cause> {
     let is_last_member = |removed: &&Removed| removed.reason == Removal::LastIsrMember;
     blame(loss, loss.removals().find(is_last_member)?)
 }
 
-/// A leader lost records in a fault, and wrote others at the same offsets in the same epoch. No truncation
-/// rule detects that. The lost records are of one kind, and the new leader had the other.
+/// Matches if a leader lost records in a power loss or with its disk, and then wrote different records at the same
+/// offsets in the same leader epoch. Followers cannot detect that, so some replicas have the original records and
+/// others have the replacements. The version that the new leader does not have is lost.
 fn rewritten_in_same_epoch(loss: &Loss) -> Option<Cause> {
     let leader = loss.leader()?;
     let fault = loss
@@ -187,7 +198,8 @@ fn rewritten_in_same_epoch(loss: &Loss) -> Option<Cause> {
     blame(loss, fault)
 }
 
-/// Whether `fault` left two kinds of records at the lost offsets, of which the new `leader` had the wrong one.
+/// Whether `fault` destroyed records that were then rewritten at the same offsets, and the new `leader` had a different
+/// version than the lost records.
 fn led_to_rewrite(loss: &Loss, fault: &Removed, leader: i32) -> bool {
     let Loss { replicas, span, .. } = *loss;
     let Some(destroyed) = fault.span.clip(span.start, span.end) else {
@@ -197,7 +209,7 @@ fn led_to_rewrite(loss: &Loss, fault: &Removed, leader: i32) -> bool {
         return false;
     }
 
-    // A broker that leads again without an election keeps its epoch.
+    // A broker that leads again after a restart, without an election, keeps its leader epoch.
     let mut later = replicas
         .tenures
         .iter()
@@ -208,7 +220,7 @@ fn led_to_rewrite(loss: &Loss, fault: &Removed, leader: i32) -> bool {
     let log = replicas.log(leader);
 
     if destroyed.term == span.term {
-        // The destroyed records are the lost ones. The new leader must have their replacements.
+        // The lost records are the originals that the fault destroyed. Check that the new leader has the replacements.
         let next_election = later.find(|tenure| !tenure.begins_to_lead);
         let term_at_election = next_election.and_then(|election| election.newest_term);
         let is_rewritten = |term: TermId| {
@@ -219,7 +231,7 @@ fn led_to_rewrite(loss: &Loss, fault: &Removed, leader: i32) -> bool {
                 .between(destroyed.start, destroyed.end)
                 .any(|held| is_rewritten(held.term))
     } else {
-        // The replacements are the lost ones. The new leader must have kept the destroyed records.
+        // The lost records are the replacements. Check that the new leader kept the originals.
         let kept_too_long = replicas.removals(destroyed).any(|removed| {
             let is_later_by_leader = removed.broker == leader && removed.step > fault.step;
             is_later_by_leader && (removed.is_by_fault() || removed.step > loss.dropped_at)
@@ -228,8 +240,9 @@ fn led_to_rewrite(loss: &Loss, fault: &Removed, leader: i32) -> bool {
     }
 }
 
-/// An earlier election put a broker without the records into the ISR. It or its followers can be
-/// elected again, even after a leader that had them.
+/// Matches if a Kafka bug let an earlier election choose a broker without the lost records. That election put the
+/// broker into the ISR, so the broker or its followers can be elected later, even if a leader in between had the
+/// records.
 fn earlier_wrong_election(loss: &Loss) -> Option<Cause> {
     let wrong = loss
         .replicas
@@ -250,14 +263,14 @@ fn earlier_wrong_election(loss: &Loss) -> Option<Cause> {
     wrong.eligible_by.map(Cause::Defect)
 }
 
-/// A reassignment deleted the last copy, and nobody was elected afterwards.
+/// Matches if a reassignment deleted the last copy of the records, and no leader was elected afterwards.
 fn last_copy_reassigned(loss: &Loss) -> Option<Cause> {
     let last = loss.removals().last()?;
     if last.reason != Removal::Reassignment || loss.survived(last.step) {
         return None;
     }
 
-    // The cause is whatever left no other copy.
+    // The cause is the reason why no other replica had the records: a power loss, a lost disk, or `acks` below `all`.
     let by_fault = match loss.faults().last() {
         Some(fault) if !was_unreplicated(loss) => blame(loss, fault),
         _ => None,
@@ -265,7 +278,8 @@ fn last_copy_reassigned(loss: &Loss) -> Option<Cause> {
     by_fault.or(weak_acks(loss))
 }
 
-/// An earlier leader lost the records in a fault, and led on. So it admitted followers that never had them.
+/// Matches if an earlier leader lost the records in a power loss or with its disk, and then led again. Followers that
+/// never had the records could then catch up and join the ISR, and the new leader is such a follower.
 fn earlier_leader_lost_them(loss: &Loss) -> Option<Cause> {
     let new_leader_had_them = loss.held_until(loss.leader()?).is_some();
     if new_leader_had_them {
@@ -284,9 +298,10 @@ fn earlier_leader_lost_them(loss: &Loss) -> Option<Cause> {
     blame(loss, fault)
 }
 
-/// Returns the cause of a removal, if that can explain the loss.
+/// Returns the reason why a broker truncated or lost the records, or `None` if that reason cannot explain their loss.
 ///
-/// Kafka must survive a fault if it has an intact replica to elect, however many copies are gone.
+/// A power loss or a lost disk is no explanation if the controller could still elect a replica with all committed
+/// records: Kafka must then keep the records, unless the user accepted losses ([`is_risk_chosen`]).
 fn blame(loss: &Loss, removed: &Removed) -> Option<Cause> {
     let had_intact = match loss.elections.last() {
         Some(election) => election.had_intact,
@@ -306,8 +321,8 @@ fn blame(loss: &Loss, removed: &Removed) -> Option<Cause> {
     }
 }
 
-/// Whether this is the loss of KIP-966. After its `fault`, a broker led as the only member of the ISR, and no setting
-/// allows the loss.
+/// Whether this is the "last replica standing" loss of KIP-966: a broker lost records in `fault`, and then led as the
+/// only member of the ISR, in a cluster without ELR. Returns false if the settings allow the loss.
 fn led_as_last_member(loss: &Loss, fault: &Removed) -> bool {
     let next_leadership = loss.replicas.tenures.iter().find(|tenure| {
         tenure.begins_to_lead && tenure.broker == fault.broker && tenure.step > fault.step
@@ -333,12 +348,13 @@ fn is_fault(cause: Cause) -> bool {
     )
 }
 
-/// Whether the user accepted losses, by an `acks` setting below `all` or by an unclean election.
+/// Whether the user accepted losses, by setting `acks` below `all` or by allowing an unclean election.
 fn is_risk_chosen(loss: &Loss) -> bool {
     loss.acks != Acks::All || loss.unclean_election().is_some()
 }
 
-/// Whether a broker that never had the records was eligible. No fault explains that.
+/// Whether a clean election chose a broker that never had the lost records. A power loss or a lost disk cannot explain
+/// that, because the records were never replicated to that broker.
 fn was_unreplicated(loss: &Loss) -> bool {
     loss.elections.first().is_some_and(|first| {
         let is_clean_election = !first.begins_to_lead && first.allowed_by.is_none();
@@ -346,7 +362,8 @@ fn was_unreplicated(loss: &Loss) -> bool {
     })
 }
 
-/// Whether Kafka promises to survive the faults, but a reassignment had deleted the spare copy.
+/// Whether the settings do not allow the loss, and it happened while a reassignment had left fewer electable replicas
+/// than `min.insync.replicas`.
 fn lacked_spare_copy(loss: &Loss) -> bool {
     let elected_at = loss.elections.first().map(|election| election.step);
     let lost_at = elected_at.or(loss.faults().last().map(|fault| fault.step));
@@ -359,8 +376,8 @@ fn lacked_spare_copy(loss: &Loss) -> bool {
     allowance(loss).is_none() && lost_at.is_some_and(in_shortage)
 }
 
-/// Whether the new leader is a removed replica that learned of its removal late. It deleted the
-/// records after its `election`, but before it led.
+/// Whether a reassignment had removed the new leader's replica, and the broker learned of that late: it deleted its log
+/// after `election`, but before it began to lead.
 fn deleted_late(loss: &Loss, election: &Tenure) -> bool {
     let Tenure { step, broker, .. } = *election;
     let led = loss

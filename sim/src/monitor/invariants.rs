@@ -1,21 +1,20 @@
-//! Checks the invariants that users write.
+//! Checks the invariants that users write in a scenario.
 //!
-//! An invariant has a *condition* over *quantities*, such as the size of the ISR. It applies only while its
-//! *premise* is true. With `within`, the condition may be false for that long.
+//! An [`Invariant`] has a condition over quantities, such as the size of the ISR. It applies only while its premise is
+//! true. With `within`, the condition may be false for up to that duration.
 //!
-//! An event *touches* the partitions whose quantities it can change, and only these are evaluated
-//! after it. Between events only `time`, `since_caught_up` and `writable` change. So an expression is evaluated
-//! on ranges of values, which shows how long its result stays the same. The partition is *due*
-//! again after that time, or when a `within` period ends.
+//! A partition is evaluated on two kinds of [`Occasion`]: after an event that can change its quantities, and when the
+//! passing of time alone may change a result.
 //!
-//! For example, a follower was caught up 4 s ago. Over the next 5 s, `since_caught_up` has the range 4 to 9 s. So
-//! `since_caught_up < 10s` stays true for that time. If a range leaves the result open, the time is halved.
+//! Between events, only `time`, `since_caught_up` and `writable` change. To avoid an evaluation in every millisecond,
+//! expressions are evaluated on ranges of values, which gives a [`Forecast`] of how long the result stays the same.
 //!
-//! An unknown quantity has the range of all values. `a && b` is thus false if `a` is false, whether
-//! or not `b` is known.
+//! An unknown quantity has the range of all values. `a && b` is thus false if `a` is false, whether or not `b` is
+//! known.
 //!
-//! An outage begins with the offer of a record that turns out to be late. So `writable` is not known
-//! while a run lasts. It counts as true, and a run with outages is repeated with [`Monitor::set_outages`].
+//! `writable` is false during an outage, which begins when the application sends a record that later turns out to wait
+//! too long. So `writable` is known only after the run. The first run assumes that it is true, and a run with outages
+//! is repeated with [`Monitor::set_outages`].
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -33,17 +32,17 @@ use isrlab_protocol::expression::{Expression, Quantity, Unit};
 use isrlab_protocol::node::{Config, Host, NodeEvent, REPLICAS_MAX, Replica, clock_ms};
 use isrlab_protocol::{ReplicaSet, ReplicaSlot, UNKNOWN_OFFSET};
 
-/// The value of the quantity `leader` while a partition has none.
+/// The value of the quantity `leader` while a partition has no leader.
 const NO_LEADER: i64 = -1;
 
-/// The groups of quantities that an event can change, as bits.
+/// Bit masks for groups of quantities. After an event, only the invariants that read a changed group are evaluated.
 mod group {
     pub(crate) const LEADER_LOG: u8 = 1;
     pub(crate) const FETCH: u8 = 2;
     pub(crate) const FOLLOWER_LOG: u8 = 4;
     pub(crate) const ALL: u8 = u8::MAX;
 
-    /// Returns the groups whose events change a quantity. Those of [`ALL`] change every quantity.
+    /// Returns the groups that a quantity belongs to; 0 if only the events that change [`ALL`] groups affect it.
     pub(crate) fn of(quantity: super::StateQuantity) -> u8 {
         use super::StateQuantity::*;
         match quantity {
@@ -56,8 +55,9 @@ mod group {
     }
 }
 
-/// Why a partition is evaluated. Of several in one event, the last in this list is reported. An
-/// `i32` is a `broker.id`.
+/// Why a partition is evaluated. An `i32` is a `broker.id`, and a `u32` is the index of a fault.
+///
+/// If one event gives several reasons, a violation reports the reason that comes last in this list.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 enum Reason {
     #[default]
@@ -130,9 +130,9 @@ impl Reason {
 #[derive(Clone, Debug)]
 struct ActiveFault {
     name: String,
-    /// The occurrences that have begun and not ended.
+    /// The number of times that the fault has started and not yet ended.
     occurrences: u32,
-    /// The brokers that it has stopped, and that have not started again.
+    /// The brokers that the fault has stopped, and that have not started again.
     stopped: Vec<BrokerIndex>,
 }
 
@@ -152,17 +152,22 @@ enum Truth {
     Unknown,
 }
 
-/// The truth of an invariant now, and for how long it lasts without an event.
+/// The truth of an invariant now, and how long that truth lasts if no event happens.
+///
+/// For example, a follower was caught up 4 s ago. Over the next 5 s, `since_caught_up` has the range 4 to 9 s, so
+/// `since_caught_up < 10s` stays true. If a range allows both results, the time span is halved until it does not.
 struct Forecast {
     truth: Truth,
     /// The truth stays the same for at least this many milliseconds.
     span_ms: i64,
-    /// Whether an idle fetch can change the truth in that time.
+    /// Whether an idle fetch (see [`IdleFetches`]) can change the truth during `span_ms`.
     watches_fetches: bool,
 }
 
-/// Whether the ranges of values allow for *idle fetches*. Those skip the partition, because it has no new
-/// records. They do not touch it, but they reset `since_caught_up`.
+/// Whether the range of `since_caught_up` includes the effect of idle fetches.
+///
+/// An idle fetch is a follower's fetch that skips the partition, because the partition has no new records. It causes no
+/// evaluation of the partition, but it resets `since_caught_up` to 0.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum IdleFetches {
     Covered,
@@ -172,13 +177,15 @@ enum IdleFetches {
 /// The occasion on which a partition is evaluated.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Occasion {
-    /// An event has touched the partition. More events may follow at the same time.
+    /// An event has touched the partition, which means that it may have changed the partition's quantities. More events
+    /// may follow at the same simulated time.
     Touched,
-    /// The partition is due, and all events of this time have happened.
+    /// The time in [`Watch::due`] has come: a result may have changed with the clock, or a `within` period ends. All
+    /// events at this simulated time have happened.
     Due,
 }
 
-/// The quantities of one partition and one of its followers, from `now` on.
+/// Reads the quantities of one partition and one of its followers, as ranges of values from `now` on.
 #[derive(Clone, Copy)]
 struct Reading<'a> {
     monitor: &'a Monitor,
@@ -186,12 +193,12 @@ struct Reading<'a> {
     faults: &'a [ActiveFault],
     partition: PartitionIndex,
     record: &'a PartitionRecord,
-    /// The controller's leader, while it acts as the leader.
+    /// The leader according to the controller; `None` if there is no leader, or that broker is not acting as leader.
     leader: Option<(Host, &'a Replica)>,
     /// The follower's position among the replicas. [`Check::evaluate`] sets it for each follower.
     slot: ReplicaSlot,
     now: SimTime,
-    /// The bounds cover this many more milliseconds.
+    /// The ranges of values cover the time from `now` until this many milliseconds later.
     span_ms: i64,
     idle_fetches: IdleFetches,
     /// Whether the partition is outside an outage; `None` if no producer writes to it.
@@ -242,7 +249,7 @@ impl Reading<'_> {
         let value = match quantity {
             Time => return self.growing(self.now.as_millis() as i64),
             SinceCaughtUp => return self.since_caught_up(),
-            // A condition is 0 or 1, so this range means "unknown".
+            // False is 0 and true is 1, so the range from 0 to 1 means "unknown".
             Writable => return self.writable.map_or(Interval(0, 1), Interval::exactly),
             Faults => Some(self.faults.iter().filter(|fault| fault.is_active()).count() as i64),
             HasLeader => Some(record.leader.is_some().into()),
@@ -289,14 +296,14 @@ impl Reading<'_> {
         }
     }
 
-    /// Returns the `broker.id` of a slot.
+    /// Returns the `broker.id` of the replica at this position in the assignment.
     fn id(&self, slot: ReplicaSlot) -> i32 {
         self.monitor
             .id_of(self.view.config, self.partition, slot)
             .broker
     }
 
-    /// Returns the truth now, and a time up to `span_ms` for which it stays the same.
+    /// Returns the truth of the invariant now, and a time of at most `span_ms` for which that truth stays the same.
     fn forecast(&self, invariant: &Invariant, mut span_ms: i64) -> Forecast {
         let truth_over = |span_ms, idle_fetches| {
             let reading = Reading {
@@ -306,7 +313,8 @@ impl Reading<'_> {
             };
             reading.truth(invariant)
         };
-        // Try the whole span first. A result that holds for all values in it cannot change.
+        // Try the whole span first. If the ranges over the whole span give a definite result, that result cannot
+        // change.
         let lasting = truth_over(span_ms, IdleFetches::Covered);
         if lasting != Truth::Unknown {
             return Forecast {
@@ -318,7 +326,8 @@ impl Reading<'_> {
 
         let truth = self.truth(invariant);
         if truth == Truth::Unknown {
-            // Time can still decide it. A follower with an unknown offset is never idle.
+            // The truth is unknown now, but may become known as time passes. There is no need to watch fetches, because
+            // a follower whose offset is unknown has no idle fetches.
             return Forecast {
                 truth,
                 span_ms: self.steady_span(invariant, span_ms),
@@ -326,7 +335,8 @@ impl Reading<'_> {
             };
         }
 
-        // If a fetch could change the truth right now, no span covers that. The next fetch must touch the partition.
+        // If an idle fetch could change the truth right now, no span is short enough to rule that out. In that case,
+        // leave idle fetches out of the ranges, and evaluate the partition again after the next fetch.
         let watches_fetches = truth_over(0, IdleFetches::Covered) != truth;
         let idle_fetches = if watches_fetches {
             IdleFetches::Ignored
@@ -416,7 +426,8 @@ struct Failure {
     reason: Reason,
 }
 
-/// The open `within` period of each slot of a partition.
+/// For each replica of a partition, the `within` period that is running: the condition has become false, and has not
+/// been true again since.
 type OpenPeriods = [Option<Failure>; REPLICAS_MAX];
 
 /// The purpose of a [`Check`]. A `usize` is the index of the user's invariant.
@@ -424,9 +435,11 @@ type OpenPeriods = [Option<Failure>; REPLICAS_MAX];
 enum Role {
     /// Checks the invariant as the user wrote it.
     Own,
-    /// Checks [`Invariant::worst_case`]. If that holds, the invariant could not have failed.
+    /// Checks [`Invariant::worst_case`], which assumes that the cluster behaves as badly as possible. If even that
+    /// version holds, the scenario could not have violated the user's invariant, and so did not test it.
     WorstCase(usize),
-    /// Also counts the periods that the load may have missed as outages.
+    /// Checks the invariant with additional outages: periods in which a partition could not commit, but no record was
+    /// waiting to reveal that. If only this version fails, the load was too sparse to test the invariant.
     WithMissed(usize),
 }
 
@@ -434,13 +447,13 @@ enum Role {
 #[derive(Clone, Debug)]
 struct Check {
     invariant: Invariant,
-    /// The [`group`]s of its quantities.
+    /// The [`group`]s of the quantities that the invariant reads.
     groups: u8,
-    /// Whether it reads a quantity of a follower, and so is evaluated for each one.
+    /// Whether the invariant reads a quantity of a follower, and so is evaluated for each follower.
     is_of_follower: bool,
-    /// Whether it reads a quantity that grows with the clock.
+    /// Whether the invariant reads a quantity that grows with the clock.
     reads_time: bool,
-    /// Whether each partition has violated it. Such a partition is not evaluated again.
+    /// Whether each partition has violated the invariant. Such a partition is not evaluated again.
     is_violated: Vec<bool>,
     /// Whether the latest result of each partition depended on an unknown value.
     is_unknown: Vec<bool>,
@@ -487,7 +500,7 @@ impl Check {
             ..
         } = reading;
         let slots = match (self.is_of_follower, record.leader) {
-            // The slot does not matter, so one evaluation is enough.
+            // The invariant reads no quantity of a follower, so one evaluation with any replica is enough.
             (false, _) => ReplicaSet::only(0),
             (true, None) => record.replicas,
             (true, Some(leader)) => record.replicas.without(ReplicaSet::only(leader)),
@@ -497,7 +510,7 @@ impl Check {
             .invariant
             .time_limit(reading.view.config.leader.lag.time_max);
 
-        // Each open `within` period ends here, unless the loop puts it back.
+        // Clear the running `within` periods. The loop restores a period if its condition is still false or unknown.
         let previous = self
             .open_periods
             .get_mut(partition.index())
@@ -512,7 +525,8 @@ impl Check {
                 Truth::Unknown => {
                     self.result.was_unknown = true;
                     self.is_unknown[partition] = true;
-                    // Only a known value ends a `within` period.
+                    // An unknown result does not show that the condition is true again, so the `within` period keeps
+                    // running.
                     if let (Some(Failure { since, .. }), Some(within)) = (earlier, within) {
                         self.open_periods[partition][slot] = earlier;
                         if now < since + within {
@@ -546,8 +560,8 @@ impl Check {
         }
     }
 
-    /// Sets `reading.writable`, and makes the partition due when that changes next. Returns the reason for this
-    /// evaluation, which can be an outage that begins now.
+    /// Sets `reading.writable` from the partition's outages, and lowers `watch.due` to the next change of `writable`.
+    /// Returns the reason for this evaluation, which can be an outage that begins now.
     #[inline]
     fn apply_outages(&self, reading: &mut Reading<'_>, watch: &mut Watch) -> Reason {
         let now = reading.now;
@@ -572,7 +586,7 @@ impl Check {
         }
     }
 
-    /// Returns the truth now. Lowers `watch.due` if time alone may change the truth before then.
+    /// Returns the truth of the invariant now. Lowers `watch.due` if time alone may change the truth earlier.
     #[inline]
     fn truth(&self, reading: &Reading<'_>, watch: &mut Watch) -> Truth {
         if !self.reads_time {
@@ -619,7 +633,7 @@ struct Watch {
     reason: Reason,
     /// When time alone may change a result; `SimTime::MAX` for never.
     due: SimTime,
-    /// A fetch that skips the partition can change a result.
+    /// Whether an idle fetch (see [`IdleFetches`]) can change a result, so that any fetch must cause an evaluation.
     watches_fetches: bool,
 }
 
@@ -627,20 +641,20 @@ struct Watch {
 #[derive(Clone, Debug, Default)]
 pub(super) struct InvariantChecker {
     checks: Vec<Check>,
-    /// The [`group`]s of all checks.
+    /// The [`group`]s of the quantities that any check reads.
     groups: u8,
     faults: Vec<ActiveFault>,
     /// When and why each partition is evaluated next.
     watches: Vec<Watch>,
     /// The partitions that the current event has touched.
     touched: Vec<PartitionIndex>,
-    /// Each partition that is due at some time.
+    /// The [`Watch::due`] time of each partition for which an evaluation is planned, earliest first.
     due_times: BTreeSet<(SimTime, PartitionIndex)>,
     /// Whether a producer writes to each partition.
     has_producers: Vec<bool>,
     /// The partitions with [`Watch::watches_fetches`].
     watching: Vec<PartitionIndex>,
-    /// The number of fetches up to the previous event.
+    /// The total number of fetches in the cluster, as of the previous event.
     fetches: u64,
 }
 
@@ -707,12 +721,14 @@ impl InvariantChecker {
         }
     }
 
-    /// Touches every partition. The lowest comes first, and so is reported if several fail together.
+    /// Marks every partition for evaluation, in index order. If several partitions fail together, the report thus names
+    /// the lowest index.
     fn touch_all(&mut self, reason: Reason) {
         (0..self.watches.len() as u32).for_each(|index| self.touch(PartitionIndex(index), reason));
     }
 
-    /// Touches the partitions that watch for idle fetches, if the total number of `fetches` has changed.
+    /// Marks the partitions with [`Watch::watches_fetches`] for evaluation, if any fetch has happened since the last
+    /// call. `fetches` is the total number of fetches so far.
     #[inline]
     fn touch_watching(&mut self, fetches: u64) {
         if self.fetches == fetches {
@@ -781,7 +797,7 @@ impl InvariantChecker {
         }
     }
 
-    /// Returns the results. All partitions that are due must have been evaluated.
+    /// Returns the result of each of the user's invariants. First evaluate all partitions that are due.
     fn results(&self) -> Vec<InvariantResult> {
         let mut results = Vec::new();
         for check in &self.checks {
@@ -790,7 +806,8 @@ impl InvariantChecker {
             let unknown = ends_unknown
                 .then_some("it needs a value that was unknown at the end; try premise = 'in_isr'");
 
-            // The user's own checks come first. The others can only mark one of those as untestable.
+            // The `Role::Own` checks come first, so `results[index]` exists. A check with another role adds no result,
+            // and can only mark the user's invariant as untestable.
             match (check.role, &check.result.violation) {
                 (Role::Own, _) => results.push(InvariantResult {
                     open: open.map(|failure| failure.since).min(),
@@ -818,7 +835,7 @@ impl Monitor {
         self.invariants.is_some()
     }
 
-    /// Touches the partition that an event changes. `broker` is the node that emits it.
+    /// Marks the partition that an event changes for evaluation. `broker` is the broker that emitted the event.
     #[inline(never)]
     pub(super) fn touch(&mut self, event: NodeEvent<'_>, broker: BrokerIndex, config: &Config) {
         let Some(checker) = &mut self.invariants else {
@@ -882,7 +899,8 @@ impl Monitor {
                 continue;
             }
 
-            // If only this copy fails, the load was too sparse to test the invariant.
+            // Add a copy of the check that also counts the outages that no record revealed. If only this copy fails,
+            // the load was too sparse to test the invariant.
             let with_missed = Check {
                 outages: outages.with_missed().partitions,
                 role: Role::WithMissed(index),
@@ -897,7 +915,8 @@ impl Monitor {
         }
     }
 
-    /// Records that a fault has begun. It is active until it ends and all `stopped` have started again.
+    /// Records that a fault has begun. The fault counts as active until it has ended and all the brokers in `stopped`
+    /// have started again.
     pub(crate) fn on_fault_started(&mut self, index: u32, stopped: &[BrokerIndex]) {
         if let Some(checker) = &mut self.invariants {
             let fault = &mut checker.faults[index as usize];
@@ -914,7 +933,7 @@ impl Monitor {
         }
     }
 
-    /// Evaluates the touched partitions. Call it after each event.
+    /// Evaluates the partitions that the last event may have changed. Call it after each event.
     #[inline(never)]
     pub(crate) fn check_touched(&mut self, view: &View<'_>, now: SimTime) {
         let Some(checker) = &mut self.invariants else {
@@ -925,7 +944,7 @@ impl Monitor {
             return;
         }
 
-        // The evaluation reads the whole monitor, so the checker leaves it meanwhile.
+        // The evaluation borrows the whole monitor, so take the checker out of the monitor and put it back afterwards.
         if let Some(mut checker) = self.invariants.take() {
             for index in 0..checker.touched.len() {
                 let partition = checker.touched[index];
@@ -936,7 +955,7 @@ impl Monitor {
         }
     }
 
-    /// Evaluates the partitions that are due before `time`. Call it before each event.
+    /// Runs the evaluations that are planned (see [`Watch::due`]) for before `time`. Call it before each event.
     #[inline(never)]
     pub(crate) fn check_due(&mut self, view: &View<'_>, time: SimTime) {
         let has_work = |checker: &mut Box<InvariantChecker>| checker.is_due_before(time);

@@ -2,11 +2,8 @@
 //!
 //! Start at [`ClusterSpec`]. The scenario loader builds it, and the simulator runs it.
 //!
-//! A partition has a *number* within its topic, and an *index* among the partitions of all topics.
-//! A slot is the index of a replica in its partition's assignment. The first leader has slot 0.
-//!
-//! A term is a period in which one broker leads a partition. An arrival is a group of records that
-//! an application passes to its producer at one time.
+//! A partition is identified either by its topic and its number in that topic ([`PartitionRef`]), or by its index among
+//! the partitions of all topics ([`PartitionIndex`]).
 
 mod capacity;
 pub mod clock;
@@ -45,18 +42,19 @@ pub use isrlab_protocol::settings::ReplicationSettings;
 use isrlab_protocol::timestamp::TimestampPolicy;
 use isrlab_protocol::{Acks, Offset, Profile, ReplicaSet, TimeMs};
 
-/// The longest wait for a broker's next SYN with default setup timeouts, including a fetcher's backoff.
+/// The longest time until a broker sends its next TCP SYN, with the default `socket.connection.setup.timeout.ms` and
+/// its maximum. It includes a fetcher's backoff.
 const SYN_WAIT_MAX: SimDuration = SimDuration::from_secs(14);
 
-/// No run settles for longer than this.
+/// The upper bound of [`ClusterSpec::settling_limit`].
 pub const SETTLING_MAX: SimDuration = SimDuration::from_secs(3_600);
 
-/// A start-up time differs from the typical one by up to this percentage. The value is assumed, not measured.
+/// A broker's start-up time differs from the typical time by up to this percentage. The value is assumed, not measured.
 const STARTUP_SPREAD_PERCENT: u32 = 25;
 
-/// By default, the median handover time is `metadata.time` divided by this fitted value.
+/// By default, the median of [`BrokerSpec::handover_time`] is `metadata.time` divided by this fitted value.
 const HANDOVER_DIVISOR: u64 = 3;
-/// The spread of the default handover time: one in six takes longer than 1.65 medians.
+/// The sigma of the default, log-normal handover time: one handover in six takes longer than 1.65 times the median.
 const HANDOVER_SIGMA: f64 = 0.5;
 
 /// The input of a run, except for the seed.
@@ -67,16 +65,17 @@ pub struct ClusterSpec {
     pub profile: Profile,
     /// The brokers' settings, the same on all of them.
     pub replication: ReplicationSettings,
-    /// The length of the load in virtual time. The run then settles.
+    /// How long producers get new records and faults can start, in simulated time. The run then settles: it continues
+    /// so that pending work can finish, for up to [`Self::settling_limit`].
     pub duration: SimDuration,
-    /// Ends the load before `duration`, once the faults are over and the cluster has recovered.
-    /// It has no effect if a guarantee or an invariant needs the whole duration.
+    /// Whether the load ends before `duration`, once all faults have ended and the cluster has recovered. This has no
+    /// effect if a guarantee or an invariant needs the whole duration.
     pub ends_after_recovery: bool,
-    /// A record is late, and its partition has an outage, if it waits for longer than this plus `linger.ms`.
+    /// If a record waits for longer than this plus `linger.ms`, the record is late and its partition has an outage.
     pub outage_threshold: SimDuration,
     /// The brokers; ids are unique.
     pub brokers: Vec<BrokerSpec>,
-    /// Whether the seed moves the periodic timers.
+    /// Whether the seed shifts the start times of the periodic timers.
     pub timer_phases: TimerPhases,
     /// The topics; names are unique.
     pub topics: Vec<TopicSpec>,
@@ -86,7 +85,7 @@ pub struct ClusterSpec {
     pub consumers: Vec<ConsumerSpec>,
     /// The links from followers and clients to brokers.
     pub links: LinksSpec,
-    /// Events identify a fault by its index here.
+    /// The faults to inject. Events identify a fault by its index in this list.
     pub faults: Vec<FaultSpec>,
     /// Mirrors and share groups.
     pub lag: LagSpec,
@@ -94,7 +93,7 @@ pub struct ClusterSpec {
     pub controller_link: LinkSpec,
     /// Where the controller runs.
     pub quorum: QuorumSpec,
-    /// Evaluates the properties of the model checks at each sampling time.
+    /// Whether the run also evaluates the model checker's properties, each time it samples the partitions.
     pub checks_properties: bool,
     /// The user's own invariants. Checking them does not change the run.
     pub invariants: Vec<Invariant>,
@@ -132,8 +131,8 @@ impl ClusterSpec {
         SYN_WAIT_MAX.max(self.replication.controller_socket_timeout)
     }
 
-    /// Returns the time without faults after which every partition must have recovered: twice the
-    /// longest timeout.
+    /// Returns the time without faults after which every partition must have recovered. It is twice the longest timeout
+    /// or delay in the scenario.
     pub fn quiet_time(&self) -> SimDuration {
         let request_timeouts = self
             .producers
@@ -141,7 +140,7 @@ impl ClusterSpec {
             .map(|producer| producer.settings.response_timeout())
             .map(|(timeout, _)| timeout)
             .filter(is_finite);
-        // A delay that began during a fault outlasts it.
+        // A request that a fault has delayed can still be pending after the fault has ended.
         let delays = self.faults.iter().filter_map(|fault| match fault.effect {
             Effect::Brokers(_, BrokerFault::DiskDelay { extra, .. })
             | Effect::Links {
@@ -162,7 +161,7 @@ impl ClusterSpec {
         ];
         let longest = request_timeouts.chain(delays).chain(timeouts).max();
 
-        // A custom ISR rule can keep a follower out for longer than any timeout.
+        // A custom ISR rule can keep a follower out of the ISR for longer than any timeout.
         let lag_ms = TimeMs::from(self.replication.replica_lag_time_max);
         let join_delay_ms = self
             .profile
@@ -173,14 +172,15 @@ impl ClusterSpec {
         longest.unwrap_or_default().max(join_delay) * 2
     }
 
-    /// Returns the last time at which a record is offered or a fault begins.
+    /// Returns the last time at which an application passes a record to its producer, or a fault begins.
     pub fn end_of_load(&self) -> SimTime {
         SimTime::ZERO + self.duration
     }
 
-    /// Returns the longest time for which a run settles: the [quiet time](Self::quiet_time), plus
-    /// the time after which every producer has given up a record, and every share group has
-    /// used up its deliveries. It is at most an hour.
+    /// Returns how long a run may continue after the load has ended, so that pending work can finish.
+    ///
+    /// This is the [quiet time](Self::quiet_time), plus the longest time until a producer gives up on a record or a
+    /// share group reaches its delivery count limit. It is at most an hour.
     pub fn settling_limit(&self) -> SimDuration {
         let producer_waits = self.producers.iter().map(|producer| {
             let settings = &producer.settings;
@@ -210,7 +210,7 @@ impl ClusterSpec {
         link.request_latency.mean() + link.response_latency.mean()
     }
 
-    /// Returns the facts that decide which properties apply to its runs.
+    /// Returns the features of this cluster that decide which properties apply to its runs.
     pub fn subject(&self) -> Subject {
         let longest_run = self.duration + self.settling_limit();
         Subject {
@@ -244,8 +244,7 @@ impl ClusterSpec {
         }
     }
 
-    /// Returns about how long the controller and a broker need to change all its partitions,
-    /// including the election of that controller.
+    /// Estimates how long it takes to elect a controller, and then to change the leader of every partition on a broker.
     fn failover_time(&self) -> SimDuration {
         let settings = &self.replication;
         let count = self.partitions().count();
@@ -266,7 +265,8 @@ impl ClusterSpec {
         let election = if self.quorum.voters.is_empty() {
             SimDuration::ZERO
         } else {
-            // The voters first notice the silence. Repeating a failed election takes up to twice its timeout.
+            // The voters first need the fetch timeout to notice that the active controller is gone. Repeating a failed
+            // election then takes up to twice the election timeout.
             settings.quorum_fetch_timeout + settings.quorum_election_timeout * 2
         };
 
@@ -302,7 +302,8 @@ impl ClusterSpec {
         first as u32..(first + self.topics[topic].partitions.len()) as u32
     }
 
-    /// Returns the index of partition `only` of a topic, or else the indices of all its partitions.
+    /// Returns the cluster-wide index of a topic's partition number `only`. With `None`, returns the indices of all the
+    /// topic's partitions.
     pub(crate) fn select_partitions(
         &self,
         topic: usize,
@@ -316,8 +317,8 @@ impl ClusterSpec {
         index..index + 1
     }
 
-    /// Returns each source of the mirror task that owns a producer, with the stream of its copies.
-    /// Other producers have none.
+    /// For the producer of a mirror task, returns each source partition with the [`Stream`] that its records are copied
+    /// to. Returns nothing for any other producer.
     pub(crate) fn copied_by(
         &self,
         producer: u32,
@@ -342,12 +343,12 @@ impl ClusterSpec {
         &self.consumers[..self.consumers.len() - self.lag.tasks()]
     }
 
-    /// Returns the sources and targets of all mirrors.
+    /// Returns each source partition of each mirror, with the [`Stream`] that its records are copied to.
     pub(crate) fn copies(&self) -> impl Iterator<Item = (PartitionIndex, Stream)> {
         (0..self.producers.len() as u32).flat_map(|producer| self.copied_by(producer))
     }
 
-    /// Returns each producer with each partition that it writes.
+    /// Returns a [`Stream`] for each pair of a producer and a partition that the producer writes to.
     pub(crate) fn streams(&self) -> impl Iterator<Item = Stream> {
         let applications = 0..self.application_producers().len() as u32;
         let streams_of = |producer| {
@@ -363,7 +364,7 @@ impl ClusterSpec {
             .chain(self.copies().map(|(_, stream)| stream))
     }
 
-    /// Returns the smallest range with all partitions that a producer writes.
+    /// Returns the smallest range of partition indices that includes every partition that a producer writes to.
     pub(crate) fn partitions_written_by(&self, producer: u32) -> std::ops::Range<u32> {
         let targets = || {
             self.copied_by(producer)
@@ -391,7 +392,7 @@ impl ClusterSpec {
         PartitionIndex(self.partitions_of(topic).start + number as u32)
     }
 
-    /// Returns the index of the broker with this `broker.id`. Panics if there is none.
+    /// Returns the index of the broker with this `broker.id`. Panics if no broker has that id.
     pub(crate) fn broker_index(&self, id: i32) -> BrokerIndex {
         let index = self.brokers.iter().position(|broker| broker.id == id);
         BrokerIndex(index.expect("the specification was checked") as u16)
@@ -408,8 +409,7 @@ pub struct Stream {
     pub partition: PartitionIndex,
 }
 
-/// Returns the broker ids of a partition's initial replicas, followed by those that reassignments
-/// add.
+/// Returns the broker ids of a partition's initial replicas, followed by the ids that reassignments add.
 pub fn replicas_ever(
     partition: &PartitionSpec,
     faults: &[FaultSpec],
@@ -430,7 +430,7 @@ pub fn replicas_ever(
 pub struct BrokerSpec {
     /// The broker's id; 0 or more.
     pub id: i32,
-    /// `broker.rack`. Either all brokers have a rack, or none.
+    /// `broker.rack`. If any broker has a rack, all brokers must have a rack.
     pub rack: Option<String>,
     /// The limits of its network card, disk and page cache.
     pub machine: MachineSpec,
@@ -447,26 +447,28 @@ pub struct BrokerSpec {
     /// A time is skipped if the previous fetch is still in flight. Fetching stops after the last
     /// time.
     pub fetch_arrivals: Option<Vec<SimTime>>,
-    /// For each of `fetch_arrivals`, the most records that the fetch reads from a partition. Empty for no limit.
+    /// For each entry of `fetch_arrivals`, the maximum number of records that the fetch reads from a partition. Empty
+    /// for no limit.
     pub fetch_records: Vec<u32>,
-    /// The clock that it uses for LogAppendTime and to validate CreateTime.
+    /// The broker's clock, which sets LogAppendTime and validates CreateTime.
     pub clock: ClockSpec,
     /// The time from the start of the broker's process until it registers and has loaded its logs.
     pub startup_time: Distribution,
     /// The extra time to load the logs after an unclean shutdown.
     pub recovery_time: Distribution,
-    /// How much longer it needs to resign or follow than to lead. `None` follows `metadata.time`.
+    /// How much longer the broker needs to stop leading or to become a follower than to become a leader. With `None`,
+    /// it is a random fraction of `metadata.time`.
     pub handover_time: Option<Distribution>,
     /// The time from the last request of a controlled shutdown to the end of the process.
     pub shutdown_time: Distribution,
-    /// When it sends its first heartbeat. `None` draws a time within the heartbeat interval.
+    /// When the broker sends its first heartbeat. `None` draws a time within the heartbeat interval.
     pub heartbeat_phase: Option<SimDuration>,
     /// The broker's replicas that the rates of replication throttles apply to.
     pub throttled_replicas: Vec<ThrottledReplica>,
 }
 
 impl BrokerSpec {
-    /// Returns the start-up times of a machine: uniform within 25 % of the typical one. That width is assumed.
+    /// Returns a distribution of start-up times: uniform within 25 % of `typical`. The 25 % is assumed, not measured.
     pub fn startup_around(typical: SimDuration) -> Distribution {
         Distribution::around(typical, STARTUP_SPREAD_PERCENT)
     }
@@ -505,7 +507,7 @@ impl BrokerSpec {
 /// One broker's entry in a topic's `leader.` or `follower.replication.throttled.replicas`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ThrottledReplica {
-    /// Whether it limits the broker as a leader or as a follower.
+    /// Whether the throttle limits the broker as a leader or as a follower.
     pub side: ThrottleSide,
     /// Index into [`ClusterSpec::topics`].
     pub topic: usize,
@@ -541,13 +543,13 @@ pub struct PartitionSpec {
 }
 
 impl PartitionSpec {
-    /// Returns `min.insync.replicas` at time 0: its own value, or else that of the brokers.
+    /// Returns `min.insync.replicas` at time 0: the partition's override, or else the brokers' setting.
     pub fn min_isr(&self, settings: &ReplicationSettings) -> u32 {
         self.min_insync_replicas
             .unwrap_or(settings.min_insync_replicas)
     }
 
-    /// Returns its `unclean.leader.election.enable` on brokers with these settings.
+    /// Returns `unclean.leader.election.enable`: the partition's override, or else the brokers' setting.
     pub fn allows_unclean_election(&self, settings: &ReplicationSettings) -> bool {
         self.unclean_leader_election
             .unwrap_or(settings.unclean_leader_election)
@@ -559,25 +561,24 @@ pub use isrlab_protocol::node::REPLICAS_MAX;
 /// The state of a partition before its first event.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PartitionStart {
-    /// Steady state: every replica is in the ISR, and the leader knows that it is caught up at time
-    /// 0.
+    /// Steady state: every replica is in the ISR, and the leader knows that each follower is caught up at time 0.
     Established,
     /// The leader is elected at time 0 with every replica in the ISR. No follower has fetched yet.
     Elected,
-    /// The leader is elected at time 0, after earlier terms in which it or other brokers led.
+    /// The leader is elected at time 0, after earlier leader epochs in which this broker or other brokers led.
     ElectedAfter(Box<EarlierTerms>),
 }
 
-/// The state that a leader elected at time 0 inherits from earlier terms.
+/// The state that a leader elected at time 0 inherits from earlier leader epochs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct EarlierTerms {
-    /// The initial ISR, as slots. The leader has slot 0.
+    /// The initial ISR, as positions in [`PartitionSpec::replicas`]. The leader has position 0.
     pub isr: ReplicaSet,
     /// The end of the leader's log; the records have one byte each.
     pub log_end_offset: Offset,
     /// The leader's high watermark; at most the log end offset of each ISR member.
     pub high_watermark: Offset,
-    /// The followers, by slot. The leader's entry is ignored.
+    /// The followers, by position in [`PartitionSpec::replicas`]. The leader's entry is ignored.
     pub followers: [EarlierFollower; REPLICAS_MAX],
 }
 
@@ -586,10 +587,11 @@ pub struct EarlierTerms {
 pub struct EarlierFollower {
     /// The end of the follower's log; at most the leader's log end offset.
     pub log_end_offset: Offset,
-    /// How long before time 0 it was last caught up in an earlier term of this leader; whole
-    /// milliseconds.
+    /// How long before time 0 the follower was last caught up, as the new leader remembers from an earlier epoch in
+    /// which it led (`lastCaughtUpTimeMs`); whole milliseconds.
     pub caught_up_before: SimDuration,
-    /// The leader's log end offset at the follower's last fetch from it; `None` if unknown.
+    /// The leader's log end offset at the follower's last fetch from this leader (`lastFetchLeaderLogEndOffset`);
+    /// `None` if unknown.
     pub fetched_at_log_end: Option<Offset>,
 }
 
@@ -600,14 +602,15 @@ pub struct ProducerSpec {
     pub name: String,
     /// Index into [`ClusterSpec::topics`].
     pub topic: usize,
-    /// How it spreads records over the topic's partitions.
+    /// How the producer spreads records over the topic's partitions.
     pub partitioner: Partitioner,
-    /// When the application passes records to it.
+    /// When the application passes records to the producer.
     pub arrivals: Arrivals,
-    /// Whether regular `arrivals` keep their times. Otherwise [`TimerPhases::Random`] delays them by a
-    /// part of their interval.
+    /// Whether regular `arrivals` keep their exact times. Otherwise [`TimerPhases::Random`] delays them by a random
+    /// fraction of their interval.
     pub has_fixed_phase: bool,
-    /// Other producers have the same `arrivals`. With random phases, each starts at a random partition.
+    /// Whether other producers have the same `arrivals`. With [`TimerPhases::Random`], each such producer starts its
+    /// round-robin at a random partition.
     pub is_clone: bool,
     /// The default number of records in one arrival; at least 1.
     pub records_per_arrival: u32,
@@ -624,11 +627,12 @@ pub struct ProducerSpec {
 /// How a producer writes timestamps.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ProducerTimestamps {
-    /// The clock that it uses for CreateTime.
+    /// The producer's clock, which sets CreateTime.
     pub clock: ClockSpec,
     /// Any unit but milliseconds models a mistake in the application.
     pub unit: TimestampUnit,
-    /// The time between the records of a batch. The last record is created with the batch.
+    /// The time between the timestamps of consecutive records in a batch. The last record has the time at which the
+    /// batch is created.
     pub spacing: SimDuration,
 }
 
@@ -667,9 +671,9 @@ pub struct ConsumerSpec {
     pub topic: usize,
     /// The only partition that it reads; `None` for all.
     pub partition: Option<usize>,
-    /// When it sends its first fetch.
+    /// When the consumer sends its first fetch.
     pub start: SimTime,
-    /// The time that it needs to process one record.
+    /// The time that the consumer needs to process one record.
     pub record_time: SimDuration,
     /// The client's settings.
     pub client: ClientProfile,
@@ -677,18 +681,18 @@ pub struct ConsumerSpec {
     pub host: ClientHost,
 }
 
-/// Chooses the partition for each arrival.
+/// Chooses the partition for each arrival (see [`Arrivals`]).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Partitioner {
     /// Always chooses the partition with this number.
     Partition(usize),
-    /// Round-robin. It starts at partition 0, or at a random one for a clone with random phases.
+    /// Round-robin from partition 0, or from a random partition as [`ProducerSpec::is_clone`] describes.
     RoundRobin,
-    /// One random partition at a time. It can split the records of an arrival.
+    /// Kafka's sticky partitioner: one random partition at a time. It can split the records of an arrival.
     Sticky(Stickiness),
 }
 
-/// When an application passes records to its producer.
+/// When an application passes records to its producer. An arrival is a group of records that are passed at one time.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Arrivals {
     /// A fixed interval.
@@ -750,7 +754,7 @@ pub enum Arrivals {
     },
     /// At recorded times, in ascending order.
     Recorded {
-        /// The arrivals, of which several may have the same time. The producer of a mirror has none.
+        /// The arrivals, of which several may have the same time. The list is empty for the producer of a mirror.
         arrivals: Vec<RecordedArrival>,
     },
 }
@@ -783,7 +787,7 @@ impl Arrivals {
         }
     }
 
-    /// Returns the arrivals per second: the highest rate of a burst or ramp, and the mean of a recording.
+    /// Returns the arrivals per second. This is the peak rate for bursts and ramps, and the mean rate otherwise.
     pub fn rate(&self) -> f64 {
         match self {
             Arrivals::Constant { interval: gap, .. }
@@ -811,7 +815,8 @@ pub struct RecordedArrival {
     pub records: Option<u32>,
 }
 
-/// The links of the network. The first matching override applies, or else the default.
+/// The settings of the network's links. A link uses the first matching entry of `overrides`, or else of `racks`, or
+/// else the default.
 #[derive(Clone, Debug, PartialEq)]
 pub struct LinksSpec {
     /// The default from a follower's broker to a leader's, and back.
@@ -820,12 +825,13 @@ pub struct LinksSpec {
     pub producer: LinkSpec,
     /// The settings of single clients, which take precedence over `racks`.
     pub overrides: Vec<LinkOverride>,
-    /// The settings between racks. The first that matches replaces the default.
+    /// The settings of links between racks. The first matching entry replaces the default.
     pub racks: Vec<RackLink>,
 }
 
 impl LinksSpec {
-    /// Returns the first settings that match the racks of two hosts; `None` unless they are in different racks.
+    /// Returns the first entry of `racks` that matches the racks of two hosts. Returns `None` if no entry matches, or
+    /// the hosts are not in different racks.
     pub(crate) fn rack_link(
         &self,
         one: Option<&String>,
@@ -842,8 +848,8 @@ impl LinksSpec {
             .find(|link| link.racks.as_ref().is_none_or(joins))
     }
 
-    /// Returns the settings of a client's link to a broker: the first matching override, or else those
-    /// between their racks, or else the default. A broker as the `client` stands for its fetchers.
+    /// Returns the settings of a client's link to a broker: the first matching override, or else `rack_link`, or else
+    /// the default. If `client` is a broker, the link belongs to that broker's replica fetchers.
     pub(crate) fn between(
         &self,
         client: &Node,
@@ -872,7 +878,7 @@ pub struct LinkOverride {
     pub client: Node,
     /// The broker that receives the requests; `None` for any.
     pub broker: Option<i32>,
-    /// The settings that replace all those of the default.
+    /// The link's settings, which replace the default completely.
     pub link: LinkSpec,
 }
 
@@ -888,7 +894,7 @@ pub struct LinkSpec {
 }
 
 impl LinkSpec {
-    /// The same constant latency both ways, no limit of bandwidth.
+    /// Returns a link with the same constant latency in both directions, and unlimited bandwidth.
     pub fn constant(latency: SimDuration) -> Self {
         let latency = Distribution::Constant(latency);
         LinkSpec {
@@ -912,7 +918,7 @@ pub enum Node {
     /// The active controller. It also stands for ZooKeeper.
     #[strum(to_string = "the controller")]
     Controller,
-    /// A voter that is not a broker, with a name such as `2 in rack b`.
+    /// A voter of the controller quorum that is not a broker, with a name such as `2 in rack b`.
     #[strum(to_string = "voter {0}")]
     Voter(String),
 }

@@ -1,11 +1,9 @@
-//! Faults: when they start and end, and which node or link they affect.
+//! Starts and ends the injected faults of a scenario, and finds the nodes or links that they affect.
 //!
-//! A fault can repeat, and each time is an *occurrence*. An occurrence starts at a planned time, or after a
-//! *trigger*: an event such as an ISR shrink. The *subject* is the broker that this event is about. A *hold* is
-//! a fault that waits for a message, and then delays it.
+//! A [`Fault`] starts at a planned time, or after a trigger event such as an ISR shrink. It can repeat, and each start
+//! is an [`Occurrence`]. [`Cluster::start_fault`] applies an occurrence, and [`Cluster::end_fault`] reverts it.
 //!
-//! [`Cluster::start_fault`] applies an occurrence, and [`Cluster::end_fault`] reverts it. A parameter called
-//! `index` is the position of the fault in the specification.
+//! A parameter called `index` is the position of the fault in `ClusterSpec::faults`.
 
 use std::collections::VecDeque;
 
@@ -26,21 +24,22 @@ use isrlab_protocol::controller::{BrokerIndex, PartitionIndex};
 use isrlab_protocol::node::broker::Disk;
 use isrlab_protocol::node::{Broker, ConnectionId, ControllerStop, Host, NodeEvent};
 
-// The lengths of a race after a pause, in steps of `wake.time`. They are fitted; see `kafka/validation/races`.
-/// The random steps until a waking broker reads from a client's link.
+// After a pause, a broker's threads wake up at different times (see `Cluster::race_with_check`). These constants give
+// the times in steps of up to `wake.time`. They are fitted to real runs; see `kafka/validation/races`.
+/// The number of random steps before a resumed broker reads from a client's connection.
 const CLIENT_WAKE_STEPS: u32 = 1;
-/// The random steps until a waking broker reads from a follower's link.
+/// The number of random steps before a resumed broker reads from a follower's connection.
 const FOLLOWER_WAKE_STEPS: u32 = 2;
-/// The full steps that a waking broker needs to check all its ISRs.
+/// The time that a resumed broker needs to check the ISRs of all its partitions, as a multiple of `wake.time`.
 const LATE_CHECK_STEPS: u64 = 2;
 
 /// The reason why a fault with a random broker had no effect.
 const NONE_RUNNING: &str = "no broker was running";
 
-/// An occurrence of a fault that has started and not ended.
+/// One start of a fault, stored until it ends. A repeating fault has several occurrences.
 #[derive(Clone, Debug)]
 struct Occurrence {
-    /// The brokers that the fault named when it started.
+    /// The brokers that the fault targets. A role such as "the leader" is resolved when the occurrence starts.
     brokers: Vec<BrokerIndex>,
     end: SimTime,
 }
@@ -53,7 +52,7 @@ struct LogEnd {
     end: Offset,
 }
 
-/// A replica that does not fetch, because of a `fetcher-stall` without an end.
+/// A follower that has stopped fetching a partition, because of a `fetcher-stall` fault that has no fixed length.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Stall {
     /// The index of the fault.
@@ -61,31 +60,33 @@ pub(super) struct Stall {
     host: Host,
 }
 
-/// A fault and its occurrences.
+/// An injected fault and its state during the run.
 #[derive(Clone, Debug)]
 pub(super) struct Fault {
     pub spec: FaultSpec,
-    /// When the next occurrence is due. It starts `delay` later.
+    /// When the next occurrence is due. The occurrence starts `delay` later. A fault with a trigger waits for its
+    /// trigger event from this time on.
     next_due: Option<SimTime>,
     delay: SimDuration,
     /// The random stream for `delay`; `None` if the fault has no `spread`.
     delay_stream: Option<Stream>,
-    /// The random stream that picks its broker; `None` if the fault names the broker in another way.
+    /// The random stream that picks the target broker; `None` unless the target is [`BrokerRef::Random`].
     broker_stream: Option<Stream>,
     /// The number of occurrences that had an effect.
     pub applied: u64,
-    /// Why the first occurrence without an effect had none, as a clause.
+    /// Why an occurrence had no effect, such as "the broker was not running". Only the first reason is kept.
     obstacle: Option<&'static str>,
-    /// The scheduled end of the first occurrence, once that has begun.
+    /// The scheduled end of the first occurrence; `None` until that occurrence has started.
     pub first_end: Option<SimTime>,
     /// The active occurrences, oldest first.
     active: VecDeque<Occurrence>,
     /// For a power loss: the flushed end offset of each log, by broker.
     flushed_ends: Vec<Vec<Offset>>,
-    /// For a power loss with a trigger: the later end offsets of the logs, oldest first. Its time
-    /// is not known in advance, so `flushed_ends` must follow the clock.
+    /// For a power loss with a trigger: the log end offsets that are not flushed yet, oldest first. The time of the
+    /// power loss is not known in advance, so entries move to `flushed_ends` as they age.
     unflushed_ends: VecDeque<LogEnd>,
-    /// The subject of its trigger, once that has fired. For a hold, the broker that it watches.
+    /// The broker that the trigger event was about, such as the follower that left the ISR; `None` until the trigger
+    /// fires. For an [`Effect::Hold`] that names a broker, the broker whose message it waits for.
     subject: Option<BrokerIndex>,
 }
 
@@ -121,7 +122,7 @@ impl Fault {
         }
     }
 
-    /// Plans the occurrence after the one that starts now. A fault that does not repeat has none.
+    /// Plans the next repetition, `every` after the current occurrence was due. A one-off fault gets no repetition.
     fn plan_repetition(&mut self) {
         let next = match (self.next_due, self.spec.schedule.every) {
             (Some(at), Some(every)) if self.spec.can_repeat() => Some(at + every),
@@ -130,7 +131,7 @@ impl Fault {
         self.plan(next);
     }
 
-    /// Schedules the next occurrence, if there is one and it needs no trigger.
+    /// Schedules the next planned occurrence. If the fault has a trigger, [`Self::on_trigger`] does that instead.
     pub(crate) fn schedule(&self, index: u32, scheduler: &mut Scheduler<Scheduled>) {
         let Some(at) = self
             .next_due
@@ -139,7 +140,8 @@ impl Fault {
             return;
         };
 
-        // A power loss needs the log ends from before it. With a trigger, it tracks them from the start.
+        // A power loss truncates each log to its end offset at the last flush, so schedule that flush. With a trigger,
+        // the time of the power loss is unknown, so track the end offsets from the start of the run.
         if let Some(unflushed) = self.spec.effect.unflushed() {
             let flush = if self.spec.schedule.after.is_some() {
                 SimTime::ZERO
@@ -164,7 +166,7 @@ impl Fault {
         self.next_due.is_some() && schedule.until.is_none_or(|until| now <= until + delay)
     }
 
-    /// Says why no occurrence has had an effect, as a clause.
+    /// Explains why the fault has never had an effect. The text is a clause, for use in a longer message.
     pub(super) fn why_idle(&self) -> String {
         let is_hold = matches!(self.spec.effect, Effect::Hold { .. });
         match (self.obstacle, self.spec.schedule.after) {
@@ -177,7 +179,7 @@ impl Fault {
         }
     }
 
-    /// Returns the event with which an occurrence begins.
+    /// Returns the event that begins an occurrence. An [`Effect::Hold`] first waits for the message to delay.
     fn first_event(&self, index: u32) -> Scheduled {
         match self.spec.effect {
             Effect::Hold { .. } => Scheduled::AwaitMessage(index),
@@ -185,7 +187,8 @@ impl Fault {
         }
     }
 
-    /// Schedules the fault if the event is the first one that triggers it.
+    /// Schedules the fault if it is waiting for this trigger `event`. `subject` is the broker that the event is about.
+    /// Only the first matching event counts.
     fn on_trigger(
         &mut self,
         index: u32,
@@ -212,7 +215,8 @@ impl Fault {
 
     /// Notes the new end offset of a log, so that a power loss knows which records are on the disk.
     fn on_log_end(&mut self, now: SimTime, host: Host, end: Offset) {
-        // The records that replace truncated ones are not on the disk yet.
+        // A truncation lowers the flushed end offset, because the records that replace the truncated records are not on
+        // the disk yet.
         if let Some(flushed) = self.flushed_ends.get_mut(host.broker.index()) {
             flushed[host.replica] = flushed[host.replica].min(end);
         }
@@ -226,7 +230,7 @@ impl Fault {
         }
     }
 
-    /// Moves the end offsets from before `time` to `flushed_ends`.
+    /// Treats the log changes before `time` as flushed: moves their end offsets to `flushed_ends`.
     fn flush_before(&mut self, time: SimTime) {
         while let Some(LogEnd { host, end, .. }) =
             self.unflushed_ends.pop_front_if(|log| log.at < time)
@@ -247,7 +251,7 @@ impl Fault {
         ends
     }
 
-    /// Records the end of every log. This power loss drops all later appends.
+    /// Stores the current end offset of every log as flushed. The power loss will drop all later appends.
     pub(crate) fn flush(&mut self, brokers: &[Broker]) {
         let ends = |broker: &Broker| {
             broker
@@ -260,7 +264,8 @@ impl Fault {
     }
 }
 
-/// Calls `fire` with each trigger that an event may match, and with its subject if it does.
+/// Calls `fire` with each trigger that an event may match, and the `broker.id` that the event is about. The id is
+/// `None` if the trigger does not match after all, such as `IsrShrink` when no broker left the ISR.
 fn find_triggers(event: &Event<'_>, mut fire: impl FnMut(FaultTrigger, Option<i32>)) {
     use FaultTrigger::*;
     let change = match event {
@@ -320,9 +325,10 @@ fn new_log_end(event: &Event<'_>) -> Option<(event::Replica, Offset)> {
 }
 
 impl Cluster {
-    /// Passes the events of the last handler to the faults that wait for a trigger. If several
-    /// triggers fire, they do so in the order of the variants of `FaultTrigger`. That only orders
-    /// faults that start at the same time. The sort is stable, so each fault gets its first event.
+    /// Passes the events that the last handler emitted to the faults that wait for a trigger.
+    ///
+    /// Triggers fire in the order of the variants of `FaultTrigger`, which matters only for faults that start at the
+    /// same time. The sort is stable, so each fault still sees its earliest matching event first.
     #[cold]
     pub(super) fn fire_triggers(&mut self) {
         let now = self.now();
@@ -354,7 +360,8 @@ impl Cluster {
         }
     }
 
-    /// Returns the broker that has an id or a role now, for the fault with this `index`.
+    /// Returns the broker that a reference, such as "the leader of this partition", means now for the fault with this
+    /// `index`. Returns `None` if no broker matches.
     fn resolve(&mut self, index: usize, broker: BrokerRef) -> Option<BrokerIndex> {
         match broker {
             BrokerRef::Id(id) => Some(self.spec.broker_index(id)),
@@ -383,7 +390,7 @@ impl Cluster {
         Some(running[stream.below(running.len() as u64) as usize])
     }
 
-    /// Lets a hold wait for its message.
+    /// Tells the network to catch the next message that an [`Effect::Hold`] fault wants to delay.
     pub(super) fn await_message(&mut self, index: u32) {
         let fault = index as usize;
         let Effect::Hold {
@@ -395,7 +402,7 @@ impl Cluster {
             return;
         };
 
-        // To the network, no broker means any broker. So a role that nobody has must not wait.
+        // The network reads `None` as "any broker". So give up if the fault names a broker that cannot be resolved.
         let broker = named.and_then(|named| self.resolve(fault, named));
         if named.is_some() && broker.is_none() {
             self.faults[fault].obstacle = Some(NONE_RUNNING);
@@ -408,7 +415,7 @@ impl Cluster {
         fault.subject = broker.or(fault.subject);
     }
 
-    /// Returns the brokers that the fault with this `index` names as it starts.
+    /// Returns the brokers that the fault with this `index` targets if it starts now.
     fn named_brokers(&mut self, index: usize) -> Vec<BrokerIndex> {
         let fault = &self.faults[index];
         match (fault.spec.effect.target(), &fault.spec.effect) {
@@ -421,7 +428,7 @@ impl Cluster {
         }
     }
 
-    /// Returns the part of the cluster that an effect touches. `ids` has the `broker.id`s that it names.
+    /// Returns the part of the cluster that an effect touches. `ids` has the `broker.id`s of the targeted brokers.
     fn scope(&self, effect: &Effect, ids: Vec<i32>) -> Scope {
         use Command::*;
         let index_of = |&target| self.spec.partition_index(target);
@@ -548,7 +555,8 @@ impl Cluster {
         let mut has_effect = self.apply(index, &spec, &brokers, &mut stopped, observer);
         has_effect |= self.apply_to_voters(&spec);
         self.check_quorum(observer);
-        // An operation takes its first step now, and ends only with its last command.
+        // A fault with several steps, such as a rolling restart, takes its first step now. It ends only with the
+        // operator's last command.
         let may_end = if spec.effect.is_operation() {
             self.operate(index, observer)
         } else {
@@ -578,7 +586,8 @@ impl Cluster {
         }
     }
 
-    /// Says why an `effect` on these `brokers` has just changed nothing, as a clause.
+    /// Explains why an `effect` on these `brokers` has just changed nothing. The text is a clause, for use in a longer
+    /// message.
     fn obstacle(&self, effect: &Effect, brokers: &[BrokerIndex]) -> &'static str {
         use BrokerFault::*;
         let is_down = |&broker: &BrokerIndex| !self.brokers[broker].is_running();
@@ -621,8 +630,8 @@ impl Cluster {
         }
     }
 
-    /// Starts the fault with this `index`, which names `brokers`. Returns whether it had an effect,
-    /// and adds the brokers that it stops to `stopped`.
+    /// Applies the fault with this `index`, which targets `brokers`. Returns whether the fault had an effect, and adds
+    /// the brokers that it stops to `stopped`.
     fn apply(
         &mut self,
         index: u32,
@@ -645,7 +654,8 @@ impl Cluster {
                         observer.emit(now, Evidence::StoppedByFault { broker });
                         stopped.push(affected);
 
-                        // A crash during a shutdown replaces the shutdown's restart.
+                        // The latest stop decides whether the broker restarts. For example, a crash during a controlled
+                        // shutdown cancels the restart that the shutdown had planned.
                         if let BrokerFault::Stop(_, None) = fault {
                             self.never_restarted.insert(affected);
                         } else {
@@ -672,7 +682,7 @@ impl Cluster {
                 network.start_fault(&spec.name, links, how, now, now + length, voters)
             }
 
-            // The network has already taken the message.
+            // The network has already caught the message, and keeps it until the fault ends.
             Effect::Hold { .. } => true,
             Effect::Controller(cause, _) => self.stop_controller(cause, observer),
             Effect::Admin(ref command) => self.send_command(index, command, observer),
@@ -741,7 +751,7 @@ impl Cluster {
                 let is_stalled = self.broker(affected, observer, |broker, cx| {
                     broker.stall_replica(host.replica, index, cx)
                 });
-                // This fault lasts until something starts the partition again.
+                // Without a fixed length, the stall lasts until a restart or a new leader epoch clears it.
                 if is_stalled && length.is_none() {
                     observer.emit(self.now(), Evidence::DisturbanceBegan);
                     self.stalls.push(Stall { fault: index, host });
@@ -837,7 +847,8 @@ impl Cluster {
             Stop::Crash => Disk::Kept,
         };
 
-        // A machine without power cannot close its connections. It keeps the resets until it starts again.
+        // A machine without power cannot close its connections, so its peers get the TCP resets only when it starts
+        // again.
         let loses_power =
             matches!(how, Stop::PowerLoss(_)) && self.brokers[affected].may_be_unflushed();
         if loses_power {
@@ -849,7 +860,8 @@ impl Cluster {
             broker.crash(disk, restart_after, cx)
         });
 
-        // These notifications only free the state of its connections, so no observer gets them as messages.
+        // Deliver the pending notifications of closed connections. They only free the simulator's state and are not
+        // real network traffic, so hide them from the observer.
         if loses_power {
             self.deliver_notifications(&mut event::NoObserver);
         }
@@ -924,14 +936,14 @@ impl Cluster {
                     });
                 }
             }
-            // The broker ends these itself.
+            // The broker ends these faults itself, when it restarts or gets a new leader epoch.
             Stop(..) | FetcherStall(_, None) => {}
             Throttle(_) | LagTimeout(_) | DeleteCheckpoints | MetadataRefresh | SessionExpiry
             | Heartbeat => {}
         }
     }
 
-    /// Ends the stalls that a restart or a new leader epoch has cleared.
+    /// Ends each [`Stall`] that a restart or a new leader epoch has cleared.
     #[cold]
     pub(super) fn end_cleared_stalls(&mut self, observer: &mut dyn Observer) {
         let now = self.now();
@@ -954,7 +966,7 @@ impl Cluster {
         self.propagate(observer);
     }
 
-    /// Returns a broker's replica of a partition; `None` if it never has one.
+    /// Returns a broker's replica of a partition; `None` if the partition is never assigned to that broker.
     pub(super) fn host_on(&self, broker: BrokerIndex, partition: PartitionIndex) -> Option<Host> {
         self.config.partitions[partition]
             .hosts
@@ -963,7 +975,7 @@ impl Cluster {
             .find(|host| host.broker == broker)
     }
 
-    /// Returns the leader in the controller's metadata, if it would handle an operator's request.
+    /// Returns the leader according to the controller's metadata, if that broker can handle an admin request now.
     fn serving_leader(&self, partition: PartitionIndex) -> Option<Host> {
         self.acting_leader(partition)
             .filter(|leader| self.is_responsive(leader.broker))
@@ -973,14 +985,15 @@ impl Cluster {
         self.brokers[broker].is_serving() && !self.environment.machines[broker].is_paused()
     }
 
-    /// Ends one pause of a broker. If that was the last, the broker handles the events that have waited.
+    /// Ends one pause of a broker. If no other pause is active, the broker handles the events that were deferred.
     fn resume(&mut self, fault: u32, broker: BrokerIndex, observer: &mut dyn Observer) {
         if !self.environment.machines[broker].resume(fault) {
             return;
         }
         self.emit_process_event(broker, BrokerChangeKind::Resumed, observer);
 
-        // The missed ISR checks become one. It runs first, or races with the waiting messages.
+        // Merge the ISR checks (Kafka's `isr-expiration` task) that were missed during the pause into a single check.
+        // It runs first if `wake.time` is 0, and otherwise races with the waiting requests.
         let check = Scheduled::IsrCheck(broker);
         let deferred = &mut self.environment.machines[broker].deferred;
         if deferred.contains(&check) {
@@ -997,9 +1010,11 @@ impl Cluster {
         }
     }
 
-    /// Lets the links of a waking broker race with its overdue ISR check.
+    /// Schedules the race between a resumed broker's overdue ISR check and the requests that wait on its connections.
     ///
-    /// A random *step* takes up to `wake.time`. The check begins after one step, at a random partition.
+    /// The delays are sums of random steps, each up to `wake.time` long. The ISR check begins after one step, at a
+    /// random partition. The broker reads from each connection after [`CLIENT_WAKE_STEPS`] or [`FOLLOWER_WAKE_STEPS`]
+    /// steps.
     fn race_with_check(&mut self, broker: BrokerIndex) {
         let now = self.now();
         let wake_time = self.config.settings.wake_time;
@@ -1015,7 +1030,7 @@ impl Cluster {
             scheduler.schedule(start + wake_time * LATE_CHECK_STEPS * rank / count, check);
         }
 
-        // Each client has its own stream, so another one does not change its time.
+        // Each client has its own random stream, so adding a client does not change the delays of other clients.
         let streams = Streams::new(machine.races.next_u64());
         let links = environment.network.links();
         for (connection, link) in links.filter(|(_, link)| link.broker == broker) {
@@ -1033,7 +1048,7 @@ impl Cluster {
         }
     }
 
-    /// Starts the controller, unless a fault or the quorum still keeps it down.
+    /// Starts the controller, unless a controller fault is still active or the quorum has no active controller.
     pub(super) fn start_controller(&mut self, observer: &mut dyn Observer) {
         if self.quorum.has_active()
             && !self
@@ -1070,12 +1085,12 @@ impl Cluster {
         was_active
     }
 
-    /// Ends a delay of a broker's metadata, and delivers the metadata that it has missed.
+    /// Ends a `MetadataDelay` fault on a broker, and delivers the metadata that the broker has missed.
     fn release_metadata(&mut self, fault: u32, broker: BrokerIndex, observer: &mut dyn Observer) {
         let now = self.now();
         let other_delays = self.controller.release_metadata(broker, fault);
 
-        // If another delay of this broker also ends now, the last one delivers the metadata.
+        // If several metadata delays of this broker end now, only the last delay delivers the metadata.
         let another_ends_now = other_delays
             .iter()
             .flat_map(|&other| &self.faults[other as usize].active)

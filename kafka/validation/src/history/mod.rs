@@ -1,19 +1,17 @@
-//! Passes a real run to the simulator's history checker.
+//! Converts a run on real brokers into events for the simulator's [`HistoryChecker`], which finds violated guarantees.
 //!
 //! The clients report each record that they sent, its outcome, and each read. The brokers' disks hold the final logs.
 //! These observations alone decide which records are lost, duplicated or out of order.
 //!
-//! A *copy* is a record at an offset. To decide whether the settings allow a loss, the checker also needs to know who
-//! had a lost copy. That is not observed, so we assume what Kafka promises: the leader had it, and so had the ISR if
-//! the copy was committed. A broker keeps it until it loses its disk or its replica, follows a leader without it, or
-//! begins to lead from a lower offset.
+//! To decide whether the settings allow a loss, the checker also needs to know which brokers had the lost record. That
+//! is not observed, so we assume what Kafka promises: the leader had the record, and so had the ISR if the record was
+//! committed. A broker keeps the record until it loses its disk or its replica, follows a leader that lacks the record,
+//! or begins to lead from a lower offset.
 //!
-//! For example, a producer gets offset 5 for a record, but the last leader's final log has another record there. The
-//! copy was *dropped*. [`PartitionHistory`] then emits the events that a simulation would have had: the old leader
-//! appends the copy, another broker is elected, and the old leader truncates. Copies that survived are simply appended
-//! at the end of the run.
-//!
-//! The ELR is the set of eligible leader replicas: those outside the ISR that the controller may still elect.
+//! For example, a producer gets offset 5 for a record, but the last leader's final log has another record there.
+//! [`PartitionHistory`] then emits the events that a simulation would have had: the old leader appends the record,
+//! another broker is elected, and the old leader truncates. Surviving records are simply appended at the end of the
+//! run.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -36,16 +34,16 @@ use crate::recording::RecordedAction;
 use crate::segments::FinalLog;
 use crate::{Action, Plan};
 
-/// Identifies a record; see `Clients.java`. Records from before the scenario have negative keys.
+/// The record key, which `Clients.java` makes unique. Records from before the scenario have negative keys.
 type Key = i64;
 
 /// Fills the offsets of a log whose records are unknown.
 const UNKNOWN: Key = Key::MIN;
-/// A record with acks=0 that was sent this shortly before the end may still be on its way.
+/// A record with acks=0 that was sent within this time of the run's end may still be in flight, so it is not lost.
 const TRANSIT_MS: i64 = 1_000;
-/// An election is attributed to an operator's request for this long.
+/// An unclean election within this time after an operator's `ElectLeaders` request is attributed to that request.
 const ELECTION_MS: i64 = 2_000;
-/// A truncation about whose cause nothing more is known.
+/// The reason that is reported for a truncation whose cause is unknown.
 const TRUNCATION: Removal = Removal::Truncation(None);
 
 /// Everything that was observed in a real run. Times are milliseconds since 1970.
@@ -71,14 +69,15 @@ pub(crate) fn check(plan: &Plan, run: &Observations<'_>) -> Findings {
     events.sort_by_key(|(time_ms, _)| *time_ms);
 
     let time = |time_ms: i64| SimTime::from_millis((time_ms - start).max(0) as u64);
-    // A real callback can be late by any scheduling delay, so `outcome-in-time` is not judged.
+    // Thread scheduling can delay a real producer's callback by any time. So remove the deadline by which each record
+    // must have an outcome (`outcome-in-time`).
     let mut producers = plan.checker.producers.clone();
     for producer in &mut producers {
         producer.deadline = None;
     }
     let mut checker = HistoryChecker::new(CheckerConfig {
         producers,
-        // Without faults, the checker does not ask whether records met them.
+        // With an empty list, the checker skips its test of whether records were sent while each fault was active.
         faults: Vec::new(),
         // Clients do not see the high watermark move, so an acknowledgement counts as the commit.
         observes_commits: false,
@@ -92,25 +91,27 @@ pub(crate) fn check(plan: &Plan, run: &Observations<'_>) -> Findings {
         judge_by_appends(plan, run, &mut findings);
     }
 
-    // Reads of the warm-up's records are checked, but not counted.
+    // Reads of warm-up records, which were sent before the scenario started, are checked but not counted.
     findings.reads.read = findings.reads.read.saturating_sub(warm_up_reads(run));
     findings
 }
 
-/// How a partition treated one producer at the end of a run.
+/// Whether a partition was still committing one producer's records at the end of a run.
 #[derive(Clone, Copy, PartialEq)]
 enum Appends {
-    /// Its latest records are committed.
+    /// The producer's recent records are committed.
     Continue,
-    /// Its records are missing, and the leader has logged sequence errors, for the whole quiet time.
+    /// The producer's recent records are not committed, and the leader has logged sequence errors for at least
+    /// [`CheckerConfig::quiet_time`], the time within which the cluster must recover.
     AreRefused,
-    /// Its latest records are missing, which its own timeouts can explain.
+    /// The producer's recent records are not committed, but the producer's own timeouts could explain that.
     AreMissing,
 }
 
-/// Decides `recovers` from the final logs, for a healthy cluster whose producers get no acknowledgements.
+/// Uses the final logs to decide whether the cluster recovered after the last fault (the property `recovers`). This is
+/// needed if the cluster looks healthy, but its producers get no acknowledgements.
 ///
-/// An overloaded producer gives up on records that the leader still appends and commits.
+/// Missing acknowledgements prove nothing: an overloaded producer times out on records that the leader still commits.
 fn judge_by_appends(plan: &Plan, run: &Observations<'_>, findings: &mut Findings) {
     let quiet_since = findings.quiet_since.unwrap_or_default();
     let quiet_since_ms = run.window.start + quiet_since.as_millis() as i64;
@@ -135,7 +136,7 @@ fn judge_by_appends(plan: &Plan, run: &Observations<'_>, findings: &mut Findings
     }
 }
 
-/// Counts the reads of records that were sent before the scenario. Those have negative keys.
+/// Counts the reads of warm-up records, which were sent before the scenario started and have negative keys.
 fn warm_up_reads(run: &Observations<'_>) -> u64 {
     let id = |event: &ClientEvent<'_>| (event.partition, event.number);
     let sends = run
@@ -150,7 +151,8 @@ fn warm_up_reads(run: &Observations<'_>) -> u64 {
         .count() as u64
 }
 
-/// Returns a CSV table of the acknowledged records that the final log lacks, and of the further copies in it.
+/// Returns a CSV table of the lost and the duplicated records. A record is lost if it was acknowledged but is not in
+/// the last leader's final log. Each repetition of a record in that log is a duplicate.
 pub(crate) fn offsets(plan: &Plan, run: &Observations<'_>) -> String {
     let mut table = "partition,kind,offset,key,first_offset\n".to_owned();
     for partition in 0..run.metadata.len() {
@@ -178,7 +180,9 @@ pub(crate) fn offsets(plan: &Plan, run: &Observations<'_>) -> String {
     table
 }
 
-/// Returns the events that decide whether recovery is tested, and how many copies Kafka guarantees.
+/// Returns the events about faults: when each fault begins and ends, when brokers stop and start, and when
+/// `min.insync.replicas` changes. The checker needs them to test recovery, and to know how many replicas must have a
+/// committed record.
 fn fault_events(plan: &Plan, run: &Observations<'_>) -> Vec<(i64, Event<'static>)> {
     let mut events = Vec::new();
     for fault in &plan.spec.faults {
@@ -190,7 +194,7 @@ fn fault_events(plan: &Plan, run: &Observations<'_>) -> Vec<(i64, Event<'static>
         ]);
     }
 
-    // A response has the index of its fault as its number, and the errors as its detail.
+    // In the response to an admin request, `number` is the index of the fault, and `detail` lists the errors.
     let responses = run.clients.events("admin");
     for accepted in responses.filter(|response| response.detail.is_empty()) {
         let fault = &plan.spec.faults[accepted.number as usize];
@@ -214,17 +218,20 @@ fn fault_events(plan: &Plan, run: &Observations<'_>) -> Vec<(i64, Event<'static>
     events
 }
 
-/// A record of the scenario. Those of the warm-up have none, and are not counted.
+/// A record that a producer sent during the scenario. Warm-up records are not tracked, and are not counted.
 #[derive(Clone, Copy)]
 struct Record {
     batch: Batch,
     acks: Acks,
     sent_ms: i64,
-    /// Whether the record was sent with acks=0, and no copy has been appended yet.
+    /// Whether the record was sent with acks=0, and has not been appended to any log yet.
     is_in_transit: bool,
 }
 
-/// A client saw a copy.
+/// A client's observation of a record at an offset, from an acknowledgement or a read.
+///
+/// A record at one particular offset is called a copy, because retries can write the same record at several offsets. A
+/// copy was dropped if the last leader's final log does not have the record at that offset.
 #[derive(Clone, Copy)]
 struct Sighting {
     time_ms: i64,
@@ -234,7 +241,7 @@ struct Sighting {
     is_committed: bool,
 }
 
-/// A cause for which the logs change during a run.
+/// An event that can change the brokers' logs during a run.
 enum Step<'a> {
     /// The controller changed the partition from the first state to the second.
     Changed(&'a PartitionState, &'a PartitionState),
@@ -242,7 +249,7 @@ enum Step<'a> {
     Led(LeaderStart),
     /// The broker with this id lost its disk.
     DiskLost(i32),
-    /// A leader wrote a copy that was dropped later.
+    /// A leader appended a record that is missing from that offset in the last leader's final log.
     Written(Sighting),
 }
 
@@ -256,16 +263,18 @@ struct PartitionHistory<'a> {
     now: i64,
     events: Vec<(i64, Event<'static>)>,
     records: BTreeMap<Key, Record>,
-    /// Each broker's keys by offset, as the checker has them now.
+    /// Each broker's log as record keys by offset, according to the events emitted so far.
     logs: BTreeMap<i32, Vec<Key>>,
-    /// The copies that the checker has as appended by a leader.
+    /// The offset and key of each record for which a leader's append has been emitted.
     appended: BTreeSet<(Offset, Key)>,
-    /// The checker identifies a copy by its offset and a term. The n-th key seen at an offset gets the n-th term.
+    /// The different keys seen at each offset. The checker tells records at one offset apart by the leadership under
+    /// which they were written, so the n-th key gets the n-th leadership id.
     keys_by_offset: BTreeMap<Offset, Vec<Key>>,
     terms: Vec<TermId>,
     /// Only creates the distinct ids in `terms`.
     term_table: History,
-    /// The members of the ELR that a reassignment removed while they were in it.
+    /// The brokers that are still eligible leader replicas (ELR, KIP-966), although a reassignment has removed them
+    /// from the partition's replicas.
     removed_elr: BTreeSet<i32>,
 }
 
@@ -298,7 +307,8 @@ impl<'a> PartitionHistory<'a> {
         self.add_failures();
         let mut sightings = self.add_acknowledgements();
         sightings.extend(self.add_reads());
-        // Only the dropped copies need a history.
+        // Only the records that are missing from their offset in the final log need to be traced through the run.
+        // `add_final_logs` appends the other records.
         sightings.retain(|copy| leader_log.get(copy.offset as usize) != Some(&copy.key));
         self.replay(&sightings);
 
@@ -308,11 +318,13 @@ impl<'a> PartitionHistory<'a> {
         self.events
     }
 
-    /// Compares the records of each producer with the committed ones. The last fault ended at `quiet_since_ms`.
+    /// Returns, for each producer, whether its records were still being committed at the end of the run. The last fault
+    /// ended at `quiet_since_ms`.
     fn appends_by_producer(&self, quiet_since_ms: i64) -> Vec<Appends> {
         let config = &self.plan.checker;
 
-        // A stored high watermark is seconds old. But a record on every disk of the ISR is committed too.
+        // The checkpointed high watermark can be seconds old. So a record counts as committed if it is on the disk of
+        // every ISR member.
         let isr = &self.metadata.state().isr;
         let final_logs = self.run.final_logs[self.partition.index()].iter();
         let in_isr = final_logs.filter(|(id, _)| isr.contains(id));
@@ -352,7 +364,8 @@ impl<'a> PartitionHistory<'a> {
         producers.map(|(_, outcomes)| judge(outcomes)).collect()
     }
 
-    /// Gives each broker the log that was found on its disk. The last leader comes first, and then resigns.
+    /// Emits the events that bring each broker's log to the content found on its disk. The last leader goes first, so
+    /// that its records count as appends. It then resigns, and the other brokers replicate.
     fn add_final_logs(&mut self, leader_log: &[Key], final_keys: &BTreeMap<i32, Vec<Key>>) {
         let leader = self.metadata.latest_leader().broker;
         self.set_log(leader, leader_log);
@@ -376,7 +389,7 @@ impl<'a> PartitionHistory<'a> {
         }
     }
 
-    /// Reports the records with acks=0 that reached no log, although they had time for it.
+    /// Reports the records with acks=0 that reached no log, although they were sent more than [`TRANSIT_MS`] ago.
     fn discard_undelivered(&mut self) {
         for record in std::mem::take(&mut self.records).into_values() {
             if record.is_in_transit && record.sent_ms + TRANSIT_MS < self.now {
@@ -394,7 +407,8 @@ impl<'a> PartitionHistory<'a> {
         logs.map(|(&id, log)| (id, keys(log))).collect()
     }
 
-    /// Returns the log of the last broker that led. If that log has been deleted, the longest one takes its place.
+    /// Returns the final log of the last leader. If a disk loss or a reassignment has deleted that log, returns the
+    /// longest final log instead.
     fn last_leader_log(&self, final_keys: &BTreeMap<i32, Vec<Key>>) -> Vec<Key> {
         let LeaderStart {
             time_ms, broker, ..
@@ -478,7 +492,7 @@ impl<'a> PartitionHistory<'a> {
         }
     }
 
-    /// Reports the acknowledged records. Returns the copies that the acknowledgements name.
+    /// Reports the acknowledged records. Returns a [`Sighting`] for each acknowledgement that has an offset.
     fn add_acknowledgements(&mut self) -> Vec<Sighting> {
         let mut sightings = Vec::new();
         for event in self.client_events("ack") {
@@ -486,7 +500,8 @@ impl<'a> PartitionHistory<'a> {
                 continue;
             };
 
-            // With acks=0, a consumer can read a record before the producer's callback runs.
+            // With acks=0, a consumer can read a record before the producer's callback runs. So use the send time as
+            // the time of the acknowledgement.
             record.is_in_transit = record.acks == Acks::None;
             let time_ms = if record.is_in_transit {
                 record.sent_ms
@@ -511,7 +526,7 @@ impl<'a> PartitionHistory<'a> {
         sightings
     }
 
-    /// Reports the reads of the consumers. Returns the copies that were read.
+    /// Reports the reads of the consumers. Returns a [`Sighting`] for each read.
     fn add_reads(&mut self) -> Vec<Sighting> {
         let mut sightings = Vec::new();
         for event in self.client_events("read") {
@@ -540,7 +555,8 @@ impl<'a> PartitionHistory<'a> {
         sightings
     }
 
-    /// Follows the copies that the partition has dropped through the changes of leaders and ISRs.
+    /// Replays the partition's leader changes, ISR changes and disk losses in order of time. This emits the appends and
+    /// truncations of the `dropped` records, which clients saw at offsets where the final log lacks them.
     fn replay(&mut self, dropped: &[Sighting]) {
         let PartitionMetadata {
             states,
@@ -592,7 +608,8 @@ impl<'a> PartitionHistory<'a> {
         }
     }
 
-    /// Puts a dropped copy into the logs that must have had it.
+    /// Puts a record that was later dropped into the logs that must have had it: the leader's log, and the logs of all
+    /// ISR members if the record was committed.
     fn write(&mut self, copy: Sighting, leader: i32, isr: &[i32]) {
         if copy.is_committed {
             self.insert(leader, copy);
@@ -602,7 +619,8 @@ impl<'a> PartitionHistory<'a> {
             return;
         }
 
-        // A replaced leader can still acknowledge records, but not commit them.
+        // A deposed leader can still acknowledge records with acks=1, but cannot commit them. So if the leader change
+        // that dropped this record has already happened, the previous leader wrote the record.
         let writer = match self.leaders_around_last_drop(&copy) {
             Some([before, after]) if after.time_ms <= self.now => before.broker,
             _ => leader,
@@ -610,9 +628,9 @@ impl<'a> PartitionHistory<'a> {
         self.insert(writer, copy);
     }
 
-    /// Returns the leaders before and after the last change that could drop a copy.
+    /// Returns the leaders before and after the last leader change that could have dropped the record `copy`.
     ///
-    /// A change can drop it if the new leader's log ends at or before its offset.
+    /// A leader change can drop the record if the new leader's log ends at or before the record's offset.
     fn leaders_around_last_drop(&self, copy: &Sighting) -> Option<&'a [LeaderStart; 2]> {
         self.metadata
             .leader_starts
@@ -620,8 +638,11 @@ impl<'a> PartitionHistory<'a> {
             .rfind(|[_, after]| after.offset <= copy.offset)
     }
 
-    /// Returns a time at which the leader had a dropped copy. Usually that is when a client saw it. But a response can
-    /// arrive after the last leader change that could drop the copy, and then it came from the leader before.
+    /// Returns a time at which the leader had a record that was later dropped.
+    ///
+    /// Usually that is when a client saw the record. But the response can arrive after the leader change that dropped
+    /// the record. The previous leader then had it, so this returns when that leader started or when the record was
+    /// sent, whichever is later.
     fn held_at(&self, copy: &Sighting) -> i64 {
         let sent_ms = self
             .records
@@ -661,7 +682,8 @@ impl<'a> PartitionHistory<'a> {
 
     /// Reports an election, and whether it may lose records.
     fn report_election(&mut self, leader: i32, old: &PartitionState, new: &PartitionState) {
-        // The ISR of a reassignment's last change includes the replica that has just joined.
+        // The last change of a reassignment can add a new replica to the ISR and elect it in the same step. That
+        // election is clean, although the new leader is not in the old ISR.
         let is_handover = old.leader.is_some_and(|id| !new.replicas.contains(&id))
             && old.adding.contains(&leader);
         let is_clean = old.isr.contains(&leader) || old.elr.contains(&leader) || is_handover;
@@ -679,7 +701,8 @@ impl<'a> PartitionHistory<'a> {
 
     /// Returns the request or the setting that allows an unclean election now.
     ///
-    /// Without either, the controller may still elect the last known leader. That allows no loss.
+    /// Returns `None` if there is neither. The controller may then still elect the last known leader (KIP-966), but the
+    /// user has not agreed to lose records.
     fn unclean_allowance(&self) -> Option<Allowance> {
         let (topic, number) = self.plan.partitions[self.partition.index()];
         let partition = &self.plan.spec.topics[topic].partitions[number];
@@ -730,7 +753,8 @@ impl<'a> PartitionHistory<'a> {
         self.emit(Evidence::StatusChanged { partition, status });
     }
 
-    /// Puts a copy into a broker's log. If it replaces another known record, the later ones are dropped too.
+    /// Puts a record into a broker's log at the offset where it was seen. If a different known record is at that
+    /// offset, the log is truncated there first.
     fn insert(&mut self, broker: i32, Sighting { offset, key, .. }: Sighting) {
         let mut log = self.logs[&broker].clone();
         let index = offset as usize;
@@ -743,7 +767,8 @@ impl<'a> PartitionHistory<'a> {
         }
         log[index] = key;
 
-        // The producer may have sent the record again. This makes the checker look for its other copies.
+        // The producer may have retried the record. Report a failed attempt, so that the checker also looks for the
+        // record at other offsets.
         if let Some(&Record { batch, acks, .. }) = self.records.get(&key) {
             let is_uncertain = acks != Acks::None;
             self.emit(RecordEvent::AttemptFailed {
@@ -778,8 +803,8 @@ impl<'a> PartitionHistory<'a> {
         self.logs.insert(broker, keys.to_vec());
     }
 
-    /// Returns the batch of a copy if this is the first log that gets it. The checker accepts only one copy of a
-    /// record with acks=0.
+    /// Returns the record's batch if no log has had the record at this offset before, which makes this the leader's
+    /// append. A record with acks=0 is appended at only one offset, because the checker accepts no duplicates of it.
     fn first_append(&mut self, offset: Offset, key: Key) -> Option<Batch> {
         let record = self.records.get_mut(&key)?;
         if record.acks == Acks::None {
@@ -793,7 +818,7 @@ impl<'a> PartitionHistory<'a> {
         is_first.then_some(record.batch)
     }
 
-    /// Cuts a broker's log to `length` records. Ignores a log within that length, and a broker without a log.
+    /// Truncates a broker's log to `length` records. Does nothing if the log is not longer, or the broker has no log.
     fn truncate(&mut self, broker: i32, length: usize, reason: Removal) {
         if let Some(log) = self.logs.get_mut(&broker).filter(|log| log.len() > length) {
             let from = log.len() as Offset;
@@ -808,7 +833,8 @@ impl<'a> PartitionHistory<'a> {
         }
     }
 
-    /// Returns the checker's name for a copy. Different keys at one offset get different terms.
+    /// Returns the [`Span`] by which the checker identifies the record `key` at `offset`. Different keys at the same
+    /// offset get different leadership ids, so that the checker can tell them apart.
     fn span(&mut self, offset: Offset, key: Key) -> Span {
         let keys = self.keys_by_offset.entry(offset).or_default();
         let index = keys
@@ -819,7 +845,7 @@ impl<'a> PartitionHistory<'a> {
                 keys.len() - 1
             });
         if index == self.terms.len() {
-            // Only the id matters, so the term gets no earlier log, offset or epoch.
+            // Only a distinct id is needed, so the earlier log, the start offset and the leader epoch are dummy values.
             self.terms.push(self.term_table.begin(TermId::EMPTY, 0, 0));
         }
         Span {
@@ -841,7 +867,7 @@ impl<'a> PartitionHistory<'a> {
     }
 }
 
-/// Returns the error behind the text of a producer's exception, if it rejects the record itself.
+/// Maps the text of a producer's exception to an error; `None` unless the record itself was rejected as invalid.
 fn invalid_record(exception: &str) -> Option<ProduceError> {
     let errors = [
         ("RecordTooLargeException", ProduceError::RecordTooLarge),

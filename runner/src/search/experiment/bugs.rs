@@ -1,7 +1,7 @@
-//! Tests whether a failed check depends on a bug of Kafka.
+//! Tests whether a Kafka bug caused a failed check, by repeating the run with bugs fixed.
 //!
-//! A *suspect* is a bug that can have occurred in the failed run. Only the suspects whose fixes are needed are named.
-//! The simulator names the causes of violations by the same rule, [`needed_fixes`].
+//! [`Experiment::suspects`] lists the bugs that may have occurred. A bug is reported as a cause only if the check needs
+//! its fix to hold. The simulator uses the same function, [`needed_fixes`], to find the cause of a violation.
 
 use isrlab_protocol::profile::{Defect, Fix};
 use isrlab_sim::{Retest, needed_fixes};
@@ -13,7 +13,8 @@ use crate::verdicts::check::RunDigest;
 use crate::verdicts::explanation::{Change, Explanation};
 
 impl Experiment<'_, '_> {
-    /// Tries the fixes of the suspects of a `check` that failed in `runs`, and adds the result to `explanation`.
+    /// Repeats the `runs` in which `check` failed with the [suspected bugs](Self::suspects) fixed, and adds the result
+    /// to `explanation`.
     pub(super) fn test_bugs(
         &mut self,
         check: &Check,
@@ -24,7 +25,7 @@ impl Experiment<'_, '_> {
             return Ok(());
         }
 
-        // The runs can fail for different reasons. So a fix can help in the second, although none does in the first.
+        // The runs can fail for different reasons. So try the second run if nothing has helped in the first run.
         for run in runs {
             let suspects = self.suspects(run);
             let needed = needed_fixes(&suspects, |bugs| {
@@ -34,7 +35,7 @@ impl Experiment<'_, '_> {
             })?;
 
             if !needed.is_empty() {
-                // A fix is no evidence in a run without its bug.
+                // Confirm the fixes only in runs in which their bugs may have occurred. Other runs prove nothing.
                 let has_bugs = |other: &&RunDigest| {
                     let suspects = self.suspects(other);
                     needed.iter().all(|bug| suspects.contains(bug))
@@ -52,7 +53,8 @@ impl Experiment<'_, '_> {
         self.add_unhelpful_fixes(check, &runs[0], explanation)
     }
 
-    /// Says that the fixes of all suspects did not help in `run`, or that the repetition could not tell.
+    /// Records in `explanation` that `check` still failed in `run` with all suspected bugs fixed, or that the repeated
+    /// run did not test the check.
     fn add_unhelpful_fixes(
         &mut self,
         check: &Check,
@@ -73,17 +75,19 @@ impl Experiment<'_, '_> {
         if retest != Retest::Failed {
             explanation.unconfirmed_bugs = shown;
         } else if !shown.is_empty() || check.cause.is_some() {
-            // Nobody suspects a bug if a run without any sign of one exceeds a limit of the user.
+            // Mention the unhelpful fixes only if the run reported a bug or violated a built-in property. If the run
+            // only exceeded a limit that the user set, the user has no reason to suspect a bug.
             let change = self.variants[variant].change.clone();
             explanation.fails_with.push(change);
         }
         Ok(())
     }
 
-    /// Returns the bugs that can have occurred in `run`.
+    /// Returns the suspects of `run`: the bugs of its Kafka version that may have occurred in it.
     ///
-    /// Most fixes change nothing until their bug occurs. If such a fix helps, the bug has occurred.
-    /// A bug whose fix has side effects counts only if the run has reported it.
+    /// Most fixes change nothing until their bug occurs. If such a fix helps, the bug must have occurred, so the bug is
+    /// always a suspect. Other fixes also change the timing and can help by chance, so their bugs are suspects only if
+    /// the run has reported them.
     fn suspects(&self, run: &RunDigest) -> Vec<Defect> {
         let profile = &self.original.spec.profile;
         let is_suspect = |bug: &Defect| {
@@ -93,7 +97,8 @@ impl Experiment<'_, '_> {
         profile.defects.iter().filter(is_suspect).collect()
     }
 
-    /// Returns the index of the variant with the fixes of these `bugs`.
+    /// Returns the index of the [`Variant`](super::repetitions::Variant) in which these `bugs` are fixed. Creates the
+    /// variant if it is new.
     fn fixing(&mut self, bugs: &[Defect]) -> usize {
         let users_fixes = self.original.scenario.file().fixed.iter().copied();
         let users_fixes = users_fixes.filter(|&fix| fix != Fix::None);

@@ -1,15 +1,17 @@
-//! Tests a longer duration for the runs that were cut short. A command suggests only one that has worked.
+//! Finds a longer `--duration` for runs that were cut short, which means that they ended before the cluster had
+//! settled. A duration is suggested only after all runs have been repeated with it.
 
 use itertools::Itertools;
 
 use super::repetitions::Budget;
 use crate::{Cell, Fact, Results, Status};
 
-/// A command with more runs suggests no duration, because each of its runs must be tested with it.
+/// The most runs that a command can have and still get a suggested duration. Testing a duration repeats every run.
 const TESTED_RUNS_MAX: usize = 100;
 
 impl Results {
-    /// Adds `--duration` to the advice for runs that were cut short, if they are long enough with it.
+    /// Adds `--duration` to the advice for runs that were cut short, if a duration is found that is enough for all
+    /// runs.
     pub(super) fn suggest_duration(&mut self, budget: &mut Budget<'_>) {
         let Some(seconds) = self.working_duration_s(budget) else {
             return;
@@ -22,7 +24,8 @@ impl Results {
         }
     }
 
-    /// Returns a duration with which no run is cut short; `None` if none is now, or if none was found.
+    /// Returns a duration, in seconds, with which no run is cut short. Returns `None` if no run was cut short in the
+    /// first place, or if no such duration could be confirmed.
     fn working_duration_s(&self, budget: &mut Budget<'_>) -> Option<u64> {
         let plan = &self.plan;
         if plan.runs() > TESTED_RUNS_MAX {
@@ -38,7 +41,8 @@ impl Results {
         let seconds = candidates.collect::<Option<Vec<_>>>()?.into_iter().max()?;
         let option = [("duration".to_owned(), format!("{seconds}s"))];
 
-        // The option applies to all runs. It can bring a later fault into one that was long enough.
+        // Repeat all runs, because `--duration` applies to all of them. A run that was long enough can now reach a
+        // fault that is scheduled later, and be cut short.
         let mut runs = Vec::new();
         for number in 0..plan.cells() {
             let cell = plan.prepare(number).ok()?;
@@ -49,7 +53,7 @@ impl Results {
             runs.extend(seeds.map(|seed| (longer.clone(), seed)));
         }
 
-        // Most durations that do not work fail in the first run that was cut short.
+        // Start with the first run that was cut short. If the duration is still too short, that run usually shows it.
         let (first_cell, first_run) = cut_short[0];
         runs.sort_by_key(|(cell, seed)| (cell.number, *seed) != (first_cell, first_run.seed));
         let (first, others) = runs.split_at(1);

@@ -1,12 +1,12 @@
-//! Explains failures by experiment.
+//! Explains why a check failed, by repeating the failed run with one thing changed.
 //!
-//! Runs are deterministic. So a failed run is repeated with one thing changed, and the change is reported if the failed
-//! check is then tested and holds. A *variant* is a cell with one such [`Change`](crate::Change).
+//! Runs are deterministic, so any difference in the result comes from the [`Change`](crate::Change). The change is
+//! reported if the repeated run tests the failed check, and the check holds.
 //!
 //! - `settings` undoes the user's settings and ISR rule, and tests that a change does not help by chance.
-//! - `bugs` fixes the bugs of Kafka that occurred in the run.
-//! - `duration` tests a longer duration for runs that were cut short.
-//! - `repetitions` does the runs of all three, within one budget.
+//! - `bugs` applies the fixes of the Kafka bugs that may have occurred in the run.
+//! - `duration` tries a longer duration for runs that ended before the cluster had settled.
+//! - `repetitions` runs the simulations for these three modules, within one [`Budget`].
 
 mod bugs;
 mod duration;
@@ -28,7 +28,8 @@ use crate::{
 };
 
 impl Experiment<'_, '_> {
-    /// Explains a check that failed in `runs`, which are one or two.
+    /// Explains a failed `check` by undoing the user's `changes` and by fixing Kafka bugs. `runs` has one or two runs
+    /// in which the check failed.
     fn explain(
         &mut self,
         changes: &mut UsersChanges,
@@ -40,12 +41,13 @@ impl Experiment<'_, '_> {
         let of_bugs = self.test_bugs(check, runs, &mut explanation);
         explanation.has_left_out = of_changes.is_err() || of_bugs.is_err();
 
-        // A search has its own counts of runs.
+        // If no cause was found, run more seeds to report how often the check fails. `isrlab fuzz` skips this, because
+        // it already counts its failed runs.
         let lacks_cause = check.can_be_unnamed_bug()
             && check.allowing_settings.is_none()
             && explanation.advice().next().is_none();
         if lacks_cause && !self.original.is_fuzzed {
-            // Even an incomplete sample says what is known.
+            // Ignore an exhausted budget: the seeds that did run are still worth reporting.
             let _ = self.sample(changes, &check.id);
             let sample = self.summarise(changes, check);
             explanation.sample = Some(sample).filter(|sample| sample.runs > 1);
@@ -54,16 +56,17 @@ impl Experiment<'_, '_> {
     }
 }
 
-/// Whether a total fails its command, and no known bug explains that yet.
+/// Whether the check in `total` makes the command fail, and no known bug explains the failure yet.
 fn needs_explanation(total: &CheckTotal) -> bool {
     total.outcome == Outcome::Failed && total.check.can_depend_on_changes()
 }
 
 impl Results {
-    /// Gives each failed check its [`Explanation`] by repeating runs, and suggests a duration for runs that were cut
-    /// short. It repeats no run without one of these problems.
+    /// Adds an [`Explanation`] to each failed check by repeating runs, and suggests a longer duration for runs that
+    /// ended before the cluster had settled. Repeats nothing if neither problem occurred.
     ///
-    /// A search repeats the first example of each finding. After an interrupt, the explanations are incomplete.
+    /// For `isrlab fuzz`, it repeats the first example of each [`Finding`]. After an interrupt, the explanations are
+    /// incomplete.
     ///
     /// # Errors
     /// If a cell cannot be built.
@@ -103,9 +106,9 @@ impl Results {
         let quoted_first = failed_by_cell
             .into_iter()
             .sorted_by_key(|(cell, _)| !quoted_cells.contains(cell));
-        // A report quotes one cell of each failure, so the limits must not go to other cells before those.
+        // A report shows only one cell for each failed check. Explain those cells first, before the budget runs out.
         for (number, totals) in quoted_first {
-            // Building the variants takes time too.
+            // Skip the cell if the budget allows no repetition, because even preparing the changed scenarios is slow.
             let mut runs = totals.iter().flat_map(|total| &total.failed_runs);
             if runs.all(|run| budget.room_for(run.events) == 0) {
                 for total in totals {
@@ -129,7 +132,7 @@ impl Results {
             for total in totals {
                 let mut explanation =
                     experiment.explain(&mut changes, &total.check, &total.failed_runs);
-                // With more seeds than the sample has, the command's own results say more.
+                // Drop the sample if the command itself ran more seeds, because its own failure count is more precise.
                 explanation
                     .sample
                     .take_if(|sample| sample.runs < plan.seeds.count);
@@ -159,7 +162,7 @@ impl Results {
 }
 
 impl Explanation {
-    /// Returns the explanation of a failure that was not repeated at all.
+    /// Returns an empty explanation, which says that the budget or an interrupt prevented all repetitions.
     fn left_out() -> Self {
         Explanation {
             has_left_out: true,
@@ -168,7 +171,8 @@ impl Explanation {
     }
 }
 
-/// Explains the finding of an example from the cell `number`; `None` if a run of its text does not show that finding.
+/// Explains the failure in an `example` that the fuzzer found in the cell `number`. Returns `None` if running the
+/// example's scenario text does not reproduce the failure.
 fn explain_example(
     example: &Example,
     number: usize,
@@ -186,7 +190,7 @@ fn explain_example(
     cell.gate = plan.gate.with_scenario(&plan.scenario);
     cell.end_load_at(example.duration_ns);
 
-    // The search keeps no record of its runs.
+    // Run the example again, because the fuzzer does not keep the results of single runs.
     let keep_going = &mut |_| !budget.control.is_stopped();
     let record = run_unobserved(&cell, cell.scenario.seed(), keep_going).ok()??;
     let finding = Some(example.finding_in_text(plan));
@@ -199,12 +203,13 @@ fn explain_example(
     let reverse = |reversal: &Reversal| drawn.with_reversal(reversal, &plan.scenario, profile).ok();
     let runs = [record.digest()];
 
-    // The sample keeps the example's faults, and varies only the seed.
+    // If more seeds are needed, they run with the example's faults. Only the simulation's seed varies.
     let mut experiment = Experiment::new(budget, cell);
     let mut changes = experiment.users_changes(&plan.scenario, profile, reverse, runs.to_vec());
     let mut explanation = experiment.explain(&mut changes, check, &runs);
 
-    // Users know the seed of the search. A scenario that continues an earlier one simulates with another.
+    // Report the fuzzer's seed, which the user has seen. The simulation's seed differs from it if the fuzzer derived
+    // this scenario from an earlier scenario.
     for remedy in &mut explanation.holds_with {
         remedy.seeds[0] = example.seed;
     }

@@ -1,6 +1,7 @@
-//! Repeats the runs of one cell with one thing changed, within the limits of the command.
+//! Repeats the runs of one [`Cell`] with one thing changed, within the command's [`Budget`].
 //!
-//! The limits count runs and events. So a result depends neither on the machine nor on the threads.
+//! The budget counts runs and simulated events instead of wall time. So the results do not depend on the machine or on
+//! the number of threads.
 
 use std::collections::BTreeMap;
 
@@ -15,17 +16,18 @@ use crate::verdicts::explanation::{Change, Remedy};
 use crate::verdicts::harm::DROPPED_RECORDS;
 use crate::{Cell, Check, CheckId, Control, Fact, RunRecord, Status, parallel, run_unobserved};
 
-/// The most repetitions of one command.
+/// The maximum number of runs that one command repeats.
 pub(super) const REPETITIONS_MAX: usize = 200;
-/// The most events in all repetitions of one command.
+/// The maximum number of simulated events in all repeated runs of one command.
 const EVENTS_MAX: u64 = 400_000_000;
-/// A repetition starts only if this multiple of its run's events is left, because a change can add events.
+/// A run is repeated only if the budget still has this many times the events of the original run. The margin is needed
+/// because a changed run can have more events.
 const EVENTS_RESERVE_FACTOR: u64 = 2;
 
-/// A limit or an interrupt has prevented a repetition.
+/// The error for a run that was not repeated to its end, because the [`Budget`] ran out or the user interrupted.
 pub(super) struct LeftOut;
 
-/// The repetitions and events that a command has left.
+/// The number of repeated runs and simulated events that a command may still spend on explaining failures.
 pub(super) struct Budget<'a> {
     threads: usize,
     pub control: Control<'a>,
@@ -43,7 +45,7 @@ impl<'a> Budget<'a> {
         }
     }
 
-    /// Returns how many runs may start now, if each takes about `events`.
+    /// Returns how many runs may start now, if each run simulates about `events` events.
     pub(super) fn room_for(&self, events: u64) -> usize {
         if self.control.is_stopped() {
             return 0;
@@ -53,9 +55,10 @@ impl<'a> Budget<'a> {
             .min((self.events_left / reserve) as usize)
     }
 
-    /// Runs each cell with its seed, and returns the results in the same order. `events` estimates the size of one run.
+    /// Runs each cell with its seed, and returns the results in the same order. `events` is the estimated number of
+    /// events in one run.
     ///
-    /// A result is `Ok(None)` if the run cannot be simulated.
+    /// A result is `Ok(None)` if the simulation returned an error or panicked.
     pub(super) fn run(
         &mut self,
         runs: &[(Cell, u64)],
@@ -63,7 +66,8 @@ impl<'a> Budget<'a> {
     ) -> Vec<Result<Option<RunRecord>, LeftOut>> {
         let mut results = Vec::new();
         while results.len() < runs.len() && self.room_for(events) > 0 {
-            // The runs of a round share the remaining events equally, so that none depends on another.
+            // Give each parallel run an equal share of the remaining events, so that no result depends on which thread
+            // is faster.
             let waiting = &runs[results.len()..];
             let count = waiting.len().min(self.room_for(events));
             let events_max = self.events_left / count as u64;
@@ -83,7 +87,8 @@ impl<'a> Budget<'a> {
     }
 }
 
-/// Runs a cell. Returns about how many events that took, and the result as in [`Budget::run`].
+/// Runs a cell for at most `events_max` events. Returns the approximate number of events that it used, and the result
+/// as in [`Budget::run`].
 fn simulate(
     cell: &Cell,
     seed: u64,
@@ -102,28 +107,29 @@ fn simulate(
     (events, result)
 }
 
-/// A cell with one change.
+/// A copy of the failed [`Cell`] with one [`Change`], such as an undone setting or a fixed bug.
 pub(super) struct Variant {
     pub change: Change,
     pub cell: Cell,
 }
 
-/// One run of a variant.
+/// Identifies one run of a [`Variant`].
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Repetition {
-    /// The index of the variant.
+    /// The index in [`Experiment::variants`].
     pub variant: usize,
     pub seed: u64,
-    /// The length of the load.
+    /// How long the producers send records.
     pub duration: SimDuration,
 }
 
-/// The variants of one cell, and their repetitions so far. The failed checks of the cell share them.
+/// The [`Variant`]s of one failed cell, and the results of their runs so far. All failed checks of the cell share one
+/// experiment, so that no [`Repetition`] is simulated twice.
 pub(super) struct Experiment<'a, 'b> {
     pub budget: &'a mut Budget<'b>,
     pub original: Cell,
     pub variants: Vec<Variant>,
-    /// The checks of each repetition. Empty if it could not be simulated.
+    /// The results of the checks in each repetition. The list is empty if the simulation failed.
     checks: BTreeMap<Repetition, Vec<Check>>,
 }
 
@@ -137,7 +143,8 @@ impl<'a, 'b> Experiment<'a, 'b> {
         }
     }
 
-    /// Returns the index of the variant with this change. If it is new, `build` makes its cell from the original one.
+    /// Returns the index of the variant with this `change`. If the variant is new, `build` derives its cell from the
+    /// original cell.
     pub(super) fn variant(&mut self, change: Change, build: impl FnOnce(&Cell) -> Cell) -> usize {
         let mut variants = self.variants.iter();
         let existing = variants.position(|variant| variant.change == change);
@@ -148,7 +155,7 @@ impl<'a, 'b> Experiment<'a, 'b> {
         })
     }
 
-    /// Returns the repetition of a seed under a variant, with a load of the original length.
+    /// Returns the [`Repetition`] that runs `variant` with `seed` for the original duration.
     pub(super) fn repetition(&self, variant: usize, seed: u64) -> Repetition {
         Repetition {
             variant,
@@ -157,7 +164,8 @@ impl<'a, 'b> Experiment<'a, 'b> {
         }
     }
 
-    /// Does the missing `repetitions` in parallel, as far as the budget allows. `events` estimates the size of one.
+    /// Simulates the `repetitions` that have no result yet, in parallel and as far as the budget allows. `events` is
+    /// the estimated number of events in one run.
     pub(super) fn repeat(&mut self, repetitions: &[Repetition], events: u64) {
         let is_missing = |repetition: &&Repetition| !self.checks.contains_key(repetition);
         let missing = repetitions.iter().filter(is_missing).collect_vec();
@@ -176,7 +184,8 @@ impl<'a, 'b> Experiment<'a, 'b> {
         }
     }
 
-    /// Tests the check `id` in one repetition of `run`, and does that first if it is missing.
+    /// Returns the result of the check `id` in one `repetition` of the original `run`. Simulates the repetition first,
+    /// unless its result is already stored.
     fn retest_once(
         &mut self,
         repetition: Repetition,
@@ -194,7 +203,8 @@ impl<'a, 'b> Experiment<'a, 'b> {
         let is_cut_short = status_of(&long_enough) == Some(Status::NotTested);
         let is_newly_cut_short =
             is_cut_short && !run.untested.contains(&long_enough) && !self.original.is_fuzzed;
-        // `recovers` needs a quiet time, even if the cluster has come to rest.
+        // A longer run can test `recovers` even if the cluster has already settled, because that check needs a minimum
+        // time without faults.
         let can_time_help = *id == Property::Recovers.into() || is_cut_short;
 
         Ok(match status_of(id) {
@@ -206,7 +216,8 @@ impl<'a, 'b> Experiment<'a, 'b> {
         })
     }
 
-    /// Tests the check `id` of a `run` under a variant. Also returns the repetition that decided.
+    /// Repeats `run` under a variant, and returns the result of the check `id` and the repetition that gave it. If the
+    /// first repetition is too short to test the check, a longer repetition decides.
     pub(super) fn retest(
         &mut self,
         variant: usize,
@@ -221,7 +232,7 @@ impl<'a, 'b> Experiment<'a, 'b> {
         Ok((retest, Repetition { duration, ..first }))
     }
 
-    /// Returns the remedy of a variant, without any evidence yet.
+    /// Returns a [`Remedy`] with the variant's change and no seeds yet. [`Self::add_evidence`] adds the seeds.
     pub(super) fn remedy(&self, variant: usize) -> Remedy {
         Remedy {
             change: self.variants[variant].change.clone(),
@@ -232,7 +243,8 @@ impl<'a, 'b> Experiment<'a, 'b> {
         }
     }
 
-    /// Adds a `repetition` in which a remedy worked, and the problems that the `original` run did not have.
+    /// Records in `remedy` that its change worked in `repetition`. Also records the side effects: any problems of the
+    /// repetition that the `original` run did not have.
     pub(super) fn add_evidence(
         &self,
         remedy: &mut Remedy,
@@ -253,10 +265,12 @@ impl<'a, 'b> Experiment<'a, 'b> {
         }
     }
 
-    /// Names a `check` of a repetition if it shows a problem that the `original` run did not have.
+    /// Returns the name to report for a `check` of a repeated run, if it shows a problem that the `original` run did
+    /// not have: a violation, dropped records, or a check that is no longer tested.
     fn new_problem(&self, check: &Check, original: &RunDigest) -> Option<String> {
         let name = &check.name;
-        // A search accepts faults without an effect, and runs that are cut short.
+        // In a fuzzed scenario, an untested check is normal: a random fault can have no effect, and a run can end
+        // before the cluster has settled.
         let has_lost_test = check.lacks_test()
             && !original.untested.contains(&check.id)
             && !self.original.is_fuzzed;
@@ -271,7 +285,8 @@ impl<'a, 'b> Experiment<'a, 'b> {
         }
     }
 
-    /// Tries a variant in each of the failed `runs`. Returns its remedy if the check `id` holds in any of them.
+    /// Repeats each of the failed `runs` under a variant. Returns a [`Remedy`] if the check `id` then holds in at least
+    /// one run.
     pub(super) fn try_in(
         &mut self,
         variant: usize,

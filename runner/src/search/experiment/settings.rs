@@ -1,11 +1,7 @@
-//! Tests whether a failed check depends on a change of the user: a setting, an ISR rule, or an added defect.
+//! Tests whether a check failed because of something that the user changed: a setting, an ISR rule, or an added defect.
 //!
-//! Any change redraws the timing, so it can make one failed run pass by chance. A change that does so must also pass
-//! the *test against chance*. That test uses a *sample*: the user's seeds, and further ones until [`FAILURES_NEEDED`]
-//! have failed. The check must hold in the whole sample with the change.
-//!
-//! For example, 15 % of the seeds exceed a limit. The sample then has about 40 seeds, and a change without any effect
-//! passes all of them with a probability of 0.85^40, or 0.15 %.
+//! Each change is undone in turn. That also shifts the timing of the run, so a single failed run can pass by chance.
+//! [`Experiment::test_against_chance`] rules this out with more seeds.
 
 use isrlab_protocol::Profile;
 use isrlab_scenarios::{Reversal, ReversalKind, Scenario, Untried};
@@ -17,23 +13,27 @@ use crate::verdicts::check::RunDigest;
 use crate::verdicts::explanation::{Change, Explanation, Remedy, SeedSample, Spread};
 use crate::{Check, CheckId, Measurement};
 
-/// The number of failed seeds that the test against chance needs in its sample.
+/// The number of seeds that must fail without a change, before [`Experiment::test_against_chance`] can rule out chance.
 const FAILURES_NEEDED: usize = 6;
-/// The number of seeds that a variant runs at a time. It stops after a batch in which the check fails.
+/// The number of seeds that [`Experiment::test_against_chance`] runs at a time. It stops after the first batch in which
+/// the check fails.
 const BATCH_SEEDS: usize = 6;
 
-/// The changes of the user in one cell.
+/// The settings, ISR rule and defects that the user has changed in one cell, prepared for undoing them one at a time.
 pub(super) struct UsersChanges {
-    /// The indexes of the variants that undo one each.
+    /// Indexes into [`Experiment::variants`]. Each of these variants undoes one change.
     variants: Vec<usize>,
     untried: Vec<Untried>,
-    /// The unchanged runs so far, with consecutive seeds.
+    /// The sample: runs of the original cell with consecutive seeds, which show how often a check fails. It starts with
+    /// the user's seeds, and [`Experiment::sample`] extends it.
     sample: Vec<RunDigest>,
 }
 
 impl Experiment<'_, '_> {
-    /// Adds a variant for each change of the user. The settings are those of `base`, and `reverse` applies one to the
-    /// cell's scenario. `first_runs` start the sample, and must not be empty.
+    /// Adds a [`Variant`] that undoes each change of the user.
+    ///
+    /// `base` is the scenario with the user's settings. `reverse` returns the cell's scenario with one of these
+    /// settings undone. `first_runs` are the first runs of [`UsersChanges::sample`], and must not be empty.
     pub(super) fn users_changes(
         &mut self,
         base: &Scenario,
@@ -44,7 +44,7 @@ impl Experiment<'_, '_> {
         let mut variants = Vec::new();
         let mut untried = Vec::new();
 
-        // One more than can run, so that the result says that some were left out.
+        // Take one more than the budget allows, so that the explanation reports that some changes were not tried.
         for reversal in base.reversals(profile).take(REPETITIONS_MAX + 1) {
             let reversal = match reversal {
                 Ok(reversal) => reversal,
@@ -107,7 +107,8 @@ impl Experiment<'_, '_> {
         self.repeat(&repetitions.collect_vec(), first.events);
 
         for variant in variants {
-            // Of the values of one setting, the latest that helps is enough.
+            // A setting can have several earlier values, which are tried newest first. Skip the rest once a value
+            // helps.
             let change = self.variants[variant].change.clone();
             if explanation
                 .advice()
@@ -145,7 +146,10 @@ impl Experiment<'_, '_> {
         Ok(())
     }
 
-    /// Returns the key that a variant changes, if the events name other settings as the cause of `check`.
+    /// Returns the key of the setting that `variant` changes, if that setting is unrelated to the failed `check`.
+    ///
+    /// A setting is unrelated if the check failed because of a loss that Kafka allows, and the variant changes none of
+    /// the settings that allow the loss.
     fn unrelated_setting(&self, variant: usize, check: &Check) -> Option<&str> {
         let Variant { change, cell } = &self.variants[variant];
         let (Change::Setting { key, .. } | Change::WithoutOverride { key, .. }) = change else {
@@ -157,9 +161,8 @@ impl Experiment<'_, '_> {
         (!changes_named).then_some(key)
     }
 
-    /// Returns the sample for the check `id`, and runs its missing seeds.
-    ///
-    /// It has fewer failures than [`FAILURES_NEEDED`] only if it has [`RunDigest::SAMPLE_MAX`] seeds.
+    /// Runs more seeds of the original cell until the check `id` has failed in [`FAILURES_NEEDED`] runs, or until the
+    /// sample has [`RunDigest::SAMPLE_MAX`] runs. Returns all runs of the sample.
     pub(super) fn sample<'c>(
         &mut self,
         changes: &'c mut UsersChanges,
@@ -167,7 +170,7 @@ impl Experiment<'_, '_> {
     ) -> Result<&'c [RunDigest], LeftOut> {
         let sample = &mut changes.sample;
         loop {
-            // A batch of this size cannot go past the last failure that is needed.
+            // Run only as many seeds as failures are missing, so that no seed runs after the last needed failure.
             let missing = FAILURES_NEEDED.saturating_sub(failures(sample, id));
             let count = missing.min(RunDigest::SAMPLE_MAX - sample.len());
             if count == 0 {
@@ -178,13 +181,17 @@ impl Experiment<'_, '_> {
             let seeds = (1..=count as u64).map(|step| last.seed.wrapping_add(step));
             let runs = seeds.map(|seed| (self.original.clone(), seed));
             for result in self.budget.run(&runs.collect_vec(), last.events) {
-                // A run that cannot be simulated would leave a gap in the sample.
+                // Stop if a simulation fails, because the seeds of the sample must be consecutive.
                 sample.push(result?.ok_or(LeftOut)?.digest());
             }
         }
     }
 
-    /// Returns the remedy of a variant if the check `id` holds with it in the `sample`, and in the failed `runs`.
+    /// Tests that a variant does not help only by chance. Repeats all seeds of `sample` and of the failed `runs` under
+    /// the variant. Returns a [`Remedy`] if the check `id` now holds wherever it had failed, and fails nowhere else.
+    ///
+    /// For example, 15 % of the seeds exceed a limit. A sample with [`FAILURES_NEEDED`] failures then has about 40
+    /// seeds. A change without any effect passes all 40 with a probability of 0.85^40, or 0.15 %.
     fn test_against_chance(
         &mut self,
         variant: usize,
@@ -200,7 +207,8 @@ impl Experiment<'_, '_> {
             self.repeat(&repetitions.collect_vec(), runs[0].events);
 
             for run in batch {
-                // If a seed that passed no longer tests the check, `add_evidence` reports that.
+                // A seed that passed originally may now leave the check untested. That does not reject the variant, but
+                // `add_evidence` reports it as a side effect.
                 let (retest, repetition) = self.retest(variant, id, run)?;
                 let works =
                     retest == Retest::Gone || (retest != Retest::Failed && !run.violates(id));
@@ -213,10 +221,10 @@ impl Experiment<'_, '_> {
         Ok(Some(remedy))
     }
 
-    /// Says how often and how badly `check` has failed in the sample so far.
+    /// Returns how often `check` has failed in the sample so far, and the median and the worst value of its metric.
     pub(super) fn summarise(&self, changes: &UsersChanges, check: &Check) -> SeedSample {
         let sample = &changes.sample;
-        // With several metrics, the runs can have the values of different ones.
+        // Compare values only if the expectation has one metric. Otherwise each run may report a different metric.
         let has_one_value = |&index: &usize| {
             let expectation = &self.original.scenario.expectations()[index];
             expectation.metrics().len() == 1
@@ -233,7 +241,7 @@ impl Experiment<'_, '_> {
     }
 }
 
-/// Describes a reversal for reports.
+/// Converts an undone setting into the [`Change`] that reports show.
 fn change_of(reversal: Reversal) -> Change {
     let Reversal {
         key,
@@ -258,8 +266,10 @@ fn failures(runs: &[RunDigest], id: &CheckId) -> usize {
     runs.iter().filter(|run| run.violates(id)).count()
 }
 
-/// Returns the spread of the expectation with this `index`; `None` unless each run has a value, and one has failed.
-/// `quoted` has its unit and its limits.
+/// Returns the median and the worst value of the expectation with this `index` in `runs`. `quoted` supplies the unit
+/// and the limits.
+///
+/// Returns `None` if any run lacks a value, or if no run violated the expectation.
 fn spread_of(runs: &[RunDigest], index: usize, quoted: &Measurement) -> Option<Spread> {
     let with_value = |value| Measurement {
         value,
@@ -279,7 +289,7 @@ fn spread_of(runs: &[RunDigest], index: usize, quoted: &Measurement) -> Option<S
     })
 }
 
-/// Whether both changes are reversals of one setting.
+/// Whether both changes undo the same value of the same setting. They may restore different earlier values.
 fn is_same_setting(first: &Change, second: &Change) -> bool {
     use Change::Setting;
     matches!((first, second), (Setting { key, from, .. }, Setting { key: other_key, from: other_from, .. })

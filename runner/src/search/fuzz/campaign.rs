@@ -1,13 +1,6 @@
-//! The runs of `isrlab fuzz`.
+//! Runs the scenarios of `isrlab fuzz`, and adds up their results in a [`Campaign`].
 //!
-//! The seeds of each profile form *campaigns*. A campaign starts with an empty [`Corpus`], so
-//! campaigns can run on different machines. Its seeds form *batches*. All runs of a batch see the
-//! corpus as it was at the end of the previous batch, so results do not depend on threads.
-//!
-//! The first campaign of a profile begins with the classic fault sequences. They use up no seeds.
-//!
-//! A run with a [`Finding`] can be kept as an [`Example`]. A *gap* is a reason why a run without findings proves
-//! little, for example because no record was sent during its fault.
+//! A run that shows a [`Finding`] can be kept as an [`Example`], so that the user can replay it.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -36,23 +29,24 @@ use crate::{
     Strictness, parallel,
 };
 
-/// The number of seeds between two updates of the corpus.
+/// The number of seeds in a batch. The [`Corpus`] is updated only between batches.
 pub const BATCH_SEEDS: usize = 128;
-/// The number of seeds that share a corpus; a multiple of [`BATCH_SEEDS`].
+/// The number of seeds in a [`Campaign`], which share one [`Corpus`]; a multiple of [`BATCH_SEEDS`].
 ///
-/// A corpus soon has most combinations, and keeps mutating the same few clusters. A new one finds rare bugs sooner.
+/// A corpus soon has most of the reachable protocol states, and then keeps mutating the same few clusters. Starting
+/// again with an empty corpus finds rare bugs sooner.
 pub const CAMPAIGN_SEEDS: usize = 8_192;
 /// The number of scenarios that [`check`] draws for each profile.
 const CHECKED_SEEDS: u64 = 16;
-/// The number of examples of a finding with an unknown cause, which can hide several bugs.
+/// The number of examples to keep of a finding with an unknown cause. Several different bugs can share such a finding.
 const UNKNOWN_CAUSE_EXAMPLES_MAX: u64 = 3;
 
-/// Returns the generator of the scenarios of a cell. A search has one cell for each profile.
+/// Returns the generator of random scenarios for `cell`. `isrlab fuzz` has one cell for each profile (Kafka version).
 pub(super) fn generator(plan: &Plan, cell: usize) -> Generator {
     Generator::new(&plan.scenario, plan.profile(cell)).strict(plan.strict)
 }
 
-/// Checks that the settings allow random scenarios under the profile of `cell`.
+/// Checks that valid random scenarios can be generated with the user's settings, under the profile of `cell`.
 pub(crate) fn check(plan: &Plan, cell: usize) -> Result<(), RunError> {
     let profile = plan.profile(cell);
     let generator = generator(plan, cell);
@@ -87,7 +81,8 @@ fn examples_max(cause: Option<Cause>) -> u64 {
 }
 
 impl Example {
-    /// Returns `seed 7`, or the quoted name of its classic fault sequence.
+    /// Returns where the example comes from: its seed, as in `seed 7`, or the quoted name of its classic fault
+    /// sequence.
     pub fn origin(&self) -> String {
         match &self.classic {
             Some(name) => format!("\"{name}\""),
@@ -95,10 +90,10 @@ impl Example {
         }
     }
 
-    /// Parses its text. The scenario has the name of the example's last file, if it was saved.
+    /// Parses the example's text into a scenario. If the example was saved, the scenario is named after its last file.
     ///
     /// # Errors
-    /// If its run panics, and so cannot be repeated.
+    /// If the example is a panic of the simulator, so that its run cannot finish, or if its text does not load.
     pub fn scenario(&self, plan: &Plan) -> Result<Scenario, RunError> {
         if let CheckId::Panic(_) = self.finding.id {
             return Err(RunError::refused("its run does not reach the end"));
@@ -109,8 +104,8 @@ impl Example {
             .map_err(RunError::refused)
     }
 
-    /// Returns the finding as a run of `text` has it.
-    /// That text lacks some expectations of the `plan`, so their indices differ.
+    /// Returns the example's finding as a replay of the example's `text` would report it. That text omits some
+    /// expectations of the user's scenario, so the index of a violated expectation can differ.
     pub fn finding_in_text(&self, plan: &Plan) -> Finding {
         let profile = plan
             .profiles
@@ -126,7 +121,8 @@ impl Example {
         }
     }
 
-    /// Inserts the example into a list that is sorted by finding and seed. Only the lowest seeds of a finding stay.
+    /// Inserts the example into a list that is sorted by finding and seed. If the finding then has more examples than
+    /// [`examples_max`] allows, the examples with the highest seeds are dropped.
     pub(super) fn add_to(self, examples: &mut Vec<Example>) {
         let finding = self.finding.clone();
         let index =
@@ -144,7 +140,8 @@ impl Example {
     }
 }
 
-/// Records whether the faults of a run met records and had an effect.
+/// Observes whether records were sent before and during the faults of a run, and when each ISR first shrank. These
+/// times show whether the faults tested anything.
 #[derive(Default)]
 struct Exposure {
     active_faults: u32,
@@ -159,9 +156,10 @@ struct Exposure {
 }
 
 impl Exposure {
-    /// Returns why a classic sequence of `faults` has tested none of the `partitions`.
+    /// Returns why the `faults` of a classic sequence tested none of the `partitions`, for example because no record
+    /// was sent during the first fault. Returns `None` if the faults were a real test.
     fn gap(&self, faults: &[Fault], partitions: &[PartitionIndex]) -> Option<&'static str> {
-        // Whether none of the partitions has a time before the limit, if there is a limit.
+        // Whether `times` has no entry for any of the partitions. If `before` is set, only earlier entries count.
         let lacks = |times: &BTreeMap<_, SimTime>, before: Option<SimTime>| {
             !partitions
                 .iter()
@@ -197,7 +195,8 @@ impl Observer for Exposure {
         match event {
             Event::Change(Change::FaultStarted { .. }) => {
                 self.active_faults += 1;
-                // A record that was sent at this same time is still on its way.
+                // A record that was sent at the instant when the fault starts is still in flight, so it counts as sent
+                // during the fault.
                 for (&partition, _) in self
                     .last_sent_at
                     .iter()
@@ -227,13 +226,14 @@ impl Observer for Exposure {
 /// The result of one simulation.
 #[derive(Default)]
 struct Attempt {
-    /// The visits that would improve the corpus.
+    /// The protocol states that this run reached and the [`Corpus`] lacks, or that it reached with fewer faults.
     visits: Vec<Visit>,
     checks: Vec<Check>,
     events: u64,
     duration_ns: u64,
     records_failed: u64,
-    /// The whole run. It is kept only until its length is decided, because a batch of summaries is large.
+    /// The full result of the run. It is dropped once [`Attempt::new`] has decided not to extend the run, because
+    /// keeping it for a whole batch would take too much memory.
     run: Option<Run>,
     exposure: Exposure,
     /// The scenario of the run; `None` if it could not be drawn.
@@ -241,20 +241,22 @@ struct Attempt {
 }
 
 impl Attempt {
-    /// Runs a scenario for as long as its recovery needs. `index` is the position of its seed in the campaign, by which
-    /// [`shorten`] picks a few runs that never end early.
+    /// Generates a scenario with `draw` and simulates it. Shortens or extends the run to the time that the cluster
+    /// needs to recover. `index` is the position of the seed in the campaign; [`shorten`] uses it to pick a few runs
+    /// that never end early.
     ///
-    /// An error or a panic becomes a check. Returns `None` after an interrupt.
+    /// An error or a panic is recorded in `checks`. Returns `None` after an interrupt.
     fn new(
         generator: &Generator,
         draw: impl Fn() -> Result<Cell, LoadError>,
         simulate: impl Fn(&Cell) -> Result<Option<Attempt>, RunError>,
         index: u64,
     ) -> Option<Self> {
-        // The generator fits a random cluster and its load to the length of the run.
+        // A run of a random cluster is never extended, because the generator has fitted the cluster and its load to the
+        // duration.
         let has_random_cluster = generator.has_random_cluster();
 
-        // The scenario is stored before each run, so that a panic still has an example.
+        // Store the scenario before each run, so that it can be saved as an example even if the run panics.
         let mut attempt = Attempt::default();
         let result = catch_panic(|| -> Result<_, RunError> {
             let mut cell = draw().map_err(|error| RunError::refused(describe(&error)))?;
@@ -270,7 +272,8 @@ impl Attempt {
                     return Ok(None);
                 };
 
-                // A longer run could hide a violation. A loss that the settings allow is only an effect of the faults.
+                // Do not extend a failed run, because the longer run could hide the violation. A loss that the settings
+                // allow does not count as a failure here: it is an expected effect of the faults.
                 let fails = |check: &Check| check.outcome(Strictness::Lenient).is_failure();
                 if has_random_cluster || latest.checks.iter().any(fails) {
                     return Ok(Some(latest));
@@ -314,8 +317,8 @@ impl Attempt {
         Some(attempt)
     }
 
-    /// Returns why the absence of findings would not show that the cluster survived.
-    /// The faults were aimed at the `partitions`.
+    /// Returns the run's gap: a reason why the run proves little even if it found no violation, such as a fault during
+    /// which no record was sent. `partitions` are the partitions that the faults targeted.
     fn gap(&self, plan: &Plan, partitions: &[PartitionIndex]) -> Option<String> {
         let faults = self
             .scenario
@@ -330,12 +333,13 @@ impl Attempt {
             if check.is(Fact::RunsCutShort) {
                 return Some(check.evidence.clone());
             }
-            // The search as a whole must test these, but not each sequence.
+            // The user's expectations and invariants may stay untested in a sequence without faults, or if they are
+            // conditional. Only the search as a whole must test them.
             if check.kind.is_users() && (!has_faults || has_own_premise(check, plan)) {
                 return None;
             }
 
-            // In a search, a probe asks whether a kind of fault had an effect; see `for_search`.
+            // Here a check of the kind `Probe` says whether a kind of fault had any effect; see `for_search`.
             let is_needed = check.outcome(Strictness::Strict) == Outcome::Incomplete
                 || check.kind == CheckKind::Probe
                 || (has_faults && check.is(Property::Recovers))
@@ -347,7 +351,7 @@ impl Attempt {
     }
 }
 
-/// Whether the user has limited an expectation or invariant to some situations.
+/// Whether `check` is an expectation or invariant of the user that applies only under a condition.
 fn has_own_premise(check: &Check, plan: &Plan) -> bool {
     match &check.id {
         CheckId::Expectation(index) => plan.scenario.expectations()[*index].is_conditional(),
@@ -360,7 +364,16 @@ fn has_own_premise(check: &Check, plan: &Plan) -> bool {
     }
 }
 
-/// The first runs of a campaign, added up. Its size is bounded, because the number of states is.
+/// The results so far of a campaign: up to [`CAMPAIGN_SEEDS`] consecutive seeds of one profile.
+///
+/// Each campaign starts with an empty [`Corpus`], so campaigns can run on different machines. Its seeds run in batches
+/// of [`BATCH_SEEDS`]. All runs of a batch see the corpus as it was at the end of the previous batch, so the results do
+/// not depend on the number of threads.
+///
+/// The first campaign of a profile begins with the classic fault sequences, which are predefined instead of random, and
+/// use up no seeds.
+///
+/// The size of this struct is bounded, because the number of abstract protocol states is finite.
 #[derive(Default, Serialize, Deserialize)]
 pub struct Campaign {
     /// The number of finished seeds. The classic sequences do not count.
@@ -372,7 +385,8 @@ pub struct Campaign {
     pub(super) has_classics: bool,
     pub(super) checks: Vec<CheckTotal>,
     pub(super) examples: Vec<Example>,
-    /// The saved form of the corpus: the index of each run that improved it, and its visits.
+    /// The index of each run that improved the corpus, and the states that the run reached. A resumed campaign rebuilds
+    /// `corpus` from this list.
     discoveries: Vec<(usize, Vec<Visit>)>,
     #[serde(skip)]
     corpus: Corpus,
@@ -409,7 +423,7 @@ impl Finished for Campaign {
 }
 
 impl Campaign {
-    /// Returns the bits of each combination of conditions that the runs have discovered.
+    /// Returns the abstract protocol states that the runs have discovered, each as a bit set of conditions.
     pub(super) fn states(&self) -> impl Iterator<Item = u32> {
         self.discoveries
             .iter()
@@ -417,7 +431,8 @@ impl Campaign {
             .map(|visit| visit.state)
     }
 
-    /// Continues to the end of the batch, to the end of `runs`, or to the deadline. `runs` starts with the campaign.
+    /// Runs the next seeds, until the end of the current batch, the end of `runs`, or the deadline. `runs` has the
+    /// indexes of all runs of this campaign in the plan, including the finished runs.
     fn advance(
         &mut self,
         plan: &Plan,
@@ -470,7 +485,8 @@ impl Campaign {
         Ok(())
     }
 
-    /// Runs the classic sequences of a cell, unless that is done. It stops at an interrupt or at the wall time `end`.
+    /// Runs the classic fault sequences of `cell`, unless they have all run already. Stops early at an interrupt or at
+    /// the wall-clock time `end`.
     pub(super) fn run_classics(
         &mut self,
         plan: &Plan,
@@ -529,7 +545,8 @@ impl Campaign {
 
     /// Adds the result of each classic sequence, and the checks and examples of its runs.
     ///
-    /// `remaining_runs` has one entry for each scenario of the `sequences`, in order. The last ones can be missing.
+    /// `remaining_runs` has one entry for each scenario of the `sequences`, in order. The list is shorter if the search
+    /// was stopped early.
     fn add_classics(
         &mut self,
         sequences: Vec<Sequence>,
@@ -556,7 +573,7 @@ impl Campaign {
                 .filter(|obstacle| obstacle.is_inconclusive())
                 .map(ToString::to_string);
 
-            // A sequence that violates a property has its answer.
+            // A sequence that found a violation is conclusive, even if it left something else untested.
             let inconclusive = if findings.is_empty() {
                 gap.clone()
             } else {
@@ -567,7 +584,8 @@ impl Campaign {
                 CheckTotal::new(check, plan.strictness()).add_to(&mut self.checks);
             }
 
-            // Only the most basic reason is shown: a sequence must be possible before its runs can miss anything.
+            // Show only the most basic reason why the sequence proves little. In order: the user's scenario rules the
+            // sequence out, a run left something untested, or some runs are missing.
             let obstacle = sequence.obstacle.map(|obstacle| obstacle.to_string());
             self.classics.push(ClassicResult {
                 name: sequence.name.clone(),
@@ -603,7 +621,8 @@ impl Campaign {
             };
             example.add_to(&mut self.examples);
 
-            // Few examples are kept, and only those need a text. Only the new one can still lack it.
+            // Copy the scenario's text only if `add_to` kept the new example, which is rare. All older examples already
+            // have their text.
             for kept in self
                 .examples
                 .iter_mut()
@@ -619,8 +638,8 @@ impl Campaign {
         }
     }
 
-    /// Adds the discoveries of all complete batches to the corpus.
-    /// Their scenarios are drawn again, so this also restores a saved corpus.
+    /// Adds the `discoveries` of all complete batches to the corpus. It generates their scenarios again from the seeds,
+    /// so it also rebuilds the corpus of a resumed campaign.
     fn update_corpus(&mut self, generator: &Generator, first_seed: u64) -> Result<(), LoadError> {
         while self.batches_in_corpus < self.runs / BATCH_SEEDS {
             // A seed gives the same scenario only with the corpus that its batch saw.
@@ -663,7 +682,7 @@ impl Campaign {
             return Ok(None);
         };
 
-        // Faults of the same kind can give equal checks, which must count as one run.
+        // Two faults of the same kind can give equal checks. Drop the duplicates, so that the run is counted once.
         let mut checks = Vec::new();
         for check in run.record.checks.drain(..) {
             let Some(mut check) = for_search(check, plan, cell) else {
@@ -692,10 +711,11 @@ impl Campaign {
 /// [`Campaign::simulate`], or its replacement in a test.
 type Simulate = fn(&Campaign, &Plan, &Cell, &dyn Fn() -> bool) -> Result<Option<Attempt>, RunError>;
 
-/// Leaves the expectations of a run untested if `--allow` or `allow` excuses a violation in it.
+/// Marks the expectations of a run as not tested, if the run violated a guarantee or an invariant that the user has
+/// excused with `--allow` or `allow`.
 ///
-/// That violation can break any expectation, and the user has accepted it. A loss that the settings allow is
-/// what an expectation is there to find, so it does not count.
+/// Such a violation can break any expectation, and the user has accepted it. A loss that only Kafka's settings allow
+/// does not skip the expectations, because expectations exist to find such losses.
 fn skip_expectations_after_allowed_violation(checks: &mut Vec<Check>) {
     let has_allowed_violation = checks.iter().any(|check| {
         check.policy == Some(Policy::Allowed)
@@ -713,13 +733,16 @@ fn skip_expectations_after_allowed_violation(checks: &mut Vec<Check>) {
     checks.push(Check::new(Fact::RunsWithAllowedViolation, Status::Held, ""));
 }
 
-/// Adapts the check of a random scenario to the plan; `None` if a search ignores the check.
+/// Converts a check of a random scenario into a check that can be added up across the whole search. Returns `None` if
+/// the search ignores the check.
 ///
-/// Random faults do harm, and some have no effect. So harms are dropped, and faults count only by their kind.
+/// Random faults are expected to do harm, so checks that only report harm are dropped. A single random fault may have
+/// no effect, so the check that a fault took effect is counted for each kind of fault instead.
 fn for_search(check: Check, plan: &Plan, drawn: &Cell) -> Option<Check> {
     match &check.id {
         _ if check.kind.is_harm() || check.kind == CheckKind::Start => None,
-        // Such runs are only counted, because `recovers` judges them.
+        // Only count the runs that ended before the cluster had settled. The property `recovers` decides whether such a
+        // run fails.
         CheckId::Fact(Fact::LongEnough) => (check.status != Status::Held)
             .then(|| Check::new(Fact::RunsCutShort, Status::Held, check.evidence)),
         CheckId::Fault(name) => {
@@ -731,14 +754,15 @@ fn for_search(check: Check, plan: &Plan, drawn: &Cell) -> Option<Check> {
                 check.evidence,
             ))
         }
-        // The fuzzer's own producers are no settings of the user.
+        // Report an unused producer only if the user defined it, and not if the fuzzer added it.
         CheckId::Setting(name) => {
             let mut producers = plan.scenario.file().producers.iter();
             let is_users = producers.any(|table| unused_producer_name(table) == *name);
             is_users.then_some(check)
         }
         CheckId::Expectation(index) => {
-            // The drawn scenario has only some expectations. Report the index and the place in the user's file.
+            // The random scenario keeps only some of the user's expectations, so its indexes differ. Report the
+            // expectation's index and location in the user's file.
             let written =
                 kept_expectations(&plan.scenario, plan.profile(drawn.number)).nth(*index)?;
             Some(Check {

@@ -1,18 +1,16 @@
 //! A consumer. It reads its partitions up to the high watermark, from the leaders in its
 //! metadata.
 //!
-//! The consumer has a *position* (the next offset to read) in each partition, and one connection to each
-//! broker. A connection has a fetch *session*: the broker remembers its partitions, so a fetch lists only
-//! the positions that have changed. After an error or a lost connection, the consumer refreshes its
-//! metadata, and moves partitions to the sessions of their new leaders.
+//! The consumer has a position (the next offset to read) in each partition, and one connection to each broker. Each
+//! connection has an incremental fetch session (KIP-227): the broker remembers the partitions, so a fetch lists only
+//! the positions that have changed. After an error or a lost connection, the consumer refreshes its metadata, and moves
+//! partitions to the sessions of their new leaders.
 //!
-//! Life cycle: a connection goes from `Closed` through `Connecting` to `Idle`, and then alternates between `Fetching`
-//! and `Idle` until it fails. A position joins a session only when a fetch is built. For example, [`Consumer::seek`]
-//! takes a position out of its session and marks it as changed. The next fetch from its leader adds it again.
+//! A connection's [`ConnectionState`] goes from `Closed` through `Connecting` to `Idle`, and then alternates between
+//! `Fetching` and `Idle` until the connection fails.
 //!
-//! A *term* is the run of records that one leader appended in one epoch (see [`crate::log`]).
-//! A *link* is the path between two nodes that a `ConnectionId` names. Each new connection on a
-//! link has a new `Generation`.
+//! A partition joins a session only when a fetch is built. For example, [`Consumer::seek`] takes a partition out of its
+//! session and marks it as changed. The next fetch from the partition's leader adds it again.
 
 use std::ops::Range;
 
@@ -50,12 +48,12 @@ pub enum Pace {
 /// The result of [`Consumer::poll`] for one partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PollResult {
-    /// The index of the partition among the consumer's.
+    /// The index of the partition in the consumer's assignment.
     pub index: usize,
     /// The offsets of the records. The consumer continues at their end. If its position was reset,
     /// the range is empty and starts at the new position.
     pub offsets: Range<Offset>,
-    /// The term of the last record.
+    /// Identifies the leader and the leader epoch that appended the last record.
     pub term: TermId,
     /// The leader's high watermark at the time of its response.
     pub high_watermark: Offset,
@@ -82,7 +80,7 @@ struct Connection {
     generation: Generation,
     /// Consecutive connection failures.
     failures: u16,
-    /// Attempts to connect since the last one that succeeded.
+    /// The number of connection attempts since the last successful attempt.
     attempts: u16,
     /// The end of the reconnect backoff.
     reconnect_at: SimTime,
@@ -110,33 +108,35 @@ struct Position {
     last_response_number: u64,
     /// The next offset to read. If the consumer starts after time 0, it is [`UNKNOWN_OFFSET`] until a reset.
     offset: Offset,
-    /// The term of the record before `offset`; [`TermId::EMPTY`] if it is unknown.
+    /// Identifies the leader epoch of the record before `offset`; [`TermId::EMPTY`] if that is unknown.
     term: TermId,
     leader: Option<Leader>,
     /// The broker whose fetch session includes the partition.
     session: Option<BrokerIndex>,
-    /// The last fetch failed, and the next one waits until this time.
+    /// After a fetch error, the partition is not fetched again before this time (`retry.backoff.ms`).
     retry_at: SimTime,
-    /// When it last received records, or an empty response at the log end.
-    /// [`Self::up_to_date`] adds the later responses that omitted the partition.
+    /// When the consumer last received records of this partition, or an empty response at the log end.
+    /// [`Self::up_to_date`] also counts later responses that omitted the partition.
     confirmed_at: SimTime,
-    /// The log had no more records. Every response that omits the partition confirms that.
+    /// Whether the last fetch was empty and at the log end. If so, each response that omits the partition confirms that
+    /// the consumer is still up to date.
     is_at_end: bool,
     /// See [`ReadProgress::caught_up_at`].
     caught_up_at: Option<SimTime>,
     /// See [`ReadProgress::processed_at`].
     processed_at: Option<SimTime>,
-    /// The records that were not processed yet just after the latest response.
+    /// The number of this partition's records that were unprocessed just after the latest response with records.
     received: Offset,
 }
 
 impl Position {
-    /// Returns how many records it has received, but not processed yet. Each takes `record_time`.
+    /// Returns how many records of this partition the consumer has received, but not processed yet. Processing a record
+    /// takes `record_time`.
     fn unprocessed(&self, record_time: SimDuration, now: SimTime) -> Offset {
         let Some(processed_at) = self.processed_at else {
             return 0;
         };
-        // The records of other partitions can come first.
+        // The time until `processed_at` can include records of other partitions, so cap the result at `received`.
         let left = (processed_at - now)
             .as_nanos()
             .div_ceil(record_time.as_nanos());
@@ -148,14 +148,15 @@ impl Position {
             .is_some_and(|leader| leader.broker == u32::from(broker.0))
     }
 
-    /// Stops counting responses that omit the partition as confirmations, and stores the time of the last one.
+    /// Clears `is_at_end`, and first saves in `confirmed_at` when the position was last up to date.
     #[inline]
     fn leave_end(&mut self, connections: &[Connection]) {
         self.confirmed_at = self.up_to_date(connections);
         self.is_at_end = false;
     }
 
-    /// Returns when the position was last up to date. Responses that omitted the partition count too.
+    /// Returns when the consumer last received records of this partition, or learned that it was at the log end. At the
+    /// log end, a response that omits the partition counts too.
     fn up_to_date(&self, connections: &[Connection]) -> SimTime {
         match self.session {
             Some(broker) if self.is_at_end => connections[broker.index()].responded_at,
@@ -169,7 +170,7 @@ impl Position {
 pub struct InitialLog {
     /// The partition to read.
     pub partition: PartitionIndex,
-    /// The term of the leader's log.
+    /// Identifies the leader epoch of the last record in the leader's log.
     pub term: TermId,
     /// The end of the records that a consumer can read.
     pub high_watermark: Offset,
@@ -182,14 +183,16 @@ pub struct ReadProgress {
     pub partition: PartitionIndex,
     /// The next offset to read; 0 while it is unknown.
     pub offset: Offset,
-    /// When the consumer was last up to date.
+    /// When the consumer last received records of this partition, or learned that it was at the log end.
     pub up_to_date: SimTime,
-    /// When it first processed a response that reached the high watermark; this can lie in the future.
+    /// When the consumer first finishes processing a response that reached the high watermark. This time can be in the
+    /// future.
     ///
     /// A response does not count if processing it takes longer than `fetch.max.wait.ms`, because the high watermark
     /// may have moved on by then.
     pub caught_up_at: Option<SimTime>,
-    /// When it has processed all records before `offset`. `None` if processing takes no time, or without records.
+    /// When the consumer will have processed all records before `offset`. `None` if processing takes no time, or no
+    /// records have arrived.
     pub processed_at: Option<SimTime>,
 }
 
@@ -199,7 +202,8 @@ pub struct Consumer {
     id: u32,
     client: ClientProfile,
     pace: Pace,
-    /// When it will have processed all records so far. The responses of all brokers share its pace.
+    /// When the consumer will have processed all records received so far. It processes the responses of all brokers one
+    /// after another.
     busy_until: SimTime,
     /// The earliest time for a fetch.
     start: SimTime,
@@ -212,13 +216,13 @@ pub struct Consumer {
     /// The link to broker 0. The link to broker `n` has this id plus `n`.
     first_link: ConnectionId,
     connections: Vec<Connection>,
-    /// The version of its metadata.
+    /// The version of the cluster metadata that the consumer has.
     metadata_version: u32,
     /// The broker with a metadata request in flight, and when that times out.
     metadata_request: Option<(BrokerIndex, SimTime)>,
     /// The end of the backoff between two metadata requests.
     refresh_not_before: SimTime,
-    /// Consecutive metadata responses without a change.
+    /// The number of consecutive metadata responses that brought no newer metadata.
     unchanged_responses: u32,
     /// A metadata request is due, and waits for a connection.
     metadata_waits: bool,
@@ -227,8 +231,8 @@ pub struct Consumer {
 }
 
 impl Consumer {
-    /// Returns a consumer that is connected to the leaders of its partitions. `logs` has an entry for
-    /// each partition, in ascending order. Its metadata expires at `first_refresh`.
+    /// Returns a consumer that is connected to the leaders of its partitions. `logs` has an entry for each partition,
+    /// in ascending order. The consumer first refreshes its metadata at `first_refresh`.
     pub fn new(
         id: u32,
         first_link: ConnectionId,
@@ -294,14 +298,14 @@ impl Consumer {
         consumer
     }
 
-    /// Adds a connection to a partition's leader that is open when the simulation starts.
+    /// Marks the connection to a partition's leader as open, so that the consumer starts without a handshake.
     pub fn start_connected(&mut self, partition: PartitionIndex, cx: &Context<'_>) {
         if let Some(leader) = cx.arena.metadata.leader(self.metadata_version, partition.0) {
             self.connections[leader.broker as usize].state = ConnectionState::Idle;
         }
     }
 
-    /// Whether it can send requests to a broker without connecting first.
+    /// Whether the consumer can send requests to a broker without connecting first.
     pub fn is_connected(&self, broker: BrokerIndex) -> bool {
         matches!(
             self.connections[broker].state,
@@ -352,13 +356,15 @@ impl Consumer {
         }
     }
 
-    /// Whether it has started, but does not know yet where to read one of its partitions.
+    /// Whether the consumer has started, but still needs `auto.offset.reset` to give it a position in this partition.
     pub fn lacks_position(&self, partition: PartitionIndex, now: SimTime) -> bool {
         self.start <= now && self.positions[self.index_of(partition)].offset == UNKNOWN_OFFSET
     }
 
-    /// Returns how many of the `committed` offsets of one of its partitions it still has to process; 0
-    /// before its start. Without a position, `auto.offset.reset` decides.
+    /// Returns how many records of a partition the consumer still has to process; 0 before the consumer starts.
+    ///
+    /// `committed` is the range of offsets that the leader has committed, not a group's committed offset. If the
+    /// consumer has no position yet, the lag counts from the offset that `auto.offset.reset` would choose.
     pub fn lag(&self, partition: PartitionIndex, committed: Range<Offset>, now: SimTime) -> Offset {
         let position = &self.positions[self.index_of(partition)];
         let next = match position.offset {
@@ -369,12 +375,12 @@ impl Consumer {
         (committed.end - next).max(0) + position.unprocessed(self.record_time(), now)
     }
 
-    /// Whether it has received records that it has not processed yet at its [`Pace`].
+    /// Whether the consumer has received records that it has not processed yet at its [`Pace`].
     pub fn is_busy(&self, now: SimTime) -> bool {
         now < self.busy_until
     }
 
-    /// Returns the time that it needs to process one record.
+    /// Returns the time that the consumer needs to process one record.
     fn record_time(&self) -> SimDuration {
         match self.pace {
             Pace::PerRecord(time) => time,
@@ -382,7 +388,7 @@ impl Consumer {
         }
     }
 
-    /// Handles a [`Timer::Consumer`]. One that is no longer due has no effect.
+    /// Handles a [`Timer::Consumer`]. Ignores a timer that has been cancelled or rescheduled.
     pub fn on_timer(&mut self, broker: BrokerIndex, timer: ConsumerTimer, cx: &mut Context<'_>) {
         if self.deadline(broker, timer).fire(cx.now) {
             match timer {
@@ -393,7 +399,7 @@ impl Consumer {
         }
     }
 
-    /// Handles a message. Returns the results if it is the response to a poll.
+    /// Handles a message from a broker. Returns the results if the message completes a [`Self::poll`].
     pub fn on_message(
         &mut self,
         broker: BrokerIndex,
@@ -430,7 +436,7 @@ impl Consumer {
         None
     }
 
-    /// Cancels a pending poll. A fetch in flight can still complete it.
+    /// Stops sending fetches until the next [`Self::poll`]. A fetch in flight can still return results.
     pub fn pause(&mut self) {
         self.is_paused = true;
     }
@@ -455,8 +461,8 @@ impl Consumer {
         self.mark_changed(index);
     }
 
-    /// Returns the indices of the partitions that the latest response, from `broker`, omitted. They
-    /// have no more records.
+    /// Returns the indices of the partitions in `broker`'s fetch session that the latest response omitted, which means
+    /// that they have no new records. The latest response must have come from `broker`.
     pub fn omitted_by(&self, broker: BrokerIndex) -> impl Iterator<Item = usize> {
         self.positions
             .iter()
@@ -474,7 +480,8 @@ impl Consumer {
             .partition_point(|position| position.partition < partition)
     }
 
-    /// Returns the leader of any partition in its metadata. Without one, it refreshes the metadata.
+    /// Returns a partition's leader according to the consumer's metadata, even if the partition is not assigned to the
+    /// consumer. If no leader is known, requests a metadata refresh.
     pub fn leader(
         &mut self,
         partition: PartitionIndex,
@@ -487,7 +494,8 @@ impl Consumer {
         leader.map(|leader| BrokerIndex(leader.broker as u16))
     }
 
-    /// Opens a closed connection, now or after its backoff. Returns its state.
+    /// Opens the connection to a broker if it is closed, now or after the reconnect backoff. Returns the connection's
+    /// state.
     pub fn connect(&mut self, broker: BrokerIndex, cx: &mut Context<'_>) -> ConnectionState {
         if self.connections[broker].state == ConnectionState::Closed {
             self.fetch_or_connect(broker, cx);
@@ -495,7 +503,7 @@ impl Consumer {
         self.connections[broker].state
     }
 
-    /// Identifies the connection to a broker. It changes when that fails.
+    /// Returns the generation of the connection to a broker. The generation changes each time the connection fails.
     pub fn generation(&self, broker: BrokerIndex) -> Generation {
         self.connections[broker].generation
     }
@@ -522,7 +530,7 @@ impl Consumer {
         }
     }
 
-    /// Sets a timer, unless the same one is pending for that time or earlier.
+    /// Sets a timer, unless that timer is already pending for the same time or earlier.
     fn set_timer(
         &mut self,
         broker: BrokerIndex,
@@ -535,7 +543,7 @@ impl Consumer {
         }
     }
 
-    /// Schedules a metadata refresh. That timer ignores its broker.
+    /// Schedules a metadata refresh. The metadata timer belongs to no broker, so broker 0 is only a placeholder.
     fn refresh_at(&mut self, at: SimTime, cx: &mut Context<'_>) {
         self.set_timer(BrokerIndex(0), ConsumerTimer::Metadata, at, cx);
     }
@@ -551,7 +559,8 @@ impl Consumer {
         cx.request(self.socket(broker), body);
     }
 
-    /// Marks a position for the next fetch from its leader and from the broker of its session.
+    /// Marks a position as changed, so that the next fetch to its leader updates it. If the partition is still in
+    /// another broker's session, the next fetch to that broker removes it.
     fn mark_changed(&mut self, index: usize) {
         let position = &self.positions[index];
         let leader = position
@@ -567,7 +576,7 @@ impl Consumer {
         }
     }
 
-    /// Removes a position from its fetch session, if it is in one. The broker learns that from the next fetch.
+    /// Removes a partition from its fetch session, if any. The next fetch tells the broker (`ForgottenTopicsData`).
     fn leave_session(&mut self, index: usize) {
         let position = &mut self.positions[index];
         position.leave_end(&self.connections);
@@ -603,7 +612,8 @@ impl Consumer {
         }
     }
 
-    /// Sends a fetch with the changed positions. If the session is empty, waits for the first backoff to end.
+    /// Sends a fetch with the changed positions. If the session would be empty, sends nothing, and tries again when the
+    /// earliest retry backoff of a partition ends.
     fn fetch(&mut self, broker: BrokerIndex, cx: &mut Context<'_>) {
         let settings = &self.client.consumer;
         let mut request = cx.arena.new_fetch(FetchClient::Consumer {
@@ -614,8 +624,8 @@ impl Consumer {
             checks_epochs: settings.checks_epochs,
         });
 
-        // Each changed position joins the session, stays in it or leaves it. One that is backing off
-        // remains in `changed` for a later fetch.
+        // Each changed partition joins the session, stays in it or leaves it. A partition in its retry backoff remains
+        // in `changed` for a later fetch.
         let mut first_retry: Option<SimTime> = None;
         let mut indices = std::mem::take(&mut self.connections[broker].changed);
         indices.sort_unstable();
@@ -625,7 +635,7 @@ impl Consumer {
             let is_led = position.is_led_by(broker);
             let is_member = position.session == Some(broker);
             let is_wanted = is_led && position.retry_at <= cx.now;
-            // A position that joins this session must first leave that of its former leader.
+            // A partition that joins this session must first leave the session of its former leader.
             if is_wanted != is_member {
                 self.leave_session(index);
             }
@@ -704,7 +714,7 @@ impl Consumer {
         }
 
         match self.pace {
-            // At least one partition had no error.
+            // At least one partition in the session had no error, so the poll is complete.
             Pace::Polled if self.connections[broker].session_size > errors => {
                 self.is_paused = true;
                 return Some(polled);
@@ -717,7 +727,8 @@ impl Consumer {
         None
     }
 
-    /// Processes the result for one position. Returns `false` if the metadata is stale.
+    /// Applies one partition's fetch result to its position. Returns `false` after an error that needs a metadata
+    /// refresh, which is any error except OFFSET_OUT_OF_RANGE.
     fn read(&mut self, index: usize, result: &FetchResult, cx: &mut Context<'_>) -> bool {
         let record_time = self.record_time();
         let position = &mut self.positions[index];
@@ -839,8 +850,8 @@ impl Consumer {
         }
     }
 
-    /// Requests metadata on an open connection, or else opens one. Chance decides between equally
-    /// loaded brokers (`NetworkClient.leastLoadedNode`).
+    /// Sends a Metadata request on an open connection, or else opens a connection. Picks the least loaded broker, and
+    /// breaks ties at random (`NetworkClient.leastLoadedNode`).
     fn refresh_metadata(&mut self, cx: &mut Context<'_>) {
         if self.metadata_request.is_some() {
             return;
@@ -854,7 +865,7 @@ impl Consumer {
         let connections = &self.connections;
         let metadata = &cx.arena.metadata;
         let is_listed = |index| metadata.lists(self.metadata_version, index);
-        // If all brokers in its metadata have failed, it tries its bootstrap servers.
+        // If the connections to all brokers in the metadata have failed, fall back to `bootstrap.servers`: all brokers.
         let uses_bootstrap_servers =
             (0..count).all(|index| !is_listed(index) || connections[index].failures > 0);
         let candidates = (first..count)
@@ -867,7 +878,7 @@ impl Consumer {
                 .filter(move |&broker| connections[broker].state == state)
         };
 
-        // An idle connection is less loaded than one with a fetch in flight.
+        // Prefer an idle connection, which is less loaded than a connection with a fetch in flight.
         let open = in_state(ConnectionState::Idle)
             .chain(in_state(ConnectionState::Fetching))
             .next();
@@ -878,7 +889,7 @@ impl Consumer {
             return self.send(broker, Body::Metadata, timeout_at, cx);
         }
 
-        // Without an open connection, it tries one broker at a time, and checks again later.
+        // No connection is open. Connect to one broker at a time, and check again after `reconnect.backoff.ms`.
         let closed = in_state(ConnectionState::Closed)
             .min_by_key(|&broker| connections[broker].reconnect_at);
         let is_connecting = in_state(ConnectionState::Connecting).next().is_some();
@@ -889,7 +900,7 @@ impl Consumer {
         self.refresh_at(cx.now + self.client.producer.reconnect_backoff, cx);
     }
 
-    /// Takes the leaders from a metadata response if that is newer, and schedules the next refresh.
+    /// Handles a metadata response: updates the leaders if the metadata is newer, and schedules the next refresh.
     fn on_metadata(&mut self, version: u32, cx: &mut Context<'_>) {
         let is_new = version > self.metadata_version;
         self.metadata_request = None;

@@ -1,14 +1,11 @@
 //! The links between nodes, the messages in flight, and the faults of the network.
 //!
-//! A link joins one client and one server. It lasts for the rest of the run, and its index is a
-//! `ConnectionId`. Successive connections on the same link have different `Generation`s.
+//! A [`Link`] joins one client and one server. To send a message, the simulator calls [`Network::store`], and then
+//! [`Network::arrival`] for the arrival time. [`Network::take`] removes the message on delivery.
 //!
-//! To send a message, the environment calls [`Network::store`], and then [`Network::arrival`] for its arrival
-//! time. [`Network::take`] removes it on delivery. A *cut* is a fault that lets no message pass.
-//!
-//! - [`direction`] has the latency, the bandwidth and the window of a single connection.
+//! - [`direction`] has the latency, the bandwidth and the TCP window of a single connection.
 //! - [`transfer`] and [`flows`] share network cards, disks and links between racks among connections.
-//! - [`tcp`] retransmits the messages that a cut has dropped.
+//! - [`tcp`] retransmits the messages that a fault has dropped.
 //! - [`hold`] delays single messages.
 
 mod direction;
@@ -45,40 +42,45 @@ const RESPONSES: usize = 1;
 /// The node at the other end of a broker's link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Peer {
-    /// A follower's broker, and the index of the fetcher among those of the cluster.
+    /// The follower's broker, and the index of this replica fetcher among all fetchers of the cluster.
     Fetcher(BrokerIndex, u32),
     Producer(u32),
     Consumer(u32),
-    /// The index of a share group, and a member of it, counted from 1.
+    /// The index of a share group, and the number of a member in that group, counted from 1.
     Member(u16, u16),
     /// On this link the broker is the client.
     Controller,
 }
 
 /// The path between a broker and one peer, with the state of both directions.
+///
+/// A link lasts for the rest of the run, and its index is a [`ConnectionId`]. Successive TCP connections on the same
+/// link have different [`Generation`]s.
 #[derive(Clone, Debug)]
 pub(crate) struct Link {
     pub peer: Peer,
     pub broker: BrokerIndex,
     /// The timing of each direction, indexed by [`REQUESTS`] and [`RESPONSES`].
     directions: [Direction; 2],
-    /// The shared resources of each direction; `None` if it uses none.
+    /// The network cards, disks and links between racks that each direction shares with other links; `None` if the
+    /// direction shares nothing.
     routes: [Option<Box<Route>>; 2],
-    /// For a fetcher: its current connection, and whether that was reset. Other clients track their
-    /// own.
+    /// For a replica fetcher: its current connection, and whether that connection was reset. Producers and consumers
+    /// track their connections themselves.
     generation: Generation,
     is_reset: bool,
-    /// The connection that a fetcher opens during a cut. Its first request stands for the SYN.
+    /// The connection that a fetcher is opening while a fault blocks the link. Its first request stands for the TCP
+    /// SYN.
     connecting: Option<Generation>,
-    /// When faults last began to drop its packets.
+    /// When a fault last began to drop this link's packets.
     drops_since: SimTime,
     /// The remaining arrival times of fetches, if the scenario fixes them.
     fetch_script: Option<VecDeque<SimTime>>,
     /// Client and server, as faults name them.
     pub ends: Box<[Node; 2]>,
-    /// On a link to the controller: the voter that is active, or was so last.
+    /// On a link to the controller: the quorum voter that is the active controller, or was the last to be active.
     voter: Option<Box<Node>>,
-    /// The name of the client in random streams.
+    /// The client's name, from which the link's random streams are derived.
     actor: Box<str>,
 }
 
@@ -115,7 +117,7 @@ impl Envelope {
     }
 }
 
-/// The content of an unused [`MessageId`]. No link has its `connection`.
+/// The placeholder that is stored for an unused [`MessageId`]. Its `connection` matches no link.
 const UNUSED: Envelope = Envelope {
     connection: ConnectionId(u32::MAX),
     is_request: false,
@@ -133,14 +135,14 @@ pub(crate) struct MessageId(pub u32);
 struct Client {
     peer: Peer,
     end: Node,
-    /// The name of its random streams.
+    /// The client's name, from which its random streams are derived.
     actor: String,
     host: Host,
     /// The client's socket buffer for records.
     buffer: SocketBuffer,
 }
 
-/// Identifies one of the fetchers with which a follower's broker reads from a leader's.
+/// Identifies one of the `num.replica.fetchers` fetchers with which a broker replicates from one other broker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct FetcherKey {
     follower: BrokerIndex,
@@ -148,7 +150,7 @@ struct FetcherKey {
     number: u32,
 }
 
-/// One occurrence of a network fault.
+/// A network fault that has started and not yet ended.
 #[derive(Clone, Debug)]
 struct ActiveFault {
     name: String,
@@ -156,7 +158,7 @@ struct ActiveFault {
     how: Impairment,
     start: SimTime,
     end: SimTime,
-    /// Whether the fault affected a link, or separated two voters, when it started.
+    /// Whether the fault affected a link, or separated two quorum voters, when it started.
     had_links: bool,
 }
 
@@ -165,7 +167,7 @@ impl ActiveFault {
         self.links.directions(ends.each_ref()).contains(&true)
     }
 
-    /// Whether it is a network partition that cuts either direction between two nodes.
+    /// Whether this fault is a network partition that blocks either direction between two nodes.
     fn separates(&self, one: &Node, other: &Node) -> bool {
         one != other
             && self.how.is_cut()
@@ -184,7 +186,8 @@ pub(crate) struct Network {
     in_flight: Vec<Envelope>,
     free_ids: Vec<MessageId>,
     faults: Vec<ActiveFault>,
-    /// The name and the end of each occurrence of a fault that affected only links created or moved after its start.
+    /// The name and end time of each fault that affected no link when it started, but later affected a new fetcher's
+    /// link or a link to a newly elected controller.
     late_faults: BTreeSet<(String, SimTime)>,
     holds: Vec<Hold>,
     /// The channels that wait for a retransmission.
@@ -313,7 +316,7 @@ impl Network {
         }
     }
 
-    /// Returns the settings of a client's link to a broker, with the jitter of fetches.
+    /// Returns the settings of a client's link to a broker. For a replica fetcher, adds jitter to the request latency.
     fn link_spec(&self, client: &Client, broker_id: i32, rack_link: Option<&RackLink>) -> LinkSpec {
         let is_fetcher = matches!(client.peer, Peer::Fetcher(..));
         let mut spec = self.spec.between(&client.end, broker_id, rack_link);
@@ -341,7 +344,7 @@ impl Network {
             self.transfers.route(&server, &client.host, capacity),
         ];
 
-        // Only the direction that carries records gets a window.
+        // Only the direction that carries records is limited by a TCP window.
         let direction = match client.peer {
             Peer::Producer(_) => REQUESTS,
             _ => RESPONSES,
@@ -367,7 +370,7 @@ impl Network {
         link
     }
 
-    /// Adds a link without a window or shared resources. `actor` names the random streams of its latencies.
+    /// Adds a link without a TCP window or shared resources. `actor` names the random streams of its latencies.
     fn add_link(
         &mut self,
         peer: Peer,
@@ -412,7 +415,7 @@ impl Network {
         ConnectionId((controller_links + client * self.brokers.len()) as u32)
     }
 
-    /// Returns the mean round trip to the farthest broker, for the client with this first link.
+    /// Returns a client's mean round trip to its farthest broker. `first` is the client's [`Self::first_link`].
     pub(crate) fn round_trip(&self, first: ConnectionId) -> SimDuration {
         let links = self.links[first.0 as usize..][..self.brokers.len()].iter();
         let windows = links
@@ -482,8 +485,8 @@ impl Network {
         connection
     }
 
-    /// Closes a fetcher's connection and drops its messages in flight. Returns its generation if it
-    /// was open.
+    /// Closes a fetcher's connection, so that its messages in flight are lost. Returns the connection's generation, or
+    /// `None` if it was closed already.
     pub(crate) fn reset(&mut self, connection: ConnectionId) -> Option<Generation> {
         let link = &mut self.links[connection];
         if link.is_reset {
@@ -493,8 +496,8 @@ impl Network {
         Some(link.generation)
     }
 
-    /// Returns when the next fetch may be sent: `now`, or the next scripted time. `None` if the
-    /// script has ended.
+    /// Returns when a fetcher may send its next fetch: `now`, or the next time in [`Link::fetch_script`]. Returns
+    /// `None` if the script has no more times.
     pub(crate) fn fetch_time(&mut self, connection: ConnectionId, now: SimTime) -> Option<SimTime> {
         let Some(times) = &mut self.links[connection].fetch_script else {
             return Some(now);
@@ -504,8 +507,8 @@ impl Network {
         times.front().copied()
     }
 
-    /// Transmits a message at `now`, and returns its arrival time. Returns `None` if that depends on
-    /// other messages; pass it to [`Self::enqueue`] then.
+    /// Transmits a message at `now`, and returns its arrival time. Returns `None` if the arrival time depends on other
+    /// messages that share the bandwidth; the caller must then pass the message to [`Self::enqueue`].
     #[inline]
     pub(crate) fn arrival(&mut self, id: MessageId, now: SimTime) -> Option<SimTime> {
         let envelope = &self.in_flight[id.0 as usize];
@@ -533,7 +536,7 @@ impl Network {
         self.in_flight.len() - self.free_ids.len()
     }
 
-    /// When a write of a broker would reach ZooKeeper.
+    /// Returns when a write that a broker sends at `now` would reach ZooKeeper.
     pub(crate) fn zookeeper_arrival(&mut self, broker: BrokerIndex, now: SimTime) -> SimTime {
         self.links[ConnectionId::to_controller(broker)].directions[REQUESTS].arrival(now, 0)
     }
@@ -541,7 +544,8 @@ impl Network {
     /// Keeps a message in flight until [`Self::take`] removes it.
     #[inline(always)]
     pub(crate) fn store(&mut self, envelope: Envelope) -> MessageId {
-        // Without destructors to run, the compiler builds the envelope in its place.
+        // `ManuallyDrop` is an optimization: with no destructor to run on a panic, the compiler can build the envelope
+        // directly in `in_flight`.
         let envelope = ManuallyDrop::new(envelope);
         let id = self.free_ids.pop().unwrap_or_else(|| {
             self.in_flight.push(UNUSED);
@@ -598,7 +602,7 @@ impl Network {
     pub(crate) fn is_lost(&self, envelope: &Envelope) -> bool {
         let link = &self.links[envelope.connection];
         let message = &envelope.message;
-        // A connection that was reset still delivers the message that reports this.
+        // A connection that was reset still delivers `Body::Closed`, which reports the reset.
         let is_open = message.generation == link.generation
             && (!link.is_reset || matches!(message.body, Body::Closed));
         !is_open && matches!(link.peer, Peer::Fetcher(..))
@@ -612,8 +616,9 @@ impl Network {
             .map(|envelope| (&self.links[envelope.connection], envelope))
     }
 
-    /// Applies a fault from `start`, which is now, until `end`. Returns whether it affects any link.
-    /// All `voters` are connected to each other, although their messages are not simulated.
+    /// Applies a fault from `start`, which is now, until `end`. Returns whether the fault affects any link.
+    ///
+    /// Separating two quorum `voters` also counts as affecting a link, although their messages are not simulated.
     pub(crate) fn start_fault(
         &mut self,
         name: &str,
@@ -644,13 +649,13 @@ impl Network {
         fault.had_links
     }
 
-    /// Counts the occurrences of a fault that affected only links created or moved after their start.
+    /// Counts how often this fault affected no link when it started, but affected a link later (see `late_faults`).
     pub(crate) fn late_occurrences(&self, fault: &str) -> u64 {
         let names = self.late_faults.iter().map(|(name, _)| name);
         names.filter(|name| *name == fault).count() as u64
     }
 
-    /// Ends the active fault with this name. Panics if there is none.
+    /// Ends the active fault with this name. Panics if no such fault is active.
     pub(crate) fn end_fault(&mut self, name: &str) {
         let index = self.faults.iter().position(|fault| fault.name == name);
         let fault = self.faults.remove(index.expect("the fault has started"));
@@ -658,7 +663,7 @@ impl Network {
             for index in link.directions_in(&fault.links) {
                 let direction = &mut link.directions[index];
                 match fault.how {
-                    // A cut needs no undoing, because each direction has stored when it ends.
+                    // Nothing to undo: each direction has stored the time at which the fault ends.
                     Impairment::Stall | Impairment::Drop => {}
                     Impairment::Delay(extra) => direction.delay -= extra,
                     Impairment::Loss(_) | Impairment::Jitter(_) => {
@@ -669,19 +674,20 @@ impl Network {
         }
     }
 
-    /// Returns the faults that cut the link between two nodes.
+    /// Returns the cuts between two nodes. A cut is a fault that lets no message pass, in one or both directions.
     fn cuts(&self, ends: &[Node; 2]) -> impl Iterator<Item = &ActiveFault> {
         self.faults
             .iter()
             .filter(|fault| fault.how.is_cut() && fault.affects(ends))
     }
 
-    /// Whether a network partition cuts either direction between two nodes.
+    /// Whether a network partition blocks either direction between two nodes.
     pub(crate) fn separates(&self, one: &Node, other: &Node) -> bool {
         self.faults.iter().any(|fault| fault.separates(one, other))
     }
 
-    /// Lets the links to the controller end at this voter, with the cuts that apply there.
+    /// Points every broker's controller link at `voter`, the new active controller. The faults that cut a broker off
+    /// from that voter now apply to the broker's link.
     pub(crate) fn move_controller(&mut self, voter: &Node) {
         let controller_links = &mut self.links[..self.brokers.len()];
         for link in controller_links {
@@ -705,7 +711,7 @@ impl Network {
         !self.reaches(Node::Broker(self.brokers[follower].id), leader)
     }
 
-    /// Whether a fault cuts the link between a client and a broker.
+    /// Whether a fault blocks either direction between a client and a broker. `client` is as in [`Self::first_link`].
     pub(crate) fn is_cut_off(&self, broker: BrokerIndex, client: usize) -> bool {
         let link = &self.links[self.first_link(client).index() + broker.index()];
         self.cuts(&link.ends).next().is_some()
@@ -713,7 +719,7 @@ impl Network {
 }
 
 impl Link {
-    /// The end of the latest fault that holds back its messages.
+    /// Returns when the last `Stall` fault on this link ends, in either direction.
     fn stalled_until(&self) -> SimTime {
         let [requests, responses] = &self.directions;
         requests.stalled_until.max(responses.stalled_until)
@@ -724,7 +730,8 @@ impl Link {
         for index in self.directions_in(&fault.links) {
             let direction = &mut self.directions[index];
             match fault.how {
-                // The arrival time is not known yet, because the controller may move.
+                // Another voter may become the active controller before the fault ends, so the arrival time is not
+                // known yet. Drop the packets, and let TCP retransmit them.
                 Impairment::Stall if self.voter.is_some() => {
                     self.drop_packets(index, fault.start, fault.end)
                 }
@@ -746,7 +753,7 @@ impl Link {
         }
     }
 
-    /// Lets a fault delay the messages of one direction, with a random stream of their own.
+    /// Lets a fault delay the messages of one direction at random. Each direction gets its own random stream.
     fn add_random_delay(
         &mut self,
         fault: &ActiveFault,
@@ -756,7 +763,8 @@ impl Link {
     ) {
         let client = &self.actor;
         let [_, server] = &*self.ends;
-        // A fault on a list of brokers counts as one actor for each of them. Other names would change the draws.
+        // If the fault lists several brokers, the stream's name includes the broker's id. Renaming a stream would
+        // change its random numbers, and thus the results of existing seeds.
         let actor = match (&fault.links, server) {
             (LinkSet::Connections(_, Some(Target::List(_))), Node::Broker(id)) => {
                 format!("{} {id}", fault.name)
@@ -771,8 +779,8 @@ impl Link {
         });
     }
 
-    /// Applies a fault that began before this link was created or moved. Adds it to `late_faults`
-    /// if it affects this link, and affected none at its start.
+    /// Applies a fault that began before this link was created, or pointed at a new controller. Adds the fault to
+    /// `late_faults` if it affects this link, but affected no link when it started.
     fn join_fault(
         &mut self,
         fault: &ActiveFault,
@@ -785,8 +793,8 @@ impl Link {
         self.apply_fault(fault, streams);
     }
 
-    /// Returns the directions of this link that `links` includes. A link to the controller also counts as
-    /// one to the active voter.
+    /// Returns the directions of this link that `links` includes. In a network partition, a link to the controller also
+    /// counts as a link to the voter that is the active controller.
     fn directions_in(&self, links: &LinkSet) -> impl Iterator<Item = usize> + use<> {
         let included = links.directions(self.ends.each_ref());
         let [client, _] = &*self.ends;
